@@ -10,3 +10,4 @@ export type { HotSpot } from './messages/scaling.ts';
 export { lockContentType } from './messages/lock.ts';
 export { hasBounds, type SumBounds } from './messages/bounds.ts';
 export { maxBulkKeys } from './messages/intent.ts';
+export { decodeRangeKey, encodeRangeKey, leftoverRecords, rangeKeysOf, type SplitRange } from './records/range-key.ts';

@@ -43,6 +43,8 @@ export const problemTypes = {
   LOCK_DELAYED: { status: 409, title: 'The lock may have a holder from before a rename or restore' },
   CHANGES_NOT_KEPT: { status: 409, title: 'The keyspace keeps no changes' },
   KEYSPACE_FIXED: { status: 409, title: 'This of a keyspace cannot change' },
+  RANGES_MOVING: { status: 409, title: 'Copies are moving' },
+  INVALID_PARTITIONS: { status: 400, title: 'The cluster cannot have this number of partitions' },
   KEYSPACE_RESIZING: { status: 409, title: 'Another keyspace still gives up copies' },
   NAME_TAKEN: { status: 409, title: 'There is a member of this name already' },
   ADDRESS_TAKEN: { status: 409, title: 'There is a member at this address already' },

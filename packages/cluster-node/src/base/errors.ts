@@ -68,6 +68,8 @@ export type RequestErrorCode =
   | 'MEMBER_DOWN'
   | 'MEMBER_LEFT'
   | 'NOTHING_MOVES'
+  | 'RANGES_MOVING'
+  | 'INVALID_PARTITIONS'
   | 'MEMBER_ALIVE'
   | 'DATA_LOSS'
   | 'TOO_MANY_MEMBERS'

@@ -136,6 +136,13 @@ export class ClusterNodeOptions {
    * copies. Shorter: a lost copy is back sooner. Longer: fewer servers are given up that would have returned.
    */
   readonly removeDownAfterMs: number = Number.POSITIVE_INFINITY;
+  /**
+   * The partitions split if a join would leave the members fewer copies of partitions than this, on average. Higher:
+   * more even shares. Lower: fewer ranges. With 0 they split only if a member would hold nothing.
+   */
+  readonly splitBelowCopies: number = 12;
+  /** The partitions split if the median range of a keyspace takes more. Lower: a range moves sooner. Higher: fewer ranges. */
+  readonly splitAboveBytes: number = 8_000_000_000;
   readonly storage: Partial<StorageOptions> = {};
   /** @deprecated Use {@link hedgeAfterMs}. */
   readonly standInAfterMs: number = this.hedgeAfterMs;

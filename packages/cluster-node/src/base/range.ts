@@ -16,7 +16,7 @@ export function rangeNamed(name: string): Range {
   return { partition: Number(partition), keyspaceId: Number(keyspaceId) };
 }
 
-const maxPartitions = 65_536;
+export const maxPartitions = 65_536;
 
 /** Returns a small integer that identifies the range, as a map key on hot paths. */
 export function numberOfRange({ partition, keyspaceId }: Range): number {

@@ -253,9 +253,10 @@ export class Coordinator {
    * @param isMajority true if at least a majority of the owners must answer
    * @throws RequestError if this member can no longer make the write
    */
-  #planDot(keyspaceId: number, { partition, key, w }: SiblingWriteRequest, isMajority = false): RequestPlan {
+  #planDot(keyspaceId: number, { key, w }: SiblingWriteRequest, isMajority = false): RequestPlan {
     const { topology, self } = this.#dependencies;
     const keyspace = knownKeyspace(topology(), keyspaceId);
+    const partition = topology().partitionOf(key);
     const { number, level } = unpackQuorum(w);
     const { remoteGroups } = this.#plans.of(keyspace, partition);
     const { replicas, epoch } = this.#plans.of(keyspace, partition, level && this.#plans.home);

@@ -111,8 +111,12 @@ export class ClusterNode {
     this.watches = new WatchEntrance(this.entrance, parts.watches);
     this.#clientServer = new ClientServer(parts, this.entrance);
     inputs.opened.storageClock.certain = parts.clocks.certain;
+    let { partitions } = parts.topology().state;
     parts.store.onChange = (current, changed) => {
       parts.log.info('topology-changed', { epoch: current.epoch });
+      if (current.state.partitions !== partitions)
+        parts.log.info('partitions-split', { from: partitions, to: current.state.partitions });
+      ({ partitions } = current.state);
       for (const service of parts.services) service.onTopology?.(current, changed);
     };
   }
@@ -258,6 +262,14 @@ export class ClusterNode {
    */
   changeMembers(change: MemberChange, timeoutMs: number, done: (result: TopologyChangeResult) => void): void {
     proposeMembers(this.#parts, change, timeoutMs, done);
+  }
+
+  /**
+   * Splits the partitions, so that there are `partitions` of them. No record moves. It is refused with
+   * INVALID_PARTITIONS, RANGES_MOVING or MEMBERS_TOO_OLD.
+   */
+  split(partitions: number, timeoutMs: number, done: (result: TopologyChangeResult) => void): void {
+    this.#parts.splitter.split(partitions, timeoutMs, done);
   }
 
   /**

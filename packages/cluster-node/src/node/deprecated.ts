@@ -1,5 +1,5 @@
 /** The names of releases 0.1.0 and 0.2.0 that have changed since. Programs written for those releases still use them. */
-import type { TimeSlices } from '../base/time-slices.ts';
+import { TimeSlices } from '../base/time-slices.ts';
 import { IncomingRanges } from '../replica/ranges/incoming-ranges.ts';
 import { RangeOwnership } from '../replica/ranges/range-ownership.ts';
 import { mayBecomePurgeable } from '../replica/ranges/range-records.ts';
@@ -33,7 +33,8 @@ export const Standing: typeof RangeOwnership = RangeOwnership;
 export type Standing = RangeOwnership;
 
 /** @deprecated Use {@link RangeReceiverDependencies}. */
-export interface TakeoverDependencies extends Omit<RangeReceiverDependencies, 'incomingRanges' | 'throttle'> {
+export interface TakeoverDependencies
+  extends Omit<RangeReceiverDependencies, 'incomingRanges' | 'slices' | 'throttle'> {
   readonly slices?: TimeSlices;
   readonly takings: IncomingRanges;
   readonly courtesy: RangeReceiverDependencies['throttle'];
@@ -42,7 +43,8 @@ export interface TakeoverDependencies extends Omit<RangeReceiverDependencies, 'i
 /** @deprecated Use {@link RangeReceiver}. */
 export class Takeover extends RangeReceiver {
   constructor(dependencies: TakeoverDependencies, job: RangeReceiverJob) {
-    super({ ...dependencies, incomingRanges: dependencies.takings, throttle: dependencies.courtesy }, job);
+    const { takings, courtesy, slices = new TimeSlices(dependencies) } = dependencies;
+    super({ ...dependencies, incomingRanges: takings, slices, throttle: courtesy }, job);
   }
 }
 

@@ -63,7 +63,8 @@ export class MemberServer {
     return this.#handlers.get(type)?.returnsValues === true;
   }
 
-  #dispatch(request: InboundRequest, reply: Reply): void {
+  #dispatch(received: InboundRequest, reply: Reply): void {
+    const request = this.#renumbered(received);
     const handler = this.#handlers.get(request.message.type);
     if (handler === undefined) {
       this.#parts.counters.framesRefused += 1;
@@ -73,6 +74,15 @@ export class MemberServer {
     if (refused === undefined) handler.serve(request.message, recordKeyOf(request), reply, request);
     else if (refused === notReceivedYet) this.#hold(request, reply);
     else reply(refused);
+  }
+
+  /** A message that was made before a split names its key's partition in the old numbering. */
+  #renumbered(request: InboundRequest): InboundRequest {
+    const topology = this.#parts.topology();
+    const { message } = request;
+    if (topology.state.splits === undefined || !('key' in message && 'partition' in message)) return request;
+    const partition = topology.partitionOf(message.key);
+    return partition === message.partition ? request : { ...request, message: { ...message, partition } };
   }
 
   /**

@@ -78,6 +78,7 @@ import { rebalanceService } from '../services/rebalance/service.ts';
 import { Room } from '../services/room/room.ts';
 import { Scaling } from '../services/scaling/scaling.ts';
 import { Scrubber } from '../services/scrub/scrubber.ts';
+import { Splitter } from '../services/split/splitter.ts';
 import { TransferThrottle } from '../services/throttle/transfer-throttle.ts';
 import type { Watches } from '../services/watch/service.ts';
 import { MemberServer } from './member-server.ts';
@@ -197,6 +198,7 @@ export class Parts extends PartsBase implements Basics {
   readonly activity: ActivityReports = new ActivityReports(this, this.inputs.ports.release);
   readonly history: HistoryReports = new HistoryReports(this);
   readonly plans: MovePlans = new MovePlans(this);
+  readonly splitter: Splitter = new Splitter(this);
   readonly lostMembers: LostMembers = new LostMembers(this);
   readonly ownRecords = (): BatchOperation[] => this.services.flatMap((service) => service.ownRecords?.() ?? []);
   /** Each hook of the services is called in this order. */
@@ -218,6 +220,7 @@ export class Parts extends PartsBase implements Basics {
     this.room,
     this.sizes,
     rebalanceService(this),
+    this.splitter,
     this.lostMembers,
     this.scaling,
     this.access,

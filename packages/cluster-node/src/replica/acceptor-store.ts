@@ -32,7 +32,6 @@ import {
   deadlineOfMeta,
   decodeRegisterMeta,
   decodeRegisterValue,
-  encodeAcceptorKey,
   encodeRegisterMeta,
   encodeRegisterValue,
   hasIntentIn,
@@ -46,6 +45,7 @@ import {
   versionOfMeta,
 } from '@kv/wire';
 import type { Uses } from '../base/basics.ts';
+import { partitioningOf } from '../base/partitioning.ts';
 import type { RecordKey, RequestedKey } from '../base/range.ts';
 import { noVersion, tombstoneRecord } from '../base/record.ts';
 import type { WriteFailure } from '../base/storage-failures.ts';
@@ -158,7 +158,8 @@ export class AcceptorStore {
     done: (reply: Reply) => void,
     failed: (failure: AcceptorFailure) => void,
   ): void {
-    const { ceiling, counters, expiries, failures, hlc, promises, storedIntents, watermarks } = this.#dependencies;
+    const { ceiling, counters, expiries, failures, hlc, promises, storedIntents, topology, watermarks } =
+      this.#dependencies;
     const { ballot } = request;
     const known = request.type === 'prepare' ? request.known : undefined;
     const offered = request.type === 'accept' ? storedAs(request.value) : undefined;
@@ -218,7 +219,8 @@ export class AcceptorStore {
             return serve();
           }
           promises?.answering(recordKey, promised, isStored);
-          if (isStored && offered?.deadline !== undefined) expiries?.note(recordKey, offered.deadline);
+          if (isStored && offered?.deadline !== undefined)
+            expiries?.note(partitioningOf(topology().state).renumbered(recordKey), offered.deadline);
           if (hasIntentIn(meta)) storedIntents.note(recordKey);
           else if (hadIntent) storedIntents.forget(recordKey);
           done(reply);
@@ -259,8 +261,8 @@ export class AcceptorStore {
     want: RegisterWant,
     options?: LookupOptions,
   ): MaybePromise<Entry | EntryMeta | undefined> {
-    const { engine } = this.#dependencies;
-    const key = encodeAcceptorKey(recordKey.partition, recordKey.keyspaceId, recordKey.key);
+    const { engine, topology } = this.#dependencies;
+    const key = registers.storageKey(partitioningOf(topology().state).inBucket(recordKey), recordKey.key);
     if (options === undefined || engine.getEntry === undefined || engine.readMeta === undefined) {
       return want === 'value' ? engine.getEntrySync(key) : engine.getMeta(key);
     }

@@ -7,6 +7,7 @@
  */
 import { type Ballot, compareBallots, higherBallot } from '@kv/quorum';
 import type { Uses } from '../base/basics.ts';
+import { partitioningOf } from '../base/partitioning.ts';
 import { nameOfKey, numberOfRange, type Range, rangeNumbered, type RecordKey } from '../base/range.ts';
 import { sealAbove } from '../cluster/clocks/ballot-ceiling.ts';
 import type { PlacedTopology } from '../cluster/topology/topology.ts';
@@ -18,7 +19,9 @@ export interface PromisesDependencies extends Uses<'failures' | 'hlc'> {
 }
 
 interface Held {
+  /** The number of its range, after so many `splits`. */
   readonly range: number;
+  readonly splits: number;
   ballot: Ballot;
   /** The highest promise that a reply has named. */
   answered: Ballot | undefined;
@@ -73,7 +76,9 @@ export class Promises {
     const name = nameOfKey(recordKey);
     const held = this.#held.get(name);
     if (held !== undefined) return void (held.ballot = ballot);
-    this.#held.set(name, { range: numberOfRange(recordKey), ballot, answered: undefined });
+    const partitioning = partitioningOf(this.#dependencies.topology().state);
+    const range = numberOfRange(partitioning.renumbered(recordKey));
+    this.#held.set(name, { range, splits: partitioning.splits, ballot, answered: undefined });
     this.#bytes += overheadBytes + name.length;
     if (this.#bytes <= this.#maxBytes || this.#isSealing) return;
     this.#isSealing = true;
@@ -99,13 +104,18 @@ export class Promises {
   async #sealOlderHalf(): Promise<void> {
     const oldest = [...this.#held].slice(0, Math.ceil(this.#held.size / 2));
     const highest = new Map<number, number>();
-    for (const [, { range, ballot }] of oldest) highest.set(range, Math.max(highest.get(range) ?? 0, ballot.counter));
+    const partitioning = partitioningOf(this.#dependencies.topology().state);
+    const rangesOf = ({ range, splits }: Held): number[] =>
+      partitioning.partsOf(rangeNumbered(range), splits).map(numberOfRange);
+    for (const [, held] of oldest) {
+      for (const range of rangesOf(held)) highest.set(range, Math.max(highest.get(range) ?? 0, held.ballot.counter));
+    }
     const seal = async ([range, counter]: [number, number]): Promise<void> => {
       if (!(await this.#seal(rangeNumbered(range), counter))) highest.delete(range);
     };
     await Promise.all([...highest].map(seal));
     for (const [name, held] of oldest) {
-      const isSealed = held.ballot.counter <= (highest.get(held.range) ?? -1);
+      const isSealed = rangesOf(held).every((range) => held.ballot.counter <= (highest.get(range) ?? -1));
       if (isSealed && this.#held.get(name) === held) this.#drop(name);
     }
   }

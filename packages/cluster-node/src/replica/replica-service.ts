@@ -1,13 +1,17 @@
 /** Serves the reads, writes, votes and scans that coordinators send to an owner. */
 import type { RegisterValue, ReplicaReadReply } from '@kv/wire';
 import type { Uses } from '../base/basics.ts';
+import { partitioningOf } from '../base/partitioning.ts';
 import { isRecordMeta } from '../base/record.ts';
 import { refusal } from '../base/refusals.ts';
 import { atOwner, type Reply, type Requirements } from '../cluster/calls/handler.ts';
 import type { Service } from '../cluster/service.ts';
+import type { TopologyStore } from '../cluster/topology/topology-store.ts';
 import type { AcceptorStore } from './acceptor-store.ts';
 import { dotActorRecord } from './dot-actor.ts';
+import type { Deletions } from './ranges/deletions.ts';
 import type { IncomingRanges } from './ranges/incoming-ranges.ts';
+import type { EraserParts } from './ranges/leftovers.ts';
 import type { Watermarks } from './ranges/watermarks.ts';
 import { readManyHandler } from './read-many.ts';
 import type { Replica } from './replica.ts';
@@ -15,10 +19,13 @@ import { replyWithRead } from './reply-with-read.ts';
 import { refusalOf } from './request-checks.ts';
 import { type ScanHandlerParts, scanHandlers } from './scan-handlers.ts';
 
-interface ReplicaServiceParts extends ScanHandlerParts, Uses<'dotActor'> {
+interface ReplicaServiceParts extends EraserParts, ScanHandlerParts, Uses<'dotActor'> {
   readonly acceptors: AcceptorStore;
+  readonly deletions: Deletions;
+  readonly expiries: Deletions;
   readonly replica: Replica;
   readonly incomingRanges: IncomingRanges;
+  readonly store: TopologyStore;
   readonly watermarks: Watermarks;
 }
 
@@ -28,7 +35,8 @@ const intactEventual: Requirements = { ...eventual, needsIntact: true };
 const intactStrong: Requirements = { ...strong, needsIntact: true };
 
 export function replicaService(parts: ReplicaServiceParts): Service {
-  const { acceptors, dotActor, replica, incomingRanges, trees, watermarks } = parts;
+  const { acceptors, deletions, dotActor, expiries, losses, replica, incomingRanges, store, trees, watermarks } = parts;
+  let partitioning = partitioningOf(store.current.state);
   return {
     handlers: {
       'replica-write': {
@@ -79,7 +87,16 @@ export function replicaService(parts: ReplicaServiceParts): Service {
       },
       ...scanHandlers(parts),
     },
+    tick: () => void incomingRanges.leftovers.eraseAll(parts, () => store.hasStored(store.current.epoch)),
     onTopology(current, changed) {
+      const { splits } = partitioning;
+      partitioning = partitioningOf(current.state);
+      if (partitioning.splits !== splits) {
+        // The builds of the new trees note the deletions again.
+        deletions.split(() => []);
+        expiries.split((range) => partitioning.partsOf(range, splits));
+        losses.follow(current);
+      }
       trees.onTopology(current, changed);
       watermarks.follow(current);
     },

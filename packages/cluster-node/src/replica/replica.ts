@@ -18,10 +18,12 @@ import {
   type Want,
 } from '@kv/wire';
 import type { Uses } from '../base/basics.ts';
+import { partitioningOf } from '../base/partitioning.ts';
 import type { KeyLookup } from '../base/range.ts';
 import { isDeletion, type StoredRecord } from '../base/record.ts';
 import type { WriteFailure } from '../base/storage-failures.ts';
 import { maxDeadlineMs } from '../base/time-to-live.ts';
+import type { PlacedTopology } from '../cluster/topology/topology.ts';
 import type { Deletions } from './ranges/deletions.ts';
 import { versionedRecords } from './ranges/range-records.ts';
 import { belowWatermark, refusedUpTo, type Watermarks } from './ranges/watermarks.ts';
@@ -32,6 +34,7 @@ import { Declined, emptyOffer, type Offer, type RecordWrite, writeRecord } from 
 interface ReplicaParts extends Uses<'counters' | 'engine' | 'failures' | 'hlc'> {
   readonly deletions: Deletions;
   readonly strategies: { readonly decide: Decide; readonly siblings: SiblingStrategies };
+  readonly topology: () => PlacedTopology;
   readonly trees: RangeTrees;
   readonly watermarks: Watermarks;
 }
@@ -139,9 +142,10 @@ export class Replica {
 
   /** Fails with a StorageError if the record is damaged, or its read was dropped. */
   read(recordKey: KeyLookup, want: Want): MaybePromise<ReplicaReadReply> {
-    const { counters, engine } = this.#parts;
+    const { counters, engine, topology } = this.#parts;
     counters.replicaReads += 1;
-    const dataKey = encodeDataKey(recordKey.partition, recordKey.keyspaceId, recordKey.key);
+    const { partition, keyspaceId, key } = partitioningOf(topology().state).inBucket(recordKey);
+    const dataKey = encodeDataKey(partition, keyspaceId, key);
     if (want === 'version') {
       const known = engine.readMeta(dataKey, undefined, recordKey);
       return known instanceof Promise ? known.then((read) => this.#versionReply(read)) : this.#versionReply(known);

@@ -13,6 +13,7 @@ import {
 } from '@kv/wire';
 import type { Uses } from '../base/basics.ts';
 import { kindOf } from '../base/keyspace-kind.ts';
+import { partitioningOf } from '../base/partitioning.ts';
 import type { Range } from '../base/range.ts';
 import { isRecordMeta } from '../base/record.ts';
 import { refusal } from '../base/refusals.ts';
@@ -60,23 +61,24 @@ export function refusalOf(
   const invalid =
     from === undefined || isForReceiver ? undefined : validate(parts, topology, keyspace, message, needed);
   if (invalid !== undefined) return invalid;
-  if (needed.needsIntact && !isRepair && isLost(parts.losses, range, keyspace, message)) return lostRefusal;
+  if (needed.needsIntact && !isRepair && isLost(parts, range, keyspace, message)) return lostRefusal;
   const isGroup = message.type === 'group-scan' || message.type === 'group-compare';
   return isGroup ? refusalOfOthers(parts, keyspace, message, epoch) : undefined;
 }
 
 /** A group is served whole or not at all. Only its first range can make the request wait for a handover. */
 function refusalOfOthers(
-  { losses, ownership }: RequestCheckParts,
+  parts: RequestCheckParts,
   keyspace: TopologyKeyspace,
   message: GroupScan | GroupCompare,
   epoch: number,
 ): Refusal | undefined {
+  const { ownership } = parts;
   for (const partition of message.others) {
     const range = { partition, keyspaceId: keyspace.id };
     const code = ownership.refusal(range, epoch)?.code ?? (ownership.owns(range) ? undefined : 'NOT_AN_OWNER');
     if (code !== undefined) return refusal(code, `this member does not serve partition ${partition} now`);
-    if (isLost(losses, range, keyspace, message)) return lostRefusal;
+    if (isLost(parts, range, keyspace, message)) return lostRefusal;
   }
   return undefined;
 }
@@ -106,9 +108,17 @@ function validate(
   return undefined;
 }
 
-function isLost(losses: Losses, range: Range, keyspace: TopologyKeyspace, message: RangeMessage): boolean {
+function isLost(
+  { losses, topology }: RequestCheckParts,
+  range: Range,
+  keyspace: TopologyKeyspace,
+  message: RangeMessage,
+): boolean {
   const { partition, keyspaceId } = range;
   if ('key' in message) return losses.covers({ partition, keyspaceId, key: message.key });
   if (!('prefix' in message) || losses.of(range).length === 0) return false;
-  return losses.meets(range, storageRange(range, message, recordsIn(keyspace)));
+  return losses.meets(
+    range,
+    storageRange(partitioningOf(topology().state).inBucket(range), message, recordsIn(keyspace)),
+  );
 }

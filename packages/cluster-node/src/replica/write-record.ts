@@ -3,8 +3,10 @@ import { compareKeys } from '@kv/anti-entropy';
 import type { ApplyOptions, Decide, Offered, StorageEngine } from '@kv/lsm-storage/core';
 import type { Refusal } from '@kv/wire';
 import type { Uses } from '../base/basics.ts';
+import { partitioningOf } from '../base/partitioning.ts';
 import type { RecordKey } from '../base/range.ts';
 import type { WriteFailure } from '../base/storage-failures.ts';
+import type { PlacedTopology } from '../cluster/topology/topology.ts';
 import type { Journals } from './watch/journals.ts';
 import type { KeySignals } from './watch/key-signals.ts';
 import { signalOf } from './watch/signal-of.ts';
@@ -20,6 +22,7 @@ interface WriterParts extends Uses<'failures'> {
   readonly journals?: Pick<Journals, 'of'>;
   readonly keySignals?: Pick<KeySignals, 'written'>;
   readonly sizes?: Pick<KeyspaceSizes, 'created'>;
+  readonly topology: () => PlacedTopology;
   readonly trees: RangeTrees;
   readonly engine: Pick<StorageEngine, 'apply'>;
 }
@@ -58,11 +61,13 @@ export class Declined extends Error {
 }
 
 export function writeRecord(
-  { deletions, engine, failures, journals, keySignals, sizes, trees }: WriterParts,
+  { deletions, engine, failures, journals, keySignals, sizes, topology, trees }: WriterParts,
   records: RangeRecords,
-  recordKey: RecordKey,
+  requested: RecordKey,
   { offer, decide, read, written, failed, declined }: RecordWrite,
 ): void {
+  const partitioning = partitioningOf(topology().state);
+  const recordKey = partitioning.renumbered(requested);
   const tree = trees.of(recordKey);
   let change: VersionChange | undefined;
   let note: WriteNote = false;
@@ -118,7 +123,7 @@ export function writeRecord(
     },
   };
   engine
-    .apply(records.storageKey(recordKey, recordKey.key), offer, decideAndNote, options ?? read)
+    .apply(records.storageKey(partitioning.inBucket(recordKey), recordKey.key), offer, decideAndNote, options ?? read)
     .then(applied, notApplied);
 }
 

@@ -13,7 +13,8 @@ export async function strayRecords(cluster: TestCluster, turn: () => Promise<voi
     const engine = await StorageEngine.open({ fileSystem, manifest, jobs: inlineJobs, codec: noCodec, clock });
     for (const { key } of engine.scan()) {
       if (key[0] !== storageKinds.data && key[0] !== storageKinds.acceptor) continue;
-      const { partition, keyspaceId } = key[0] === storageKinds.data ? decodeDataKey(key) : decodeAcceptorKey(key);
+      const { keyspaceId, key: ofUser } = key[0] === storageKinds.data ? decodeDataKey(key) : decodeAcceptorKey(key);
+      const partition = topology?.partitionOf(ofUser) ?? 0;
       const keyspace = topology?.keyspaceById(keyspaceId);
       const isOwned = keyspace !== undefined && topology?.owners(keyspace, partition).includes(id) === true;
       if (!isOwned) strays.push(`${keyspace?.name} ${partition} at ${id}`);

@@ -98,6 +98,10 @@ export class TestCluster {
     return this.#until((done) => running(at).changeKeyspace({ change, timeoutMs: 5000 }, done));
   }
 
+  split(at: TestMember, partitions: number): Promise<TopologyChangeResult> {
+    return this.#until((done) => running(at).split(partitions, 5000, done));
+  }
+
   /** Adds a member through the first running one. The new member receives its ranges in the background. */
   async addMember({
     name,
@@ -124,7 +128,9 @@ export class TestCluster {
   /** Opens the member's folder; it does nothing before `start`. */
   async open(member: TestMember, more: Partial<ClusterNodeConfig> = {}): Promise<ClusterNode> {
     member.fatal = undefined;
-    const config = { nodeId: member.id, address: member.address, options: this.#settings.options };
+    // With their few partitions, most test clusters would split at the first join.
+    const options = { splitBelowCopies: 0, ...this.#settings.options };
+    const config = { nodeId: member.id, address: member.address, options };
     const topology = member.joined ?? this.topology;
     member.node = await ClusterNode.open(
       this.#portsOf(member),

@@ -1,7 +1,7 @@
 /** The parts of a topology that only members get. The bundle of the client has an empty table in place of this module. */
 import { list, struct } from '../layout/composites.ts';
 import type { Layout } from '../layout/layout.ts';
-import { u32, u48, u64 } from '../layout/scalars.ts';
+import { u32, u48, u64, u8 } from '../layout/scalars.ts';
 import { accessEntries, type AccessEntry } from './access.ts';
 import { type HealingPart, healingPart } from './healing.ts';
 
@@ -19,6 +19,11 @@ export interface RequiredFeatures {
   readonly features: number;
 }
 
+export interface Splits {
+  /** How often the partitions have doubled since the founding, 1 to 16. */
+  readonly times: number;
+}
+
 type Tagged<Part> = readonly [tag: number, Layout<Part>];
 
 /** The other tags are in `topology-parts.ts`. */
@@ -27,9 +32,11 @@ export const memberParts: {
   readonly required: Tagged<RequiredFeatures>;
   readonly renames: Tagged<readonly KeyspaceRename[]>;
   readonly healing: Tagged<HealingPart>;
+  readonly splits: Tagged<Splits>;
 } = {
   access: [1, accessEntries],
   required: [4, struct<RequiredFeatures>({ features: u32 })],
   renames: [5, list(struct<KeyspaceRename>({ keyspaceId: u32, epoch: u64, atMs: u48 }), 1024)],
   healing: [6, healingPart],
+  splits: [7, struct<Splits>({ times: u8 })],
 };

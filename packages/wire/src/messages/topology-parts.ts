@@ -13,7 +13,7 @@ import type { AccessEntry } from './access.ts';
 import { type KeyspaceJournal, keyspaceJournals } from './prefix-watch.ts';
 import { type Elastic, elastic } from './elastic.ts';
 import type { HealingPart } from './healing.ts';
-import { type KeyspaceRename, memberParts, type RequiredFeatures } from './member-parts.ts';
+import { type KeyspaceRename, memberParts, type RequiredFeatures, type Splits } from './member-parts.ts';
 
 export interface TopologyParts {
   /** Absent until the first token is created. At most 256. */
@@ -28,6 +28,8 @@ export interface TopologyParts {
   readonly healing?: HealingPart | undefined;
   /** Absent while no keyspace has been renamed. */
   readonly renames?: readonly KeyspaceRename[] | undefined;
+  /** Absent until the partitions split for the first time. */
+  readonly splits?: Splits | undefined;
 }
 
 type PartLayouts = {

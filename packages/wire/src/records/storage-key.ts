@@ -1,7 +1,7 @@
 /**
  * The keys of a node's storage engine. Byte order puts all records of one keyspace in one partition side by side, so
  * that streaming, hashing and dropping them are range operations. A persistent format, drawn in
- * docs/formats/storage-key.md:
+ * docs/formats/storage-key.md. Once partitions have split, the partition in a key is that of the founding.
  *
  *   u8 kind · u16 partition · u32 keyspace id · [in hints: 16 bytes intended owner] · user key (1 to 4096 bytes)
  */
@@ -26,6 +26,7 @@ export const storageKinds = {
   loss: 6,
   taking: 7,
   journal: 8,
+  leftover: 9,
 } as const;
 
 export interface DataKey {
@@ -216,7 +217,12 @@ function allOf(kind: number): KeyRange {
   return { gte: Uint8Array.of(kind), lt: Uint8Array.of(kind + 1) };
 }
 
-function encodeKey(kind: number, partition: number, keyspaceId: number, key: Uint8Array): Uint8Array<ArrayBuffer> {
+export function encodeKey(
+  kind: number,
+  partition: number,
+  keyspaceId: number,
+  key: Uint8Array,
+): Uint8Array<ArrayBuffer> {
   checkedLength(key.length);
   return written((writer) => {
     prefix.write(writer, { kind, partition, keyspaceId });
@@ -224,7 +230,7 @@ function encodeKey(kind: number, partition: number, keyspaceId: number, key: Uin
   });
 }
 
-function decodeKey(needed: number, storageKey: Uint8Array): DataKey {
+export function decodeKey(needed: number, storageKey: Uint8Array): DataKey {
   const kind = storageKey[0];
   if (kind !== needed) throw malformed(`needed a storage key of kind ${needed}, got kind ${kind}`);
   const isShort = checkedLength(storageKey.length - prefix.minSize) <= 64;
@@ -235,7 +241,7 @@ function decodeKey(needed: number, storageKey: Uint8Array): DataKey {
   };
 }
 
-function rangeOf(kind: number, partition: number, keyspaceId: number): KeyRange {
+export function rangeOf(kind: number, partition: number, keyspaceId: number): KeyRange {
   const gte = encode(prefix, { kind, partition, keyspaceId });
   return { gte, lt: successor(gte) };
 }

@@ -28,11 +28,12 @@ import {
   type ScanPosition,
   type Store,
 } from '@kv/resp';
-import { type AtomicPart, type ChangeCondition, decodeScanCursor, encodeScanCursor, scanFilter } from '@kv/wire';
+import { type AtomicPart, type ChangeCondition } from '@kv/wire';
 import type { Tenant } from '@kv/wire/internal';
 import { openKeyspace } from './open-keyspace.ts';
 import { refuse, unavailable, unknownOutcome } from './refusals.ts';
 import { ask, changeOnce, retry, tryTimeoutMs as timeoutMs } from './retries.ts';
+import { cursorAt, positionOf } from './scan-position.ts';
 
 export type RedisMember = Pick<
   ClusterNode,
@@ -123,18 +124,15 @@ export class KeyspaceStore implements Store<Version> {
     const { keyspace } = this;
     const keyspaceId = entrance.topology.keyspace(keyspace)?.id;
     if (keyspaceId === undefined) return { keys: [], next: undefined };
-    const after = from?.after && { after: from.after };
-    const cursor =
-      from && encodeScanCursor({ keyspaceId, filter: scanFilter({ prefix }), partition: from.shard, ...after });
+    const cursor = from && cursorAt(from, keyspaceId, prefix);
     const request = { keyspace, prefix, cursor, limit, values: false, tenant };
     return retry(async () => {
       const page = await ask<ScanResult>((done) => entrance.scan(undefined, request, done));
       if (page.outcome !== 'page') return unavailable(page.outcome);
-      const next = page.cursor && decodeScanCursor(page.cursor);
       return {
         keys: page.entries.map(({ key }) => key),
         contentTypes: page.entries.map(({ contentType }) => contentType),
-        next: next && { shard: next.partition, after: next.after },
+        next: page.cursor && positionOf(page.cursor, page.cursorSplits),
       };
     }, retryUntil);
   }

@@ -170,6 +170,7 @@ function featuresToRead(state: TopologyState): number {
     (hasParts(state) ? features.elastic : 0) |
     (hasCentres ? features.centres : 0) |
     (state.healing === undefined ? 0 : features.release4) |
+    (state.splits === undefined ? 0 : features.release4) |
     (state.required?.features ?? 0)
   );
 }

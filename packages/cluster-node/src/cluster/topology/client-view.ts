@@ -17,6 +17,7 @@ export function clientView({
   required: ___,
   healing: ____,
   renames: _renames,
+  splits: _splits,
   ...state
 }: TopologyState): TopologyState {
   if (elastic === undefined || elastic.ringBefore.length === 0) return state;

@@ -70,9 +70,10 @@ export function countSharing(state: TopologyState): number {
   return stayingOwners(state, () => true).filter(({ weight }) => weight > 0).length;
 }
 
-/** How many more members can join and get a share: each needs a partition. */
-export function countVacancies(state: TopologyState): number {
-  return Math.max(0, Math.min(maxMembers - state.members.length, state.partitions - countSharing(state)));
+/** How many more members can join and get a share: each needs a partition, unless these can split. */
+export function countVacancies(state: TopologyState, maySplit = false): number {
+  const partitions = maySplit ? Number.POSITIVE_INFINITY : state.partitions;
+  return Math.max(0, Math.min(maxMembers - state.members.length, partitions - countSharing(state)));
 }
 
 /**

@@ -13,6 +13,7 @@ import {
   type TopologyState,
 } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
+import { countBuckets } from '../../base/partitioning.ts';
 import { deleteRanges } from '../../base/range.ts';
 import { firstTopology } from './first-topology.ts';
 import { endedJournals } from './journal-settings.ts';
@@ -37,6 +38,8 @@ export class TopologyStore {
   /** The operations of a topology write that a full disk refused. It is `undefined` if there is nothing to retry. */
   #pending: BatchOperation[] | undefined;
   #storedEpoch: number;
+  /** The epoch with which this member has learnt of the last split, or 0. */
+  #splitEpoch = 0;
 
   /** @param state the stored topology */
   constructor(parts: TopologyStoreParts, state: TopologyState) {
@@ -58,6 +61,7 @@ export class TopologyStore {
     const before = this.#current;
     if (state.clusterId !== before.state.clusterId || state.epoch <= before.epoch) return;
     this.#current = new RingTopology(withFixedShape(state), before);
+    if (state.partitions !== before.state.partitions) this.#splitEpoch = state.epoch;
     this.#store([...(this.#pending ?? []), ...this.#erasedSince(before)]);
     this.onChange?.(this.#current, this.#current.changedSince(before));
   }
@@ -67,7 +71,7 @@ export class TopologyStore {
     const current = this.#current;
     if (current.member(this.#parts.self) === undefined) return [];
     const dropped = before.state.keyspaces.filter(({ id }) => current.keyspaceById(id) === undefined);
-    const ranges = dropped.flatMap(({ id }) => keyspaceRanges(current.state.partitions, id));
+    const ranges = dropped.flatMap(({ id }) => keyspaceRanges(countBuckets(current.state), id));
     const journals = endedJournals(before.state, current.state).map(journalRange);
     return [...deleteRanges([...ranges, ...journals]), ...this.#parts.incomingRanges.between(before, current)];
   }
@@ -80,6 +84,11 @@ export class TopologyStore {
   /** True if this epoch or a later one is durable. */
   hasStored(epoch: number): boolean {
     return epoch <= this.#storedEpoch;
+  }
+
+  /** True if a restart would find the present number of partitions. */
+  get hasStoredSplits(): boolean {
+    return this.hasStored(this.#splitEpoch);
   }
 
   /**
@@ -138,6 +147,7 @@ function withFixedShape(state: TopologyState): Required<TopologyState> {
     required,
     healing,
     renames: state.renames,
+    splits: state.splits,
   };
 }
 

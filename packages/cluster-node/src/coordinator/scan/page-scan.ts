@@ -4,12 +4,13 @@
  * point.
  */
 import { LatencyTracker, noRepairs } from '@kv/quorum';
-import { crc32, defaultFounding, encodeScanCursor, features, type FramePool } from '@kv/wire';
+import { crc32, defaultFounding, features, type FramePool } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { countPage } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
 import { kindOf } from '../../base/keyspace-kind.ts';
 import { maxTimeoutMs } from '../../base/options.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import { refuseQuorum } from '../request/request-checks.ts';
 import { PartitionPlans } from '../request/request-plan.ts';
@@ -129,7 +130,7 @@ export class Scanner {
         }
         const failure = await walk.step();
         if (failure === undefined) continue;
-        if (!page.hasProgressed) return failure;
+        if (!page.hasProgressed && !this.#hasSplit(page)) return failure;
         break;
       }
     } catch (error) {
@@ -137,15 +138,17 @@ export class Scanner {
       // The topology has changed so that the scan cannot continue. The next request gets the error.
       const { epoch } = topology();
       const receipt = { mode: 'strict', epoch, needed: 0, got: 0, replicas: [], repairs: noRepairs } as const;
-      if (!page.hasProgressed) return { outcome: 'unavailable', receipt };
+      if (!page.hasProgressed && !this.#hasSplit(page)) return { outcome: 'unavailable', receipt };
     }
-    const { entries, partition, after, request } = page;
-    if (walk.isOver) return { outcome: 'page', entries };
-    const position = { keyspaceId: request.keyspace.id, filter: request.filter, partition };
-    return {
-      outcome: 'page',
-      entries,
-      cursor: encodeScanCursor(after === undefined ? position : { ...position, after }),
-    };
+    return pageOf(page, walk.isOver);
   }
+
+  /** A split renumbers the partitions of a page. The page then ends where it is, even if it is empty. */
+  #hasSplit({ request }: Page): boolean {
+    return partitioningOf(this.#parts.topology().state) !== request.partitioning;
+  }
+}
+
+function pageOf({ entries, partition, after, request }: Page, isOver: boolean): PageResult {
+  return { outcome: 'page', entries, ...request.cursorAt(isOver ? undefined : { partition, after }) };
 }

@@ -3,6 +3,7 @@ import { hashTag } from '@kv/hash-ring';
 import type { ReadFailure, Receipt } from '@kv/quorum';
 import {
   decodeScanCursor,
+  encodeScanCursor,
   type KeyLimits,
   maxScanEntries,
   narrowBounds,
@@ -14,6 +15,7 @@ import {
   WireError,
 } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
+import { type Partitioning, partitioningOf } from '../../base/partitioning.ts';
 import type { FoundValue, GetRequest } from '../../base/requests.ts';
 import type { Topology } from '../../cluster/topology/topology.ts';
 import { checkKey, maxKeyBytes } from '../request/request-checks.ts';
@@ -59,6 +61,8 @@ interface ScanPage<Entry> {
   readonly entries: readonly Entry[];
   /** The position of the next page. Absent on the last page. */
   readonly cursor?: Uint8Array;
+  /** How often the partitions had split when the cursor's partition was numbered. Absent if never. */
+  readonly cursorSplits?: number;
 }
 
 /** Nothing could be read. The receipt is that of the partitions at which the scan failed. */
@@ -69,13 +73,24 @@ export interface ScanFailure {
 
 export type ScanResult<Entry = ScanEntry> = ScanPage<Entry> | ScanFailure;
 
+type Position = Pick<ScanPlan, 'partition' | 'after'>;
+/** `splits` says in which numbering the partition is given. */
+type NumberedPosition = Position & { readonly splits: number };
+type NextPage = Pick<ScanPage<never>, 'cursor' | 'cursorSplits'>;
+
 /** A validated scan request. */
 export interface ScanPlan {
   readonly keyspace: TopologyKeyspace;
   readonly bounds: ScanBounds;
+  /** The order of this page. It is ascending if a scan without an order finishes a partition that has split. */
   readonly order: ScanOrder | undefined;
-  /** For the next cursor. */
-  readonly filter: number;
+  /** The numbering of the partitions. The page ends at a split. */
+  readonly partitioning: Partitioning;
+  /**
+   * Returns the cursor of the next page, or undefined at the end of the scan.
+   * @param reached undefined if the page has reached `end`
+   */
+  readonly cursorAt: (reached: Position | undefined) => NextPage | undefined;
   readonly limit: number;
   /** True if the page includes values. */
   readonly values: boolean;
@@ -88,6 +103,7 @@ export interface ScanPlan {
 }
 
 const defaultLimit = 100;
+const maxSplits = 16;
 
 /** Ties cursors to one founding of one cluster. Another founding may have the same keyspace ids, with other keys and partitions. */
 export interface CursorOrigin {
@@ -97,7 +113,7 @@ export interface CursorOrigin {
   readonly isWritten: boolean;
 }
 
-/** @throws RequestError UNKNOWN_KEYSPACE, KEY_EMPTY, KEY_TOO_LONG, INVALID_LIMIT, INVALID_CURSOR */
+/** @throws RequestError UNKNOWN_KEYSPACE, KEY_EMPTY, KEY_TOO_LONG, INVALID_LIMIT, INVALID_CURSOR, NOT_READY */
 export function planScan(topology: Topology, request: ScanRequest, origin: CursorOrigin): ScanPlan {
   const { limit = defaultLimit, values = true, settled = false, cursor, order } = request;
   const keyspace = knownKeyspace(topology, request.keyspace);
@@ -109,13 +125,44 @@ export function planScan(topology: Topology, request: ScanRequest, origin: Curso
   const tied = (plain ^ origin.checksum) >>> 0;
   const filter = origin.isWritten ? tied : plain;
   const [first, end] = partitionsOf(topology, bounds.prefix);
-  const from: Pick<ScanCursor, 'partition' | 'after'> =
-    cursor === undefined ? { partition: first } : readCursor(cursor, keyspace, [plain, tied]);
-  if (from.partition < first || from.partition >= (order === undefined ? end : first + 1)) {
-    const found = `the cursor names partition ${from.partition}, which is not in this scan`;
-    throw new RequestError('INVALID_CURSOR', `${found}: begin without it`);
+  const partitioning = partitioningOf(topology.state);
+  const { splits } = partitioning;
+  const from: NumberedPosition =
+    cursor === undefined ? { partition: first, after: undefined, splits } : readCursor(cursor, keyspace, [plain, tied]);
+  const [partition, behind] = presentPartitions(from, splits, [first, order === undefined ? end : first + 1]);
+  const encode = (at: Position, numbering: number): NextPage => {
+    const position = { keyspaceId: keyspace.id, filter: (filter ^ numbering) >>> 0, partition: at.partition };
+    const bytes = encodeScanCursor(at.after === undefined ? position : { ...position, after: at.after });
+    return numbering === 0 ? { cursor: bytes } : { cursor: bytes, cursorSplits: numbering };
+  };
+  const plan = { keyspace, bounds, order, partitioning, limit, values, settled, partition, after: from.after, end };
+  if (from.after === undefined || behind - partition === 1) {
+    return { ...plan, cursorAt: (reached) => reached && encode(reached, splits) };
   }
-  return { keyspace, bounds, order, filter, limit, values, settled, partition: from.partition, after: from.after, end };
+  // The scan has passed the keys up to `after` in all parts of the cursor's partition. So it reads them on as one.
+  const cursorAt = (reached: Position | undefined): NextPage | undefined => {
+    if (reached !== undefined) return encode({ partition: from.partition, after: reached.after }, from.splits);
+    return behind < end ? encode({ partition: behind, after: undefined }, splits) : undefined;
+  };
+  return { ...plan, order: 'ascending', end: behind, cursorAt };
+}
+
+/**
+ * Returns the partitions that have come of the cursor's, as far as they are among the `allowed` ones. Both are
+ * half-open intervals.
+ */
+function presentPartitions(
+  { partition, splits: then }: NumberedPosition,
+  splits: number,
+  allowed: readonly [number, number],
+): readonly [number, number] {
+  if (then > splits)
+    throw new RequestError('NOT_READY', 'the cursor is from after a split that this member does not know yet');
+  const parts = 2 ** (splits - then);
+  const [first, end] = [Math.max(allowed[0], partition * parts), Math.min(allowed[1], (partition + 1) * parts)];
+  if (first < end) return [first, end];
+  const found = `the cursor names partition ${partition}, which is not in this scan`;
+  throw new RequestError('INVALID_CURSOR', `${found}: begin without it`);
 }
 
 function boundsOf({ prefix = new Uint8Array(0), gt, gte, lt, lte }: ScanRequest): ScanBounds {
@@ -135,7 +182,7 @@ function partitionsOf(topology: Topology, prefix: Uint8Array): readonly [number,
   return [partition, partition + 1];
 }
 
-function readCursor(bytes: Uint8Array, { id, name }: TopologyKeyspace, filters: readonly number[]): ScanCursor {
+function readCursor(bytes: Uint8Array, { id, name }: TopologyKeyspace, filters: readonly number[]): NumberedPosition {
   let cursor: ScanCursor;
   try {
     cursor = decodeScanCursor(bytes);
@@ -147,7 +194,9 @@ function readCursor(bytes: Uint8Array, { id, name }: TopologyKeyspace, filters: 
     const found = `the keyspace with id ${cursor.keyspaceId}, not to ${name} (id ${id})`;
     throw new RequestError('INVALID_CURSOR', `the cursor belongs to ${found}: begin without it`);
   }
-  if (filters.includes(cursor.filter)) return cursor;
+  // The number of splits is mixed into the filter, because released clients read cursors and accept no other layout.
+  const splits = filters.map((filter) => (filter ^ cursor.filter) >>> 0).find((rest) => rest <= maxSplits);
+  if (splits !== undefined) return { partition: cursor.partition, after: cursor.after, splits };
   const found = 'the cursor belongs to a scan with another prefix, range or order, or to another cluster';
   throw new RequestError('INVALID_CURSOR', `${found}: pass the same ones, or begin without it`);
 }

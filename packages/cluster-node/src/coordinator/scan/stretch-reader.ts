@@ -2,6 +2,7 @@
 import type { ReplicaPlan } from '@kv/quorum';
 import { type GroupScan, maxScanEntries, narrowBounds, type ReplicaScan, type TopologyKeyspace } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { maxScannedValueBytes } from '../../replica/scan/replica-scanner.ts';
 import { knownKeyspace, type PartitionPlans } from '../request/request-plan.ts';
@@ -27,7 +28,7 @@ export const maxGroupsAtOnce = 256;
  */
 const deadByStepMs = 10_000;
 
-/** The methods throw RequestError if the keyspace was dropped, or now has too few replicas. */
+/** The methods throw RequestError if the keyspace was dropped or now has too few replicas, or the partitions have split. */
 export class StretchReader {
   readonly #parts: StretchReaderParts;
   readonly #page: PageRequest;
@@ -90,7 +91,10 @@ export class StretchReader {
   }
 
   get #keyspace(): TopologyKeyspace {
-    return knownKeyspace(this.#parts.topology(), this.#page.keyspace.id);
+    const topology = this.#parts.topology();
+    if (partitioningOf(topology.state) === this.#page.partitioning)
+      return knownKeyspace(topology, this.#page.keyspace.id);
+    throw new RequestError('NOT_READY', 'the partitions have split since the page began');
   }
 
   #wanted(

@@ -84,6 +84,20 @@ export class Deletions {
     return this.#barePromises.has(numberOfRange(range));
   }
 
+  /** Follows a split: each half may hold any of the range's records, and gets half of their number. */
+  split(partsOf: (range: Range) => readonly Range[]): void {
+    const before = [...this.#ranges.values()];
+    this.#ranges.clear();
+    this.#barePromises.clear();
+    for (const { range: whole, earliestMs, count, sample } of before) {
+      const parts = partsOf(whole);
+      const share = Math.ceil(count / parts.length);
+      for (const range of parts) {
+        this.#ranges.set(numberOfRange(range), { range, earliestMs, count: share, sample: sample.slice(0, share) });
+      }
+    }
+  }
+
   /** Forgets ranges of which this member has no copy. */
   retain(hasCopy: (range: Range) => boolean): void {
     for (const range of this.ranges) if (!hasCopy(range)) this.forget(range);

@@ -5,19 +5,26 @@
  */
 import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
 import {
+  acceptorRange,
   copyRanges,
-  decodeIncomingRangeKey,
+  dataRange,
   decodeIncomingRangeRecord,
-  encodeIncomingRangeKey,
   encodeIncomingRangeRecord,
   type IncomingRangeRecord,
   incomingRangeRecords,
 } from '@kv/wire';
+import { decodeRangeKey, encodeRangeKey } from '@kv/wire/internal';
+import { partitioningOf } from '../../base/partitioning.ts';
 import { deleteRanges, numberOfRange, type Range, rangeNumbered } from '../../base/range.ts';
+import { rangesIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import { Leftovers } from './leftovers.ts';
 
 export class IncomingRanges {
+  /** The erased copies whose records are not all gone yet. */
+  readonly leftovers: Leftovers;
   readonly #engine: StorageEngine;
+  readonly #topology: (() => PlacedTopology) | undefined;
   readonly #self: string;
   readonly #records = new Map<number, IncomingRangeRecord>();
   /** The ranges whose record is being written. */
@@ -25,17 +32,22 @@ export class IncomingRanges {
   /** Callbacks that wait until the handover of a range is complete. */
   readonly #waiting = new Set<{ readonly number: number; readonly done: () => void }>();
 
-  /** Loads the stored records. Construct it before the first write. */
-  constructor(engine: StorageEngine, self: string) {
+  /**
+   * Loads the stored records. Construct it before the first write.
+   * @param topology needed once partitions have split
+   */
+  constructor(engine: StorageEngine, self: string, topology?: () => PlacedTopology) {
+    this.leftovers = new Leftovers(engine);
+    this.#topology = topology;
     this.#engine = engine;
     this.#self = self;
     for (const { key, value } of engine.scan(incomingRangeRecords)) {
       if (value !== undefined)
-        this.#records.set(numberOfRange(decodeIncomingRangeKey(key)), decodeIncomingRangeRecord(value));
+        this.#records.set(numberOfRange(decodeRangeKey('taking', key)), decodeIncomingRangeRecord(value));
     }
   }
 
-  /** Returns `undefined` if this member has had the range since the cluster was created, or does not have it. */
+  /** Returns `undefined` if this member has had the range since the founding or the last split, or does not have it. */
   of(range: Range): IncomingRangeRecord | undefined {
     return this.#records.size === 0 ? undefined : this.#records.get(numberOfRange(range));
   }
@@ -53,6 +65,7 @@ export class IncomingRanges {
 
   /** Returns the operations to include in the write that stores the epoch `after`. */
   between(before: PlacedTopology, after: PlacedTopology): BatchOperation[] {
+    if (partitioningOf(before.state) !== partitioningOf(after.state)) return this.#acrossSplit(before, after);
     const moving = [before, after].flatMap(({ state }) => state.elastic?.moving ?? []);
     const ranges = new Map(moving.map((move) => [numberOfRange(move), move]));
     return [...ranges].flatMap(([number, { partition, keyspaceId }]) => {
@@ -67,8 +80,47 @@ export class IncomingRanges {
       if (step?.to === this.#self) return this.of(range)?.since === step.since ? [] : this.begin(range, step.since);
       if (after.holds(this.#self, keyspace, partition)) return [];
       const hadCopy = this.#records.delete(number) || before.holds(this.#self, keyspace, partition);
-      return hadCopy ? deleteRanges(copyRanges(partition, keyspaceId)) : [];
+      return hadCopy ? this.#erase(range) : [];
     });
+  }
+
+  /**
+   * No range moves during a split, and replicas refuse all requests that were planned before it. So no earlier record
+   * is needed. A member that was down may learn of the split and of later moves at once.
+   */
+  #acrossSplit(before: PlacedTopology, after: PlacedTopology): BatchOperation[] {
+    const factor = after.state.partitions / before.state.partitions;
+    this.#records.clear();
+    const changed = rangesIn(after, (keyspace, partition) => {
+      if (after.moveOf({ partition, keyspaceId: keyspace.id })?.step?.to === this.#self) return true;
+      return (
+        before.holds(this.#self, keyspace, Math.floor(partition / factor)) &&
+        !after.holds(this.#self, keyspace, partition)
+      );
+    });
+    const operations = changed.flatMap((range) => {
+      const { step } = after.moveOf(range) ?? {};
+      return step?.to === this.#self ? this.begin(range, step.since) : this.#erase(range);
+    });
+    return [...deleteRanges([incomingRangeRecords]), ...operations];
+  }
+
+  /** Returns the writes that erase this member's copy: at once if no other range of its bucket stays, or else later. */
+  #erase(range: Range): BatchOperation[] {
+    const { partition, keyspaceId } = range;
+    const topology = this.#topology?.();
+    const keyspace = topology?.keyspaceById(keyspaceId);
+    if (topology?.state.splits === undefined || keyspace === undefined) {
+      return deleteRanges(copyRanges(partition, keyspaceId));
+    }
+    const partitioning = partitioningOf(topology.state);
+    const bucket = partitioning.inBucket(range);
+    const stays = (other: Range): boolean =>
+      other.partition !== partition && topology.holds(this.#self, keyspace, other.partition);
+    const records = partitioning.partsOf(bucket).some(stays)
+      ? [this.leftovers.add({ partition, keyspaceId, splits: partitioning.splits })]
+      : deleteRanges([dataRange(bucket.partition, keyspaceId), acceptorRange(bucket.partition, keyspaceId)]);
+    return [...records, { type: 'delete', key: this.#keyOf(range) }];
   }
 
   /**
@@ -78,7 +130,7 @@ export class IncomingRanges {
   begin(range: Range, since: number): BatchOperation[] {
     const record: IncomingRangeRecord = { since, state: 'copying' };
     this.#records.set(numberOfRange(range), record);
-    return [...deleteRanges(copyRanges(range.partition, range.keyspaceId)), putRecord(range, record)];
+    return [...this.#erase(range), this.#put(range, record)];
   }
 
   /**
@@ -91,7 +143,7 @@ export class IncomingRanges {
     if (before?.since !== record.since) return false;
     this.#noting.add(number);
     try {
-      await this.#engine.batch([putRecord(range, record)]);
+      await this.#engine.batch([this.#put(range, record)]);
     } finally {
       this.#noting.delete(number);
     }
@@ -114,20 +166,20 @@ export class IncomingRanges {
 
   /** See `Service.ownRecords`. */
   ownRecords(): BatchOperation[] {
-    return Array.from(this.#records, ([number, record]) => putRecord(rangeNumbered(number), record));
+    const records = Array.from(this.#records, ([number, record]) => this.#put(rangeNumbered(number), record));
+    return [...records, ...this.leftovers.ownRecords()];
   }
 
   /** @deprecated Use {@link ownRecords}. */
   restated(): BatchOperation[] {
     return this.ownRecords();
   }
-}
 
-function putRecord({ partition, keyspaceId }: Range, record: IncomingRangeRecord): BatchOperation {
-  return {
-    type: 'put',
-    key: encodeIncomingRangeKey(partition, keyspaceId),
-    value: encodeIncomingRangeRecord(record),
-    makesRoom: true,
-  };
+  #put(range: Range, record: IncomingRangeRecord): BatchOperation {
+    return { type: 'put', key: this.#keyOf(range), value: encodeIncomingRangeRecord(record), makesRoom: true };
+  }
+
+  #keyOf({ partition, keyspaceId }: Range): Uint8Array {
+    return encodeRangeKey('taking', { partition, keyspaceId, splits: this.#topology?.().state.splits?.times ?? 0 });
+  }
 }

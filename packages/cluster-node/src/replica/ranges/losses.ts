@@ -2,6 +2,9 @@
  * Keeps a durable list of the keys that this member has lost to disk damage and has not restored yet. Requests for a
  * lost key are refused, because the member may have forgotten writes that it acknowledged. Repair writes from the other
  * owners are accepted, because they restore the key (see `Healer`).
+ *
+ * The disk has one record for each bucket. So after a restart its keys count as lost in all its ranges, also in those
+ * that were healed already.
  */
 import { compareKeys } from '@kv/anti-entropy';
 import type { BatchOperation, KeyRange as EngineRange, StorageEngine } from '@kv/lsm-storage/core';
@@ -24,12 +27,14 @@ import {
   type Refusal,
   systemRecords,
 } from '@kv/wire';
+import { leftoverRecords } from '@kv/wire/internal';
+import { countBuckets, type Partitioning, partitioningOf } from '../../base/partitioning.ts';
 import { nameOfRange, type Range, rangeNamed, type RecordKey } from '../../base/range.ts';
 import { rangesIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology, Topology } from '../../cluster/topology/topology.ts';
 
 /** An interval of storage keys within a range. */
-interface LostKeys {
+export interface LostKeys {
   readonly range: Range;
   readonly keys: KeyRange;
 }
@@ -46,6 +51,8 @@ const none: readonly KeyRange[] = [];
 export class Losses {
   readonly #engine: StorageEngine;
   readonly #ranges = new Map<string, readonly KeyRange[]>();
+  /** The numbering of `#ranges`. They are buckets until the first call of `follow`. */
+  #partitioning: Partitioning = partitioningOf({ partitions: 1 });
 
   /** Loads the stored losses. Construct it before the member serves. */
   constructor(engine: StorageEngine) {
@@ -64,9 +71,9 @@ export class Losses {
   }
 
   covers(recordKey: RecordKey): boolean {
-    const lost = this.of(recordKey);
-    if (lost.length === 0) return false;
-    const { partition, keyspaceId, key } = recordKey;
+    if (this.#ranges.size === 0) return false;
+    const lost = this.of(this.#partitioning.renumbered(recordKey));
+    const { partition, keyspaceId, key } = this.#partitioning.inBucket(recordKey);
     const stored = [encodeDataKey(partition, keyspaceId, key), encodeAcceptorKey(partition, keyspaceId, key)];
     return stored.some((each) => lost.some(({ gte, lt }) => compareKeys(gte, each) <= 0 && compareKeys(each, lt) < 0));
   }
@@ -82,10 +89,8 @@ export class Losses {
    */
   async add(keys: readonly LostKeys[], alongside: readonly BatchOperation[]): Promise<void> {
     for (const { range, keys: lost } of keys) this.#ranges.set(nameOfRange(range), merged([...this.of(range), lost]));
-    const records = Array.from(this.#ranges, ([name, lost]): BatchOperation => {
-      const { partition, keyspaceId } = rangeNamed(name);
-      return { type: 'put', key: encodeLossKey(partition, keyspaceId), value: encodeLossRecord({ lost }) };
-    });
+    const buckets = new Set(this.ranges.map((range) => nameOfRange(this.#partitioning.inBucket(range))));
+    const records = Array.from(buckets, (name) => this.#recordOf(rangeNamed(name)));
     await this.#engine.batch([...records, ...alongside]);
   }
 
@@ -93,13 +98,34 @@ export class Losses {
   async lift(range: Range): Promise<void> {
     const name = nameOfRange(range);
     const lost = this.#ranges.get(name);
-    await this.#engine.delete(encodeLossKey(range.partition, range.keyspaceId));
+    await this.#engine.batch([this.#recordOf(this.#partitioning.inBucket(range), range)]);
     // More keys may have been lost meanwhile. Their record was written after this deletion.
     if (this.#ranges.get(name) === lost) this.#ranges.delete(name);
   }
 
-  /** Forgets the losses of dropped keyspaces, and of ranges for which `has` returns false. */
+  /** Returns the write that stores the losses of a bucket, without those of the range `lifted`. */
+  #recordOf(bucket: Range, lifted?: Range): BatchOperation {
+    const ranges = this.#partitioning.partsOf(bucket).filter(({ partition }) => partition !== lifted?.partition);
+    const lost = merged(ranges.flatMap((range) => this.of(range)));
+    const key = encodeLossKey(bucket.partition, bucket.keyspaceId);
+    return lost.length === 0 ? { type: 'delete', key } : { type: 'put', key, value: encodeLossRecord({ lost }) };
+  }
+
+  /** Both halves of a range that has split inherit its losses. */
+  #renumber(partitioning: Partitioning): void {
+    const before = [...this.#ranges];
+    this.#ranges.clear();
+    for (const [name, lost] of before) {
+      const parts = partitioning.partsOf(rangeNamed(name), this.#partitioning.splits);
+      for (const part of parts) this.#ranges.set(nameOfRange(part), [...lost]);
+    }
+    this.#partitioning = partitioning;
+  }
+
+  /** Follows a split. Forgets the losses of dropped keyspaces, and of ranges for which `has` returns false. */
   follow(topology: Topology, has: (range: Range) => boolean = () => true): void {
+    const partitioning = partitioningOf(topology.state);
+    if (partitioning !== this.#partitioning) this.#renumber(partitioning);
     for (const name of this.#ranges.keys()) {
       const range = rangeNamed(name);
       if (topology.keyspaceById(range.keyspaceId) === undefined || !has(range)) this.#ranges.delete(name);
@@ -125,7 +151,7 @@ function merged(ranges: readonly KeyRange[]): readonly KeyRange[] {
 interface LostData {
   /** Lost keys of ranges of which this member has a copy, or is getting one. */
   readonly records: readonly LostKeys[];
-  /** Ranges for which hints may be lost. */
+  /** Buckets for which hints may be lost. */
   readonly hints: readonly Range[];
   /** True if the member's local state is affected. The member has all of that state in memory too. */
   readonly own: boolean;
@@ -135,13 +161,16 @@ interface LostData {
 export function lostRecordsIn(lost: readonly EngineRange[], self: string, topology: PlacedTopology): LostData {
   const lostOf = (stored: KeyRange): KeyRange[] => lost.flatMap((each) => intersection(each, stored) ?? []);
   const records = rangesIn(topology, (...copy) => topology.holds(self, ...copy)).flatMap((range) => {
-    const { partition, keyspaceId } = range;
+    const { partition, keyspaceId } = partitioningOf(topology.state).inBucket(range);
     const keys = [...lostOf(dataRange(partition, keyspaceId)), ...lostOf(acceptorRange(partition, keyspaceId))];
     return keys.map((each) => ({ range, keys: each }));
   });
   const meets = (stored: KeyRange): boolean => lostOf(stored).length > 0;
-  const hints = meets(hintsOfAll) ? rangesIn(topology, ({ id }, partition) => meets(hintsOfRange(partition, id))) : [];
-  return { records, hints, own: [systemRecords, purgeRecords, lossRecords, incomingRangeRecords].some(meets) };
+  const hasLostHints = ({ id }: { readonly id: number }, bucket: number): boolean =>
+    bucket < countBuckets(topology.state) && meets(hintsOfRange(bucket, id));
+  const hints = meets(hintsOfAll) ? rangesIn(topology, hasLostHints) : [];
+  const own = [systemRecords, purgeRecords, lossRecords, incomingRangeRecords, leftoverRecords].some(meets);
+  return { records, hints, own };
 }
 
 function intersection({ from, to }: EngineRange, { gte, lt }: KeyRange): KeyRange | undefined {

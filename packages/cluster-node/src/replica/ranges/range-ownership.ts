@@ -4,6 +4,7 @@
  */
 import type { StorageEngine } from '@kv/lsm-storage/core';
 import type { Refusal } from '@kv/wire';
+import { partitioningOf } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
@@ -22,7 +23,7 @@ export class RangeOwnership {
 
   /** Construct it before the first write. */
   constructor(engine: StorageEngine, self: string, topology: () => PlacedTopology) {
-    this.incomingRanges = new IncomingRanges(engine, self);
+    this.incomingRanges = new IncomingRanges(engine, self, topology);
     this.#self = self;
     this.#topology = topology;
   }
@@ -37,9 +38,10 @@ export class RangeOwnership {
    * @param planned the epoch in which the request was planned, which this member must know. A request from before this
    *   member received the range was meant for another copy, which may have answered it already
    */
-  refusal(range: Range, planned: number): Refusal | undefined {
+  refusal(place: Range, planned: number): Refusal | undefined {
     const topology = this.#topology();
     if (topology.state.elastic === undefined) return undefined;
+    const range = partitioningOf(topology.state).renumbered(place);
     if (!this.owns(range)) return planned < topology.epoch ? movedSince : elsewhere;
     if (planned < (this.incomingRanges.of(range)?.since ?? 0)) return movedSince;
     return this.incomingRanges.isTaking(range) ? notReceivedYet : undefined;
@@ -47,7 +49,8 @@ export class RangeOwnership {
 
   /** True if this member is an owner of the range in the current epoch. */
   owns(range: Range): boolean {
-    return ownersIn(this.#topology(), range).includes(this.#self);
+    const topology = this.#topology();
+    return ownersIn(topology, partitioningOf(topology.state).renumbered(range)).includes(this.#self);
   }
 
   /** True if this member serves the range now. Use it to recheck a request that has waited. */

@@ -3,6 +3,7 @@
  * the purger use these rules. Strong keyspaces have rules of their own.
  */
 import { compareKeys } from '@kv/anti-entropy';
+import type { IteratorOptions } from '@kv/lsm-storage/core';
 import { type Ballot, compareBallots, compareStamps, higherBallot, type Stamp, zeroStamp } from '@kv/quorum';
 import {
   acceptedBytesIn,
@@ -22,6 +23,7 @@ import {
   versionBytesOfMeta,
   versionOfMeta,
 } from '@kv/wire';
+import type { Partitioning } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
 import { isDeletion, isRecordMeta, isRegisterMeta } from '../../base/record.ts';
 import { ballotsPerMs } from '../../cluster/clocks/ballot-source.ts';
@@ -30,8 +32,9 @@ const noBytes = new Uint8Array(0);
 
 export interface RangeRecords {
   readonly areRegisters: boolean;
-  readonly rangeOf: (range: Range) => KeyRange;
-  readonly storageKey: (range: Range, key: Uint8Array) => Uint8Array;
+  /** The storage keys of a bucket. After a split, several ranges share one: see `Partitioning`. */
+  readonly rangeOf: (bucket: Range) => KeyRange;
+  readonly storageKey: (bucket: Range, key: Uint8Array) => Uint8Array;
   /** Returns the user's key, as a view of the storage key. */
   readonly keyIn: (storageKey: Uint8Array) => Uint8Array;
   /**
@@ -141,4 +144,17 @@ export function promiseUnder(sealed: Stamp, promised: Ballot | undefined): Ballo
 
 export function recordsIn({ mode }: Pick<TopologyKeyspace, 'mode'>): RangeRecords {
   return mode === 'strong' ? registers : versionedRecords;
+}
+
+/** The options of an iterator that reads the records of one range, all or those behind a user's key. */
+export function keysOf(
+  range: Range,
+  partitioning: Partitioning,
+  records: RangeRecords,
+  after?: Uint8Array,
+): IteratorOptions {
+  const bucket = partitioning.inBucket(range);
+  const { gte, lt } = records.rangeOf(bucket);
+  const begin = after === undefined ? { gte } : { gt: records.storageKey(bucket, after) };
+  return { ...begin, lt, ...partitioning.only([range.partition]) };
 }

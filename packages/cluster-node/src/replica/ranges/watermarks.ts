@@ -9,29 +9,28 @@
  *
  * After that every owner has the newest of all writes up to the stamp, and no older write can arrive. So tombstones up
  * to the stamp have nothing left to hide.
+ *
+ * A range that comes of a split has the record of its nearest ancestor, until it gets one of its own.
  */
 import type { BatchOperation } from '@kv/lsm-storage/core';
 import { compareStamps, maxStampCounter, type Stamp, zeroStamp } from '@kv/quorum';
-import {
-  decodePurgeKey,
-  decodePurgeRecord,
-  encodePurgeKey,
-  encodePurgeRecord,
-  type PurgeRecord,
-  purgeRecords,
-  type Refusal,
-} from '@kv/wire';
+import { decodePurgeRecord, encodePurgeRecord, type PurgeRecord, purgeRecords, type Refusal } from '@kv/wire';
+import { decodeRangeKey, encodeRangeKey, type SplitRange } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
-import { numberOfRange, type Range, rangeNumbered } from '../../base/range.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
+import { numberOfRange, type Range } from '../../base/range.ts';
 import type { PlacedTopology, Topology } from '../../cluster/topology/topology.ts';
 
 export interface WatermarksDependencies extends Uses<'engine' | 'failures'> {
   readonly topology: () => PlacedTopology;
+  /** Needed once partitions have split. */
+  readonly store?: { readonly hasStoredSplits: boolean };
 }
 
 const untouched: PurgeRecord = { watermark: zeroStamp, sealed: zeroStamp, hintsSealed: zeroStamp };
 
 interface Marks {
+  readonly range: SplitRange;
   /** The record in effect. Refusals and promises must not depend on a seal that a crash could undo. */
   durable: PurgeRecord;
   /** The record of the latest write, which may not be durable yet. */
@@ -49,9 +48,11 @@ interface NextSeal {
 }
 
 const noNextSeal: NextSeal = { durableMs: 0, writtenMs: 0 };
+const noMarks = { durable: untouched, written: untouched, settled: zeroStamp, nextSeal: noNextSeal };
 
 export class Watermarks {
   readonly #dependencies: WatermarksDependencies;
+  /** By {@link numberOf}. */
   readonly #ranges = new Map<number, Marks>();
 
   /** Loads the stored records. Construct it before the first write. */
@@ -60,13 +61,14 @@ export class Watermarks {
     for (const { key, value } of dependencies.engine.scan(purgeRecords)) {
       if (value === undefined) continue;
       const record = decodePurgeRecord(value);
-      const marks = { durable: record, written: record, settled: record.sealed, nextSeal: noNextSeal };
-      this.#ranges.set(numberOfRange(decodePurgeKey(key)), marks);
+      const range = decodeRangeKey('purge', key);
+      const marks = { range, durable: record, written: record, settled: record.sealed, nextSeal: noNextSeal };
+      this.#ranges.set(numberOf(range), marks);
     }
   }
 
   of(range: Range): PurgeRecord {
-    return this.#ranges.get(numberOfRange(range))?.durable ?? untouched;
+    return this.#find(range)?.durable ?? untouched;
   }
 
   /**
@@ -74,7 +76,7 @@ export class Watermarks {
    * promise, made before the seal, that took longer to become durable.
    */
   settled(range: Range): Stamp {
-    return this.#ranges.get(numberOfRange(range))?.settled ?? zeroStamp;
+    return this.#find(range)?.settled ?? zeroStamp;
   }
 
   /** Refuses hints up to the stamp. When `done` gets true, the seal and all hints accepted before it are durable. */
@@ -89,7 +91,7 @@ export class Watermarks {
 
   /** See {@link sealAtNextStart}. */
   nextSeal(range: Range): NextSeal {
-    return this.#ranges.get(numberOfRange(range))?.nextSeal ?? noNextSeal;
+    return this.#find(range)?.nextSeal ?? noNextSeal;
   }
 
   /**
@@ -105,8 +107,7 @@ export class Watermarks {
       done(true);
     };
     const { engine, failures } = this.#dependencies;
-    const key = encodePurgeKey(range.partition, range.keyspaceId);
-    failures.trackWrite(engine.put(key, recordToStore(marks)), stored, () => done(false));
+    failures.trackWrite(engine.put(keyOf(marks), recordToStore(marks)), stored, () => done(false));
   }
 
   /**
@@ -125,16 +126,17 @@ export class Watermarks {
 
   /** Returns the writes that store all records again. See `Service.ownRecords`. */
   ownRecords(): BatchOperation[] {
-    return Array.from(this.#ranges, ([number, marks]) => {
-      const { partition, keyspaceId } = rangeNumbered(number);
-      return { type: 'put', key: encodePurgeKey(partition, keyspaceId), value: recordToStore(marks) };
-    });
+    return Array.from(this.#ranges.values(), (marks) => ({
+      type: 'put',
+      key: keyOf(marks),
+      value: recordToStore(marks),
+    }));
   }
 
   /** Forgets the ranges of dropped keyspaces. */
   follow(topology: Topology): void {
-    for (const number of this.#ranges.keys()) {
-      if (topology.keyspaceById(rangeNumbered(number).keyspaceId) === undefined) this.#ranges.delete(number);
+    for (const [number, { range }] of this.#ranges) {
+      if (topology.keyspaceById(range.keyspaceId) === undefined) this.#ranges.delete(number);
     }
   }
 
@@ -142,50 +144,80 @@ export class Watermarks {
    * Writes the record twice. Writes that were decided before the seal took effect precede the second one in the log.
    */
   async #seal(range: Range, raised: PurgeRecord, done: (durable: boolean) => void): Promise<void> {
+    const marks = this.#marksOf(range);
+    if (marks === undefined) return done(false);
     let isDurable: boolean;
     try {
-      isDurable = (await this.#change(range, raised)) && (await this.#change(range, raised));
+      isDurable = (await this.#change(marks, raised)) && (await this.#change(marks, raised));
     } catch (error) {
       // After the first write the seal is in effect, even if a full disk refuses the second. An empty batch needs no room.
-      const { sealed } = this.of(range);
-      const settle = (): void => this.#settle(range, sealed);
-      if (compareStamps(sealed, this.settled(range)) > 0) this.#dependencies.engine.batch([]).then(settle, settle);
+      this.#settleLater(marks);
       return this.#dependencies.failures.writeFailed(error, () => done(false));
     }
-    if (isDurable) this.#settle(range, raised.sealed);
+    if (isDurable) marks.settled = higher(marks.settled, raised.sealed);
+    else this.#settleLater(marks);
     done(isDurable);
   }
 
-  /** Call it when all writes that were decided before the seal have ended. */
-  #settle(range: Range, sealed: Stamp): void {
-    const marks = this.#ranges.get(numberOfRange(range));
-    if (marks !== undefined) marks.settled = higher(marks.settled, sealed);
+  /** Reports the seal that is in effect, once all writes that were decided before it have ended. */
+  #settleLater(marks: Marks): void {
+    const { sealed } = marks.durable;
+    const settle = (): void => void (marks.settled = higher(marks.settled, sealed));
+    if (compareStamps(sealed, marks.settled) > 0) this.#dependencies.engine.batch([]).then(settle, settle);
   }
 
-  /** Resolves to false if the keyspace was dropped. */
-  async #change(range: Range, raised: PurgeRecord): Promise<boolean> {
-    const { engine, failures } = this.#dependencies;
-    const { partition, keyspaceId } = range;
-    const marks = this.#marksOf(range);
-    if (marks === undefined) return false;
+  /** Resolves to false if the keyspace was dropped, or the range has split: its halves may not have the change. */
+  async #change(marks: Marks, raised: PurgeRecord): Promise<boolean> {
+    const { engine, failures, topology } = this.#dependencies;
+    if (topology().keyspaceById(marks.range.keyspaceId) === undefined) return false;
     const next = highest(marks.written, raised);
     marks.written = next;
     // This write may use the reserve of a full disk, because the purge that it allows frees space.
     const makesRoom = failures.freeSpace.fullForMs !== undefined;
-    await engine.put(encodePurgeKey(partition, keyspaceId), recordToStore(marks), { makesRoom });
+    await engine.put(keyOf(marks), recordToStore(marks), { makesRoom });
     failures.freeSpace.checkRecovery();
     marks.durable = highest(marks.durable, next);
-    return true;
+    return marks.range.splits === partitioningOf(topology().state).splits;
   }
 
-  /** Returns undefined if the keyspace was dropped. */
-  #marksOf(range: Range): Marks | undefined {
-    if (this.#dependencies.topology().keyspaceById(range.keyspaceId) === undefined) return undefined;
-    const known = this.#ranges.get(numberOfRange(range));
-    const marks = known ?? { durable: untouched, written: untouched, settled: zeroStamp, nextSeal: noNextSeal };
-    this.#ranges.set(numberOfRange(range), marks);
+  /** Returns the marks of the range, or else those of its nearest ancestor. */
+  #find(place: Range): Marks | undefined {
+    if (this.#ranges.size === 0) return undefined;
+    const partitioning = partitioningOf(this.#dependencies.topology().state);
+    const { partition, keyspaceId } = partitioning.renumbered(place);
+    for (let back = 0; back <= partitioning.splits; back += 1) {
+      const ancestor = { partition: partition >>> back, keyspaceId, splits: partitioning.splits - back };
+      const marks = this.#ranges.get(numberOf(ancestor));
+      if (marks !== undefined) return marks;
+    }
+    return undefined;
+  }
+
+  /**
+   * Returns the range's own marks, for a change. Returns undefined if the keyspace was dropped, or if the last split is
+   * not stored yet: after a crash this member would not find a record of the new numbering.
+   */
+  #marksOf(place: Range): Marks | undefined {
+    const { store, topology } = this.#dependencies;
+    if (topology().keyspaceById(place.keyspaceId) === undefined || store?.hasStoredSplits === false) return undefined;
+    const partitioning = partitioningOf(topology().state);
+    const { partition, keyspaceId } = partitioning.renumbered(place);
+    const inherited = this.#find(place);
+    if (inherited?.range.splits === partitioning.splits) return inherited;
+    const marks = { ...noMarks, ...inherited, range: { partition, keyspaceId, splits: partitioning.splits } };
+    this.#ranges.set(numberOf(marks.range), marks);
+    this.#settleLater(marks);
     return marks;
   }
+}
+
+/** Identifies a range among those of all numberings. Before the first split it is a small integer. */
+function numberOf(range: SplitRange): number {
+  return range.splits === 0 ? numberOfRange(range) : -(numberOfRange(range) * 16 + range.splits);
+}
+
+function keyOf({ range }: Marks): Uint8Array {
+  return encodeRangeKey('purge', range);
 }
 
 /** Every write of the record must go through this function, or it would lower the seal for the next start. */

@@ -15,7 +15,9 @@ import {
 } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { kindOf } from '../../base/keyspace-kind.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { type RangeRecords, recordsIn } from '../ranges/range-records.ts';
 import { OmittedKeys } from './omitted-keys.ts';
 import { storageRange } from './scan-range.ts';
@@ -34,7 +36,12 @@ export const maxScannedValueBytes: number = 2 * maxReplyBytes;
 
 /** Rejects with a StorageError if the data is damaged, or the storage was closed meanwhile. */
 export async function scanReplica(
-  { counters, engine, hlc }: Uses<'counters' | 'engine' | 'hlc'>,
+  {
+    counters,
+    engine,
+    hlc,
+    topology,
+  }: Uses<'counters' | 'engine' | 'hlc'> & { readonly topology: () => PlacedTopology },
   range: Range & ReadOptions,
   request: ReplicaScan | GroupScan,
   keyspace: TopologyKeyspace,
@@ -49,13 +56,21 @@ export async function scanReplica(
   // In a keyspace without siblings or registers the storage engine itself skips dead records.
   const omittedKeys =
     deadBy === undefined || kindOf(keyspace) === 'plain' ? undefined : new OmittedKeys(records, deadBy);
-  const filter = omittedKeys && { passes: omittedKeys.omits };
-  const shown = deadBy === undefined ? everything : { landmarks: maxOmitted, now: deadBy, ...filter };
+  const partitioning = partitioningOf(topology().state);
+  const partitions = [range.partition, ...('others' in request ? request.others : [])];
+  const { passes: isElsewhere } = partitioning.only(partitions);
+  const passes: IteratorOptions['passes'] =
+    isElsewhere && omittedKeys
+      ? (key, meta) => isElsewhere(key) || omittedKeys.omits(key, meta)
+      : (isElsewhere ?? omittedKeys?.omits);
+  const buckets = new Set(partitions.map((partition) => partition >>> partitioning.splits));
+  const shown = deadBy === undefined ? everything : { landmarks: maxOmitted, now: deadBy };
   const perPiece = omittedKeys ? sparsePieceEntries : pieceEntries;
   const iterator = engine.iterator({
-    ...boundsIn(range, request, records),
+    ...boundsIn([...buckets], range.keyspaceId, request, records),
     values,
     ...shown,
+    ...(passes && { passes }),
     deadlineMs: range.deadlineMs,
     flow: range.flow,
   });
@@ -91,12 +106,14 @@ export async function scanReplica(
   return answer(true);
 }
 
-function boundsIn(range: Range, request: ReplicaScan | GroupScan, records: RangeRecords): IteratorOptions {
-  const first = storageRange(range, request, records);
-  if (request.type === 'replica-scan') return first;
-  const reverse = request.order === 'descending';
-  if (request.others.length === 0) return { ...first, reverse };
-  const { keyspaceId } = range;
-  const others = request.others.map((partition) => storageRange({ partition, keyspaceId }, request, records));
-  return { interleave: { ranges: [first, ...others], headBytes: records.rangeOf(range).gte.length }, reverse };
+function boundsIn(
+  buckets: readonly number[],
+  keyspaceId: number,
+  request: ReplicaScan | GroupScan,
+  records: RangeRecords,
+): IteratorOptions {
+  const ranges = buckets.map((partition) => storageRange({ partition, keyspaceId }, request, records));
+  const reverse = request.type === 'group-scan' && request.order === 'descending';
+  if (ranges.length === 1) return { ...ranges[0], reverse };
+  return { interleave: { ranges, headBytes: records.rangeOf({ partition: 0, keyspaceId }).gte.length }, reverse };
 }

@@ -6,7 +6,7 @@ import type { RangeRecords } from '../ranges/range-records.ts';
 
 type KeySpan = ScanBounds & Pick<ReplicaScan, 'after'>;
 
-/** Returns the storage keys that a scan covers in one partition. */
+/** Returns the storage keys that a scan covers in one bucket. */
 export function storageRange(range: Range, { prefix, gte, lt, after }: KeySpan, records: RangeRecords): KeyRange {
   const first = latest(gte, prefix);
   const end = earliest(lt, keyAfterPrefix(prefix));

@@ -8,7 +8,7 @@ import type { Range, RecordKey } from '../../base/range.ts';
 import type { Service } from '../../cluster/service.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
-import { recordsIn } from '../ranges/range-records.ts';
+import { rangeBytes } from '../ranges/range-bytes.ts';
 import type { RangeTrees } from './range-trees.ts';
 
 /** An estimate for the whole keyspace, of which the member may hold only a part. */
@@ -109,14 +109,10 @@ export class KeyspaceSizes implements Service {
   }
 
   async #flushedBytes(keyspace: TopologyKeyspace, ranges: readonly CountedRange[]): Promise<number> {
-    const { engine, slices } = this.#parts;
     const used = ranges.filter(({ keys }) => keys > 0);
     const sample = used.filter((_, index) => index % Math.ceil(used.length / sampledRanges) === 0);
     let bytes = 0;
-    for (const range of sample) {
-      const { gte, lt } = recordsIn(keyspace).rangeOf(range);
-      bytes += await slices.do(() => engine.estimateBytes(gte, lt));
-    }
+    for (const range of sample) bytes += await rangeBytes(this.#parts, keyspace, range);
     return bytes === 0 ? 0 : (bytes * keysIn(used)) / keysIn(sample);
   }
 

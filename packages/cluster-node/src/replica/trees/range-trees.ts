@@ -5,11 +5,12 @@
 import { compareKeys, type Entry, listFrom, type Listing, type Query } from '@kv/anti-entropy';
 import { hasIntentIn, type ScannedEntry } from '@kv/wire';
 import type { Factory, Uses } from '../../base/basics.ts';
+import { type Partitioning, partitioningOf } from '../../base/partitioning.ts';
 import { numberOfRange, type Range, rangeNumbered } from '../../base/range.ts';
 import { mayRunInBackground, rangesIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Deletions } from '../ranges/deletions.ts';
-import { type RangeRecords, recordsIn } from '../ranges/range-records.ts';
+import { keysOf, type RangeRecords, recordsIn } from '../ranges/range-records.ts';
 import type { Watermarks } from '../ranges/watermarks.ts';
 import type { StoredIntents } from '../ranges/stored-intents.ts';
 import type { RangeTree } from './range-tree.ts';
@@ -17,6 +18,8 @@ import type { SavedTree } from './trees-file.ts';
 
 interface TrackedRange {
   readonly range: Range;
+  /** The numbering of `range`. A read that began before a split goes on in it. */
+  readonly partitioning: Partitioning;
   readonly records: RangeRecords;
   readonly tree: RangeTree;
   /** The piece that is being added to the tree. */
@@ -55,6 +58,7 @@ export class RangeTrees {
   readonly #unreadable = new Set<RangeTree>();
   /** The trees whose rebuild waits for earlier writes to finish. */
   readonly #waiting = new Set<RangeTree>();
+  #partitioning: Partitioning;
 
   /**
    * Construct it before the first write.
@@ -62,6 +66,7 @@ export class RangeTrees {
    */
   constructor(parts: RangeTreesParts, saved: readonly SavedTree[] = []) {
     this.#parts = parts;
+    this.#partitioning = partitioningOf(parts.topology().state);
     this.onTopology(parts.topology(), rangesIn(parts.topology()).map(numberOfRange));
     for (const each of saved) this.#load(each);
   }
@@ -92,6 +97,10 @@ export class RangeTrees {
    */
   onTopology(topology: PlacedTopology, changed: Iterable<number>): void {
     const { self, options, strategies } = this.#parts;
+    const partitioning = partitioningOf(topology.state);
+    const hasSplit = partitioning !== this.#partitioning;
+    this.#partitioning = partitioning;
+    if (hasSplit) for (const each of [this.#trees, this.#unbuilt, this.#unreadable]) each.clear();
     for (const number of changed) {
       const range = rangeNumbered(number);
       const keyspace = topology.keyspaceById(range.keyspaceId);
@@ -100,11 +109,18 @@ export class RangeTrees {
         this.#trees.delete(number);
         if (known !== undefined) this.#unbuilt.delete(known);
       } else if (known === undefined) {
-        const tracked = { range, records: recordsIn(keyspace), tree: strategies.rangeTree(options.repairTreeLevels) };
+        const tracked = {
+          range,
+          partitioning,
+          records: recordsIn(keyspace),
+          tree: strategies.rangeTree(options.repairTreeLevels),
+        };
         this.#trees.set(number, tracked);
         this.#unbuilt.add(tracked);
       }
     }
+    // Writes that are under way report to the old trees, so the builds must wait for them.
+    if (hasSplit) this.#afterEarlierWrites(Array.from(this.#trees.values(), ({ tree }) => tree)).catch(() => undefined);
   }
 
   /** Returns `undefined` if this member has no copy of the range. */
@@ -143,12 +159,16 @@ export class RangeTrees {
     tree.restart();
     this.#unbuilt.add(tracked);
     this.#unreadable.delete(tree);
-    this.#waiting.add(tree);
+    await this.#afterEarlierWrites([tree]);
+  }
+
+  async #afterEarlierWrites(trees: readonly RangeTree[]): Promise<void> {
+    for (const tree of trees) this.#waiting.add(tree);
     try {
       // An empty batch finishes after all earlier writes.
       await this.#parts.engine.batch([]);
     } finally {
-      this.#waiting.delete(tree);
+      for (const tree of trees) this.#waiting.delete(tree);
     }
   }
 
@@ -250,15 +270,19 @@ export class RangeTrees {
    * deletion is a version like any other.
    */
   async *#steps(
-    { range, records }: TrackedRange,
+    { range, partitioning, records }: TrackedRange,
     after: Uint8Array | undefined,
     limit = Infinity,
   ): AsyncIterable<ScannedEntry[]> {
     const { engine, slices, topology } = this.#parts;
-    const { gte, lt } = records.rangeOf(range);
-    const begin = after === undefined ? { gte } : { gt: records.storageKey(range, after) };
     const background = mayRunInBackground(topology(), range);
-    const iterator = engine.iterator({ ...begin, lt, limit, tombstones: true, values: false, background });
+    const iterator = engine.iterator({
+      ...keysOf(range, partitioning, records, after),
+      limit,
+      tombstones: true,
+      values: false,
+      background,
+    });
     try {
       for (;;) {
         const step = await slices.do(() => iterator.takeMany(stepEntries));

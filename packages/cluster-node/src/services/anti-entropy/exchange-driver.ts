@@ -70,6 +70,8 @@ export async function compareRange(
     if (request.type === 'list') {
       request = exchange.withOwnPage(request, await trees.list(range, queryOf(request, tree)));
     }
+    // After a split the range's number names other keys.
+    if (trees.of(range) !== rangeTree) return false;
     const { watermark } = watermarks.of(range);
     const answer = await ask(
       request.type === 'list'
@@ -91,7 +93,8 @@ export async function compareRange(
  * @throws StorageError if the local keys that it must list are damaged
  */
 export async function repairWith(parts: ExchangeParts, range: Range, peer: string): Promise<boolean> {
-  const { counters, peers, records, self, strategies, topology, watermarks } = parts;
+  const { counters, peers, records, self, strategies, topology, trees, watermarks } = parts;
+  const tree = trees.of(range);
   let isRepaired = true;
   const recordKeyOf = (key: Uint8Array): PlannedKey => ({ ...range, key, epoch: topology().epoch });
   const send = (key: Uint8Array): Promise<boolean> => {
@@ -120,10 +123,10 @@ export async function repairWith(parts: ExchangeParts, range: Range, peer: strin
   };
   const ask = async (message: TreeCompare | TreeList): Promise<Message> => {
     const answer = await peers.call({ to: peer, keyspaceId: range.keyspaceId, message });
-    if (answer.type === 'tree-compare-reply') watermarks.raise(range, answer.watermark);
+    if (answer.type === 'tree-compare-reply' && trees.of(range) === tree) watermarks.raise(range, answer.watermark);
     return answer;
   };
-  return (await compareRange(parts, range, ask, repairAll)) && isRepaired;
+  return (await compareRange(parts, range, ask, repairAll)) && isRepaired && trees.of(range) === tree;
 }
 
 export interface AnswerParts extends Uses<'hlc'> {

@@ -1,6 +1,7 @@
 /** Anti-entropy (Dynamo §4.7): owners compare the hash trees of their ranges, and repair the differences. */
 import type { TreeCompare, TreeList } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
+import { refusal } from '../../base/refusals.ts';
 import { atOwner, type Handler } from '../../cluster/calls/handler.ts';
 import type { Service } from '../../cluster/service.ts';
 import type { RangeOwnership } from '../../replica/ranges/range-ownership.ts';
@@ -18,13 +19,17 @@ export function antiEntropyService(parts: AntiEntropyParts): Service {
   const compare: Handler<TreeCompare | TreeList> = {
     requires: { ...atOwner, orReceiver: true },
     serve(message, range, reply, { from, deadline }) {
-      const answer = (): void => replyWithRead(parts, () => answerTree(parts, range, message), reply);
+      const tree = trees.of(range);
+      const answer = (): void => {
+        if (trees.of(range) === tree) replyWithRead(parts, () => answerTree(parts, range, message), reply);
+        else reply(refusal('EPOCH_TOO_OLD', 'the range has moved or split since the request arrived'));
+      };
       const buildTree = async (): Promise<void> => {
         while (clock.monotonicMs() < deadline && (await trees.buildRange(range)));
       };
       // After a restart this member rebuilds its trees in the background, and refuses comparisons until then. But the
       // receiver of a handover may be unable to serve the range before the comparison. So this tree is rebuilt at once.
-      if (trees.of(range)?.complete === false && ownership.givesTo(from, range)) void buildTree().then(answer);
+      if (tree?.complete === false && ownership.givesTo(from, range)) void buildTree().then(answer);
       else answer();
     },
   };

@@ -3,7 +3,14 @@
  * would have found.
  */
 import { compareKeys } from '@kv/anti-entropy';
-import type { BatchOperation, Codec, Decide, StorageEngine } from '@kv/lsm-storage/core';
+import {
+  type BatchOperation,
+  type Codec,
+  type Decide,
+  type KeyedEntry,
+  type StorageEngine,
+  StorageError,
+} from '@kv/lsm-storage/core';
 import { equalPartitionOf, tokenOf } from '@kv/hash-ring';
 import { mergeSiblings } from '@kv/quorum';
 import {
@@ -15,7 +22,6 @@ import {
   decodeSiblings,
   decodeTopologyRecord,
   encodeDataKey,
-  encodeIncomingRangeKey,
   encodeSiblings,
   hintRange,
   hintsOfRange,
@@ -27,8 +33,10 @@ import {
   type TopologyKeyspace,
   versionOfMeta,
 } from '@kv/wire';
+import { decodeRangeKey, rangeKeysOf, type SplitRange } from '@kv/wire/internal';
 import { committedRecord, committedVersionIn, pendingIntentIn } from '../../base/intents.ts';
 import { kindOf } from '../../base/keyspace-kind.ts';
+import { countBuckets } from '../../base/partitioning.ts';
 import { openRecord, type StoredRecord, type WrittenValue } from '../../base/record.ts';
 import { centresOf, type CopiesByCentre } from '../../cluster/topology/data-centres.ts';
 import { foundIn } from '../../coordinator/siblings/stored-set.ts';
@@ -40,7 +48,7 @@ export interface StoredKeyspace {
   /** The stores of all members. */
   readonly stores: readonly Store[];
   readonly keyspace: Pick<TopologyKeyspace, 'id' | 'mode' | 'conflict'>;
-  /** The cluster's number of partitions. */
+  /** The cluster's number of partitions. If a store knows of splits, that of the founding is used instead. */
   readonly partitions: number;
   readonly codec: Codec;
   /** Values that expired by this time are left out. In milliseconds since 1970. */
@@ -55,6 +63,7 @@ export interface StoredKeyspace {
 interface Damage {
   /** The index of the store in `stores`. */
   readonly store: number;
+  /** The partition at the founding. */
   readonly partition: number;
   readonly error: unknown;
 }
@@ -64,11 +73,25 @@ export interface StoredValue extends WrittenValue {
 }
 
 /** Yields all values. Siblings follow each other under the same key. @throws StorageError for damage */
-export async function* storedValues(from: StoredKeyspace): AsyncGenerator<StoredValue, undefined> {
+export async function* storedValues(given: StoredKeyspace): AsyncGenerator<StoredValue, undefined> {
+  const from = { ...given, partitions: storedBuckets(given.stores) ?? given.partitions };
   for (let partition = 0; partition < from.partitions; partition += 1) {
     for await (const { key, records } of recordsByKey(sourcesOf(from, partition))) {
       const values = from.keyspace.mode === 'strong' ? await committedValuesIn(records, from) : valuesIn(records, from);
       for (const value of values) yield { ...value, key };
+    }
+  }
+  return undefined;
+}
+
+/** Returns the number of buckets, or undefined if no store has a topology that can be read. */
+function storedBuckets(stores: readonly Store[]): number | undefined {
+  for (const store of stores) {
+    try {
+      const record = store.getSync(systemKey('topology'));
+      if (record !== undefined) return countBuckets(decodeTopologyRecord(record));
+    } catch (error) {
+      if (!(error instanceof StorageError)) throw error;
     }
   }
   return undefined;
@@ -94,10 +117,14 @@ type KeyedRecord = StoredRecord & Pick<StoredValue, 'key'>;
 type Source = AsyncGenerator<KeyedRecord, undefined>;
 
 /**
- * The sources of a partition's records: the owners' copies, and the hints at any member.
+ * The sources of a bucket's records: the owners' copies, and the hints at any member.
  * @param only limits the owners' copies to this key
  */
-function sourcesOf({ stores, keyspace, unreadable }: StoredKeyspace, partition: number, only?: Uint8Array): Source[] {
+function sourcesOf(
+  { stores, keyspace, partitions, unreadable }: StoredKeyspace,
+  partition: number,
+  only?: Uint8Array,
+): Source[] {
   const { id } = keyspace;
   const range = recordsIn(keyspace).rangeOf({ partition, keyspaceId: id });
   return stores.flatMap((store, index) => {
@@ -105,19 +132,21 @@ function sourcesOf({ stores, keyspace, unreadable }: StoredKeyspace, partition: 
       if (unreadable === undefined) throw error;
       unreadable({ store: index, partition, error });
     };
-    const own: KeyRange[] = [];
+    let invalid: readonly SplitRange[] | undefined;
     const owners = new Set<string>();
     try {
-      if (!isCopying(store, partition, id)) own.push(range);
+      invalid = invalidRanges(store, partition, id);
       const hints = store.iterator({ ...hintsOfRange(partition, id), values: false, now: anyDeadline });
       for (const { key } of hints) owners.add(decodeHintKey(key).intendedOwner);
     } catch (error) {
       failed(error);
     }
     const hinted = Array.from(owners, (owner) => hintRange({ partition, keyspaceId: id, intendedOwner: owner }));
-    return [...own, ...hinted].map((each) =>
-      recordsFrom(store, only === undefined ? each : narrowed(each, only), failed),
-    );
+    const isValid = (key: Uint8Array): boolean =>
+      !invalid?.some((each) => equalPartitionOf(tokenOf(key), partitions * 2 ** each.splits) === each.partition);
+    const read = (keys: KeyRange, isWanted: (key: Uint8Array) => boolean = () => true): Source =>
+      recordsFrom(store, only === undefined ? keys : narrowed(keys, only), keys.gte.length, isWanted, failed);
+    return [...(invalid === undefined ? [] : [read(range, isValid)]), ...hinted.map((keys) => read(keys))];
   });
 }
 
@@ -128,12 +157,18 @@ function narrowed({ gte }: KeyRange, key: Uint8Array): KeyRange {
 }
 
 /**
- * True if the member was still copying the range to become an owner. Its records may have been deleted since, and the
- * owners may have purged the tombstones. The owners have all its other records.
+ * The ranges of a bucket that the member was still copying to become an owner, or had given up and not erased yet. Their
+ * records may have been deleted since, and the owners may have purged the tombstones. The owners have all other records.
  */
-function isCopying(store: Store, partition: number, keyspaceId: number): boolean {
-  const record = store.getSync(encodeIncomingRangeKey(partition, keyspaceId));
-  return record !== undefined && decodeIncomingRangeRecord(record).state === 'copying';
+function invalidRanges(store: Store, bucket: number, keyspaceId: number): SplitRange[] {
+  const stored = (kind: 'taking' | 'leftover'): KeyedEntry[] => [
+    ...store.iterator(rangeKeysOf(kind, bucket, keyspaceId)),
+  ];
+  const copying = stored('taking').filter(({ value }) => value && decodeIncomingRangeRecord(value).state === 'copying');
+  return [
+    ...copying.map(({ key }) => decodeRangeKey('taking', key)),
+    ...stored('leftover').map(({ key }) => decodeRangeKey('leftover', key)),
+  ];
 }
 
 /** Expired records are read too: they may be newer than another copy's records. */
@@ -141,11 +176,18 @@ const anyDeadline = 0;
 const noBytes = new Uint8Array(0);
 
 /** Records of one member in the order of their keys, as far as they can be read. */
-async function* recordsFrom(store: Store, range: KeyRange, failed: (error: unknown) => void): Source {
+async function* recordsFrom(
+  store: Store,
+  range: KeyRange,
+  prefixBytes: number,
+  isWanted: (key: Uint8Array) => boolean,
+  failed: (error: unknown) => void,
+): Source {
   try {
     const entries = store.iterator({ ...range, tombstones: true, now: anyDeadline });
     for await (const { key, meta, value = noBytes } of entries) {
-      yield { key: key.subarray(range.gte.length), meta, value };
+      const ofUser = key.subarray(prefixBytes);
+      if (isWanted(ofUser)) yield { key: ofUser, meta, value };
     }
   } catch (error) {
     failed(error);

@@ -9,6 +9,7 @@
 import { compareVersions } from '@kv/quorum';
 import { versionOfMeta } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import { nameOfRange, rangeNamed } from '../../base/range.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
@@ -36,6 +37,8 @@ export class AgedHints {
   readonly #parts: AgedHintsParts;
   /** When the next pass may begin, in monotonic milliseconds; `Infinity` while a pass is under way. */
   #nextPassAt = 0;
+  /** When a pass last took the groups whose owner has only some ranges of their bucket. */
+  #mixedRead = { epoch: 0, at: 0 };
 
   constructor(parts: AgedHintsParts) {
     this.#parts = parts;
@@ -47,12 +50,38 @@ export class AgedHints {
     if (backupBarrier.areHeld || corrected.monotonicMs() < this.#nextPassAt) return;
     const aged = hints.ledger.aged(corrected.wallMs());
     const groups = aged.map(({ owner, range }) => ({ ...rangeNamed(range), intendedOwner: owner }));
-    if (topology().state.elastic !== undefined) groups.push(...hints.groups.filter((group) => this.#isOrphan(group)));
+    if (topology().state.elastic !== undefined) groups.push(...this.#withOrphans());
     if (groups.length > 0) void this.#settleAll(groups);
   }
 
+  /**
+   * The groups that may hold orphans. If the owner has some ranges of a bucket, only the keys tell. Such a group is read
+   * once in each epoch and then rarely, because its owner may be down for hours.
+   */
+  #withOrphans(): HintsOfRange[] {
+    const { corrected, hints, topology } = this.#parts;
+    const [now, { epoch }] = [corrected.monotonicMs(), topology()];
+    const isDue = epoch !== this.#mixedRead.epoch || now >= this.#mixedRead.at + maxRestMs;
+    if (isDue) this.#mixedRead = { epoch, at: now };
+    return hints.groups.filter((group) => {
+      const areOrphans = this.#rangesOf(group).map((range) => this.#isOrphan(range));
+      return isDue ? areOrphans.includes(true) : !areOrphans.includes(false);
+    });
+  }
+
+  #rangesOf({ intendedOwner, ...bucket }: HintsOfRange): HintsOfRange[] {
+    const ranges = partitioningOf(this.#parts.topology().state).partsOf(bucket);
+    return ranges.map((range) => ({ ...range, intendedOwner }));
+  }
+
+  /** @param place a range, or a hint */
+  #ownersOf(place: HintsOfRange): readonly string[] {
+    const topology = this.#parts.topology();
+    return ownersIn(topology, partitioningOf(topology.state).renumbered(place));
+  }
+
   #isOrphan(group: HintsOfRange): boolean {
-    const owners = ownersIn(this.#parts.topology(), group);
+    const owners = this.#ownersOf(group);
     return owners.length > 0 && !owners.includes(group.intendedOwner);
   }
 
@@ -61,7 +90,7 @@ export class AgedHints {
     const startedAt = corrected.monotonicMs();
     this.#nextPassAt = Number.POSITIVE_INFINITY;
     for (const group of groups) {
-      if (ready() && this.#holders(group).length > 0) await this.#settle(group);
+      if (ready() && this.#rangesOf(group).some((range) => this.#holders(range).length > 0)) await this.#settle(group);
     }
     const now = corrected.monotonicMs();
     this.#nextPassAt = now + Math.min(maxRestMs, restFactor * (now - startedAt));
@@ -70,28 +99,28 @@ export class AgedHints {
   async #settle(group: HintsOfRange): Promise<void> {
     const { hints, corrected, ready } = this.#parts;
     const counted = { owner: group.intendedOwner, range: nameOfRange(group) };
-    const isOrphan = this.#isOrphan(group);
     hints.ledger.beginLook(counted);
     let oldestMs = Number.POSITIVE_INFINITY;
     let dropped = 0;
     for (let page = await hints.reader.metas(group, undefined, readAtOnce); ; ) {
       for (const hint of page) {
         const { ms } = versionOfMeta(hint.meta);
+        const isOrphan = this.#isOrphan(hint);
         const isUnwanted = isOrphan || hints.ledger.isTooOld(ms, corrected.wallMs());
-        if (isUnwanted && (await this.#isHeld(hint)) && hints.drop(hint)) dropped += 1;
+        if (isUnwanted && (await this.#isHeld(hint)) && hints.drop(hint)) dropped += Number(!isOrphan);
         else oldestMs = Math.min(oldestMs, ms);
       }
       if (page.length < readAtOnce || !ready()) break;
       page = await hints.reader.metas(group, page.at(-1)?.key, readAtOnce);
     }
     hints.ledger.endLook(counted, oldestMs);
-    if (dropped > 0 && !isOrphan) hints.tellDropped(group, dropped, 'too-old');
+    if (dropped > 0) hints.tellDropped(group, dropped, 'too-old');
   }
 
   /** The live owners that must hold the group's writes. For orphans it is empty unless all owners are alive. */
   #holders(group: HintsOfRange): readonly string[] {
-    const { membership, topology } = this.#parts;
-    const owners = ownersIn(topology(), group);
+    const { membership } = this.#parts;
+    const owners = this.#ownersOf(group);
     const alive = owners.filter((owner) => owner !== group.intendedOwner && membership.stateOf(owner) === 'alive');
     return this.#isOrphan(group) && alive.length < owners.length ? [] : alive;
   }

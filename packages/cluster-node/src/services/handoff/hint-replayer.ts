@@ -4,7 +4,8 @@
  */
 import { HintWindow } from '@kv/quorum';
 import type { Uses } from '../../base/basics.ts';
-import { rangeNamed } from '../../base/range.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
+import { type Range, rangeNamed } from '../../base/range.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
@@ -75,15 +76,16 @@ export class HintReplayer {
 
   async *#hintsFor(owner: string): AsyncIterable<Hint> {
     const { hints, topology } = this.#parts;
+    // While the owner is receiving a range, its hints would wait there and block all others.
+    const isServed = (range: Range): boolean =>
+      topology().moveOf(range)?.step?.to !== owner && ownersIn(topology(), range).includes(owner);
     for (const name of hints.ledger.rangesOf(owner)) {
-      const range = { ...rangeNamed(name), intendedOwner: owner };
-      // While the owner is receiving the range, these hints would wait there and block all its other hints.
-      const isReceiving = topology().moveOf(range)?.step?.to === owner;
-      if (isReceiving || !ownersIn(topology(), range).includes(owner)) continue;
+      const bucket = { ...rangeNamed(name), intendedOwner: owner };
+      if (!partitioningOf(topology().state).partsOf(bucket).some(isServed)) continue;
       let page: readonly Hint[] = [];
       do {
-        page = await hints.reader.page(range, page.at(-1)?.key, readAtOnce);
-        yield* page;
+        page = await hints.reader.page(bucket, page.at(-1)?.key, readAtOnce);
+        yield* page.filter((hint) => isServed(partitioningOf(topology().state).renumbered(hint)));
       } while (page.length === readAtOnce);
     }
   }
@@ -94,6 +96,7 @@ export class HintReplayer {
     const startedAt = clock.monotonicMs();
     const bytes = sizeOf(hint);
     window.started(bytes);
+    // The owner finds the partition by the key, if it is not the bucket.
     const message = { type: 'replica-write', partition, key, ...record, background: true } as const;
     const answer = await peers.call({ to: owner, keyspaceId, message });
     if (answer.type === 'error') {

@@ -1,6 +1,8 @@
 /**
  * Stores and counts this member's hints: writes for owners that were down or late. Hints are as durable as any other
  * record. For each key and owner only the highest version is kept, as it would be at the owner.
+ *
+ * Hints are stored and counted by bucket, so a split leaves them alone. Here a partition or a range means a bucket.
  */
 import type { Decide, IteratorOptions, KeyedMeta, ReadOptions } from '@kv/lsm-storage/core';
 import {
@@ -27,7 +29,7 @@ import {
   versionOfMeta,
 } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
-import { nameOfRange, type Range, rangeNamed, type RecordKey } from '../../base/range.ts';
+import { maxPartitions, nameOfRange, type Range, rangeNamed, type RecordKey } from '../../base/range.ts';
 import type { StoredRecord } from '../../base/record.ts';
 import type { WriteFailure } from '../../base/storage-failures.ts';
 import type { Watermarks } from '../../replica/ranges/watermarks.ts';
@@ -352,8 +354,6 @@ export class HintStore {
     return !isCounted || !this.#scanMetas(hintsOfRange(range.partition, range.keyspaceId), isAbove);
   }
 }
-
-const maxPartitions = 65_536;
 
 function hintsOfPartition(partition: number): IteratorOptions {
   const { gte, lt } = hintsFrom(partition);

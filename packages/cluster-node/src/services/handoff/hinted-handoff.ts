@@ -2,6 +2,7 @@
 import type { Decide } from '@kv/lsm-storage/core';
 import { type Stamp, zeroStamp } from '@kv/quorum';
 import type { Factory, Uses } from '../../base/basics.ts';
+import { countBuckets, partitioningOf } from '../../base/partitioning.ts';
 import { nameOfRange, type Range } from '../../base/range.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
@@ -61,7 +62,7 @@ export function openHints(parts: HintStoreParts): HintStore {
       clock: corrected,
       copies: parts.backupBarrier,
       decide: strategies.decide,
-      partitions: topology().state.partitions,
+      partitions: countBuckets(topology().state),
       sealedUpTo: () => (topology().state.elastic === undefined ? zeroStamp : sealAtJoin()),
       // The leader removes this member once it reports no hints, so a later hint would be lost.
       isClosed: () => isLeaving(self, topology().state),
@@ -103,7 +104,7 @@ interface DirtyRangesParts extends Uses<'faults' | 'self'> {
  */
 export class DirtyRanges {
   readonly #parts: DirtyRangesParts;
-  /** Ranges that no owner has been notified of yet: at most one entry for each range and owner. */
+  /** Buckets that no owner has been notified of yet: at most one entry for each bucket and owner. */
   readonly #unreported = new Map<string, HintsOfRange>();
 
   constructor(parts: DirtyRangesParts) {
@@ -125,7 +126,13 @@ export class DirtyRanges {
   }
 
   tick(): void {
-    for (const [name, hints] of this.#unreported) if (this.#notifyOwners(hints)) this.#unreported.delete(name);
+    const topology = this.#parts.topology();
+    for (const [name, { intendedOwner, ...bucket }] of this.#unreported) {
+      const all = partitioningOf(topology.state).partsOf(bucket);
+      const owned = all.filter((range) => ownersIn(topology, range).includes(intendedOwner));
+      const notified = (owned.length > 0 ? owned : all).map((range) => this.#notifyOwners({ ...range, intendedOwner }));
+      if (notified.includes(true)) this.#unreported.delete(name);
+    }
   }
 
   /** Returns false if no owner can be notified now. */

@@ -1,6 +1,8 @@
 /** Hinted handoff (Dynamo §4.6): this member stores writes for owners that are down, and sends them when the owners are back. */
 import { andThen } from '@kv/lsm-storage/core';
 import type { Version } from '@kv/quorum';
+import { partitioningOf } from '../../base/partitioning.ts';
+import type { RequestedKey } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
 import { atAnyMember, type Requirements } from '../../cluster/calls/handler.ts';
 import type { Service } from '../../cluster/service.ts';
@@ -19,7 +21,8 @@ interface HandoffParts extends AgedHintsParts, ReadReplyParts {
 const hasHints: Requirements = { ...atAnyMember, kinds: ['plain'] };
 
 export function handoffService(parts: HandoffParts): Service {
-  const { dirtyRanges, hints, ready, replayer } = parts;
+  const { dirtyRanges, hints, ready, replayer, topology } = parts;
+  const inBucket = (recordKey: RequestedKey): RequestedKey => partitioningOf(topology().state).inBucket(recordKey);
   const workers = [replayer, new AgedHints(parts), dirtyRanges];
   return {
     handlers: {
@@ -28,14 +31,14 @@ export function handoffService(parts: HandoffParts): Service {
         serve(message, recordKey, reply) {
           const kept = (version: Version): void => reply({ type: 'replica-write-reply', outcome: 'applied', version });
           const failed = (code: string): void => reply(refusal(code));
-          hints.keep({ ...recordKey, intendedOwner: message.intendedOwner }, message, { kept, failed });
+          hints.keep({ ...inBucket(recordKey), intendedOwner: message.intendedOwner }, message, { kept, failed });
         },
       },
       'hint-read': {
         requires: hasHints,
         returnsValues: true,
         serve: (_, recordKey, reply) =>
-          replyWithRead(parts, () => andThen(hints.reader.newest(recordKey, recordKey), hintReply), reply),
+          replyWithRead(parts, () => andThen(hints.reader.newest(inBucket(recordKey), recordKey), hintReply), reply),
         isValidReply: isValidReadReply,
       },
       'range-dirty': { serve: ({ intendedOwner }, range) => dirtyRanges.onDirty(range, intendedOwner) },

@@ -22,6 +22,7 @@
 import { type BatchOperation, CorruptionError, StorageError } from '@kv/lsm-storage/core';
 import { majority, type Stamp } from '@kv/quorum';
 import type { Uses } from '../../base/basics.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import { nameOfRange, type Range } from '../../base/range.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { BallotCeiling } from '../../cluster/clocks/ballot-ceiling.ts';
@@ -88,10 +89,12 @@ export class Healer implements Service {
   /** Files that cannot be healed. Each is logged once and left as it is. */
   readonly #unhealableFiles = new Set<string>();
   readonly #healings = new Map<string, Healing>();
-  /** Partitions whose hints must be counted again. */
+  /** Buckets whose hints must be counted again. */
   readonly #hints = new Set<number>();
   /** Members that were logged as blocking the healing. Each is logged once, until all ranges are healed. */
   readonly #loggedBlockers = new Set<string>();
+  /** The number of partitions by which `#healings` are named. */
+  #partitions: number;
   #cutting = false;
   #counting = false;
   #healing = false;
@@ -100,6 +103,7 @@ export class Healer implements Service {
 
   constructor(parts: HealerParts) {
     this.#parts = parts;
+    this.#partitions = parts.topology().state.partitions;
   }
 
   /** The number of damaged files that are being cut, or wait for it. */
@@ -112,6 +116,12 @@ export class Healer implements Service {
     void this.#cutNext();
     if (!this.#counting) void this.#countHints();
     if (!this.#cutting) void this.#healAll();
+  }
+
+  /** The halves of a range that has split are healed from the beginning. */
+  onTopology({ state }: PlacedTopology): void {
+    if (state.partitions !== this.#partitions) this.#healings.clear();
+    this.#partitions = state.partitions;
   }
 
   /** Picks up corruption in blocks that only a compaction has read. */
@@ -155,7 +165,13 @@ export class Healer implements Service {
     const loss = await engine.lossOf(file);
     if (loss.runs.length === 0 || !ready()) return;
     const lost = lostRecordsIn(loss.ranges, self, topology());
+    const partitioning = partitioningOf(topology().state);
     const restarted = await this.#parts.rebalancer.restartCopies(new Set(lost.records.map(({ range }) => range)));
+    const checkUnsplit = (): void => {
+      if (partitioningOf(topology().state) !== partitioning)
+        throw new StorageError('NOT_FOUND', 'the ranges have split');
+    };
+    checkUnsplit();
     const records = lost.records.filter(({ range }) => !restarted.has(range));
     const ranges = [...new Set(records.map(({ range }) => range))];
     // If this member is still receiving one of these ranges, no other copy exists, and an operator has accepted that
@@ -163,7 +179,7 @@ export class Healer implements Service {
     const reason = this.#cannotHeal(ranges.filter((range) => !this.#parts.incomingRanges.isTaking(range)));
     if (reason !== undefined) return this.#giveUp(file, reason);
     for (const { partition } of lost.hints) this.#hints.add(partition);
-    hints.lost(lost.hints, (range) => ownersIn(topology(), range));
+    hints.lost(lost.hints, (bucket) => partitioning.partsOf(bucket).flatMap((range) => ownersIn(topology(), range)));
     for (const range of ranges) this.#healings.delete(nameOfRange(range));
     await losses.add(records, lost.own ? this.#parts.ownRecords() : []);
     // After the cut a reader could not tell that entries are missing.
@@ -174,15 +190,19 @@ export class Healer implements Service {
       const isDurable = await new Promise<boolean>((done) => watermarks.seal(range, ceiling.seal, done));
       if (!isDurable) throw new StorageError('IO_ERROR', 'the seal could not be stored');
     }
+    checkUnsplit();
     try {
       await engine.cutOut(loss);
     } finally {
+      const partsOf = (range: Range): Range[] => partitioningOf(topology().state).partsOf(range, partitioning.splits);
       // This must also run if the cut failed halfway. A tree that still covers removed records would equal the others',
       // and end the loss.
-      const rebuilds = ranges.map((range) => trees.rebuild(range));
+      const rebuilds = ranges.flatMap(partsOf).map((range) => trees.rebuild(range));
       // The losses are added again, because a range that was received during the cut counted as whole. A range that was
       // given up or dropped is not lost.
-      const kept = records.filter(({ range }) => trees.of(range) !== undefined);
+      const kept = records
+        .flatMap(({ range: whole, keys }) => partsOf(whole).map((range) => ({ range, keys })))
+        .filter(({ range }) => trees.of(range) !== undefined);
       await Promise.all([...rebuilds, losses.add(kept, [])]);
     }
     // Ranges that lost nothing may still begin or end in a damaged block.

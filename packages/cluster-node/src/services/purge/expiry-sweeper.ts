@@ -5,9 +5,10 @@
  * The deadline of a register is in its value, so a sweep reads all values of its range. Only the first live owner sweeps, and only when
  * enough values are due to pay for that.
  */
-import type { KeyedEntry } from '@kv/lsm-storage/core';
+import type { IteratorOptions, KeyedEntry } from '@kv/lsm-storage/core';
 import { acceptedKindIn, deadlineOfMeta, decodeRegisterValue } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { Service } from '../../cluster/service.ts';
@@ -15,7 +16,7 @@ import { ownersIn, rangesIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Deletions } from '../../replica/ranges/deletions.ts';
 import type { RangeOwnership } from '../../replica/ranges/range-ownership.ts';
-import { registers } from '../../replica/ranges/range-records.ts';
+import { keysOf, registers } from '../../replica/ranges/range-records.ts';
 import type { RangeTree } from '../../replica/trees/range-tree.ts';
 import type { RangeTrees } from '../../replica/trees/range-trees.ts';
 import type { RecordCopy } from '../anti-entropy/record-copy.ts';
@@ -98,11 +99,13 @@ export class ExpirySweeper implements Service {
 
   /** Deletes the values that have expired, and notes the deadlines of the others. Resolves to false if it could not finish. */
   async #sweep(range: Range): Promise<boolean> {
-    const { clocks, expiries } = this.#parts;
+    const { clocks, expiries, topology } = this.#parts;
+    const partitioning = partitioningOf(topology().state);
     let after: Uint8Array | undefined;
     for (;;) {
-      const entries = await this.#read(range, after);
-      if (entries === undefined || !this.#leads(range)) return false;
+      const entries = await this.#read(keysOf(range, partitioning, registers, after));
+      if (entries === undefined || partitioningOf(topology().state) !== partitioning || !this.#leads(range))
+        return false;
       if (entries.length === 0) return true;
       const nowMs = clocks.certainMs();
       const expired: Uint8Array[] = [];
@@ -114,17 +117,16 @@ export class ExpirySweeper implements Service {
         else expiries.note(range, deadline);
       }
       if (!(await this.#delete(range, expired))) return false;
-      after = entries.at(-1)?.key;
+      after = registers.keyIn((entries.at(-1) as KeyedEntry).key);
     }
   }
 
-  /** Reads the entries that follow this storage key. Resolves to undefined if that fails. */
-  async #read(range: Range, after: Uint8Array | undefined): Promise<KeyedEntry[] | undefined> {
+  /** Reads the first entries among these keys. Resolves to undefined if that fails. */
+  async #read(keys: IteratorOptions): Promise<KeyedEntry[] | undefined> {
     const { engine, failures, ready, slices } = this.#parts;
-    const { gte, lt } = registers.rangeOf(range);
     const take = async (): Promise<KeyedEntry[]> => {
       // An iterator that stayed open during the rounds would keep replaced files on the disk.
-      const iterator = engine.iterator({ ...(after === undefined ? { gte } : { gt: after }), lt, background: true });
+      const iterator = engine.iterator({ ...keys, background: true });
       try {
         return await iterator.takeMany(batch.entries, batch.bytes);
       } finally {

@@ -15,6 +15,7 @@
 import type { Stamp } from '@kv/quorum';
 import type { Message, PurgeHints, PurgeRaise, PurgeSeal, Refusal } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
@@ -53,6 +54,8 @@ export interface PurgePlan {
   /** All members of the cluster. */
   readonly members: readonly string[];
   readonly owners: readonly string[];
+  /** The epoch of the plan. Members refuse the round's steps if the range has split since. Default: the present one. */
+  readonly epoch?: number;
 }
 
 /**
@@ -99,11 +102,11 @@ export class PurgeRound {
     const { clock, membership, peers, requestTimeoutMs } = this.#dependencies;
     const away = members.find((member) => membership.stateOf(member) !== 'alive');
     if (away !== undefined) return { member: away, reason: 'MEMBER_AWAY' };
-    const { range, upTo } = this.#plan;
+    const { range, upTo, epoch } = this.#plan;
     const message = { type, partition: range.partition, upTo };
     const deadline = clock.monotonicMs() + requestTimeoutMs;
     const ask = async (member: string): Promise<HeldBack | undefined> => {
-      const answer = await peers.call({ to: member, keyspaceId: range.keyspaceId, message, deadline });
+      const answer = await peers.call({ to: member, keyspaceId: range.keyspaceId, epoch, message, deadline });
       if (answer.type === 'error') return { member, reason: answer.code };
       return answer.outcome === 'clear' ? undefined : { member, reason: 'HINTS_KEPT' };
     };
@@ -135,14 +138,15 @@ export class PurgeServer {
 
   /** @param range the caller has checked that its keyspace exists */
   take(range: Range, request: Pick<PurgeRequest, 'type' | 'upTo'>, reply: (message: Message) => void): void {
-    const { watermarks, hints } = this.#parts;
+    const { watermarks, hints, topology } = this.#parts;
+    const bucket = partitioningOf(topology().state).inBucket(range);
     const { type, upTo } = request;
     const refused = this.#refusalOf(range, request);
     if (refused !== undefined) return reply(refused);
     const taken = (durable: boolean): void => {
       if (!durable) return reply(refusal('STORAGE_FAILED', 'this member could not make it durable'));
       const answer = (isHeld: boolean): void => reply({ type: 'purge-reply', outcome: isHeld ? 'held' : 'clear' });
-      if (type === 'purge-hints') void hints.keepsUpTo(range, upTo).then(answer);
+      if (type === 'purge-hints') void hints.keepsUpTo(bucket, upTo).then(answer);
       else answer(false);
     };
     if (type === 'purge-hints') watermarks.sealHints(range, upTo, taken);

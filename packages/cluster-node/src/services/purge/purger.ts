@@ -77,6 +77,8 @@ export class Purger {
   readonly #parts: PurgerParts;
   readonly #ranges = new Map<number, Purging>();
   #round: PurgeRound | undefined;
+  /** The number of partitions by which `#ranges` are numbered. */
+  #partitions: number;
   #isSweeping = false;
   /** The range that the sweep is looking through. */
   #sweptRange: Range | undefined;
@@ -87,6 +89,7 @@ export class Purger {
 
   constructor(parts: PurgerParts) {
     this.#parts = parts;
+    this.#partitions = parts.topology().state.partitions;
   }
 
   tick(): void {
@@ -134,7 +137,7 @@ export class Purger {
     const { requestTimeoutMs } = options;
     const dependencies = { clock, membership, peers, self, requestTimeoutMs, server, compare, canCompare };
     const members = topology().state.members.map(({ id }) => id);
-    const plan = { range, upTo, members, owners };
+    const plan = { range, upTo, members, owners, epoch: topology().epoch };
     this.#round = strategies.purgeRound(dependencies, plan, (heldBack) => {
       this.#round = undefined;
       counters[heldBack === undefined ? 'watermarksRaised' : 'watermarksHeldBack'] += 1;
@@ -143,8 +146,10 @@ export class Purger {
     this.#round.start();
   }
 
-  /** Drops the state of keyspaces that no longer exist. */
+  /** Drops the state of keyspaces that no longer exist, and of ranges that have split. */
   follow(topology: Topology): void {
+    if (topology.state.partitions !== this.#partitions) this.#ranges.clear();
+    this.#partitions = topology.state.partitions;
     for (const number of this.#ranges.keys()) {
       if (topology.keyspaceById(rangeNumbered(number).keyspaceId) === undefined) this.#ranges.delete(number);
     }

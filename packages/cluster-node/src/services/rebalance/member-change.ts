@@ -14,6 +14,7 @@ import { checkMoveCount, checkUp, mustCountMoves } from '../../cluster/topology/
 import { emptyElastic, growRing, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
 import { copiesWanted, countSharing, maxMembers, stayingOwners } from '../../cluster/topology/places.ts';
 import { type MemberConfig, nextName } from '../../cluster/topology/topology-config.ts';
+import { mostPartitions } from '../split/split.ts';
 import { deadNamed, memberNamed, recovered, type RemovalOptions, withoutDead, withoutMembers } from './removal.ts';
 
 interface RoomOptions {
@@ -55,13 +56,18 @@ export function changeMembers(...given: Parameters<typeof changeMembersInSteps>)
   return atOnce(changeMembersInSteps(...given));
 }
 
-/** Like {@link changeMembers}, in time slices. The ring is cached, so a following call of `changeMembers` does not compute it again. */
+/**
+ * Like {@link changeMembers}, in time slices. The ring is cached, so a following call of `changeMembers` does not compute it again.
+ * @param maySplit true if the partitions can split, so that they do not limit the number of members
+ */
 export function* changeMembersInSteps(
   state: TopologyState,
   change: MemberChange,
   stateOf: StateOf,
+  maySplit = false,
 ): Steps<TopologyState> {
   const changed = yield* changedBy(state, change, stateOf);
+  if (change.kind === 'join' && change.instead === undefined) checkShareLeft(state, changed, maySplit);
   // A member that asks to join again only changes its address.
   const isKnown = change.kind === 'join' && state.members.some(({ id }) => id === change.member.id);
   if (changed !== state && !isKnown && mustCountMoves(state)) yield* countMoves(changed, change);
@@ -151,7 +157,7 @@ function* joined(
 }
 
 function checkCanJoin(state: TopologyState, member: TopologyMember, instead: string | undefined): void {
-  const { members, partitions, elastic } = state;
+  const { members, elastic } = state;
   // The others remember the incarnations of a former member, and would refuse one that starts from the beginning.
   if (elastic?.former.includes(member.id) === true) {
     const found = `member ${member.id} has left the cluster, and cannot join again: the server needs an empty folder`;
@@ -161,14 +167,20 @@ function checkCanJoin(state: TopologyState, member: TopologyMember, instead: str
   if (others.length >= maxMembers) {
     throw new RequestError('TOO_MANY_MEMBERS', `a cluster has at most ${maxMembers} members`);
   }
-  const sharing = countSharing(state);
-  if (instead === undefined && member.weight > 0 && sharing >= partitions) {
-    const found = `${sharing} members share the ${partitions} partitions of this cluster, so another one would hold nothing`;
-    throw new RequestError('TOO_MANY_MEMBERS', `${found}: restore a backup into a cluster with more partitions`);
-  }
   const named = others.find(({ name }) => name === member.name);
   if (named !== undefined) throw new RequestError('NAME_TAKEN', `there is a member ${member.name} already`);
   checkAddress(others, member.address);
+}
+
+/** Each member needs a partition of its own. */
+function checkShareLeft(state: TopologyState, joined: TopologyState, maySplit: boolean): void {
+  const [sharing, needed] = [countSharing(state), countSharing(joined)];
+  if (needed === sharing || needed <= state.partitions || (maySplit && needed <= mostPartitions(state))) return;
+  const found = `${sharing} members share the ${state.partitions} partitions of this cluster, so another one would hold nothing`;
+  const remedy = maySplit
+    ? 'wait until the new members have their shares'
+    : 'upgrade all members to 0.4.0, so that the partitions can split';
+  throw new RequestError('TOO_MANY_MEMBERS', `${found}: ${remedy}`);
 }
 
 function checkAddress(members: readonly TopologyMember[], address: string): void {

@@ -2,7 +2,7 @@
  * The leader's side of a rebalance: it collects the receivers' reports, and proposes the next epoch. Two leaders at
  * once do no harm, nor does a leader that stops, because each epoch follows from the topology and the reports.
  */
-import { features, type MoveReport, type MovesTold, type TopologyState } from '@kv/wire';
+import { features, type MoveReport, type MovesTold, type TopologyMember, type TopologyState } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import { numberOfRange } from '../../base/range.ts';
@@ -19,6 +19,7 @@ import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { withVotersFor } from '../../cluster/topology/voters.ts';
 import type { Room } from '../room/room.ts';
+import { allKnowSplits, partitionsForBalance, withSplit } from '../split/split.ts';
 import { advance, type MoveFacts } from './advance.ts';
 import { withoutIdle } from './member-change.ts';
 import { isOver } from './next-places.ts';
@@ -26,7 +27,7 @@ import { evenRing, growRingPast, isEven, type RingChange } from './partial-ring.
 
 type Next = (current: TopologyState) => TopologyState;
 
-export interface MoveLeaderParts extends Uses<'clock' | 'ready' | 'self' | 'slices'> {
+export interface MoveLeaderParts extends Uses<'clock' | 'options' | 'ready' | 'self' | 'slices'> {
   readonly agree: TopologyChanger['agree'];
   readonly handshake: Handshake;
   readonly leader: () => string | undefined;
@@ -71,6 +72,8 @@ export class MoveLeader {
   #isPartial = false;
   /** True while a new ring waits for the present moves to end, because too many ranges would move at once. */
   #isRingDeferred = false;
+  /** True while new members need a split before they get their share. */
+  #awaitsSplit = false;
   /** The number of members on the ring of the last topology. */
   #ringSize = Number.POSITIVE_INFINITY;
 
@@ -114,7 +117,7 @@ export class MoveLeader {
       this.#isRingDeferred = false;
       this.#computedFor = '';
     }
-    if (this.#changeRing(state) || this.#completeShares(state)) return;
+    if (this.#splitFirst(state) || this.#changeRing(state) || this.#completeShares(state)) return;
     const next = this.#steps(current, now).find((step) => step(state) !== state);
     if (next === undefined) this.#scanAt = now + rescanMs;
     else this.#agree(next);
@@ -182,10 +185,33 @@ export class MoveLeader {
   }
 
   /**
+   * Splits the partitions if there are too few for the members that have joined.
+   * @returns true if the next epoch is for that split
+   */
+  #splitFirst(state: TopologyState): boolean {
+    const { handshake, options, stateOf } = this.#parts;
+    const { moving, leaving } = state.elastic ?? emptyElastic;
+    const ringMembers = new Set(state.owners);
+    const isUp = ({ id }: TopologyMember): boolean => stateOf(id) === 'alive';
+    const isNew = (member: TopologyMember, index: number): boolean =>
+      !ringMembers.has(index) && !leaving.includes(index) && member.weight > 0 && isUp(member);
+    const maySplit = state.members.some(isNew) && allKnowSplits(state, handshake, false);
+    const partitions = maySplit ? partitionsForBalance(state, options.splitBelowCopies) : state.partitions;
+    const isDue = partitions > state.partitions;
+    // Moves that wait for a member that is down may never end, and must not keep the new members empty.
+    this.#awaitsSplit = isDue && state.members.every((member, index) => isUp(member) || !ringMembers.has(index));
+    if (!isDue || moving.length > 0) return false;
+    this.#agree((current) => (current.epoch === state.epoch ? withSplit(current, partitions) : current));
+    return true;
+  }
+
+  /**
    * Computes a new ring if a live member owns nothing yet, or if a leaving member still owns partitions.
    * @returns true if the next epoch is for that ring
    */
   #changeRing(state: TopologyState): boolean {
+    // New members get their share after the split, which waits for the present moves.
+    if (this.#awaitsSplit) return false;
     const isUp = (member: string): boolean => this.#parts.stateOf(member) === 'alive';
     const ringMembers = new Set(state.owners);
     const isMisplaced = (id: string, index: number): boolean =>
@@ -199,7 +225,8 @@ export class MoveLeader {
       : [];
     // A leaving member keeps its share while too few others could hold the copies. So the numbers of copies are part of
     // the input.
-    const input = names && JSON.stringify([names, down, state.keyspaces.map((each) => copiesOf(state, each))]);
+    const input =
+      names && JSON.stringify([names, down, state.partitions, state.keyspaces.map((each) => copiesOf(state, each))]);
     if (input === this.#computedFor) return false;
     this.#computedFor = input;
     if (names === '') return false;

@@ -3,7 +3,6 @@ import { idealCopies } from '@kv/hash-ring';
 import { type Elastic, type TopologyKeyspace, type TopologyState, vacant } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
-import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { TopologyChanger } from '../../cluster/consensus/topology-changer.ts';
 import { centresOf } from '../../cluster/topology/data-centres.ts';
 import { checkMoveCount } from '../../cluster/topology/move-checks.ts';
@@ -12,6 +11,7 @@ import { copiesWanted, hasWholeCopy } from '../../cluster/topology/places.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { RoomCheck } from '../room/room.ts';
+import { allKnowSplits, partitionsForBalance, withSplit } from '../split/split.ts';
 import type { MemberChange } from './member-change.ts';
 import { needsRoom, proposeMembers, type ProposeMembersParts, topologyAfter } from './propose-members.ts';
 import type { Rebalancer } from './rebalancer.ts';
@@ -41,6 +41,8 @@ export interface MovePlan {
   readonly stalled?: { readonly seconds: number; readonly because: string };
   /** Present while members receive no copies, because their disks lack room. */
   readonly waitingForRoom?: { readonly names: readonly string[]; readonly because: string };
+  /** Only in a dry run: the numbers of partitions, if they split before the copies move. */
+  readonly split?: { readonly from: number; readonly to: number };
   /** Only in a dry run that was checked against room. */
   readonly room?: RoomCheck;
 }
@@ -55,8 +57,7 @@ export interface MemberPlan {
 
 export type PlanChange = 'pause' | 'resume' | 'call-off';
 
-interface MovePlansParts extends ProposeMembersParts, Uses<'engine' | 'self'> {
-  readonly handshake: Handshake;
+interface MovePlansParts extends ProposeMembersParts, Uses<'engine' | 'options' | 'self'> {
   readonly rebalancer: Rebalancer;
 }
 type Done = Parameters<TopologyChanger['agree']>[2];
@@ -129,13 +130,17 @@ export class MovePlans {
 
   /** Describes the moves that this change would cause. Rejects with the RequestError that the change would get. */
   async preview(change: MemberChange): Promise<MovePlan> {
-    const { handshake, room, slices, topology } = this.#parts;
+    const { handshake, options, room, slices, topology } = this.#parts;
     const { state } = topology();
     const next = await topologyAfter(this.#parts, state, change);
     handshake.checkReaders(state, next);
-    const grown = withRing(next, await slices.run(growRing(next)));
+    const isNew = change.kind === 'join' && change.instead === undefined && next.elastic?.moving.length === 0;
+    const maySplit = isNew && allKnowSplits(state, handshake, false);
+    const parted = maySplit ? withSplit(next, partitionsForBalance(next, options.splitBelowCopies)) : next;
+    const split = parted !== next && { split: { from: next.partitions, to: parted.partitions } };
+    const grown = withRing(parted, await slices.run(growRing(parted)));
     const checked = needsRoom(room, change) && { room: await room.check(change.kind === 'leave' ? grown : next) };
-    return { ...this.#describe(new RingTopology(grown)), ...checked };
+    return { ...this.#describe(new RingTopology(grown)), ...split, ...checked };
   }
 
   /** @deprecated Use `ClusterNode.changeMembers`. */

@@ -3,17 +3,20 @@ import type { TopologyState } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { TopologyChanger, TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
 import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import { growRing, withRing } from '../../cluster/topology/next-ring.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Room } from '../room/room.ts';
+import { allKnowSplits } from '../split/split.ts';
 import { changeMembers, changeMembersInSteps, type MemberChange } from './member-change.ts';
 
 export interface ProposeMembersParts extends Uses<'clock' | 'ready' | 'slices'> {
   readonly addresses: AddressBook;
   readonly agree: TopologyChanger['agree'];
   readonly changer: TopologyChanger;
+  readonly handshake: Handshake;
   readonly room: Room;
   readonly stateOf: StateOf;
   readonly topology: () => PlacedTopology;
@@ -26,12 +29,12 @@ export function proposeMembers(
   timeoutMs: number,
   done: (result: TopologyChangeResult) => void,
 ): void {
-  const { addresses, agree, changer, clock, room, slices, stateOf, topology } = parts;
+  const { addresses, agree, changer, clock, handshake, room, slices, stateOf, topology } = parts;
   const deadline = clock.monotonicMs() + timeoutMs;
   const next = (current: TopologyState): TopologyState => {
     // A new server may take an address that a member has left, and must learn where the members are now.
     const present = addresses.applyTo(current);
-    const changed = changeMembers(present, change, stateOf);
+    const changed = changeMembers(present, change, stateOf, allKnowSplits(current, handshake, true));
     return changed === present ? current : changed;
   };
   const decide = (): void => {
@@ -59,10 +62,12 @@ export function needsRoom(room: Room, change: MemberChange): boolean {
 
 /** Computes the topology after the change, in time slices. @throws RequestError NOT_READY */
 export function topologyAfter(
-  { addresses, ready, slices, stateOf }: ProposeMembersParts,
+  { addresses, handshake, ready, slices, stateOf }: ProposeMembersParts,
   state: TopologyState,
   change: MemberChange,
 ): Promise<TopologyState> {
   if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
-  return slices.run(changeMembersInSteps(addresses.applyTo(state), change, stateOf));
+  return slices.run(
+    changeMembersInSteps(addresses.applyTo(state), change, stateOf, allKnowSplits(state, handshake, true)),
+  );
 }

@@ -23,6 +23,7 @@ import {
   type TreeList,
 } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
+import { type Partitioning, partitioningOf } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
 import { maxDeadlineMs } from '../../base/time-to-live.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
@@ -31,7 +32,7 @@ import { mayRunInBackground } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Deletions } from '../../replica/ranges/deletions.ts';
 import type { IncomingRanges } from '../../replica/ranges/incoming-ranges.ts';
-import { type RangeRecords, sealedBallot } from '../../replica/ranges/range-records.ts';
+import { keysOf, type RangeRecords, sealedBallot } from '../../replica/ranges/range-records.ts';
 import type { Watermarks } from '../../replica/ranges/watermarks.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { StoredIntents } from '../../replica/ranges/stored-intents.ts';
@@ -88,11 +89,14 @@ export class Interrupted extends Error {}
 export class RangeCopy {
   readonly #dependencies: RangeCopyDependencies;
   readonly #step: CopiedStep;
+  /** A split ends every step, and stops its copy. */
+  readonly #partitioning: Partitioning;
   #isStopped = false;
 
   constructor(dependencies: RangeCopyDependencies, step: CopiedStep) {
     this.#dependencies = dependencies;
     this.#step = step;
+    this.#partitioning = partitioningOf(dependencies.topology().state);
   }
 
   get isStopped(): boolean {
@@ -156,6 +160,7 @@ export class RangeCopy {
     const { range, records, since } = this.#step;
     const message = { type: 'hand-over', partition: range.partition, since } as const;
     const { watermark, sealed, hintsSealed, lost } = await this.#ask(from, message);
+    if (this.#isStopped) throw new Interrupted();
     // This member's ballot ceiling must cover the promises too: if its disk loses them, it promises as much again.
     const promise = (done: (durable: boolean) => void): void => {
       const covered = (): void => done(true);
@@ -197,7 +202,13 @@ export class RangeCopy {
   async #lastKey(): Promise<Uint8Array | undefined> {
     const { engine } = this.#dependencies;
     const { range, records } = this.#step;
-    const options = { ...records.rangeOf(range), reverse: true, limit: 1, tombstones: true, values: false };
+    const options = {
+      ...keysOf(range, this.#partitioning, records),
+      reverse: true,
+      limit: 1,
+      tombstones: true,
+      values: false,
+    };
     for await (const { key } of engine.iterator(options)) return records.keyIn(key);
     return undefined;
   }
@@ -278,7 +289,8 @@ export class RangeCopy {
     const { range, records } = this.#step;
     this.#check();
     const entries = page.filter(({ meta }) => meta.length > 0);
-    const operations = entries.map((entry) => operationOf(records.storageKey(range, entry.key), entry, records));
+    const bucket = this.#partitioning.inBucket(range);
+    const operations = entries.map((entry) => operationOf(records.storageKey(bucket, entry.key), entry, records));
     const tree = trees.of(range);
     const notes = entries.map(({ key }) => tree?.writing(key, undefined) ?? false);
     try {

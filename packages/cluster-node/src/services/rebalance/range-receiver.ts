@@ -18,7 +18,7 @@ import { ownersIn } from '../../cluster/topology/ranges.ts';
 import type { Losses } from '../../replica/ranges/losses.ts';
 import { type CopiedStep, Interrupted, RangeCopy, type RangeCopyDependencies } from './range-copy.ts';
 
-export interface RangeReceiverDependencies extends RangeCopyDependencies, Uses<'self'> {
+export interface RangeReceiverDependencies extends RangeCopyDependencies, Uses<'ready' | 'self' | 'slices'> {
   readonly losses: Losses;
   readonly stateOf: StateOf;
 }
@@ -95,6 +95,8 @@ export class RangeReceiver {
   async #copyRange(): Promise<void> {
     const { from = this.#liveOthers(1)[0] } = this.job;
     if (!this.#isTreeReset) {
+      const isErased = await this.#dependencies.incomingRanges.leftovers.erase(this.#dependencies, this.job.range);
+      if (!isErased || this.copy.isStopped) throw new Interrupted('an earlier copy of the range could not be erased');
       // The hash tree does not know that the range was erased when the step began.
       await this.#dependencies.trees.rebuild(this.job.range);
       this.#isTreeReset = true;

@@ -13,6 +13,7 @@ import {
   versionOfMeta,
 } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
 import type { Reply } from '../../cluster/calls/handler.ts';
@@ -21,7 +22,7 @@ import { mayRunInBackground } from '../../cluster/topology/ranges.ts';
 import type { TopologyStore } from '../../cluster/topology/topology-store.ts';
 import { type Losses, lostRefusal } from '../../replica/ranges/losses.ts';
 import type { RangeOwnership } from '../../replica/ranges/range-ownership.ts';
-import { type RangeRecords, recordsIn } from '../../replica/ranges/range-records.ts';
+import { keysOf, type RangeRecords, recordsIn } from '../../replica/ranges/range-records.ts';
 import type { Watermarks } from '../../replica/ranges/watermarks.ts';
 import type { TransferThrottle } from '../throttle/transfer-throttle.ts';
 
@@ -157,10 +158,11 @@ async function readNamed(
   page: Page,
 ): Promise<boolean> {
   const background = mayRunInBackground(store.current, range);
+  const bucket = partitioningOf(store.current.state).inBucket(range);
   const snapshot = engine.snapshot();
   const read = async (key: Uint8Array) => ({
     key,
-    stored: await snapshot.getEntry(records.storageKey(range, key), anyDeadline, { background }),
+    stored: await snapshot.getEntry(records.storageKey(bucket, key), anyDeadline, { background }),
   });
   try {
     for (let at = 0; at < keys.length && !page.isFull; at += readsAtOnce) {
@@ -181,10 +183,9 @@ async function readNext(
   { after }: CopyRange,
   page: Page,
 ): Promise<boolean> {
-  const { gte, lt } = records.rangeOf(range);
-  const begin = after === undefined ? { gte } : { gt: records.storageKey(range, after) };
+  const keys = keysOf(range, partitioningOf(store.current.state), records, after);
   const background = mayRunInBackground(store.current, range);
-  const iterator = engine.iterator({ ...begin, lt, tombstones: true, now: anyDeadline, background });
+  const iterator = engine.iterator({ ...keys, tombstones: true, now: anyDeadline, background });
   try {
     while (!page.isFull) {
       const piece = await iterator.takeMany(pieceEntries, page.bytesLeft);

@@ -2,12 +2,9 @@
 import type { DiskRoom } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { Range } from '../../base/range.ts';
-import type { PlacedTopology } from '../../cluster/topology/topology.ts';
-import { recordsIn } from '../../replica/ranges/range-records.ts';
+import { rangeBytes, type RangeBytesParts } from '../../replica/ranges/range-bytes.ts';
 
-export interface OwnRoomParts extends Uses<'clock' | 'engine' | 'failures' | 'self' | 'slices'> {
-  readonly topology: () => PlacedTopology;
-}
+export interface OwnRoomParts extends RangeBytesParts, Uses<'clock' | 'failures'> {}
 
 /** Moves leave this share of a member's space to clients, on top of the reserve of the storage engine. */
 const clientShare = 0.1;
@@ -28,7 +25,7 @@ export function ownRoom({ engine, failures }: Uses<'engine' | 'failures'>): Disk
  * @param until in monotonic milliseconds
  */
 export async function measureRanges(parts: OwnRoomParts, ranges: readonly Range[], until: number): Promise<number[]> {
-  const { clock, engine, failures, self, slices, topology } = parts;
+  const { clock, engine, failures, self, topology } = parts;
   const copies = topology().state.keyspaces.reduce((sum, each) => sum + topology().shareOf(self, each).copies, 0);
   // The engine measures only what it has flushed.
   const inMemory = engine.stats().memtableBytes / Math.max(1, copies);
@@ -37,8 +34,7 @@ export async function measureRanges(parts: OwnRoomParts, ranges: readonly Range[
     for (const range of ranges) {
       const keyspace = topology().keyspaceById(range.keyspaceId);
       if (keyspace === undefined || clock.monotonicMs() >= until) break;
-      const { gte, lt } = recordsIn(keyspace).rangeOf(range);
-      sizes.push(wholeBytes(inMemory + (await slices.do(() => engine.estimateBytes(gte, lt)))));
+      sizes.push(wholeBytes(inMemory + (await rangeBytes(parts, keyspace, range))));
     }
   } catch (error) {
     failures.readFailed(error);

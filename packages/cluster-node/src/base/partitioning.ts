@@ -1,0 +1,83 @@
+/**
+ * Maps ranges to their place in storage. A split turns partition p into 2p and 2p + 1, and moves no record: a storage
+ * key always begins with the _bucket_ of its key, which is the partition that the key had when the cluster was founded.
+ * So the ranges that come of one bucket share a prefix, and a key's token says to which of them it belongs.
+ *
+ * Work that began before a split may still hold a partition of the old numbering. So wherever a key is known, its
+ * token decides, and the partition beside it is ignored.
+ */
+import { equalPartitionOf, tokenOf } from '@kv/hash-ring';
+import type { TopologyState } from '@kv/wire';
+import type { SplitRange } from '@kv/wire/internal';
+import type { Range } from './range.ts';
+
+/** A range, or one of its keys. */
+type RangeOrKey = Range & { readonly key?: Uint8Array | undefined };
+
+/** Returns true for the storage keys that an iterator must skip. */
+export type KeyFilter = (storageKey: Uint8Array) => boolean;
+
+/** The bytes before the user's key in the storage key of a record. */
+const prefixBytes = 7;
+
+export class Partitioning {
+  /** How often the partitions have doubled since the founding. */
+  readonly splits: number;
+  /** Not read before the first split. */
+  readonly #partitions: number;
+
+  constructor(partitions: number, splits: number) {
+    this.#partitions = partitions;
+    this.splits = splits;
+  }
+
+  /** Returns the argument with the partition that its key has now. */
+  renumbered<Place extends RangeOrKey>(place: Place): Place {
+    if (this.splits === 0 || place.key === undefined) return place;
+    const partition = equalPartitionOf(tokenOf(place.key), this.#partitions);
+    return partition === place.partition ? place : { ...place, partition };
+  }
+
+  /** Returns the argument with its bucket in place of its partition. */
+  inBucket<Place extends RangeOrKey>(place: Place): Place {
+    return this.splits === 0 ? place : { ...place, partition: this.renumbered(place).partition >>> this.splits };
+  }
+
+  /**
+   * Returns the present ranges that come of an earlier one.
+   * @param splits says in which numbering `range` is given. Default: it is a bucket
+   */
+  partsOf({ partition, keyspaceId }: Range, splits = 0): Range[] {
+    const count = 2 ** (this.splits - splits);
+    return Array.from({ length: count }, (_, index) => ({ partition: partition * count + index, keyspaceId }));
+  }
+
+  /** True if the user's key belongs to the range, which must be in the key's bucket and not of a later numbering. */
+  isIn(key: Uint8Array, { partition, splits }: Omit<SplitRange, 'keyspaceId'>): boolean {
+    return splits === 0 || equalPartitionOf(tokenOf(key), this.#partitions) >>> (this.splits - splits) === partition;
+  }
+
+  /** Returns the iterator option that skips the records of all other partitions. It is empty before the first split. */
+  only(partitions: readonly number[]): { readonly passes?: KeyFilter } {
+    if (this.splits === 0) return {};
+    const wanted = new Set(partitions);
+    return { passes: (key) => !wanted.has(equalPartitionOf(tokenOf(key.subarray(prefixBytes)), this.#partitions)) };
+  }
+}
+
+const unsplit = new Partitioning(0, 0);
+const known = new Map<number, Partitioning>();
+
+/** All epochs between two splits get the same object, so `!==` tells that there was a split. */
+export function partitioningOf({ partitions, splits }: Pick<TopologyState, 'partitions' | 'splits'>): Partitioning {
+  if (splits === undefined) return unsplit;
+  const name = partitions * 32 + splits.times;
+  let partitioning = known.get(name);
+  if (partitioning === undefined) known.set(name, (partitioning = new Partitioning(partitions, splits.times)));
+  return partitioning;
+}
+
+/** The number of partitions at the founding. */
+export function countBuckets({ partitions, splits }: Pick<TopologyState, 'partitions' | 'splits'>): number {
+  return partitions >>> (splits?.times ?? 0);
+}

@@ -1,0 +1,227 @@
+import { setImmediate as turn } from 'node:timers/promises';
+import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
+import { decodeScanCursor } from '@kv/wire';
+import { afterEach, describe, expect, it } from 'vitest';
+import { strayRecords } from '../../testing/stray-records.ts';
+import { TestCluster, type TestClusterSettings } from '../../testing/test-cluster.ts';
+import type { TestMember } from '../../testing/test-member.ts';
+import { storedValues } from '../backup/stored-values.ts';
+
+const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
+const keys = Array.from({ length: 60 }, (_, n) => `key-${String(n).padStart(2, '0')}`);
+let cluster: TestCluster;
+let first: TestMember;
+
+afterEach(() => cluster.close());
+
+async function start(settings: Partial<TestClusterSettings> = {}) {
+  cluster = await TestCluster.start({
+    turn,
+    partitions: 4,
+    keyspaces: [{ name: 'strong', mode: 'strong', replicas: 3 }],
+    ...settings,
+  });
+  first = cluster.members[0]!;
+  await cluster.elapse(1000);
+  for (const key of keys) await cluster.put(first, key, 'old', { level: 'all' });
+}
+
+const state = (member = first) => member.node!.topology.state;
+const settled = () =>
+  cluster.elapseUntil(
+    () => new Set(state().owners).size === state().members.length && state().elastic?.moving.length === 0,
+  );
+
+async function split(partitions: number) {
+  expect(await cluster.split(first, partitions)).toMatchObject({ outcome: 'changed' });
+  await cluster.elapse(100);
+}
+
+async function valueOf(at: TestMember, key: string, more = {}) {
+  const result = await cluster.get(at, key, more);
+  return result.outcome === 'found' ? text(result.value) : result.outcome;
+}
+
+/** Returns the keys of all pages, and calls `between` with the number of each page that has a cursor. */
+async function scanAll(request: object, between: (page: number) => Promise<unknown> = async () => {}) {
+  const found: string[] = [];
+  for (let page = 0, cursor: Uint8Array | undefined; page === 0 || cursor !== undefined; page += 1) {
+    const result = await cluster.scan(first, { ...request, cursor });
+    if (result.outcome !== 'page') throw new Error(result.outcome);
+    found.push(...result.entries.map(({ key }) => text(key)));
+    cursor = result.cursor;
+    // Released clients read the cursor too.
+    if (cursor !== undefined) await between(page).then(() => decodeScanCursor(cursor!));
+  }
+  return found;
+}
+
+describe('a split', () => {
+  it('sends no value, and all keys are found and can be written', async () => {
+    await start();
+    await cluster.change(first, 'lock', 'held');
+    const sent = new Set<string>();
+    cluster.tap((message) => sent.add(message.type));
+    await split(16);
+    await cluster.elapse(70_000);
+    expect(
+      [...sent].filter((type) => /copy|write|read|list|accept$/.test(type) && !type.startsWith('topology')),
+    ).toEqual([]);
+    for (const member of cluster.members) expect(state(member).partitions).toBe(16);
+    expect(first.logged).toContain('partitions-split');
+    for (const key of keys) expect(await valueOf(cluster.members[1]!, key, { level: 'all' })).toBe('old');
+    expect(await valueOf(first, 'lock', { keyspace: 'strong' })).toBe('held');
+    expect(await cluster.change(first, 'lock', 'free')).toMatchObject({ outcome: 'applied' });
+    expect(first.node!.sizes.estimate('default')?.keys).toBe(keys.length);
+  });
+
+  it('reaches a member that was down during two doublings, and so do its hints', async () => {
+    await start({ members: 4 });
+    const absent = cluster.members[3]!;
+    await cluster.kill(absent);
+    for (const key of keys.slice(0, 30)) await cluster.put(first, key, 'new');
+    await split(8);
+    await split(16);
+    for (const key of keys.slice(30)) await cluster.put(first, key, 'new');
+    await cluster.elapse(2500);
+    await cluster.restart(absent);
+    await cluster.elapse(5000);
+    expect(state(absent).partitions).toBe(16);
+    const owned = keys.filter((key) => cluster.placesOf(key).owners.includes(absent));
+    expect(cluster.members.reduce((sum, { node }) => sum + node!.counters.hintsReplayed, 0)).toBe(owned.length);
+    for (const key of owned) expect(await valueOf(absent, key, { r: 1 })).toBe('new');
+  });
+
+  it('keeps the purge watermark in both halves, also after a restart', async () => {
+    await start({ options: { purgeAfterMs: 4000, purgeIntervalMs: 1000 } });
+    const writes = [];
+    for (const key of keys) writes.push({ key, version: (await cluster.put(first, key, 'late')).version });
+    for (const key of keys) await cluster.delete(first, key, { level: 'all' });
+    await cluster.elapseUntil(() =>
+      cluster.members.every(({ node }) => node!.counters.deletionsPurged === keys.length),
+    );
+    await split(16);
+    for (const isRestarted of [false, true]) {
+      for (const member of isRestarted ? cluster.members : []) {
+        await cluster.kill(member);
+        await cluster.restart(member);
+        await cluster.elapse(2000);
+      }
+      for (const { key, version } of writes) await cluster.put(first, key, 'late', { version });
+      expect(await scanAll({})).toEqual([]);
+    }
+  });
+});
+
+describe('a scan returns each key once', () => {
+  it.each([{}, { order: 'ascending' }, { order: 'descending' }])('across two splits: %j', async (request) => {
+    await start({ members: 4 });
+    const found = await scanAll(
+      { ...request, limit: 2 },
+      async (page) => (page === 1 || page === 3) && split(state().partitions * 2),
+    );
+    expect(state().partitions).toBe(16);
+    const expected = 'order' in request && request.order === 'descending' ? keys.toReversed() : keys;
+    expect('order' in request ? found : found.toSorted()).toEqual(expected);
+  });
+
+  it('if the halves of its partition move apart', async () => {
+    await start();
+    const found = await scanAll({ limit: 3 }, async (page) => {
+      if (page !== 0) return;
+      await split(32);
+      await cluster.addMember();
+      await cluster.addMember();
+      await settled();
+    });
+    expect(found.toSorted()).toEqual(keys);
+  });
+
+  it('with a hash tag', async () => {
+    await start();
+    const tagged = keys.slice(0, 9).map((key) => `{cart}/${key}`);
+    for (const key of tagged) await cluster.put(first, key, 'item');
+    expect(
+      await scanAll({ prefix: new TextEncoder().encode('{cart}/'), limit: 2 }, (page) => split(8 * 2 ** page)),
+    ).toEqual(tagged);
+  });
+
+  it('if the split comes in the middle of a page', async () => {
+    await start({ members: 5 });
+    for (const partitions of [8, 16, 32]) {
+      const [found] = await Promise.all([scanAll({ limit: 1000 }), split(partitions)]);
+      expect(found.toSorted()).toEqual(keys);
+    }
+  });
+});
+
+describe('partitions split by themselves', () => {
+  it('before a new member gets its share, and the senders erase only what has moved', async () => {
+    await start({ options: { splitBelowCopies: 12 } });
+    const plan = await first.node!.plans.preview({
+      kind: 'join',
+      member: { id: crypto.randomUUID(), address: 'memory:9' },
+    });
+    expect(plan.split).toEqual({ from: 4, to: 16 });
+    await cluster.addMember();
+    await settled();
+    await cluster.elapse(1000);
+    expect(state().partitions).toBe(16);
+    expect(first.node!.status().members.map(({ copies }) => copies)).toEqual([12, 12, 12, 12]);
+    for (const key of keys) {
+      for (const owner of cluster.placesOf(key).owners) expect(await valueOf(owner, key, { r: 1 })).toBe('old');
+    }
+    expect(await strayRecords(cluster, turn)).toEqual([]);
+  });
+
+  it('when there are more members than partitions', async () => {
+    await start({ members: 4 });
+    await cluster.addMember();
+    await settled();
+    expect(state().partitions).toBe(8);
+  });
+
+  it.each([
+    ['when the median range is too large', (n: number) => `large-${n}`, 8],
+    ['but not for one large range', (n: number) => `{large}${n}`, 4],
+  ])('%s', async (_, keyOf, partitions) => {
+    await start({ options: { splitAboveBytes: 40_000 } });
+    for (let n = 0; n < 200; n += 1)
+      await cluster.put(first, keyOf(n), crypto.getRandomValues(new Uint8Array(280)).join());
+    await first.node!.copies.hold(1);
+    await cluster.elapse(190_000);
+    expect(state().partitions).toBe(partitions);
+  });
+});
+
+it('a backup leaves out the records that a member has given up and not erased yet', async () => {
+  // The members never get to delete a record without a version.
+  const engine = (opened: StorageEngine) => {
+    const batch = opened.batch.bind(opened);
+    opened.batch = (operations) =>
+      operations.some((each) => each.type === 'delete' && each.key[0] === 1 && !each.meta)
+        ? new Promise(() => {})
+        : batch(operations);
+    return opened;
+  };
+  const { defaultStrategies } = await import('../../node/strategies.ts');
+  await start({ strategies: { ...defaultStrategies, engine }, options: { purgeAfterMs: 4000, purgeIntervalMs: 1000 } });
+  await split(16);
+  await cluster.addMember();
+  await settled();
+  for (const key of keys.slice(1)) await cluster.delete(first, key, { level: 'all' });
+  await cluster.elapseUntil(
+    () => cluster.members.reduce((sum, { node }) => sum + node!.counters.deletionsPurged, 0) === 3 * (keys.length - 1),
+  );
+  expect((await strayRecords(cluster, turn)).length).toBeGreaterThan(20);
+  const clock = { now: () => 0, pause: turn };
+  const stores = await Promise.all(
+    cluster.members.map(({ disk, manifest }) =>
+      StorageEngine.open({ fileSystem: disk, manifest, jobs: inlineJobs, codec: noCodec, clock }),
+    ),
+  );
+  const keyspace = { id: 1, mode: 'eventual', conflict: 'last-write-wins' } as const;
+  const values = await Array.fromAsync(storedValues({ stores, keyspace, partitions: 16, codec: noCodec, nowMs: 0 }));
+  expect(values.map(({ key }) => text(key))).toEqual(keys.slice(0, 1));
+  for (const store of stores) await store.close();
+});

@@ -1,0 +1,44 @@
+/**
+ * The keys of the records that a node keeps once for each range. Each key says in which numbering it names its
+ * partition, so a split rewrites none of them. A persistent format, drawn in docs/formats/storage-key.md.
+ */
+import { malformed } from '../bytes/errors.ts';
+import type { KeyRange } from '../layout/fields.ts';
+import { decodeKey, encodeKey, rangeOf, storageKinds } from './storage-key.ts';
+
+/** A range as it was numbered after so many splits. */
+export interface SplitRange {
+  readonly partition: number;
+  readonly keyspaceId: number;
+  readonly splits: number;
+}
+
+export type RangeKeyKind = 'purge' | 'taking' | 'leftover';
+
+/** @throws WireError MALFORMED */
+export function encodeRangeKey(kind: RangeKeyKind, range: SplitRange): Uint8Array<ArrayBuffer> {
+  const { partition, keyspaceId, splits } = range;
+  const name = splits === 0 ? Uint8Array.of(0) : Uint8Array.of(splits, partition >>> 8, partition & 0xff);
+  return encodeKey(storageKinds[kind], partition >>> splits, keyspaceId, name);
+}
+
+/** @throws WireError MALFORMED for a key of another kind */
+export function decodeRangeKey(kind: RangeKeyKind, storageKey: Uint8Array): SplitRange {
+  const { partition: bucket, keyspaceId, key } = decodeKey(storageKinds[kind], storageKey);
+  const [splits = 0, high = 0, low = 0] = key;
+  const partition = splits === 0 ? bucket : (high << 8) | low;
+  if (key.length === (splits === 0 ? 1 : 3) && partition >>> splits === bucket)
+    return { partition, keyspaceId, splits };
+  throw malformed(`needed the key of a range in bucket ${bucket}, got other bytes`);
+}
+
+/** The keys of one kind for all ranges of a keyspace in one bucket. */
+export function rangeKeysOf(kind: RangeKeyKind, bucket: number, keyspaceId: number): KeyRange {
+  return rangeOf(storageKinds[kind], bucket, keyspaceId);
+}
+
+/** The keys of all records that name a range whose records are being erased. */
+export const leftoverRecords: KeyRange = {
+  gte: Uint8Array.of(storageKinds.leftover),
+  lt: Uint8Array.of(storageKinds.leftover + 1),
+};
