@@ -57,7 +57,7 @@ async function open(): Promise<Opened> {
     topology: () => topology,
   });
   const hlc = new HybridLogicalClock();
-  const replica = new Replica({ ...stored, counters, hlc, trees, failures });
+  const replica = new Replica({ ...stored, counters, hlc, trees, failures, topology: () => topology });
   return { engine, replica, deletions, failures };
 }
 

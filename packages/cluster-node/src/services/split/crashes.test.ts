@@ -16,19 +16,11 @@ const cases = Array.from({ length: steps }, (_, step) => ({ step, victim: step %
 it.each(cases)('nothing is lost or returns if member $victim dies at step $step', async ({ step, victim }) => {
   const keyspaces = [{ name: 'strong', mode: 'strong', replicas: 3 }] as const;
   const options = { purgeAfterMs: 4000, purgeIntervalMs: 1000 };
-  const cluster = await TestCluster.start({
-    turn,
-    partitions: 2,
-    members: 2,
-    keyspaces: keyspaces.map((each) => ({ ...each, replicas: 2 })),
-    options,
-  });
+  const cluster = await TestCluster.start({ turn, partitions: 8, keyspaces, options });
   const alive = () => cluster.members.find(({ node }) => node?.ready)!;
   const state = () => alive().node!.topology.state;
   const isStill = () => new Set(state().owners).size === state().members.length && state().elastic?.moving.length === 0;
   await cluster.elapse(1000);
-  await cluster.addMember();
-  await cluster.elapseUntil(isStill);
   const model = new Map<string, string | undefined>();
   let writes = 0;
   const write = async () => {

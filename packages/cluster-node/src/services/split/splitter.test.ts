@@ -2,6 +2,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
 import { decodeScanCursor } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
+import { defaultStrategies } from '../../node/strategies.ts';
 import { strayRecords } from '../../testing/stray-records.ts';
 import { TestCluster, type TestClusterSettings } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
@@ -17,7 +18,7 @@ afterEach(() => cluster.close());
 async function start(settings: Partial<TestClusterSettings> = {}) {
   cluster = await TestCluster.start({
     turn,
-    partitions: 4,
+    partitions: 8,
     keyspaces: [{ name: 'strong', mode: 'strong', replicas: 3 }],
     ...settings,
   });
@@ -80,13 +81,13 @@ describe('a split', () => {
     const absent = cluster.members[3]!;
     await cluster.kill(absent);
     for (const key of keys.slice(0, 30)) await cluster.put(first, key, 'new');
-    await split(8);
     await split(16);
+    await split(32);
     for (const key of keys.slice(30)) await cluster.put(first, key, 'new');
     await cluster.elapse(2500);
     await cluster.restart(absent);
     await cluster.elapse(5000);
-    expect(state(absent).partitions).toBe(16);
+    expect(state(absent).partitions).toBe(32);
     const owned = keys.filter((key) => cluster.placesOf(key).owners.includes(absent));
     expect(cluster.members.reduce((sum, { node }) => sum + node!.counters.hintsReplayed, 0)).toBe(owned.length);
     for (const key of owned) expect(await valueOf(absent, key, { r: 1 })).toBe('new');
@@ -120,7 +121,7 @@ describe('a scan returns each key once', () => {
       { ...request, limit: 2 },
       async (page) => (page === 1 || page === 3) && split(state().partitions * 2),
     );
-    expect(state().partitions).toBe(16);
+    expect(state().partitions).toBe(32);
     const expected = 'order' in request && request.order === 'descending' ? keys.toReversed() : keys;
     expect('order' in request ? found : found.toSorted()).toEqual(expected);
   });
@@ -142,13 +143,13 @@ describe('a scan returns each key once', () => {
     const tagged = keys.slice(0, 9).map((key) => `{cart}/${key}`);
     for (const key of tagged) await cluster.put(first, key, 'item');
     expect(
-      await scanAll({ prefix: new TextEncoder().encode('{cart}/'), limit: 2 }, (page) => split(8 * 2 ** page)),
+      await scanAll({ prefix: new TextEncoder().encode('{cart}/'), limit: 2 }, (page) => split(16 * 2 ** page)),
     ).toEqual(tagged);
   });
 
   it('if the split comes in the middle of a page', async () => {
     await start({ members: 5 });
-    for (const partitions of [8, 16, 32]) {
+    for (const partitions of [16, 32, 64]) {
       const [found] = await Promise.all([scanAll({ limit: 1000 }), split(partitions)]);
       expect(found.toSorted()).toEqual(keys);
     }
@@ -162,7 +163,7 @@ describe('partitions split by themselves', () => {
       kind: 'join',
       member: { id: crypto.randomUUID(), address: 'memory:9' },
     });
-    expect(plan.split).toEqual({ from: 4, to: 16 });
+    expect(plan.split).toEqual({ from: 8, to: 16 });
     await cluster.addMember();
     await settled();
     await cluster.elapse(1000);
@@ -175,17 +176,17 @@ describe('partitions split by themselves', () => {
   });
 
   it('when there are more members than partitions', async () => {
-    await start({ members: 4 });
+    await start({ members: 8 });
     await cluster.addMember();
     await settled();
-    expect(state().partitions).toBe(8);
+    expect(state().partitions).toBe(16);
   });
 
   it.each([
-    ['when the median range is too large', (n: number) => `large-${n}`, 8],
-    ['but not for one large range', (n: number) => `{large}${n}`, 4],
+    ['when the median range is too large', (n: number) => `large-${n}`, 16],
+    ['but not for one large range', (n: number) => `{large}${n}`, 8],
   ])('%s', async (_, keyOf, partitions) => {
-    await start({ options: { splitAboveBytes: 40_000 } });
+    await start({ options: { splitAboveBytes: 20_000 } });
     for (let n = 0; n < 200; n += 1)
       await cluster.put(first, keyOf(n), crypto.getRandomValues(new Uint8Array(280)).join());
     await first.node!.copies.hold(1);
@@ -204,7 +205,6 @@ it('a backup leaves out the records that a member has given up and not erased ye
         : batch(operations);
     return opened;
   };
-  const { defaultStrategies } = await import('../../node/strategies.ts');
   await start({ strategies: { ...defaultStrategies, engine }, options: { purgeAfterMs: 4000, purgeIntervalMs: 1000 } });
   await split(16);
   await cluster.addMember();
@@ -214,14 +214,16 @@ it('a backup leaves out the records that a member has given up and not erased ye
     () => cluster.members.reduce((sum, { node }) => sum + node!.counters.deletionsPurged, 0) === 3 * (keys.length - 1),
   );
   expect((await strayRecords(cluster, turn)).length).toBeGreaterThan(20);
-  const clock = { now: () => 0, pause: turn };
+  const clock = { now: () => 0, pause: () => turn() };
   const stores = await Promise.all(
     cluster.members.map(({ disk, manifest }) =>
       StorageEngine.open({ fileSystem: disk, manifest, jobs: inlineJobs, codec: noCodec, clock }),
     ),
   );
   const keyspace = { id: 1, mode: 'eventual', conflict: 'last-write-wins' } as const;
-  const values = await Array.fromAsync(storedValues({ stores, keyspace, partitions: 16, codec: noCodec, nowMs: 0 }));
-  expect(values.map(({ key }) => text(key))).toEqual(keys.slice(0, 1));
+  const restored = [];
+  for await (const { key } of storedValues({ stores, keyspace, partitions: 16, codec: noCodec, nowMs: 0 }))
+    restored.push(text(key));
+  expect(restored).toEqual(keys.slice(0, 1));
   for (const store of stores) await store.close();
 });
