@@ -353,7 +353,7 @@ describe('a promise in memory', () => {
     await accept(store, 3, deletedAt(3));
     await prepare(store, 1e6);
     await new Promise((done) => watermarks.raise(place, early, done));
-    const parts = { ...opened, counters: createCounters(), failures: failuresOf(engine) };
+    const parts = { ...opened, topology: () => topology, counters: createCounters(), failures: failuresOf(engine) };
     expect(await purgeRecord(parts, registers, place)).toBe(true);
     expect(await accept(store, 1e6 - 1, valued(20))).toMatchObject(outbid);
     await engine.close();

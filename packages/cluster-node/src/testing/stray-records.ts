@@ -7,7 +7,7 @@ import type { TestCluster } from './test-cluster.ts';
 export async function strayRecords(cluster: TestCluster, turn: () => Promise<void>): Promise<string[]> {
   const topology = cluster.members[0]?.node?.topology;
   await cluster.close();
-  const clock = { now: () => 0, pause: turn };
+  const clock = { now: () => 0, pause: () => turn() };
   const strays: string[] = [];
   for (const { id, disk: fileSystem, manifest } of cluster.members) {
     const engine = await StorageEngine.open({ fileSystem, manifest, jobs: inlineJobs, codec: noCodec, clock });

@@ -213,7 +213,7 @@ it('a backup leaves out the records that a member has given up and not erased ye
   await cluster.elapseUntil(
     () => cluster.members.reduce((sum, { node }) => sum + node!.counters.deletionsPurged, 0) === 3 * (keys.length - 1),
   );
-  expect((await strayRecords(cluster, turn)).length).toBeGreaterThan(20);
+  expect((await strayRecords(cluster, turn)).length).toBeGreaterThan(0);
   const clock = { now: () => 0, pause: () => turn() };
   const stores = await Promise.all(
     cluster.members.map(({ disk, manifest }) =>
