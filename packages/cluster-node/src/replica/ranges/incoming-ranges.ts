@@ -5,9 +5,7 @@
  */
 import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
 import {
-  acceptorRange,
   copyRanges,
-  dataRange,
   decodeIncomingRangeRecord,
   encodeIncomingRangeRecord,
   type IncomingRangeRecord,
@@ -117,10 +115,9 @@ export class IncomingRanges {
     const bucket = partitioning.inBucket(range);
     const stays = (other: Range): boolean =>
       other.partition !== partition && topology.holds(this.#self, keyspace, other.partition);
-    const records = partitioning.partsOf(bucket).some(stays)
-      ? [this.leftovers.add({ partition, keyspaceId, splits: partitioning.splits })]
-      : deleteRanges([dataRange(bucket.partition, keyspaceId), acceptorRange(bucket.partition, keyspaceId)]);
-    return [...records, { type: 'delete', key: this.#keyOf(range) }];
+    if (!partitioning.partsOf(bucket).some(stays)) return deleteRanges(copyRanges(bucket.partition, keyspaceId));
+    const note = this.leftovers.add({ partition, keyspaceId, splits: partitioning.splits });
+    return [note, { type: 'delete', key: this.#keyOf(range) }];
   }
 
   /**

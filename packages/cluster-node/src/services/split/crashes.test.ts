@@ -10,7 +10,7 @@ import { TestCluster } from '../../testing/test-cluster.ts';
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 const keys = Array.from({ length: 24 }, (_, n) => `key-${n}`);
 /** A step is one exchange of messages between members. The last one is behind the end of a run without a kill. */
-const steps = 90;
+const steps = 48;
 const cases = Array.from({ length: steps }, (_, step) => ({ step, victim: step % 4 }));
 
 it.each(cases)('nothing is lost or returns if member $victim dies at step $step', async ({ step, victim }) => {
@@ -36,19 +36,21 @@ it.each(cases)('nothing is lost or returns if member $victim dies at step $step'
 
   const tasks = [
     () => state().partitions === 16 || void alive().node!.split(16, 1000, () => {}),
-    async () => Boolean(await cluster.addMember()),
+    async () => cluster.members.every(({ node }) => node?.ready) && Boolean(await cluster.addMember()),
     isStill,
     () => state().partitions === 32 || void alive().node!.split(32, 1000, () => {}),
   ];
-  let now = 0;
-  for (; tasks.length > 0 || now <= step + 10; now += 1) {
+  let endedAt = 0;
+  for (let now = 0; tasks.length > 0 || now <= step + 10; now += 1) {
     const member = cluster.members[victim] ?? cluster.members[0]!;
     if (now === step) await cluster.kill(member);
     if (now === step + 10) for (const each of cluster.members) if (each.node === undefined) await cluster.restart(each);
     if (await tasks[0]?.()) tasks.shift();
+    if (tasks.length > 0) endedAt = now;
     await (now % 4 === 3 ? write() : cluster.elapse(50));
     expect(now).toBeLessThan(2000);
   }
+  if (step === steps - 1) expect(endedAt).toBeLessThan(step);
   for (const until = writes + 1; writes < until; ) await write();
   await cluster.elapse(8000);
 

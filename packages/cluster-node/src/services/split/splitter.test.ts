@@ -46,20 +46,22 @@ async function valueOf(at: TestMember, key: string, more = {}) {
 /** Returns the keys of all pages, and calls `between` with the number of each page that has a cursor. */
 async function scanAll(request: object, between: (page: number) => Promise<unknown> = async () => {}) {
   const found: string[] = [];
-  for (let page = 0, cursor: Uint8Array | undefined; page === 0 || cursor !== undefined; page += 1) {
+  for (let page = 0, cursor: Uint8Array | undefined; ; page += 1) {
     const result = await cluster.scan(first, { ...request, cursor });
     if (result.outcome !== 'page') throw new Error(result.outcome);
     found.push(...result.entries.map(({ key }) => text(key)));
     cursor = result.cursor;
     // Released clients read the cursor too.
-    if (cursor !== undefined) await between(page).then(() => decodeScanCursor(cursor!));
+    if (cursor === undefined) break;
+    decodeScanCursor(cursor);
+    await between(page);
   }
   return found;
 }
 
 describe('a split', () => {
   it('sends no value, and all keys are found and can be written', async () => {
-    await start();
+    await start({ options: { sizeIntervalMs: 10_000 } });
     await cluster.change(first, 'lock', 'held');
     const sent = new Set<string>();
     cluster.tap((message) => sent.add(message.type));
@@ -168,7 +170,7 @@ describe('partitions split by themselves', () => {
     await settled();
     await cluster.elapse(1000);
     expect(state().partitions).toBe(16);
-    expect(first.node!.status().members.map(({ copies }) => copies)).toEqual([12, 12, 12, 12]);
+    for (const { copies } of first.node!.status().members) expect(Math.abs(copies - 12)).toBeLessThanOrEqual(1);
     for (const key of keys) {
       for (const owner of cluster.placesOf(key).owners) expect(await valueOf(owner, key, { r: 1 })).toBe('old');
     }

@@ -1,0 +1,21 @@
+import { expect, it } from 'vitest';
+import { decodeRangeKey, encodeRangeKey } from './range-key.ts';
+import { encodeIncomingRangeKey, encodeKey, encodePurgeKey, storageKinds } from './storage-key.ts';
+
+it('the key of a range that never split is that of earlier releases', () => {
+  const range = { partition: 300, keyspaceId: 9, splits: 0 };
+  expect(encodeRangeKey('purge', range)).toEqual(encodePurgeKey(300, 9));
+  expect(decodeRangeKey('taking', encodeIncomingRangeKey(300, 9))).toEqual(range);
+});
+
+it('the key of a range that has split begins with its bucket', () => {
+  const range = { partition: 0x123, keyspaceId: 9, splits: 4 };
+  const key = encodeRangeKey('leftover', range);
+  expect([...key]).toEqual([9, 0, 0x12, 0, 0, 0, 9, 4, 0x01, 0x23]);
+  expect(decodeRangeKey('leftover', key)).toEqual(range);
+});
+
+it.each([[[4, 0x02, 0x23]], [[4]], [[0, 0, 0]]])('a key that ends in %j names no range of its bucket', (end) => {
+  const key = encodeKey(storageKinds.purge, 0x12, 9, Uint8Array.from(end));
+  expect(() => decodeRangeKey('purge', key)).toThrow(expect.objectContaining({ code: 'MALFORMED' }));
+});
