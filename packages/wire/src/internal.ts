@@ -4,6 +4,7 @@ export { type AbsenceReply, maxDamagedRanges } from './messages/healing.ts';
 export type { HealthProblem, HealthReport } from './messages/health.ts';
 export type { Tenant } from './frames/frame.ts';
 export type { RegisterConfirm, RegisterConfirmReply } from './messages/register.ts';
+export type { ScanValues, ScanValuesReply } from './messages/replica-scan.ts';
 export { type DiskRoom, maxMeasuredRanges, type RoomReport } from './messages/room.ts';
 export { type ScrubRecord, scrubRecord } from './records/scrub-record.ts';
 export type { HotSpot } from './messages/scaling.ts';

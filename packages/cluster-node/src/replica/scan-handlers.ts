@@ -2,10 +2,11 @@
 import type { Message } from '@kv/wire';
 import type { Uses } from '../base/basics.ts';
 import { busy, refusal } from '../base/refusals.ts';
-import { atOwner, type Handlers, type Requirements } from '../cluster/calls/handler.ts';
+import { atAnyMember, atOwner, type Handlers, type Requirements } from '../cluster/calls/handler.ts';
 import { type ReadReplyParts, replyWithRead } from './reply-with-read.ts';
 import { refusalOf, type RequestCheckParts } from './request-checks.ts';
 import { groupDigest, type GroupDigestParts } from './scan/group-digest.ts';
+import { readListed } from './scan/listed-values.ts';
 import { OpenRanges } from './scan/open-ranges.ts';
 import { scanReplica } from './scan/replica-scanner.ts';
 
@@ -47,6 +48,15 @@ export function scanHandlers(parts: ScanHandlerParts): Handlers {
           () => openRanges.during(1 + message.others.length, range.flow, () => slices.do(scan)),
           reply,
         );
+      },
+    },
+    'scan-values': {
+      // The coordinator uses only a record that the owners have listed, so it does not matter who sends it.
+      requires: atAnyMember,
+      returnsValues: true,
+      serve(message, target, reply) {
+        const keyspace = topology().keyspaceById(target.keyspaceId);
+        if (keyspace !== undefined) replyWithRead(parts, () => readListed(parts, message, keyspace, target), reply);
       },
     },
     'group-compare': {

@@ -54,6 +54,8 @@ it('the codes of the message types never change', () => {
     'group-scan': 74,
     'group-compare': 75,
     'group-compare-reply': 76,
+    'scan-values': 171,
+    'scan-values-reply': 172,
     prepare: 50,
     'prepare-reply': 51,
     accept: 52,

@@ -1,11 +1,19 @@
 /** A coordinator's requests to the owners of one partition or of a group of partitions, for a page of a scan. */
 import { longBytes } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
-import { key } from '../layout/fields.ts';
+import { key, meta } from '../layout/fields.ts';
 import { boolean, constant, u16, u32, u48 } from '../layout/scalars.ts';
 import { type Draft, straight } from '../layout/straight.ts';
+import type { HeldKey } from './prefix-watch.ts';
 import { boundsFields as bounds, type ScanBounds, type ScanOrder, scanOrder } from './scan-bounds.ts';
-import { type ClientScanMessage, entries, readEntries, type ScannedEntry, writeEntries } from './scan.ts';
+import {
+  type ClientScanMessage,
+  entries,
+  maxScanEntries,
+  readEntries,
+  type ScannedEntry,
+  writeEntries,
+} from './scan.ts';
 import { type Want, want } from './want.ts';
 
 export interface ReplicaScan extends ScanBounds {
@@ -28,7 +36,7 @@ export interface ReplicaScan extends ScanBounds {
 /** The maximum number of partitions in a group. */
 export const maxGroupPartitions = 256;
 
-/** Partitions that have the same owners. Only to members with the feature `orderedScans`. */
+/** Partitions that the recipient owns. Only to members with the feature `orderedScans`. */
 interface PartitionGroup {
   readonly partition: number;
   /** The other partitions of the group, at most 255. */
@@ -72,8 +80,32 @@ export interface ReplicaScanReply {
   readonly leftOut?: Uint8Array;
 }
 
+/** Asks for the records of keys that owners have listed, in any partitions. Only to members with the feature `release4`. */
+export interface ScanValues {
+  readonly type: 'scan-values';
+  /** At most 1024. */
+  readonly keys: readonly Uint8Array[];
+  /** The reply ends with the record that brings its values to this many bytes. */
+  readonly maxBytes: number;
+  /** A record with a larger value is not sent. */
+  readonly maxValueBytes: number;
+}
+
+export interface ScanValuesReply {
+  readonly type: 'scan-values-reply';
+  /** For the first keys of the request. Undefined says nothing: the member has no record, or its value is too large. */
+  readonly records: readonly (HeldKey | undefined)[];
+}
+
 export type ScanMessage = ClientScanMessage | ReplicaScanMessage;
-export type ReplicaScanMessage = ReplicaScan | ReplicaScanReply | GroupScan | GroupCompare | GroupCompareReply;
+export type ReplicaScanMessage =
+  | ReplicaScan
+  | ReplicaScanReply
+  | GroupScan
+  | GroupCompare
+  | GroupCompareReply
+  | ScanValues
+  | ScanValuesReply;
 
 const group = { partition: u16, others: list(u16, maxGroupPartitions - 1) };
 
@@ -126,4 +158,6 @@ export const replicaScanMessages: MessageLayouts<ReplicaScanMessage> = {
   ],
   'group-compare': [75, { ...group, high: u32, low: u32 }],
   'group-compare-reply': [76, { isSame: boolean }],
+  'scan-values': [171, { keys: list(key, maxScanEntries), maxBytes: u32, maxValueBytes: u32 }],
+  'scan-values-reply': [172, { records: list(optional(struct<HeldKey>({ meta, value: longBytes })), maxScanEntries) }],
 };

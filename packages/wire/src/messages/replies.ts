@@ -11,6 +11,7 @@ const replyTypes = {
   'replica-scan': 'replica-scan-reply',
   'group-scan': 'replica-scan-reply',
   'group-compare': 'group-compare-reply',
+  'scan-values': 'scan-values-reply',
   prepare: 'prepare-reply',
   accept: 'accept-reply',
   'register-query': 'register-query-reply',

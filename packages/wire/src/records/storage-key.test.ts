@@ -87,6 +87,7 @@ describe('data keys', () => {
       loss: 6,
       taking: 7,
       journal: 8,
+      leftover: 9,
     });
   });
 

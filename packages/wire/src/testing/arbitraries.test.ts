@@ -233,6 +233,16 @@ const scans = {
   ),
   'group-compare': record({ type: fc.constant('group-compare' as const), ...group, high: u32, low: u32 }),
   'group-compare-reply': record({ type: fc.constant('group-compare-reply' as const), isSame: fc.boolean() }),
+  'scan-values': record({
+    type: fc.constant('scan-values' as const),
+    keys: fc.array(key, few),
+    maxBytes: u32,
+    maxValueBytes: u32,
+  }),
+  'scan-values-reply': record({
+    type: fc.constant('scan-values-reply' as const),
+    records: fc.array(fc.option(record({ meta, value }), { nil: undefined }), few),
+  }),
 };
 const finite = fc.double({ noNaN: true, noDefaultInfinity: true });
 const changeMemory: Arbitrary<ChangeMemory> = fc.oneof(

@@ -251,6 +251,8 @@ describe('a cluster that cannot', () => {
   beforeAll(async () => {
     crippled = await TestCluster.start();
     for (const index of [1, 2]) ignoreReplicaRequests(crippled.node(index));
+    // A member's first version waits for a sync, and a write whose deadline passes during that wait gets 503.
+    expect((await crippledAsk('PUT', 'first?w=1')).status).toBe(204);
   });
   afterAll(() => crippled.close());
 

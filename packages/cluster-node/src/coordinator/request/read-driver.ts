@@ -17,6 +17,9 @@ export type StoredReadResult = ReadResult<StoredRecord>;
 /** A shorter delay is as likely a pause of this process as a slow replica. */
 const minHedgeDelayMs = 10;
 
+/** The reads whose message has no `want`. */
+const otherReads: ReadonlySet<string> = new Set(['tree-compare', 'group-compare', 'scan-values']);
+
 interface ReadMachine<Effect> extends Machine<Effect> {
   /** Hedges: asks one more replica, if there is one. */
   hedge(): readonly Effect[];
@@ -61,7 +64,7 @@ export abstract class ReadDriver<
   }
 
   protected override send(call: ReplicaCall): void {
-    if ('want' in call.message || call.message.type === 'tree-compare' || call.message.type === 'group-compare') {
+    if ('want' in call.message || otherReads.has(call.message.type)) {
       call.askedAt = this.now();
       this.#awaited.push(call);
     }

@@ -13,6 +13,7 @@ import type { ReplicaPlan } from '@kv/quorum';
 import type { AnswerTo, Question, Sleeper } from '@kv/wire';
 import type { Tenant } from '@kv/wire/internal';
 import type { RequestError } from '../../base/errors.ts';
+import { deadlinePassed } from '../../base/refusals.ts';
 import type { PeerFailure, PeerRequest } from '../../cluster/calls/peer-requests.ts';
 import type { CoordinatorDependencies, RequestDriverDependencies } from './dependencies.ts';
 import { isStalePlan, planAgain } from './plan-again.ts';
@@ -107,6 +108,9 @@ export abstract class RequestDriver<
   }
 
   failed(call: ReplicaCall, failure: PeerFailure, reason: string): void {
+    // After a pause of this process a call may expire before the alarm rings. The request is then late, not short of replicas.
+    const isLate = reason === deadlinePassed && this.now() >= this.requestContext.deadline;
+    if (isLate && this.#waitsFor(call)) this.wake(this.now());
     const fail = (): void => {
       if (this.#waitsFor(call)) this.run(this.onFailure(call, failure, reason, this.now()));
     };

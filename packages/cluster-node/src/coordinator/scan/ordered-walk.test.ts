@@ -130,6 +130,9 @@ describe('an ordered scan', () => {
   it('limits the bytes that all groups send together', async () => {
     await start({ members: 12, partitions: 64, options: { scanAnswerBytes: 1000, scanPageBytes: 300 } });
     await putAll(keysFrom(40));
+    // With a member of an earlier release, a page is read by groups.
+    const hello = c.node!.hello('node');
+    a.node!.checkHello({ ...hello, features: hello.features - features.release4 });
     await page(a, { order: 'ascending' });
     const asked = sent.flatMap((message) => (message.type === 'group-scan' ? [message] : []));
     const groups = new Map(asked.map(({ partition, maxBytes }) => [partition, maxBytes]));

@@ -1,5 +1,5 @@
 /**
- * An ordered scan reads a stretch of each group of partitions at the same time, and merges them. A group says nothing
+ * Reads a stretch of each group of partitions at the same time, and merges them in key order. A group says nothing
  * about the keys after its stretch. So the page takes the entries up to the earliest end of a stretch, and then asks
  * the groups that have run out for more.
  */
@@ -10,10 +10,7 @@ import type { Page, Walk } from './page.ts';
 import type { Group } from './partition-groups.ts';
 import type { ScanFailure } from './scan-request.ts';
 import { maxGroupsAtOnce, type StretchReader } from './stretch-reader.ts';
-import { minEntries, startAfter, type StretchStart } from './stretch-start.ts';
-
-/** Hashing spreads the keys of a page over the groups. A group is asked for twice its share, and for this many more. */
-const spareEntries = 4;
+import { limitFor, startAfter, type StretchStart } from './stretch-start.ts';
 
 /** A group that has more keys. */
 interface Lane {
@@ -25,6 +22,13 @@ interface Lane {
   stretch: MergedAnswers | undefined;
   /** The number of entries of the stretch that the page has passed. */
   passed: number;
+}
+
+/** True if an owner may have refused a request because of only one of its ranges. */
+export function isRefusedForRange({ outcome, receipt }: ScanFailure): boolean {
+  return (
+    outcome === 'unavailable' && receipt.replicas.some(({ answer, reason }) => answer === 'refused' && reason !== busy)
+  );
 }
 
 export class OrderedWalk implements Walk {
@@ -51,11 +55,13 @@ export class OrderedWalk implements Walk {
     if (this.#groupedIn !== this.#topology()) {
       this.#groupedIn = this.#topology();
       this.#lanes.clear();
-      for (const group of this.#reader.groups(this.#page.partition, this.#page.request.end)) this.#open(group);
+      for (const group of this.#reader.allGroups()) this.#open(group);
     }
     const unread = [...this.#lanes].filter(({ stretch }) => stretch === undefined).slice(0, maxGroupsAtOnce);
     const failures = await Promise.all(unread.map((lane) => this.#read(lane)));
     const failure = failures.find((each) => each !== undefined);
+    // A group of an earlier topology cannot always be planned again. The next step forms new groups.
+    if (failure?.outcome === 'unavailable' && this.#groupedIn !== this.#topology()) return undefined;
     if (failure !== undefined) return failure;
     return [...this.#lanes].every(({ stretch }) => stretch !== undefined) ? this.#take() : undefined;
   }
@@ -65,9 +71,9 @@ export class OrderedWalk implements Walk {
   }
 
   async #read(lane: Lane): Promise<ScanFailure | undefined> {
+    const isAlone = lane.hasRunOut || this.#lanes.size === 1;
     const { room, request } = this.#page;
-    const share = lane.hasRunOut ? 1 : lane.group.length / (request.end - request.partition);
-    const limit = Math.min(Math.max(minEntries, room), Math.ceil(2 * share * room) + spareEntries);
+    const limit = limitFor(isAlone ? 1 : lane.group.length / (request.end - request.partition), room);
     const stretch = await this.#reader.ofGroup(lane.group, lane.start, limit, this.#lanes.size);
     if (stretch.outcome !== 'scanned') return this.#split(lane, stretch) ? undefined : stretch;
     // The owners differ before their first key, so this stretch covers nothing.
@@ -81,9 +87,8 @@ export class OrderedWalk implements Walk {
    * that serve it, so they are asked one by one.
    * @returns false if that cannot help
    */
-  #split(lane: Lane, { outcome, receipt }: ScanFailure): boolean {
-    const isRefused = receipt.replicas.some((replica) => replica.answer === 'refused' && replica.reason !== busy);
-    if (lane.group.length === 1 || outcome !== 'unavailable' || !isRefused) return false;
+  #split(lane: Lane, failure: ScanFailure): boolean {
+    if (lane.group.length === 1 || !isRefusedForRange(failure)) return false;
     this.#lanes.delete(lane);
     for (const partition of lane.group) this.#open([partition]);
     return true;

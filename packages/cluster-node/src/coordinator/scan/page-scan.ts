@@ -14,8 +14,7 @@ import { partitioningOf } from '../../base/partitioning.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import { refuseQuorum } from '../request/request-checks.ts';
 import { PartitionPlans } from '../request/request-plan.ts';
-import { keyOrders } from './merge-answers.ts';
-import { OrderedWalk } from './ordered-walk.ts';
+import { MemberWalk } from './member-walk.ts';
 import { Page, type PageParts, type Walk } from './page.ts';
 import { PartitionWalk } from './partition-walk.ts';
 import { type PageEntry, scanEntry, unpacked } from './scan-entry.ts';
@@ -111,7 +110,7 @@ export class Scanner {
     if (order === undefined) {
       return new PartitionWalk(page, reader, older.length > 0 ? undefined : (key) => topology().partitionOf(key));
     }
-    if (older.length === 0) return new OrderedWalk(page, reader, keyOrders[order], topology);
+    if (older.length === 0) return new MemberWalk(this.#readerParts, page, reader);
     const names = older.map(({ name }) => name).join(', ');
     const remedy = 'upgrade all members, or scan without an order';
     throw new RequestError('MEMBERS_TOO_OLD', `the release on ${names} has no ordered scans: ${remedy}`);

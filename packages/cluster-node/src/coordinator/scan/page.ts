@@ -70,6 +70,11 @@ export class Page {
     return this.#bytes;
   }
 
+  /** The page is full after this many more {@link bytes}. */
+  get bytesLeft(): number {
+    return this.#maxBytes - this.#bytes;
+  }
+
   /** The number of entries that the page still needs. */
   get room(): number {
     return this.request.limit - this.entries.length;
@@ -77,7 +82,7 @@ export class Page {
 
   /** How many times the present entries fit into the rest of the page. */
   get timesLeft(): number {
-    return Math.min(this.room / (this.entries.length + 1), (this.#maxBytes - this.#bytes) / (this.#bytes + 1));
+    return Math.min(this.room / (this.entries.length + 1), this.bytesLeft / (this.#bytes + 1));
   }
 
   /** Adds the live keys among these entries until the page is full. If the owners' answers do not settle a key, a get reads it. */

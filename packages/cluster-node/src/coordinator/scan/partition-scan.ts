@@ -197,7 +197,7 @@ function orderOf(message: ScanQuestion): KeyOrder {
 }
 
 /** True if the keys are in order and within the requested bounds, and this member can decode their metas. */
-function isAnswerTo(asked: ScanQuestion, reply: ReplicaScanReply, records: RangeRecords): boolean {
+export function isAnswerTo(asked: ScanQuestion, reply: ReplicaScanReply, records: RangeRecords): boolean {
   const isProgress = reply.entries.length > 0 || !reply.truncated;
   if (!isProgress || (reply.registers === true) !== records.areRegisters) return false;
   const order = orderOf(asked);

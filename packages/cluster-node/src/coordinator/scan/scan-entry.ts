@@ -52,6 +52,12 @@ export function stateOf(entry: MergedEntry, options: EntryOptions): KeyState {
   }
 }
 
+/** True if the entry came without its value, and the value may settle its key. */
+export function lacksValue(entry: MergedEntry, options: EntryOptions): boolean {
+  const needsGet = entry.contested === true && (options.kind !== 'plain' || options.settled);
+  return entry.value === undefined && !needsGet && stateOf(entry, options) === 'unsettled';
+}
+
 /** Builds the entry from the result of a get. */
 export function stateRead(
   key: Uint8Array,

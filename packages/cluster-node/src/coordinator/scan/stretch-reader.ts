@@ -5,7 +5,8 @@ import { RequestError } from '../../base/errors.ts';
 import { partitioningOf } from '../../base/partitioning.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { maxScannedValueBytes } from '../../replica/scan/replica-scanner.ts';
-import { knownKeyspace, type PartitionPlans } from '../request/request-plan.ts';
+import type { RequestContext } from '../request/request-driver.ts';
+import { knownKeyspace, type PartitionPlans, type RequestPlan } from '../request/request-plan.ts';
 import type { PageRequest } from './page.ts';
 import { type Group, groupsBetween, groupsOf } from './partition-groups.ts';
 import { PartitionScan, type PartitionScanDependencies, type PartitionScanResult } from './partition-scan.ts';
@@ -16,8 +17,15 @@ export interface StretchReaderParts extends PartitionScanDependencies {
   readonly topology: () => PlacedTopology;
 }
 
+export type OwnersPlan = ReplicaPlan & Pick<RequestPlan, 'receiver'>;
+
 /** A page holds at most this many stretches of the full size. More stretches share that memory. */
 export const maxFullStretches = 16;
+
+/** The part of the full size that each of so many answers may have. */
+export function shareOfMemory(answers: number): number {
+  return Math.min(1, maxFullStretches / answers);
+}
 
 /** Bounds the requests that one step of a page sends. */
 export const maxGroupsAtOnce = 256;
@@ -39,7 +47,7 @@ export class StretchReader {
   }
 
   /** Plans a partition with the current topology, which may change during a page. */
-  planOf(partition: number): ReplicaPlan {
+  planOf(partition: number): OwnersPlan {
     const { owners, needed } = this.#parts.plans.count(this.#keyspace, partition, this.#page.quorum);
     return { ...owners, needed };
   }
@@ -47,6 +55,11 @@ export class StretchReader {
   /** Returns the groups of the partitions from `first` to `end`, exclusive, in the current topology. */
   groups(first: number, end: number): readonly Group[] {
     return groupsBetween(this.#parts.topology(), this.#keyspace, first, end);
+  }
+
+  /** Returns the groups of all partitions of an ordered page, in the current topology. */
+  allGroups(): readonly Group[] {
+    return this.groups(this.#page.partition, this.#page.end);
   }
 
   /** Reads a stretch in ascending order. Members of all releases understand this request. */
@@ -70,11 +83,20 @@ export class StretchReader {
    * @param groups the number of groups of which the page holds a stretch at the same time
    */
   ofGroup(group: Group, start: StretchStart, limit: number, groups: number): Promise<PartitionScanResult> {
+    const message = this.groupScan(group, start, limit, groups);
+    return this.#read(message, this.planOf(message.partition), () => {
+      if (groupsOf(this.#parts.topology(), this.#keyspace, group).length === 1) return this.planOf(message.partition);
+      throw new RequestError('NOT_READY', 'the partitions of a group have different owners now');
+    });
+  }
+
+  /** @param answers the number of answers that the page holds at the same time */
+  groupScan(partitions: readonly number[], start: StretchStart, limit: number, answers: number): GroupScan {
     const { bounds, order = 'ascending' } = this.#page;
     const { after, from } = start;
-    const [partition = 0, ...others] = group;
-    const share = Math.min(1, maxFullStretches / groups);
-    const message: GroupScan = {
+    const [partition = 0, ...others] = partitions;
+    const share = shareOfMemory(answers);
+    return {
       type: 'group-scan',
       partition,
       others,
@@ -84,10 +106,18 @@ export class StretchReader {
       maxValueBytes: Math.ceil(share * maxScannedValueBytes),
       ...this.#wanted(start, limit),
     };
-    return this.#read(message, this.planOf(partition), () => {
-      if (groupsOf(this.#parts.topology(), this.#keyspace, group).length === 1) return this.planOf(partition);
-      throw new RequestError('NOT_READY', 'the partitions of a group have different owners now');
-    });
+  }
+
+  /** Owners may leave out the values that have expired by this time, in milliseconds since 1970. */
+  get deadBy(): number {
+    const { nowMs } = this.#page;
+    return nowMs - (nowMs % deadByStepMs);
+  }
+
+  /** Returns the context of one request of the page. */
+  contextOf(plan: ReplicaPlan, planAgain: () => ReplicaPlan): RequestContext<ReplicaPlan> {
+    const { keyspace, startedAt, deadline, nowMs, traceparent, tenant } = this.#page;
+    return { keyspaceId: keyspace.id, plan, planAgain, startedAt, deadline, traceparent, tenant, nowMs };
   }
 
   get #keyspace(): TopologyKeyspace {
@@ -101,12 +131,12 @@ export class StretchReader {
     { minLimit = 0, needsDeletions }: StretchStart,
     limit: number,
   ): Pick<ReplicaScan, 'limit' | 'want' | 'deadBy'> {
-    const { values, kind, nowMs } = this.#page;
+    const { values, kind } = this.#page;
     return {
       limit: Math.min(Math.max(limit, minLimit), maxScanEntries),
       // The meta of a register or a sibling set does not say what it contains, so its value is always needed.
       want: values || kind !== 'plain' ? 'value' : 'version',
-      ...(!needsDeletions && { deadBy: nowMs - (nowMs % deadByStepMs) }),
+      ...(!needsDeletions && { deadBy: this.deadBy }),
     };
   }
 
@@ -115,17 +145,8 @@ export class StretchReader {
     plan: ReplicaPlan,
     planAgain: () => ReplicaPlan,
   ): Promise<PartitionScanResult> {
-    const { keyspace, startedAt, deadline, nowMs, traceparent, tenant } = this.#page;
-    const requestContext = {
-      keyspaceId: keyspace.id,
-      plan,
-      planAgain,
-      startedAt,
-      deadline,
-      traceparent,
-      tenant,
-      nowMs,
-    };
+    const requestContext = this.contextOf(plan, planAgain);
+    const { keyspace } = this.#page;
     return new Promise((done) => new PartitionScan(this.#parts, requestContext, keyspace, message, done).start());
   }
 }

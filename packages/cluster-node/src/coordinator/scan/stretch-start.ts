@@ -11,6 +11,18 @@ import type { MergedAnswers } from './merge-answers.ts';
 /** The minimum number of entries to request from a partition. Some may be tombstones, which do not fill the page. */
 export const minEntries = 16;
 
+/** Hashing spreads the keys of a page over the partitions. Some are asked for twice their share, and for this many more. */
+const spareEntries = 4;
+
+/**
+ * Returns how many entries to request for a page in key order.
+ * @param share the part of the scan's partitions that the request covers
+ * @param room the number of entries that the page still needs
+ */
+export function limitFor(share: number, room: number): number {
+  return Math.min(Math.max(minEntries, room), Math.ceil(2 * share * room) + spareEntries);
+}
+
 export interface StretchStart {
   /** The earlier stretches cover the keys up to and including this one. */
   readonly after?: Uint8Array | undefined;

@@ -1,0 +1,135 @@
+/**
+ * A round sends requests to many members at the same time, and ends once their answers suffice. Its task decides whom
+ * to ask, also in place of a member that fails or is late.
+ */
+import type { ReplicaPlan } from '@kv/quorum';
+import { features, type GroupScan } from '@kv/wire';
+import type { ScanValues } from '@kv/wire/internal';
+import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
+import { ReadDriver } from '../request/read-driver.ts';
+import type { Answer, ReplicaCall, RequestContext } from '../request/request-driver.ts';
+import type { PartitionScanDependencies } from './partition-scan.ts';
+
+/** One request of a round. */
+export interface Errand {
+  readonly to: string;
+  readonly message: GroupScan | ScanValues;
+  /** Returns false if the answer is not valid. */
+  take(answer: Answer): boolean;
+}
+
+export interface Task {
+  /** True once no further answer is needed, or none can help. */
+  readonly isDone: boolean;
+  /** Returns the requests that are missing, given the members that have failed or are late. They count as sent. */
+  errands(): readonly Errand[];
+}
+
+/** `stale`: a member refused the epoch of the round, and this member has a later topology now. */
+export type RoundEnd = 'done' | 'expired' | 'stale';
+
+/** What the rounds of one page have learnt about the members. */
+export class Standing {
+  /** They are not asked again. */
+  readonly failed: Map<string, { readonly answer: PeerFailure; readonly reason: string }> = new Map();
+  /** They are asked only if nobody else is left. */
+  readonly late: Set<string> = new Set();
+
+  isPrompt(member: string): boolean {
+    return !this.failed.has(member) && !this.late.has(member);
+  }
+
+  /** Returns those that may be asked, with the late ones last. */
+  usable(members: readonly string[]): readonly string[] {
+    if (this.failed.size + this.late.size === 0) return members;
+    const left = members.filter((member) => !this.failed.has(member));
+    return [...left.filter((member) => !this.late.has(member)), ...left.filter((member) => this.late.has(member))];
+  }
+}
+
+type Effect = Errand | RoundEnd;
+
+export class MemberRound extends ReadDriver<Effect, RoundEnd, PartitionScanDependencies, ReplicaPlan> {
+  protected readonly machine: RoundState;
+
+  /** @param requestContext only the epoch of its plans counts */
+  constructor(
+    dependencies: PartitionScanDependencies,
+    requestContext: RequestContext<ReplicaPlan>,
+    task: Task,
+    standing: Standing,
+    done: (end: RoundEnd) => void,
+  ) {
+    super(dependencies, requestContext, done);
+    this.machine = new RoundState(task, standing);
+  }
+
+  protected begin(): readonly Effect[] {
+    return this.attempt === 0 ? this.machine.askMore() : this.machine.end('stale');
+  }
+
+  protected execute(effect: Effect): void {
+    if (typeof effect === 'string') this.done(effect);
+    else if (!this.machine.answered) this.ask(effect.to, effect.message);
+  }
+
+  /** A member that has not said hello yet may be of an earlier release. */
+  protected override deliver(call: ReplicaCall): void {
+    if (this.dependencies.handshake.knowsFeature(call.to, features.release4, false)) super.deliver(call);
+    else call.failed('unreachable', 'NOT_GREETED');
+  }
+
+  protected onReply(call: ReplicaCall, answer: Answer): readonly Effect[] {
+    return this.machine.receive(call, answer);
+  }
+
+  protected onFailure(call: ReplicaCall, failure: PeerFailure, reason: string): readonly Effect[] {
+    return this.machine.fail(call, failure, reason);
+  }
+}
+
+class RoundState {
+  answered = false;
+  readonly #task: Task;
+  readonly #standing: Standing;
+  /** The errands that have no answer yet, by their message. */
+  readonly #open = new Map<ReplicaCall['message'], Errand>();
+
+  constructor(task: Task, standing: Standing) {
+    this.#task = task;
+    this.#standing = standing;
+  }
+
+  askMore(): readonly Effect[] {
+    const errands = this.#task.errands();
+    for (const errand of errands) this.#open.set(errand.message, errand);
+    return this.#task.isDone ? this.end('done') : errands;
+  }
+
+  receive(call: ReplicaCall, answer: Answer): readonly Effect[] {
+    if (this.#open.get(call.message)?.take(answer) !== true) return this.fail(call, 'unreachable', 'MALFORMED');
+    this.#open.delete(call.message);
+    return this.#task.isDone ? this.end('done') : [];
+  }
+
+  fail({ to, message }: ReplicaCall, answer: PeerFailure, reason: string): readonly Effect[] {
+    this.#open.delete(message);
+    this.#standing.failed.set(to, { answer, reason });
+    return this.askMore();
+  }
+
+  hedge(): readonly Effect[] {
+    for (const { to } of this.#open.values()) this.#standing.late.add(to);
+    return this.askMore();
+  }
+
+  expire(): readonly Effect[] {
+    return this.end('expired');
+  }
+
+  end(how: RoundEnd): readonly Effect[] {
+    if (this.answered) return [];
+    this.answered = true;
+    return [how];
+  }
+}
