@@ -7,6 +7,14 @@ export type { RegisterConfirm, RegisterConfirmReply } from './messages/register.
 export type { ScanValues, ScanValuesReply } from './messages/replica-scan.ts';
 export { type DiskRoom, maxMeasuredRanges, type RoomReport } from './messages/room.ts';
 export { type ScrubRecord, scrubRecord } from './records/scrub-record.ts';
+export {
+  applyDelta,
+  deltaBetween,
+  type EncodedTopology,
+  encodeTopology,
+  topologyRecordOf,
+} from './frames/topology-delta.ts';
+export type { TopologyDelta } from './messages/topology-register.ts';
 export type { HotSpot } from './messages/scaling.ts';
 export { lockContentType } from './messages/lock.ts';
 export { hasBounds, type SumBounds } from './messages/bounds.ts';

@@ -92,7 +92,7 @@ describe('a replanned write', () => {
     expect([coordinator, deaf].map(({ node }) => node?.topology.epoch)).toEqual([1, 1]);
     withhold(deaf, 'accept');
     cluster.join(coordinator, ahead);
-    const learn = withhold(coordinator, 'topology');
+    const learn = withhold(coordinator, 'topology-delta');
     const changing = cluster.change(coordinator, 'key', 'value', { timeoutMs: 1000 });
     await cluster.elapse(200);
     learn();

@@ -316,8 +316,8 @@ describe('frames', () => {
     b.intercept = (frame) => answers.push(decodeFrame(frame).message);
     a.node?.receive(b.id, encodeFrame({ ...header, epoch: 2 }, read));
     await cluster.elapse(1000);
-    const asked = answers.filter(({ type }) => type === 'topology-request' || type === 'replica-read-reply');
-    expect(asked).toMatchObject([{ type: 'topology-request' }]);
+    const asked = answers.filter(({ type }) => type === 'topology-delta-request' || type === 'replica-read-reply');
+    expect(asked).toMatchObject([{ type: 'topology-delta-request' }]);
     expect(answers.some(({ type }) => type === 'error')).toBe(false);
     await cluster.elapse(2000);
     expect(answers.find(({ type }) => type === 'error')?.code).toBe('EPOCH_AHEAD');

@@ -34,7 +34,7 @@ export function receiveFrame(parts: Parts, from: string, bytes: Uint8Array, hasL
 function refuse(parts: Parts, from: string, frame: TracedFrame, reason: string): void {
   const { header, message } = frame;
   if (isReply(message)) parts.peers.receiveReply(from, header.operationId, message);
-  else if (message.type === 'topology-request') serve(parts, from, frame);
+  else if (message.type === 'topology-request' || message.type === 'topology-delta-request') serve(parts, from, frame);
   else decline(parts, from, frame, reason);
 }
 
@@ -49,8 +49,9 @@ function route(parts: Parts, from: string, frame: TracedFrame): void {
   const { follower, membership, peers, store } = parts;
   const { header, message } = frame;
   if (isFormer(store.current, from)) return dismiss(parts, from, frame);
-  // A `topology-adopt` carries the new topology itself, so there is no need to fetch it.
-  if (message.type !== 'topology-adopt') follower.noteEpoch(from, header.epoch);
+  // These carry the new topology themselves, so there is no need to fetch it.
+  if (message.type !== 'topology-adopt' && message.type !== 'topology-delta-adopt')
+    follower.noteEpoch(from, header.epoch);
   switch (message.type) {
     case 'gossip-syn':
     case 'gossip-ack':
@@ -63,6 +64,8 @@ function route(parts: Parts, from: string, frame: TracedFrame): void {
     case 'topology':
       if (!peers.receiveReply(from, header.operationId, message)) store.adopt(message);
       return;
+    case 'topology-delta':
+      return void peers.receiveReply(from, header.operationId, message);
     default:
       if (!membership.sharesQuorumWith(from)) holdOff(parts, from, frame);
       else if (parts.health.refusal !== undefined) refuse(parts, from, frame, parts.health.refusal);

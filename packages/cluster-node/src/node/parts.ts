@@ -24,7 +24,9 @@ import { BallotSource } from '../cluster/clocks/ballot-source.ts';
 import { MemberClocks } from '../cluster/clocks/member-clocks.ts';
 import { readCeiling, type StampSource } from '../cluster/clocks/stamp-source.ts';
 import { clusterService } from '../cluster/cluster-service.ts';
+import { RecentTopologies } from '../cluster/consensus/recent-topologies.ts';
 import { TopologyAcceptor } from '../cluster/consensus/topology-acceptor.ts';
+import { TopologyCalls } from '../cluster/consensus/topology-calls.ts';
 import { TopologyChanger } from '../cluster/consensus/topology-changer.ts';
 import { TopologyFollower } from '../cluster/consensus/topology-follower.ts';
 import { Health } from '../cluster/health/health.ts';
@@ -156,6 +158,8 @@ export class Parts extends PartsBase implements Basics {
   readonly ownership: RangeOwnership = this.strategies.ownership(this.engine, this.self, this.topology);
   readonly incomingRanges: IncomingRanges = this.ownership.incomingRanges;
   readonly store: TopologyStore = new TopologyStore(this, this.inputs.opened.topology);
+  readonly recentTopologies: RecentTopologies = new RecentTopologies(this.store);
+  readonly topologyCalls: TopologyCalls = new TopologyCalls(this);
   readonly follower: TopologyFollower = new TopologyFollower(this);
   readonly voter: TopologyAcceptor = new TopologyAcceptor(this);
   readonly changer: TopologyChanger = new TopologyChanger(this);
@@ -205,6 +209,7 @@ export class Parts extends PartsBase implements Basics {
   readonly services: readonly Service[] = [
     // First: a write that another service makes for a new epoch must find its journal.
     this.journals,
+    { onTopology: () => this.recentTopologies.follow() },
     clusterService(this),
     replicaService(this),
     coordinatorService(this),

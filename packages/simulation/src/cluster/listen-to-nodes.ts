@@ -27,6 +27,9 @@ import type { ReplicaClaim } from '../checkers/replica-memory.ts';
 import { textOf } from '../history/fingerprint.ts';
 import type { World } from '../world/world.ts';
 import { endOfGreeting, frameIn } from './greeted-frame.ts';
+import type { SimulatedCluster } from './simulated-cluster.ts';
+import type { SimulatedNode } from './simulated-node.ts';
+import { WholeTopologies } from './whole-topologies.ts';
 
 export interface NodeListener {
   /** `askedAt` is the virtual time of the request to the replica. */
@@ -37,7 +40,7 @@ export interface NodeListener {
   /** The version is a tombstone or has a time to live, so it may eventually be purged. */
   purgeable(key: string, version: Version): void;
   stamped(versions: StampedVersions): void;
-  /** A node sends another one a frame. Gossip and scans are left out. */
+  /** A node sends another one a frame. Gossip and scans are left out, and topologies are whole. */
   sent(from: string, to: string, frame: Frame): void;
 }
 
@@ -50,9 +53,12 @@ const versionBytes = 24;
 
 const ambiguous = Symbol('more than one key');
 
-/** @param addressOf the address of each node, by its id in receipts. The map may grow. */
-export function listenToNodes(world: World, addressOf: ReadonlyMap<string, string>, listener: NodeListener): void {
+/** The cluster may grow. */
+export function listenToNodes(world: World, cluster: SimulatedCluster, listener: NodeListener): void {
+  const { addressOf, allNodes } = cluster;
+  const nodeAt = new Map<string, SimulatedNode>();
   const addresses = new Set<string>();
+  const topologies = new WholeTopologies();
   const claims = new ClaimMatcher(listener, (id) => addressOf.get(id) ?? id);
   const promises = new PromiseMatcher(listener);
   world.network.onSend((from, to, greeted) => {
@@ -68,7 +74,9 @@ export function listenToNodes(world: World, addressOf: ReadonlyMap<string, strin
     claims.hear(from, to, frame, world.now);
     if (!addresses.has(to)) return;
     promises.hear(from, to, frame, world.now);
-    listener.sent(from, to, frame);
+    if (nodeAt.size < allNodes.size) for (const node of allNodes.values()) nodeAt.set(node.config.address, node);
+    const message = topologies.expand(frame.message, nodeAt.get(from)?.node?.topology.state);
+    listener.sent(from, to, { ...frame, message });
   });
 }
 

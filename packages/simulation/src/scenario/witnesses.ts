@@ -67,7 +67,7 @@ export class Witnesses {
 
   begin(): void {
     const { world, cluster, copiesMove } = this.#dependencies;
-    listenToNodes(world, cluster.addressOf, {
+    listenToNodes(world, cluster, {
       claimed: (claim, askedAt) => this.#claimed(claim, askedAt),
       reported: (claim, askedAt) => this.#reported(claim, askedAt),
       promised: (claim) => {

@@ -75,7 +75,7 @@ export class ShopRun {
     const { world, recorder: ledger } = this;
     const [cluster, nemesis] = [this.#cluster, this.#nemesis];
     const ignore = (): void => undefined;
-    listenToNodes(world, cluster.addressOf, {
+    listenToNodes(world, cluster, {
       ...{ claimed: ignore, reported: ignore, promised: ignore, purgeable: ignore, stamped: ignore },
       sent: (from, to, frame) => nemesis.heard(from, to, frame),
     });

@@ -290,6 +290,13 @@ describe('the frozen bytes', () => {
     [{ type: 'topology-adopt', topology: smallTopology }, smallTopologyBytes],
     [{ type: 'topology-adopted', epoch: 3 }, '0000000000000003'],
     [
+      {
+        type: 'topology-delta-adopt',
+        delta: { base: 'ab'.repeat(16), digest: 'cd'.repeat(16), length: 5, edits: key },
+      },
+      `01 ${'ab'.repeat(16)} ${'cd'.repeat(16)} 00000005 00000001 6b`,
+    ],
+    [
       { type: 'topology-behind', topology: smallTopology, behind: [nodeId] },
       `${smallTopologyBytes} 00000001 0123456789abcdef0123456789abcdef`,
     ],

@@ -39,6 +39,10 @@ const replyTypes = {
   'topology-prepare': 'topology-reply',
   'topology-accept': 'topology-reply',
   'topology-adopt': 'topology-adopted',
+  'topology-delta-request': 'topology-delta',
+  'topology-delta-prepare': 'topology-delta-promise',
+  'topology-delta-accept': 'topology-reply',
+  'topology-delta-adopt': 'topology-adopted',
 } as const;
 
 /** A request that gets a reply. */

@@ -119,7 +119,7 @@ export const encodeIncomingRangeRecord: Encode<IncomingRangeRecord> = incomingRa
 export const decodeIncomingRangeRecord: Decode<IncomingRangeRecord> = incomingRange.decode;
 
 /** Every version reads the first layout of a topology, which has no parts. See topology.md. */
-function topologyLayout(state: TopologyState | undefined): number {
+export function topologyLayout(state: TopologyState | undefined): number {
   return state !== undefined && hasParts(state) ? 2 : 1;
 }
 

@@ -192,6 +192,8 @@ const bareTopology = topology.map(
 
 export const topologyState: Arbitrary<TopologyState> = topology.map(({ type: _, ...rest }) => rest);
 export const ballot: Arbitrary<Ballot> = record({ counter: safe, proposer: printable.map((it) => it.slice(0, 64)) });
+const topologyDigest = bytes(16, 16, 16).map(hexOf);
+const delta = record({ digest: topologyDigest, length: u32, edits: value }, { base: topologyDigest });
 const settings: Arbitrary<KeyspaceSettings> = record(
   {},
   {
@@ -511,6 +513,18 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
       record({ type: fc.constant('outbid' as const), promised: ballot }),
     ),
   }),
+  'topology-delta-request': record({ type: fc.constant('topology-delta-request'), base: topologyDigest }),
+  'topology-delta': record({ type: fc.constant('topology-delta'), delta }),
+  'topology-delta-prepare': record({ type: fc.constant('topology-delta-prepare'), ballot, base: topologyDigest }),
+  'topology-delta-promise': record({
+    type: fc.constant('topology-delta-promise'),
+    reply: fc.oneof(
+      record({ type: fc.constant('promised' as const) }, { accepted: record({ ballot, value: delta }) }),
+      record({ type: fc.constant('outbid' as const), promised: ballot }),
+    ),
+  }),
+  'topology-delta-accept': record({ type: fc.constant('topology-delta-accept'), ballot, delta }),
+  'topology-delta-adopt': record({ type: fc.constant('topology-delta-adopt'), delta }),
   'copy-range': record(
     { type: fc.constant('copy-range'), partition: u16, since: safe, keys: fc.array(key, few), maxBytes: u32 },
     { after: key },

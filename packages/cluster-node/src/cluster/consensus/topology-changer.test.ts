@@ -26,7 +26,7 @@ function changer(time: VirtualTime, known: TopologyState = first): TopologyChang
     accepts += 1;
     return accepts === 1 ? { type: 'outbid', promised: higher } : { type: 'accepted' };
   };
-  const peers = {
+  const topologyCalls = {
     ask: ({ message, answered }: { message: Message; answered: (answer: object) => void }) => {
       if (message.type === 'topology-adopt') answered({ type: 'topology-adopted', epoch: message.topology.epoch });
       else answered({ type: 'topology-reply', reply: replyTo(message) });
@@ -43,7 +43,7 @@ function changer(time: VirtualTime, known: TopologyState = first): TopologyChang
     timers: time,
     random: { next: () => 0.5 },
   };
-  return new TopologyChanger({ store, peers, ...rest } as unknown as TopologyChangerParts);
+  return new TopologyChanger({ store, topologyCalls, ...rest } as unknown as TopologyChangerParts);
 }
 
 it('a change builds on the known epoch, even if the voters have accepted only an older one', () => {

@@ -9,19 +9,19 @@ import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import type { Handshake } from '../calls/handshake.ts';
-import type { PeerRequests } from '../calls/peer-requests.ts';
 import { RoundTimer } from '../clocks/round-timer.ts';
 import type { TopologyStore } from '../topology/topology-store.ts';
 import { covers, epochsAhead, isSameSet, type VoterSets, type votersOf, withVotersBefore } from '../topology/voters.ts';
 import { driveRegister } from './register-driver.ts';
+import type { TopologyCalls } from './topology-calls.ts';
 import type { TopologyFollower } from './topology-follower.ts';
 
 export interface TopologyChangerParts extends Uses<'clock' | 'identity' | 'random' | 'self' | 'timers'> {
   readonly follower: TopologyFollower;
   readonly handshake: Handshake;
-  readonly peers: PeerRequests;
   readonly stateOf: StateOf;
   readonly store: TopologyStore;
+  readonly topologyCalls: TopologyCalls;
   readonly strategies: { readonly votersOf: typeof votersOf };
 }
 
@@ -232,11 +232,11 @@ export class TopologyChanger {
    * @param done called once, by the deadline
    */
   #broadcast(topology: TopologyState, deadline: number, done: Done): void {
-    const { self, clock, peers, stateOf, timers } = this.#parts;
+    const { self, clock, handshake, topologyCalls, stateOf, timers } = this.#parts;
     const until = deadline - Math.min(replyMarginMs, Math.max(0, deadline - clock.monotonicMs()) / 10);
     const ids = topology.members.map(({ id }) => id);
     /** The members that have not replied, and when to send to them again. */
-    const unanswered = new Map(ids.map((id) => [id, Number.POSITIVE_INFINITY]));
+    const unanswered = new Map(ids.map((id) => [id, 0]));
     // A member that is only suspected may still serve its clients.
     const mustAnswer = (id: string): boolean => ['alive', 'suspect'].includes(stateOf(id));
     let isOver = false;
@@ -258,7 +258,7 @@ export class TopologyChanger {
         endIfOver();
       };
       const message = { type: 'topology-adopt', topology } as const;
-      peers.ask({ to, keyspaceId: 0, message, deadline: until, answered, failed });
+      topologyCalls.ask({ to, keyspaceId: 0, message, deadline: until, answered, failed });
     };
     const poll = (): void => {
       endIfOver();
@@ -268,7 +268,9 @@ export class TopologyChanger {
       timers.set(Math.min(pollMs, until - now), poll);
     };
     // This member adopts the epoch first, so that its frames to the others name this epoch.
-    for (const id of [self, ...ids.filter((each) => each !== self)]) ask(id);
+    ask(self);
+    // One that has never said hello would get the whole topology, and has most likely not started yet.
+    for (const id of ids) if (id !== self && (mustAnswer(id) || handshake.knowsFeature(id, 0, false))) ask(id);
     poll();
   }
 
@@ -279,7 +281,7 @@ export class TopologyChanger {
     deadline: number,
     done: (result: RegisterResult<TopologyState, Result>) => void,
   ): void {
-    const { identity, random, timers, peers, clock } = this.#parts;
+    const { identity, random, timers, topologyCalls, clock } = this.#parts;
     const roundTimer = this.#roundTimer;
     this.#operations += 1;
     const operation = new RegisterOperation(voters, change, {
@@ -296,7 +298,7 @@ export class TopologyChanger {
       ...{ operation, timers },
       ask: (request) => (to, answered, failed) => {
         const askedAt = clock.monotonicMs();
-        peers.ask({
+        topologyCalls.ask({
           ...{ to, keyspaceId: 0, message: messageOf(request), deadline, failed },
           answered: ({ reply }) => {
             roundTimer.record(clock.monotonicMs() - askedAt);

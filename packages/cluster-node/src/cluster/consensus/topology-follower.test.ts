@@ -24,7 +24,7 @@ describe('TopologyFollower', () => {
     };
     follower = new TopologyFollower({
       clock: new VirtualTime(),
-      peers: { ask: (request: PeerRequest) => asked.push(request) },
+      topologyCalls: { ask: (request: PeerRequest) => asked.push(request) },
       stateOf: () => 'alive',
       store,
     } as unknown as TopologyFollowerParts);

@@ -9,14 +9,14 @@ import type { TopologyState } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
-import type { PeerRequests } from '../calls/peer-requests.ts';
 import type { TopologyStore } from '../topology/topology-store.ts';
 import { isSameSet } from '../topology/voters.ts';
+import type { TopologyCalls } from './topology-calls.ts';
 
 export interface TopologyFollowerParts extends Uses<'clock'> {
-  readonly peers: PeerRequests;
   readonly stateOf: StateOf;
   readonly store: TopologyStore;
+  readonly topologyCalls: TopologyCalls;
 }
 
 /** The timeout for fetching a topology. */
@@ -52,7 +52,7 @@ export class TopologyFollower {
    * @param done called once, with true if the member sent a topology. It is never called if this member stops first
    */
   fetchFrom(to: string, deadline: number, done: (isFetched: boolean) => void): void {
-    const { peers, store } = this.#parts;
+    const { topologyCalls, store } = this.#parts;
     const answered = (topology: TopologyState): void => {
       let isFetched = false;
       try {
@@ -65,7 +65,7 @@ export class TopologyFollower {
       }
     };
     const failed = (): void => done(false);
-    peers.ask({ to, keyspaceId: 0, message: { type: 'topology-request' }, deadline, answered, failed });
+    topologyCalls.ask({ to, keyspaceId: 0, message: { type: 'topology-request' }, deadline, answered, failed });
   }
 
   /** Starts a fetch if a member's frame carries a later epoch. */

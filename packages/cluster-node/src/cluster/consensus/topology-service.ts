@@ -1,18 +1,22 @@
 /** The entry points of topology consensus: keyspace changes from clients, and topology messages from other members. */
+import type { AcceptorReply } from '@kv/quorum';
 import {
   changeIdAt,
   changeIdMs,
   features,
   type KeyspaceChange,
+  type Refusal,
   type TopologyAccept,
   type TopologyPrepare,
+  type TopologyReply,
   type TopologyState,
 } from '@kv/wire';
+import type { TopologyDelta } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { asRequestError, RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import { refusal } from '../../base/refusals.ts';
-import type { Handler, Handlers } from '../calls/handler.ts';
+import type { Handlers, Reply } from '../calls/handler.ts';
 import type { Handshake } from '../calls/handshake.ts';
 import type { MemberClocks } from '../clocks/member-clocks.ts';
 import type { AddressBook } from '../membership/address-book.ts';
@@ -20,7 +24,9 @@ import { changeKeyspace, rememberedId } from '../topology/change-keyspace.ts';
 import { checkMoves } from '../topology/move-checks.ts';
 import { withRenames } from '../topology/renames.ts';
 import type { TopologyStore } from '../topology/topology-store.ts';
+import type { RecentTopologies } from './recent-topologies.ts';
 import type { TopologyAcceptor } from './topology-acceptor.ts';
+import { unknownBase } from './topology-calls.ts';
 import type { TopologyChanger, TopologyChangeResult } from './topology-changer.ts';
 
 export interface KeyspaceChangeParts extends Uses<'clock' | 'random' | 'ready'> {
@@ -107,34 +113,66 @@ function withNewMoves(
 
 export interface TopologyHandlerParts extends Uses<'failures' | 'ready'> {
   readonly addresses: AddressBook;
+  readonly recentTopologies: RecentTopologies;
   readonly store: TopologyStore;
   readonly voter: TopologyAcceptor;
 }
 
 /** Serves the topology to other members, adopts theirs, and votes on the next epoch. */
-export function topologyHandlers({ addresses, failures, ready, store, voter }: TopologyHandlerParts): Handlers {
-  const vote: Handler<TopologyPrepare | TopologyAccept> = {
-    serve(message, _, reply) {
-      if (!ready()) return reply(refusal('NOT_READY', 'this member is still starting'));
-      voter.serve(message, reply, (error) => {
-        reply(refusal('STORAGE_FAILED', 'this voter could not make its word durable'));
-        failures.writeFailed(error);
-      });
-    },
+export function topologyHandlers(parts: TopologyHandlerParts): Handlers {
+  const { addresses, failures, ready, recentTopologies: recent, store, voter } = parts;
+  const vote = (message: TopologyPrepare | TopologyAccept, reply: (answer: TopologyReply | Refusal) => void): void => {
+    if (!ready()) return reply(refusal('NOT_READY', 'this member is still starting'));
+    voter.serve(message, reply, (error) => {
+      reply(refusal('STORAGE_FAILED', 'this voter could not make its word durable'));
+      failures.writeFailed(error);
+    });
   };
+  const adopt = (topology: TopologyState, reply: Reply): void =>
+    store.adoptDurably(topology, (stored) => {
+      if (stored) reply({ type: 'topology-adopted', epoch: store.current.epoch });
+      else reply(refusal('DISK_FULL', 'this member could not make the topology durable'));
+    });
+  const read = (delta: TopologyDelta, reply: Reply, use: (topology: TopologyState) => void): void => {
+    const topology = recent.apply(delta);
+    if (topology === undefined) reply(refusal(unknownBase, 'this member needs the whole topology'));
+    else if (topology instanceof Error) reply(refusal('MALFORMED', topology.message));
+    else use(topology);
+  };
+  const served = (): TopologyState => addresses.applyTo(store.current.state);
   return {
-    'topology-request': {
-      serve: (_message, _target, reply) => reply({ type: 'topology', ...addresses.applyTo(store.current.state) }),
+    'topology-request': { serve: (_message, _target, reply) => reply({ type: 'topology', ...served() }) },
+    'topology-adopt': { serve: ({ topology }, _, reply) => adopt(topology, reply) },
+    'topology-prepare': { serve: (message, _, reply) => vote(message, reply) },
+    'topology-accept': { serve: (message, _, reply) => vote(message, reply) },
+    'topology-delta-request': {
+      serve: ({ base }, _, reply) =>
+        reply({ type: 'topology-delta', delta: recent.deltaTo(served(), recent.find(base)) }),
     },
-    'topology-adopt': {
-      serve({ topology }, _, reply) {
-        store.adoptDurably(topology, (stored) => {
-          if (stored) reply({ type: 'topology-adopted', epoch: store.current.epoch });
-          else reply(refusal('DISK_FULL', 'this member could not make the topology durable'));
-        });
+    'topology-delta-adopt': {
+      serve({ delta }, _, reply, { epoch }) {
+        // The sender has adopted the topology first. So a member that has the sender's epoch need not read the delta.
+        if (epoch !== undefined && epoch <= store.current.epoch) adopt(store.current.state, reply);
+        else read(delta, reply, (topology) => adopt(topology, reply));
       },
     },
-    'topology-prepare': vote,
-    'topology-accept': vote,
+    'topology-delta-prepare': {
+      serve: ({ ballot, base }, _, reply) =>
+        vote({ type: 'topology-prepare', ballot }, (answer) => {
+          if (answer.type === 'error') return reply(answer);
+          const promise = withValue(answer.reply, (value) => recent.deltaTo(value, recent.find(base)));
+          reply({ type: 'topology-delta-promise', reply: promise });
+        }),
+    },
+    'topology-delta-accept': {
+      serve: ({ ballot, delta }, _, reply) =>
+        read(delta, reply, (topology) => vote({ type: 'topology-accept', ballot, topology }, reply)),
+    },
   };
+}
+
+function withValue<From, To>(reply: AcceptorReply<From>, convert: (value: From) => To): AcceptorReply<To> {
+  if (reply.type !== 'promised') return reply;
+  const { type, accepted } = reply;
+  return { type, accepted: accepted && { ...accepted, value: convert(accepted.value) } };
 }

@@ -121,7 +121,7 @@ describe('keyspaces of a running cluster', () => {
     await change(members[0]!, create('orders'));
     members[2]!.intercept = () => undefined;
     let told = 0;
-    cluster.tap(({ type }) => (told += Number(type === 'topology-adopt')));
+    cluster.tap(({ type }) => (told += Number(type === 'topology-delta-adopt')));
     expect(await change(members[0]!, create('orders'))).toMatchObject({ outcome: 'refused' });
     await cluster.elapse(1500);
     expect(told).toBe(2);
@@ -350,7 +350,7 @@ describe('keyspaces of a running cluster', () => {
     await cluster.kill(away);
     witness.intercept = (frame, from) => {
       const { type } = decodeFrame(frame).message;
-      if (type !== 'topology-adopt' && type !== 'topology') witness.node!.receive(from, frame);
+      if (type !== 'topology-delta-adopt' && type !== 'topology-delta') witness.node!.receive(from, frame);
     };
     proposer.node!.changeKeyspace({ change: create('orders'), timeoutMs: 2000 }, () => undefined);
     await cluster.elapse(200);
@@ -369,7 +369,7 @@ describe('keyspaces of a running cluster', () => {
     let told = 0;
     const refresh = (): void => late.node!.refreshTopology(() => (told += 1));
     let asked = 0;
-    cluster.tap(({ type }) => (asked += Number(type === 'topology-request')));
+    cluster.tap(({ type }) => (asked += Number(type === 'topology-delta-request')));
     for (let request = 0; request < 3000; request += 1) refresh();
     expect(asked).toBe(2);
     // More do not wait.
@@ -402,7 +402,7 @@ describe('keyspaces of a running cluster', () => {
     const tried = async (): Promise<string> => (await change(asked, create('orders'), id)).outcome;
     // One voter alone accepts it, and the next try finds it there.
     other.intercept = (frame, from) => {
-      if (decodeFrame(frame).message.type !== 'topology-accept') other.node!.receive(from, frame);
+      if (decodeFrame(frame).message.type !== 'topology-delta-accept') other.node!.receive(from, frame);
     };
     silent.intercept = () => undefined;
     expect([await tried(), await tried()]).toEqual(['unknown', 'unknown']);

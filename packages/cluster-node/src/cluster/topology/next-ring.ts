@@ -1,8 +1,14 @@
 /** Computes the ring after a member joins or leaves, the number of copies on this ring, and the ranges that have to move. */
 import { allocateInSteps, type Copies, type Ring, ringOf } from '@kv/hash-ring';
-import { type Elastic, type MovingRange, type TopologyMember, type TopologyState, vacant } from '@kv/wire';
+import {
+  type Elastic,
+  type MovingRange,
+  type TopologyKeyspace,
+  type TopologyMember,
+  type TopologyState,
+  vacant,
+} from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
-import { numberOfRange } from '../../base/range.ts';
 import type { Steps } from '../../base/time-slices.ts';
 import { centresOf, countCopies, maxCopiesOf, withCentres } from './data-centres.ts';
 import { copiesWanted, stayingOwners } from './places.ts';
@@ -72,24 +78,40 @@ export function withRing(
   changed: Partial<TopologyState>,
 ): TopologyState & { readonly elastic: Elastic } {
   const next = { ...state, ...changed, epoch: state.epoch + 1 };
-  const { elastic = emptyElastic, owners } = next;
-  const topology = new RingTopology(state);
-  const target = new RingTopology({ ...next, elastic: { ...elastic, moving: [] } });
+  const { elastic = emptyElastic } = next;
+  const [topology, target] = [state, next].map(withoutMoves) as [RingTopology, RingTopology];
   const indexes = new Map(state.members.map(({ id }, index) => [id, index]));
-  const known = new Map((state.elastic ?? emptyElastic).moving.map((range) => [numberOfRange(range), range]));
-  const moving = state.keyspaces.flatMap((keyspace) =>
-    owners.flatMap((__, partition): MovingRange[] => {
-      const range = { partition, keyspaceId: keyspace.id };
-      const before = known.get(numberOfRange(range));
-      if (before !== undefined) return [before];
-      const present = topology.owners(keyspace, partition);
-      const wanted = target.targetOwners(keyspace, partition);
-      if (wanted.length === present.length && wanted.every((member) => present.includes(member))) return [];
-      return [{ ...range, owners: present.map((member) => indexes.get(member) ?? vacant) }];
-    }),
-  );
+  const known = new Map(state.keyspaces.map(({ id }) => [id, new Map<number, MovingRange>()]));
+  for (const range of state.elastic?.moving ?? []) known.get(range.keyspaceId)?.set(range.partition, range);
+  /** The partitions that must move and their present owners. Keyspaces with the same copies have the same ones. */
+  const misplaced = new Map<readonly number[], readonly Omit<MovingRange, 'keyspaceId'>[]>();
+  const misplacedIn = (keyspace: TopologyKeyspace): readonly Omit<MovingRange, 'keyspaceId'>[] => {
+    const retargeted = target.retargetedSince(topology, keyspace);
+    const found =
+      misplaced.get(retargeted) ??
+      retargeted.flatMap((partition) => {
+        const present = topology.targetOwners(keyspace, partition);
+        const wanted = target.targetOwners(keyspace, partition);
+        if (wanted.length === present.length && wanted.every((member) => present.includes(member))) return [];
+        return [{ partition, owners: present.map((member) => indexes.get(member) ?? vacant) }];
+      });
+    misplaced.set(retargeted, found);
+    return found;
+  };
+  const moving = state.keyspaces.flatMap((keyspace) => {
+    const listed = known.get(keyspace.id) ?? new Map<number, MovingRange>();
+    const added = misplacedIn(keyspace)
+      .filter(({ partition }) => !listed.has(partition))
+      .map(({ partition, owners }) => ({ partition, keyspaceId: keyspace.id, owners }));
+    return [...listed.values(), ...added].sort((a, b) => a.partition - b.partition);
+  });
   const ringBefore = elastic.moving.length === 0 ? state.owners : elastic.ringBefore;
   return { ...next, elastic: { ...elastic, moving, ringBefore: moving.length === 0 ? [] : ringBefore } };
+}
+
+/** Only the targets are needed, and reading a long list of moves takes time. */
+function withoutMoves(state: TopologyState): RingTopology {
+  return new RingTopology({ ...state, elastic: state.elastic && { ...state.elastic, moving: [] } });
 }
 
 /**

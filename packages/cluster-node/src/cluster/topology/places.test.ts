@@ -59,7 +59,8 @@ describe('places', () => {
     const dropped = new RingTopology({ ...first, epoch: 2, keyspaces: [keyspace] }, ring);
     const gone = first.owners.map((_, partition) => numberOfRange({ partition, keyspaceId: other.id }));
     expect([...dropped.changedSince(ring)]).toEqual(gone);
-    expect(new RingTopology(first).changedSince(ring).size).toBe(32);
+    expect(new RingTopology(first).changedSince(ring).size).toBe(0);
+    expect([...ring.changedSince(dropped)]).toEqual(gone);
   });
 
   it('are required for a clock to count, so that many new members cannot outvote the others', () => {

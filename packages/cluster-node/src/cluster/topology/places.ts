@@ -7,14 +7,33 @@ import { type MovingRange, type TopologyKeyspace, type TopologyState, vacant } f
 import { numberOfRange } from '../../base/range.ts';
 import type { PlacedRange, PlacedTopology, Topology } from './topology.ts';
 
+/** The members of one process get the same objects from a delta, and so share what follows from them. */
+const placedByList = new WeakMap<
+  readonly MovingRange[],
+  { readonly members: TopologyState['members']; readonly ranges: ReadonlyMap<number, PlacedRange> }
+>();
+const owningByTable = new WeakMap<readonly number[], ReadonlySet<number>>();
+
+/** Returns the indices of the members in an owner table. Gossip and the status ask for them once for each member. */
+function owningIn(owners: readonly number[]): ReadonlySet<number> {
+  const owning = owningByTable.get(owners) ?? new Set(owners);
+  owningByTable.set(owners, owning);
+  return owning;
+}
+
 /** Returns the moving ranges, by range number. */
 export function placedRanges({ elastic, members }: TopologyState): ReadonlyMap<number, PlacedRange> {
+  if (elastic === undefined) return new Map();
+  const known = placedByList.get(elastic.moving);
+  if (known?.members === members) return known.ranges;
   const idOf = (member = vacant): string | undefined => members[member]?.id;
   const placed = ({ owners, step }: MovingRange): PlacedRange => ({
     owners: owners.map((owner, place) => idOf(owner) ?? idOfVacant(place)),
     step: step && { ...step, from: idOf(step.from), to: idOf(step.to) },
   });
-  return new Map((elastic?.moving ?? []).map((range) => [numberOfRange(range), placed(range)]));
+  const ranges = new Map(elastic.moving.map((range) => [numberOfRange(range), placed(range)]));
+  placedByList.set(elastic.moving, { members, ranges });
+  return ranges;
 }
 
 /** True if both have the same owners, the same sender and the same receiver. */
@@ -35,7 +54,7 @@ export function changeOf(member: string, state: TopologyState): 'joining' | 'lea
   if (elastic === undefined) return undefined;
   if (isLeaving(member, state)) return 'leaving';
   const settled = elastic.ringBefore.length > 0 ? elastic.ringBefore : owners;
-  return settled.includes(members.findIndex(({ id }) => id === member)) ? undefined : 'joining';
+  return owningIn(settled).has(members.findIndex(({ id }) => id === member)) ? undefined : 'joining';
 }
 
 /** True if the member is an owner of the range, and is not still receiving it. */
@@ -58,7 +77,7 @@ export function stayingOwners(
   { members, owners, elastic }: TopologyState,
   isReady: (member: string) => boolean = () => false,
 ): TopologyState['members'] {
-  const owning = new Set(owners);
+  const owning = owningIn(owners);
   const isOwner = (id: string, index: number): boolean => owning.has(index) || isReady(id);
   return members.filter(({ id }, index) => elastic?.leaving.includes(index) !== true && isOwner(id, index));
 }
@@ -109,9 +128,9 @@ export function mayRejoin({ healing }: TopologyState, id: string): boolean {
  * so that many new members cannot outvote the rest.
  */
 export function otherRingMembers({ elastic, members, owners }: TopologyState, self: string): string[] {
-  const owning = new Set(owners);
+  const owning = owningIn(owners);
   const isOnRing = (index: number): boolean => elastic === undefined || owning.has(index);
-  return members.flatMap(({ id }, index) => (id !== self && isOnRing(index) ? [id] : []));
+  return members.filter(({ id }, index) => id !== self && isOnRing(index)).map(({ id }) => id);
 }
 
 export function isVacant(member: string): boolean {

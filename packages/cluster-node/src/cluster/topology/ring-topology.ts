@@ -1,29 +1,19 @@
 /** Implements one epoch of the topology on the ring of its owner table. */
-import { type Copies, type Ring, ringOf, type Share, shares, tokenOf } from '@kv/hash-ring';
+import { tokenOf } from '@kv/hash-ring';
 import type { TopologyKeyspace, TopologyMember, TopologyState } from '@kv/wire';
 import { numberOfRange, type Range } from '../../base/range.ts';
-import { centresOf, copiesOf, countCopies, nameOfCopies } from './data-centres.ts';
+import { centresOf, copiesOf, countCopies } from './data-centres.ts';
+import { type Placement, Placements } from './placements.ts';
 import { haveSameCopies, placedRanges } from './places.ts';
 import type { PlacedRange, PlacedTopology } from './topology.ts';
-
-/** The preference lists and shares that the ring gives for one setting of copies. */
-interface Placement {
-  readonly copies: Copies;
-  readonly owners: readonly (readonly string[])[];
-  /** By partition, computed on first use. */
-  readonly fallbacks: (readonly string[] | undefined)[];
-  readonly shares: ReadonlyMap<string, Share>;
-}
 
 export class RingTopology implements PlacedTopology {
   readonly state: TopologyState;
   readonly epoch: number;
-  readonly #ring: Ring;
   readonly #members: ReadonlyMap<string, TopologyMember>;
   readonly #keyspaces: ReadonlyMap<string, TopologyKeyspace>;
   readonly #keyspacesById: ReadonlyMap<number, TopologyKeyspace>;
-  /** By {@link nameOfCopies}. All epochs with this ring share it. */
-  readonly #placements: Map<number | string, Placement>;
+  readonly #placements: Placements;
   /** The target placement of each keyspace, by its id. */
   readonly #targets: ReadonlyMap<number, Placement>;
   readonly #placed: ReadonlyMap<number, PlacedRange>;
@@ -33,16 +23,14 @@ export class RingTopology implements PlacedTopology {
    * @throws RingError if the owner table is not a valid ring
    */
   constructor(state: TopologyState, before?: PlacedTopology) {
-    const { members, keyspaces, owners } = state;
-    const known = before instanceof RingTopology && haveSameRing(before.state, state) ? before : undefined;
+    const { members, keyspaces } = state;
     this.state = state;
     this.epoch = state.epoch;
-    this.#ring = known === undefined ? ringOf(members, owners) : known.#ring;
+    this.#placements = Placements.of(state, before instanceof RingTopology ? before.#placements : undefined);
     this.#members = new Map(members.map((member) => [member.id, member]));
     this.#keyspaces = new Map(keyspaces.map((keyspace) => [keyspace.name, keyspace]));
     this.#keyspacesById = new Map(keyspaces.map((keyspace) => [keyspace.id, keyspace]));
-    this.#placements = known === undefined ? new Map<number | string, Placement>() : known.#placements;
-    this.#targets = new Map(keyspaces.map((each) => [each.id, this.#placementOf(copiesOf(state, each))]));
+    this.#targets = new Map(keyspaces.map((each) => [each.id, this.#placements.of(copiesOf(state, each))]));
     this.#placed = placedRanges(state);
   }
 
@@ -59,7 +47,7 @@ export class RingTopology implements PlacedTopology {
   }
 
   partitionOf(key: Uint8Array): number {
-    return this.#ring.partitionOf(tokenOf(key));
+    return this.#placements.ring.partitionOf(tokenOf(key));
   }
 
   owners(keyspace: TopologyKeyspace, partition: number): readonly string[] {
@@ -85,53 +73,40 @@ export class RingTopology implements PlacedTopology {
 
   /** Returns the numbers of the ranges whose copies may be placed differently than in `before`. */
   changedSince(before: RingTopology): ReadonlySet<number> {
-    const moving = [...before.#placed.keys(), ...this.#placed.keys()];
-    const changed = new Set(moving.filter((each) => !haveSameCopies(before.#placed.get(each), this.#placed.get(each))));
+    const changed = new Set<number>();
+    for (const [number, range] of this.#placed) {
+      if (!haveSameCopies(before.#placed.get(number), range)) changed.add(number);
+    }
+    for (const number of before.#placed.keys()) if (!this.#placed.has(number)) changed.add(number);
     for (const keyspaceId of new Set([...before.#targets.keys(), ...this.#targets.keys()])) {
-      // Epochs with the same ring share their placement objects.
-      if (before.#targets.get(keyspaceId) === this.#targets.get(keyspaceId)) continue;
-      for (let partition = 0; partition < this.state.partitions; partition += 1) {
-        changed.add(numberOfRange({ partition, keyspaceId }));
-      }
+      const [was, is] = [before.#targets.get(keyspaceId), this.#targets.get(keyspaceId)];
+      const partitions = was === undefined || is === undefined ? this.state.owners.keys() : is.differencesFrom(was);
+      for (const partition of partitions) changed.add(numberOfRange({ partition, keyspaceId }));
     }
     return changed;
+  }
+
+  /**
+   * Returns the partitions of the keyspace whose target owners differ from those in `before`, if only in their order.
+   * It returns none for a keyspace that one of the two lacks.
+   */
+  retargetedSince(before: RingTopology, { id }: TopologyKeyspace): readonly number[] {
+    const was = before.#targets.get(id);
+    return (was && this.#targets.get(id)?.differencesFrom(was)) ?? [];
   }
 
   fallbacks(keyspace: TopologyKeyspace, partition: number): readonly string[] {
     const placement = this.#targets.get(keyspace.id);
     if (placement === undefined) return [];
-    const lists = this.#ring.preferenceLists(placement.copies);
-    const fallbacks = (placement.fallbacks[partition] ??= [...lists.fallbacks(partition)].map(({ id }) => id));
+    const fallbacks = placement.fallbacks(partition);
     if (this.moveOf({ partition, keyspaceId: keyspace.id }) === undefined) return fallbacks;
     const others = [...this.targetOwners(keyspace, partition), ...fallbacks];
     return others.filter((member) => !this.holds(member, keyspace, partition));
   }
 
   shareOf(id: string, keyspace: TopologyKeyspace): { readonly share: number; readonly copies: number } {
-    const placement = this.#placementOf(centresOf(this.state, keyspace) ?? keyspace.replicas);
-    const { copyShare = 0, copies = 0 } = placement.shares.get(id) ?? {};
-    return { share: copyShare / countCopies(placement.copies), copies };
+    const wanted = centresOf(this.state, keyspace) ?? keyspace.replicas;
+    const { copyShare = 0, copies = 0 } = this.#placements.of(wanted).shareOf(id) ?? {};
+    return { share: copyShare / countCopies(wanted), copies };
   }
-
-  #placementOf(copies: Copies): Placement {
-    const name = nameOfCopies(copies);
-    const placement = this.#placements.get(name) ?? placementIn(this.#ring, copies);
-    this.#placements.set(name, placement);
-    return placement;
-  }
-}
-
-/** True if both have the same owner table, and members with the same weights, racks and data centres. */
-function haveSameRing(a: TopologyState, b: TopologyState): boolean {
-  const layoutOf = ({ partitions, members }: TopologyState): string =>
-    JSON.stringify([partitions, ...members.map(({ id, weight, rack, dataCentre }) => [id, weight, rack, dataCentre])]);
-  const isSameTable = a.owners === b.owners || a.owners.every((owner, partition) => owner === b.owners[partition]);
-  return isSameTable && layoutOf(a) === layoutOf(b);
-}
-
-function placementIn(ring: Ring, copies: Copies): Placement {
-  const lists = ring.preferenceLists(copies);
-  const owners = Array.from({ length: ring.partitions }, (_, partition) => lists.of(partition).map(({ id }) => id));
-  const byMember = shares(ring, copies).map((share) => [share.server.id, share] as const);
-  return { copies, owners, fallbacks: [], shares: new Map(byMember) };
 }

@@ -70,7 +70,7 @@ function proposeAtOnce(seed: number, withinMs: number): string[] {
         timers: time,
         random,
         strategies: { votersOf },
-        peers: { ask },
+        topologyCalls: { ask },
         handshake: { checkReaders: () => undefined },
       },
       ...{ self: nodeId, stateOf: () => 'alive' },

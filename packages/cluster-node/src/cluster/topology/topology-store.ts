@@ -12,6 +12,7 @@ import {
   type TopologyKeyspace,
   type TopologyState,
 } from '@kv/wire';
+import { topologyRecordOf } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { countBuckets } from '../../base/partitioning.ts';
 import { deleteRanges } from '../../base/range.ts';
@@ -78,7 +79,7 @@ export class TopologyStore {
 
   /** See `Service.ownRecords`. */
   ownRecords(): BatchOperation[] {
-    return [{ type: 'put', key: topologyKey, value: encodeTopologyRecord(this.#current.state), makesRoom: true }];
+    return [{ type: 'put', key: topologyKey, value: topologyRecordOf(this.#current.state), makesRoom: true }];
   }
 
   /** True if this epoch or a later one is durable. */

@@ -104,7 +104,12 @@ class Run {
       if (to === self) this.#spread(message.topology);
       request.answered({ type: 'topology-adopted', epoch: message.topology.epoch } as never);
     };
-    return new TopologyChanger({ store, peers: { ask }, handshake, ...rest } as unknown as TopologyChangerParts);
+    return new TopologyChanger({
+      store,
+      topologyCalls: { ask },
+      handshake,
+      ...rest,
+    } as unknown as TopologyChangerParts);
   }
 
   #spread(topology: TopologyState): void {

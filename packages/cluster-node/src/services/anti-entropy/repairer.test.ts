@@ -100,7 +100,7 @@ describe('anti-entropy', () => {
       const { type } = decodeFrame(frame).message;
       const untilTickMs = tickMs - (cluster.time.monotonicMs() % tickMs);
       if (type === 'replica-write') c.node!.receive(from, frame);
-      if (type === 'topology') cluster.time.set(untilTickMs - 1, () => c.node!.receive(from, frame));
+      if (type === 'topology-delta') cluster.time.set(untilTickMs - 1, () => c.node!.receive(from, frame));
     };
     const change = { kind: 'create', name: 'late', settings: {} } as const;
     a.node!.changeKeyspace({ change, timeoutMs: 300 }, () => undefined);

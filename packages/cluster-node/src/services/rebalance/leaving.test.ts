@@ -129,7 +129,7 @@ describe('a member that leaves', () => {
     const told: string[] = [];
     cluster.tap((message) => told.push(message.type === 'error' ? message.code : message.type));
     leaver.node!.receive(other.id, encodeFrame({ ...header, keyspaceId: 1 }, read));
-    expect(told).toEqual(['topology-request']);
+    expect(told).toEqual(['topology-delta-request']);
     leaver.node!.receive(other.id, news);
     expect(leaver.fatal).toMatchObject({ code: 'LEFT' });
     expect(told).toContain('NOT_READY');

@@ -51,7 +51,7 @@ it('a member that leads again ignores the reports from when it led before', () =
 });
 
 /** Lets a leader take turns. Each turn starts from the given state, and returns the state that was agreed on. */
-function leaderTurns(): (given: TopologyState) => Promise<TopologyState> {
+function leaderTurns(warned: unknown[] = []): (given: TopologyState) => Promise<TopologyState> {
   let now = 0;
   let state: TopologyState;
   const moveLeader = new MoveLeader({
@@ -61,6 +61,7 @@ function leaderTurns(): (given: TopologyState) => Promise<TopologyState> {
     stateOf: () => 'alive',
     leader: () => idOf(1),
     ready: () => false,
+    log: { warn: (...event: unknown[]) => warned.push(event) },
     room: { isLacking: () => false },
     slices: { run: async (steps: Steps<unknown>) => atOnce(steps) },
     agree: (next: (current: TopologyState) => TopologyState, _: number, done: (result: object) => void) => {
@@ -83,12 +84,14 @@ it('a join that would move too many ranges waits for the present moves, which go
   const first = firstTopology({ clusterId: idOf(0), partitions: 2048, members: [1, 2].map(memberOf), keyspaces });
   const joined = { ...first, members: [1, 2, 3].map(memberOf), elastic: emptyElastic };
   const moving = withRing(joined, { owners: first.owners.map((owner) => 1 - owner).fill(0, 1024) });
-  const turn = leaderTurns();
+  const warned: unknown[] = [];
+  const turn = leaderTurns(warned);
   expect(await turn(moving)).toBe(moving);
   const advanced = await turn(moving);
   expect(advanced.owners).not.toContain(2);
   expect(advanced.elastic?.moving.some(({ step }) => step !== undefined)).toBe(true);
   expect((await turn(joined)).owners).toContain(2);
+  expect(warned).toMatchObject([['ring-deferred', { limit: 32_768 }]]);
 });
 
 it('a member that could not leave gives up its part once fewer copies are wanted', async () => {

@@ -27,7 +27,7 @@ import { evenRing, growRingPast, isEven, type RingChange } from './partial-ring.
 
 type Next = (current: TopologyState) => TopologyState;
 
-export interface MoveLeaderParts extends Uses<'clock' | 'options' | 'ready' | 'self' | 'slices'> {
+export interface MoveLeaderParts extends Uses<'clock' | 'log' | 'options' | 'ready' | 'self' | 'slices'> {
   readonly agree: TopologyChanger['agree'];
   readonly handshake: Handshake;
   readonly leader: () => string | undefined;
@@ -254,7 +254,9 @@ export class MoveLeader {
     this.#isBusy = true;
     void this.#parts.slices.run(steps).then((ring) => {
       if (ring === undefined) return void (this.#isBusy = false);
-      if (!hasRoomFor(state, ring)) {
+      const excess = excessOf(state, ring);
+      if (excess !== undefined) {
+        this.#parts.log.warn('ring-deferred', excess);
         onTried?.();
         this.#isRingDeferred = state.elastic?.moving.length !== 0;
         return void (this.#isBusy = false);
@@ -300,8 +302,12 @@ export class MoveLeader {
   }
 }
 
-/** While other ranges move, a new ring must leave half of the list of moving ranges for a repair. */
-function hasRoomFor(state: TopologyState, ring: RingChange): boolean {
+/**
+ * Returns `undefined` if the moves of the new ring fit into the list of moving ranges. While other ranges move, it must
+ * leave half of that list for a repair.
+ */
+function excessOf(state: TopologyState, ring: RingChange): { moves: number; limit: number } | undefined {
   const limit = state.elastic?.moving.length === 0 ? maxRanges : maxMoves.planned;
-  return !mustCountMoves(state) || withRing(state, ring).elastic.moving.length <= limit;
+  const moves = mustCountMoves(state) ? withRing(state, ring).elastic.moving.length : 0;
+  return moves > limit ? { moves, limit } : undefined;
 }

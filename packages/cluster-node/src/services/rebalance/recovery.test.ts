@@ -127,7 +127,7 @@ describe('a cluster that has lost most of its voters for good', () => {
     };
     await create(third, 'one');
     first.intercept = (frame, from) => {
-      if (decodeFrame(frame).message.type !== 'topology-accept') first.node?.receive(from, frame);
+      if (decodeFrame(frame).message.type !== 'topology-delta-accept') first.node?.receive(from, frame);
     };
     await create(third, 'two');
     for (const member of others) await cluster.kill(member);

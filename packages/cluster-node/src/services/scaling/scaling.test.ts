@@ -106,7 +106,7 @@ describe('the wanted number of members', () => {
     await cluster.elapse(2000);
     for (const member of cluster.members.slice(1)) {
       member.intercept = (frame, from) => {
-        const isLate = decodeFrame(frame).message.type === 'topology-accept';
+        const isLate = decodeFrame(frame).message.type === 'topology-delta-accept';
         cluster.time.set(isLate ? 1500 : 0, () => member.node?.receive(from, frame));
       };
     }
