@@ -4,8 +4,12 @@
  */
 import type { Membership, Version } from './members/membership.ts';
 import { gossipLimits } from './messages/gossip-limits.ts';
+import type { GossipAck } from './messages/gossip-message.ts';
 import { ageAgainst, type Digest, type MemberState } from './messages/member-state.ts';
 import { type Random, sample } from './random.ts';
+import type { Comparison } from './summary.ts';
+
+type Answer = Pick<GossipAck, 'digests' | 'states'>;
 
 /** The digests that open an exchange: this member's first, then all others, or a random sample that fits. */
 export function digestsToShow(membership: Membership, random: Random): Digest[] {
@@ -19,23 +23,37 @@ export function digestsToShow(membership: Membership, random: Random): Digest[] 
  * Compares a peer's digests with the table. Returns the digests that this member wants, and the states that the peer
  * lacks.
  */
-export function answerDigests(
+export function answerDigests(membership: Membership, digests: readonly Digest[], random: Random): Answer {
+  const states = statesWanted(membership, digests);
+  // A full list may be only a sample of the peer's table, so a missing member means nothing.
+  if (digests.length < gossipLimits.digests) states.push(...unmentioned(membership, digests));
+  return { digests: digestsWanted(membership, digests), states: fitting(membership, states, random) };
+}
+
+/** Like {@link answerDigests}, for a syn with a summary. The peer gets the groups that this member could not read. */
+export function answerSummary(
   membership: Membership,
   digests: readonly Digest[],
+  { differing }: Comparison,
   random: Random,
-): { wanted: Digest[]; states: MemberState[] } {
-  const wanted: Digest[] = [];
-  const lacking: MemberState[] = [];
-  for (const digest of digests) {
-    const held = membership.state(digest.id);
-    const age = held === undefined ? 'older' : ageAgainst(held, digest);
-    if (held !== undefined && age === 'newer') lacking.push(held);
-    else if (age === 'older' && wants(membership, digest))
-      wanted.push(toDigest(digest.id, membership.versionOf(digest.id)));
-  }
-  // A full list may be only a sample of the peer's table, so a missing member means nothing.
-  if (digests.length < gossipLimits.digests) lacking.push(...unmentioned(membership, digests));
-  return { wanted, states: fitting(membership, lacking, random) };
+): Answer {
+  const first = [membership.self, ...statesWanted(membership, digests)];
+  return { digests: digestsWanted(membership, digests), states: withGroups(first, differing, random) };
+}
+
+/**
+ * The states that close an exchange of summaries: those that the peer asked for, those that it has sent in an older
+ * version, and those that it has left out of a group that still differs.
+ */
+export function statesAfterSummary(
+  membership: Membership,
+  { digests, states }: Answer,
+  { differing }: Comparison,
+  random: Random,
+): MemberState[] {
+  const sent = new Set(states.map(({ id }) => id));
+  const unsent = differing.map((group) => group.filter(({ id }) => !sent.has(id)));
+  return withGroups(statesWanted(membership, [...digests, ...states]), unsent, random);
 }
 
 /** Returns the states that are newer than the digests which a peer requested. */
@@ -46,6 +64,19 @@ export function statesWanted(membership: Membership, wanted: readonly Digest[]):
     if (held !== undefined && ageAgainst(held, digest) === 'newer') states.push(held);
   }
   return states;
+}
+
+function digestsWanted(membership: Membership, shown: readonly Digest[]): Digest[] {
+  const isNews = (digest: Digest): boolean => {
+    const held = membership.state(digest.id);
+    return (held === undefined || ageAgainst(held, digest) === 'older') && wants(membership, digest);
+  };
+  return shown.filter(isNews).map(({ id }) => toDigest(id, membership.versionOf(id)));
+}
+
+/** As many states as a message holds, each once. Groups stay together, because one that is mended in part still differs. */
+function withGroups(first: readonly MemberState[], groups: Comparison['differing'], random: Random): MemberState[] {
+  return [...new Set([...first, ...sample(random, groups, groups.length).flat()])].slice(0, gossipLimits.states);
 }
 
 function wants(membership: Membership, digest: Digest): boolean {
@@ -73,6 +104,6 @@ function fitting(membership: Membership, states: MemberState[], random: Random):
   return [...own, ...sample(random, rest, gossipLimits.states - own.length)];
 }
 
-function toDigest(id: string, { generation, heartbeat }: Version): Digest {
+export function toDigest(id: string, { generation, heartbeat }: Version): Digest {
   return { id, generation, heartbeat };
 }

@@ -2,6 +2,7 @@
  * One member's side of the gossip protocol: rounds, exchanges and failure detection. It is synchronous; the driver does
  * all I/O.
  */
+import type { GossiperDependencies } from './api/gossiper-dependencies.ts';
 import { GossipError } from './api/errors.ts';
 import type { GossipEffect, MemberView } from './api/gossip-effect.ts';
 import { GossipCounters, type GossipStatistics } from './api/gossip-statistics.ts';
@@ -13,26 +14,18 @@ import {
 } from './api/gossiper-options.ts';
 import { LocalHealth } from './detection/local-health.ts';
 import { type Passage, TickClock } from './detection/tick-clock.ts';
-import { answerDigests, digestsToShow, statesWanted } from './exchange.ts';
-import { judgeMembers } from './members/failure-judgement.ts';
+import { answerDigests, answerSummary, digestsToShow, statesAfterSummary, statesWanted, toDigest } from './exchange.ts';
+import { FailureJudgement } from './members/failure-judgement.ts';
 import { type MemberRecord, viewOf } from './members/member-record.ts';
 import { Membership } from './members/membership.ts';
 import { isBoundedText } from './messages/bounded-text.ts';
 import { gossipLimits } from './messages/gossip-limits.ts';
 import type { GossipAck, GossipMessage, GossipSyn } from './messages/gossip-message.ts';
-import { type Digest, isMemberStatus, type MemberState, type MemberStatus } from './messages/member-state.ts';
+import { type Digest, isAhead, isMemberStatus, type MemberStatus } from './messages/member-state.ts';
 import { type Refusal, refused, validateMessage } from './messages/message-validation.ts';
-import { choosePeers } from './peer-selection.ts';
+import { choosePeers, Seeds } from './peer-selection.ts';
 import { type Random, sample } from './random.ts';
-
-export interface GossiperDependencies {
-  readonly random: Random;
-  /**
-   * True for unknown ids that may become members, for clusters that keep a list. It must follow that list. Default:
-   * all.
-   */
-  readonly admits?: ((id: string) => boolean) | undefined;
-}
+import { Summaries } from './summary.ts';
 
 /** `spreading-leave`: this member has left and is still announcing it. `silent`: calls no longer return effects. */
 export type GossipActivity = 'gossiping' | 'spreading-leave' | 'silent';
@@ -47,6 +40,9 @@ export class Gossiper {
   readonly #options: ResolvedOptions;
   readonly #random: Random;
   readonly #membership: Membership;
+  readonly #judgement: FailureJudgement;
+  readonly #summaries: Summaries;
+  readonly #readsSummaries: (id: string) => boolean;
   readonly #health: LocalHealth;
   readonly #clock: TickClock;
   #activity: GossipActivity = 'gossiping';
@@ -60,16 +56,19 @@ export class Gossiper {
   /** Remaining rounds that announce the leave; meaningful while `spreading-leave`. */
   #leaveRoundsToGo = 0;
   readonly #counters = new GossipCounters();
-  #seeds: readonly string[];
+  #seeds: Seeds;
   /** While true, rounds do not raise the heartbeat. The others then report this member down, but it still hears of them. */
   holdsHeartbeat = false;
 
   /** @throws GossipError `INVALID_OPTION` */
   constructor(dependencies: GossiperDependencies, options: GossiperOptions) {
     this.#options = resolveOptions(options);
-    this.#seeds = this.#options.seeds;
     this.#random = dependencies.random;
     this.#membership = new Membership(this.#options, dependencies.admits ?? (() => true));
+    this.#seeds = new Seeds(this.#options.seeds, this.#membership);
+    this.#judgement = new FailureJudgement(this.#membership, this.#options);
+    this.#summaries = new Summaries(this.#membership);
+    this.#readsSummaries = dependencies.readsSummaries ?? (() => false);
     this.#health = new LocalHealth(this.#options.maxLocalHealth);
     this.#clock = new TickClock(this.#options.heartbeatIntervalMs, this.#options.maxLocalPauseMs);
   }
@@ -121,7 +120,7 @@ export class Gossiper {
   get nextTickAt(): number {
     if (this.#activity === 'silent') return Number.POSITIVE_INFINITY;
     const { timeoutFactor } = this.#health;
-    const earliest = this.#judged.reduce(
+    const earliest = (this.#isJudging ? this.#membership.others : []).reduce(
       (soonest, { liveness }) => Math.min(soonest, liveness.deadline(timeoutFactor)),
       this.#nextRoundAt,
     );
@@ -130,7 +129,7 @@ export class Gossiper {
 
   /** Replaces the option `seeds`, after members have moved, joined or left. @throws GossipError `INVALID_OPTION` */
   setSeeds(seeds: readonly string[]): void {
-    this.#seeds = resolveOptions({ ...this.#options, seeds }).seeds;
+    this.#seeds = new Seeds(resolveOptions({ ...this.#options, seeds }).seeds, this.#membership);
   }
 
   /** Advances the time: judges silent members, and starts a round if one is due. */
@@ -142,7 +141,7 @@ export class Gossiper {
       this.#health.noteTrouble();
     }
     this.#excusePause(passage);
-    const effects = judgeMembers(this.#judged, this.#options, this.#health.timeoutFactor, passage.now);
+    const effects = this.#isJudging ? this.#judgement.judge(this.#health.timeoutFactor, passage.now) : [];
     effects.push(...this.#membership.expireLeft(passage.now));
     if (passage.now >= this.#nextRoundAt) effects.push(...this.#startRound(passage.now));
     return effects;
@@ -239,9 +238,9 @@ export class Gossiper {
     for (const { liveness } of this.#membership.others) liveness.excuse(pausedMs, now);
   }
 
-  /** The members whose silence is judged. There are none once this member leaves, because it no longer asks any. */
-  get #judged(): readonly MemberRecord[] {
-    return this.#activity === 'gossiping' ? this.#membership.others : [];
+  /** A member that leaves judges no silence, because it no longer asks any other. */
+  get #isJudging(): boolean {
+    return this.#activity === 'gossiping';
   }
 
   #reachable(): MemberRecord[] {
@@ -255,10 +254,10 @@ export class Gossiper {
     this.#nextRoundAt = scheduled > now ? scheduled : now + this.#options.heartbeatIntervalMs;
     if (this.#activity === 'spreading-leave') return this.#spreadLeave();
     if (!this.holdsHeartbeat) this.#renewSelf();
-    const seeds = this.#seeds.filter((seed) => seed !== this.#membership.self.address);
+    const seeds = this.#seeds.candidates();
     const { peers, alive } = choosePeers(this.#membership.others, seeds, this.#options.fanout, this.#random);
     this.#asked = alive;
-    return peers.map(({ id, address }) => this.#send(id, address, this.#newSyn()));
+    return peers.map(({ id, address }) => this.#send(id, address, this.#newSyn(id)));
   }
 
   #closeRound(): void {
@@ -302,14 +301,14 @@ export class Gossiper {
     for (const id of suspects) {
       // A peer suspects this member, so the fault may be local.
       if (id === this.id) this.#health.noteTrouble();
-      else if (id !== from) this.#membership.record(id)?.liveness.confirm(from);
+      else if (id !== from) this.#judgement.confirm(id, from);
     }
   }
 
   #takeIn(from: string, message: GossipMessage, now: number): GossipEffect[] {
     switch (message.type) {
       case 'gossip-syn':
-        return this.#answerSyn(from, message);
+        return this.#answerSyn(from, message, now);
       case 'gossip-ack':
         return this.#answerAck(from, message, now);
       case 'gossip-ack2':
@@ -317,22 +316,34 @@ export class Gossiper {
     }
   }
 
-  #answerSyn(from: string, { digests }: GossipSyn): GossipEffect[] {
-    const { self } = this.#membership;
+  #answerSyn(from: string, { digests, summary, suspects }: GossipSyn, now: number): GossipEffect[] {
     const own = digests.find(({ id }) => id === this.id);
-    if (own !== undefined && isAhead(own, self)) return this.#surrender(own.generation);
-    const { wanted, states } = answerDigests(this.#membership, digests, this.#random);
-    const address = this.#membership.record(from)?.state.address ?? null;
-    return [this.#send(from, address, { ...this.#head(), type: 'gossip-ack', digests: wanted, states })];
+    if (own !== undefined && isAhead(own, this.#membership.self)) return this.#surrender(own.generation);
+    if (summary === undefined) {
+      const answer = answerDigests(this.#membership, digests, this.#random);
+      return [this.#reply(from, { ...this.#head(), type: 'gossip-ack', ...answer })];
+    }
+    const comparison = this.#summaries.compare(summary);
+    // The sender's own heartbeat counts only in its ack2. Otherwise a member that sends but cannot receive would seem alive.
+    const effects = this.#mergeAll(from, { states: comparison.newer.filter(({ id }) => id !== from), suspects }, now);
+    if (this.#isSilenced()) return effects;
+    const answer = answerSummary(this.#membership, digests, comparison, this.#random);
+    const ours = this.#summaries.summarize(summary.length);
+    return [...effects, this.#reply(from, { ...this.#head(), type: 'gossip-ack', ...answer, summary: ours })];
   }
 
   #answerAck(from: string, message: GossipAck, now: number): GossipEffect[] {
     this.#answers += 1;
+    const { digests, summary, suspects } = message;
     const effects = this.#mergeAll(from, message, now);
     if (this.#isSilenced()) return effects;
-    const states = statesWanted(this.#membership, message.digests);
-    const address = this.#membership.record(from)?.state.address ?? null;
-    if (states.length > 0) effects.push(this.#send(from, address, { ...this.#head(), type: 'gossip-ack2', states }));
+    const comparison = summary && this.#summaries.compare(summary);
+    if (comparison !== undefined) effects.push(...this.#mergeAll(from, { states: comparison.newer, suspects }, now));
+    if (this.#isSilenced()) return effects;
+    const states = comparison
+      ? statesAfterSummary(this.#membership, message, comparison, this.#random)
+      : statesWanted(this.#membership, digests);
+    if (states.length > 0) effects.push(this.#reply(from, { ...this.#head(), type: 'gossip-ack2', states }));
     return effects;
   }
 
@@ -342,6 +353,7 @@ export class Gossiper {
     for (const state of states) {
       if (this.#membership.isLaterSelf(state)) return [...effects, ...this.#surrender(state.generation)];
       const news = this.#membership.merge(state, from, now, suspects.includes(state.id));
+      this.#judgement.watch(state.id);
       if (news === undefined) turnedAway += 1;
       else effects.push(...news);
     }
@@ -359,13 +371,16 @@ export class Gossiper {
     return this.#activity === 'silent';
   }
 
-  #newSyn(): GossipSyn {
-    return { ...this.#head(), type: 'gossip-syn', digests: digestsToShow(this.#membership, this.#random) };
+  #newSyn(to: string | null): GossipSyn {
+    if (to === null || !this.#readsSummaries(to)) {
+      return { ...this.#head(), type: 'gossip-syn', digests: digestsToShow(this.#membership, this.#random) };
+    }
+    const digests = [toDigest(this.id, this.#membership.self)];
+    return { ...this.#head(), type: 'gossip-syn', digests, summary: this.#summaries.summarize() };
   }
 
   #head(): { clusterId: string; suspects: string[] } {
-    const accused = this.#membership.others.filter(({ leftAt, liveness }) => leftAt === null && liveness.accused);
-    const ids = accused.map(({ state }) => state.id);
+    const ids = this.#judgement.accused();
     const { suspects: room } = gossipLimits;
     return {
       clusterId: this.#options.clusterId,
@@ -373,12 +388,12 @@ export class Gossiper {
     };
   }
 
+  #reply(to: string, message: GossipMessage): GossipEffect {
+    return this.#send(to, this.#membership.record(to)?.state.address ?? null, message);
+  }
+
   #send(to: string | null, address: string | null, message: GossipMessage): GossipEffect {
     this.#counters.messagesSent += 1;
     return { type: 'send', to, address, message };
   }
-}
-
-function isAhead(seen: Digest, self: MemberState): boolean {
-  return seen.generation > self.generation || (seen.generation === self.generation && seen.heartbeat > self.heartbeat);
 }

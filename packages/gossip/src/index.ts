@@ -18,7 +18,8 @@ export { GossipError, type GossipErrorCode } from './api/errors.ts';
 export type { GossipEffect, Liveness, MemberView } from './api/gossip-effect.ts';
 export type { RefusalReason } from './messages/message-validation.ts';
 export type { GossipStatistics } from './api/gossip-statistics.ts';
-export { type GossipActivity, Gossiper, type GossiperDependencies } from './gossiper.ts';
+export { type GossipActivity, Gossiper } from './gossiper.ts';
+export type { GossiperDependencies } from './api/gossiper-dependencies.ts';
 export type { ForgottenMember, GossiperOptions } from './api/gossiper-options.ts';
 export {
   compareStates,
@@ -28,5 +29,5 @@ export {
   mergeStates,
 } from './messages/member-state.ts';
 export { gossipLimits } from './messages/gossip-limits.ts';
-export type { GossipAck, GossipAck2, GossipMessage, GossipSyn } from './messages/gossip-message.ts';
+export type { GossipAck, GossipAck2, GossipMessage, GossipSyn, GroupSummary } from './messages/gossip-message.ts';
 export type { Random } from './random.ts';

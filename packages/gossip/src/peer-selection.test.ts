@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Liveness } from './api/gossip-effect.ts';
 import { MemberLiveness } from './detection/member-liveness.ts';
 import type { MemberRecord } from './members/member-record.ts';
-import { choosePeers, type Peer } from './peer-selection.ts';
+import { choosePeers, type Peer, seedCandidates } from './peer-selection.ts';
 import { SeededRandom } from './testing/seeded-random.ts';
 
 const rhythm = { expectedIntervalMs: 1000, threshold: 8, minDeviationMs: 500, windowSize: 8, maxIntervalMs: 5000 };
@@ -28,7 +28,7 @@ function frequencies(others: readonly MemberRecord[], seeds: readonly string[], 
   const random = new SeededRandom(1);
   const counts = new Map<string, number>();
   for (let round = 0; round < 4000; round += 1) {
-    const { peers } = choosePeers(others, seeds, fanout, random);
+    const { peers } = choosePeers(others, seedCandidates(others, seeds), fanout, random);
     const addresses = new Set(peers.map(({ address }) => address));
     if (addresses.size !== peers.length) throw new Error('a peer was drawn twice');
     for (const address of addresses) counts.set(address, (counts.get(address) ?? 0) + 1 / 4000);

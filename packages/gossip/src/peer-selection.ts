@@ -11,6 +11,7 @@
  * one would never find it.
  */
 import type { MemberRecord } from './members/member-record.ts';
+import type { Membership } from './members/membership.ts';
 import { pickOne, type Random, sample } from './random.ts';
 
 /** Where to send. The id of a seed is unknown until it answers. */
@@ -26,17 +27,50 @@ export interface RoundPeers {
   readonly alive: number;
 }
 
-/** Draws the peers of a round from `others` and the seeds. The order of `others` must be deterministic. */
+export class Seeds {
+  readonly #addresses: readonly string[];
+  readonly #membership: Membership;
+  #candidates: readonly string[] = [];
+  /** The revision of the table for which the candidates were found. */
+  #revision = -1;
+
+  constructor(addresses: readonly string[], membership: Membership) {
+    this.#addresses = addresses;
+    this.#membership = membership;
+  }
+
+  candidates(): readonly string[] {
+    const { others, revision, self } = this.#membership;
+    if (revision === this.#revision) return this.#candidates;
+    this.#revision = revision;
+    const seeds = this.#addresses.filter((seed) => seed !== self.address);
+    return (this.#candidates = seedCandidates(others, seeds));
+  }
+}
+
+/** The seeds that have no known member at their address, or else all. */
+export function seedCandidates(others: readonly MemberRecord[], seeds: readonly string[]): readonly string[] {
+  const heard = new Set(others.map(({ state }) => state.address));
+  const unheard = seeds.filter((seed) => !heard.has(seed));
+  return unheard.length > 0 ? unheard : seeds;
+}
+
+/** Draws the peers of a round from `others` and the {@link seedCandidates}. The order of `others` must be deterministic. */
 export function choosePeers(
   others: readonly MemberRecord[],
-  seeds: readonly string[],
+  candidates: readonly string[],
   fanout: number,
   random: Random,
 ): RoundPeers {
-  const present = others.filter((record) => record.leftAt === null);
-  const down = present.filter((record) => record.liveness.liveness === 'down');
-  const suspects = present.filter((record) => record.liveness.liveness === 'suspect');
-  const reachable = present.filter((record) => record.liveness.liveness !== 'down');
+  const down: MemberRecord[] = [];
+  const suspects: MemberRecord[] = [];
+  const reachable: MemberRecord[] = [];
+  for (const record of others) {
+    if (record.leftAt !== null) continue;
+    const { liveness } = record.liveness;
+    (liveness === 'down' ? down : reachable).push(record);
+    if (liveness === 'suspect') suspects.push(record);
+  }
 
   const chosen = new Set(sample(random, reachable, fanout));
   const suspect = pickOne(random, suspects);
@@ -47,8 +81,6 @@ export function choosePeers(
   }
 
   const peers: Peer[] = [...chosen].map(({ state }) => ({ id: state.id, address: state.address }));
-  const unheard = seeds.filter((seed) => others.every(({ state }) => state.address !== seed));
-  const candidates = unheard.length > 0 ? unheard : seeds;
   const seeded = peers.some((peer) => candidates.includes(peer.address));
   const urge = reachable.length === 0 ? 1 : candidates.length / (reachable.length + down.length);
   const seed = !seeded && random.next() < urge ? pickOne(random, candidates) : undefined;

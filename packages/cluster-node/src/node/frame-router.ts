@@ -56,6 +56,8 @@ function route(parts: Parts, from: string, frame: TracedFrame): void {
     case 'gossip-syn':
     case 'gossip-ack':
     case 'gossip-ack2':
+    case 'gossip-summary':
+    case 'gossip-summary-ack':
       return membership.receive(from, message, header.operationId);
     case 'lives':
       return membership.receiveIncarnations(from, message);

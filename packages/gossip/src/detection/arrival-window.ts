@@ -6,31 +6,51 @@
  */
 export class ArrivalWindow {
   readonly #capacity: number;
-  readonly #intervals: number[];
+  readonly #expectedMs: number;
+  /** Each interval minus the expected one, which keeps the squares small and their sum exact enough. A ring once it is full. */
+  readonly #excesses: number[];
+  #oldest = 0;
+  #sum = 0;
+  #sumOfSquares: number;
 
   constructor(capacity: number, expectedIntervalMs: number) {
+    const half = expectedIntervalMs / 2;
     this.#capacity = capacity;
-    this.#intervals = [expectedIntervalMs / 2, (expectedIntervalMs * 3) / 2];
+    this.#expectedMs = expectedIntervalMs;
+    this.#excesses = [-half, half];
+    this.#sumOfSquares = 2 * half * half;
   }
 
   /** The number of intervals, including the two artificial ones. */
   get size(): number {
-    return this.#intervals.length;
+    return this.#excesses.length;
   }
 
   get meanMs(): number {
-    return this.#intervals.reduce((sum, interval) => sum + interval, 0) / this.size;
+    return this.#expectedMs + this.#sum / this.size;
   }
 
   /** The population standard deviation of the intervals. */
   get deviationMs(): number {
-    const mean = this.meanMs;
-    return Math.sqrt(this.#intervals.reduce((sum, interval) => sum + (interval - mean) ** 2, 0) / this.size);
+    return Math.sqrt(Math.max(0, this.#sumOfSquares / this.size - (this.#sum / this.size) ** 2));
   }
 
   /** Adds an interval, in milliseconds. A full window drops its oldest one. */
   add(intervalMs: number): void {
-    if (this.size >= this.#capacity) this.#intervals.shift();
-    this.#intervals.push(intervalMs);
+    const excess = intervalMs - this.#expectedMs;
+    const isFull = this.size >= this.#capacity;
+    const dropped = isFull ? (this.#excesses[this.#oldest] as number) : 0;
+    this.#sum += excess - dropped;
+    this.#sumOfSquares += excess * excess - dropped * dropped;
+    if (!isFull) return void this.#excesses.push(excess);
+    this.#excesses[this.#oldest] = excess;
+    this.#oldest = (this.#oldest + 1) % this.size;
+    if (this.#oldest === 0) this.#addUp();
+  }
+
+  /** Keeps rounding errors from piling up. */
+  #addUp(): void {
+    this.#sum = this.#excesses.reduce((sum, excess) => sum + excess, 0);
+    this.#sumOfSquares = this.#excesses.reduce((sum, excess) => sum + excess * excess, 0);
   }
 }

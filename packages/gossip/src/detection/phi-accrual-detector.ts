@@ -18,6 +18,14 @@ export interface PhiAccrualOptions {
   readonly maxIntervalMs: number;
 }
 
+let lastSolved = { phi: Number.NaN, deviations: 0 };
+
+/** Solving takes microseconds, and the detectors of all members have the same threshold. */
+function deviationsAt(phi: number): number {
+  if (phi !== lastSolved.phi) lastSolved = { phi, deviations: deviationsOfPhi(phi) };
+  return lastSolved.deviations;
+}
+
 /**
  * Phi accrual failure detection (Hayashibara, Defago, Yared, Katayama: "The phi accrual failure detector", 2004): the intervals
  * between arrivals are taken as normally distributed with the mean and deviation of the last ones, and
@@ -38,7 +46,7 @@ export class PhiAccrualDetector {
   constructor(options: PhiAccrualOptions, now: number) {
     this.#options = options;
     this.#window = new ArrivalWindow(options.windowSize, options.expectedIntervalMs);
-    this.#thresholdDeviations = deviationsOfPhi(options.threshold);
+    this.#thresholdDeviations = deviationsAt(options.threshold);
     this.#lastArrivalAt = now;
     this.#timeoutMs = this.#threshold();
   }

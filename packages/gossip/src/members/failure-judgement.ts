@@ -1,29 +1,65 @@
 import type { GossipEffect } from '../api/gossip-effect.ts';
 import type { ResolvedOptions } from '../api/gossiper-options.ts';
 import type { SuspicionBounds } from '../detection/suspicion.ts';
-import { type MemberRecord, viewOf } from './member-record.ts';
+import { byId, type MemberRecord, viewOf } from './member-record.ts';
+import type { Membership } from './membership.ts';
 
-/**
- * Judges each member's silence at `now`, and advances its liveness by at most one step. `timeoutFactor` multiplies the
- * allowed silence.
- */
-export function judgeMembers(
-  others: readonly MemberRecord[],
-  options: ResolvedOptions,
-  timeoutFactor: number,
-  now: number,
-): GossipEffect[] {
-  const effects: GossipEffect[] = [];
-  for (const record of others) {
-    const { liveness } = record;
-    const judgement = liveness.judge(now, timeoutFactor, () => suspicionBounds(others, record, options));
-    if (judgement === 'suspected') {
-      effects.push({ type: 'member-suspected', member: viewOf(record), phi: liveness.phi(now) });
-    } else if (judgement === 'down') {
-      effects.push({ type: 'member-down', member: viewOf(record), confirmations: liveness.confirmations });
-    }
+/** Judges the silence of the other members. While all of them are heard in time, most calls look at none. */
+export class FailureJudgement {
+  readonly #membership: Membership;
+  readonly #options: ResolvedOptions;
+  /** Includes all members that this one accuses. */
+  readonly #doubted = new Set<MemberRecord>();
+  /** No liveness changes before this time, whatever the timeout factor. */
+  #quietUntil = Number.POSITIVE_INFINITY;
+
+  constructor(membership: Membership, options: ResolvedOptions) {
+    this.#membership = membership;
+    this.#options = options;
   }
-  return effects;
+
+  /** The ids of the members that this one tells its peers it suspects, sorted. */
+  accused(): string[] {
+    for (const record of this.#doubted) {
+      const isAccused = record.liveness.accused && record.leftAt === null;
+      if (!isAccused || this.#membership.record(record.state.id) !== record) this.#doubted.delete(record);
+    }
+    return [...this.#doubted].sort(byId).map(({ state }) => state.id);
+  }
+
+  /** Call this after a state of the member was merged, which may have brought its deadline forward. */
+  watch(id: string): void {
+    const deadline = this.#membership.record(id)?.liveness.deadline(1);
+    if (deadline !== undefined && deadline < this.#quietUntil) this.#quietUntil = deadline;
+  }
+
+  /** The peer suspects the member too. */
+  confirm(id: string, peer: string): void {
+    this.#membership.record(id)?.liveness.confirm(peer);
+    this.watch(id);
+  }
+
+  /** Advances each member's liveness by at most one step. `timeoutFactor` multiplies the allowed silence. */
+  judge(timeoutFactor: number, now: number): GossipEffect[] {
+    if (now < this.#quietUntil) return [];
+    const { others } = this.#membership;
+    const effects: GossipEffect[] = [];
+    let quietUntil = Number.POSITIVE_INFINITY;
+    for (const record of others) {
+      const { liveness } = record;
+      const judgement = liveness.judge(now, timeoutFactor, () => suspicionBounds(others, record, this.#options));
+      quietUntil = Math.min(quietUntil, liveness.deadline(1));
+      if (judgement === 'unchanged') continue;
+      this.#doubted.add(record);
+      effects.push(
+        judgement === 'suspected'
+          ? { type: 'member-suspected', member: viewOf(record), phi: liveness.phi(now) }
+          : { type: 'member-down', member: viewOf(record), confirmations: liveness.confirmations },
+      );
+    }
+    this.#quietUntil = quietUntil;
+    return effects;
+  }
 }
 
 /** News needs more rounds in a larger cluster, and so does a refutation. Only members that are not down can confirm. */

@@ -26,3 +26,8 @@ export function viewOf({ state, liveness }: MemberRecord): MemberView {
     lastHeardAt: liveness.lastHeardAt,
   };
 }
+
+/** Compares the ids of two different members, in code unit order. */
+export function byId(a: Pick<MemberRecord, 'state'>, b: Pick<MemberRecord, 'state'>): number {
+  return a.state.id < b.state.id ? -1 : 1;
+}

@@ -8,7 +8,7 @@ import { type Acquaintance, MemberLiveness } from '../detection/member-liveness.
 import type { PhiAccrualOptions } from '../detection/phi-accrual-detector.ts';
 import { gossipLimits } from '../messages/gossip-limits.ts';
 import { compareStates, type MemberState, type MemberStatus } from '../messages/member-state.ts';
-import { type MemberRecord, viewOf } from './member-record.ts';
+import { byId, type MemberRecord, viewOf } from './member-record.ts';
 import { Tombstones } from './tombstones.ts';
 
 /** An interval between arrivals counts as at most this many heartbeat intervals. */
@@ -22,20 +22,23 @@ export interface Version {
 const unknownVersion: Version = { generation: 0, heartbeat: 0 };
 
 export class Membership {
+  /** Rises with every change of the states but a higher heartbeat. */
+  revision = 0;
   readonly #options: ResolvedOptions;
   readonly #admits: (id: string) => boolean;
   readonly #rhythm: PhiAccrualOptions;
   readonly #records = new Map<string, MemberRecord>();
-  /** Caches {@link others}; `undefined` if it must be sorted again. */
-  #sorted: readonly MemberRecord[] | undefined;
+  /** Replaced, never changed in place. */
+  #sorted: readonly MemberRecord[] = [];
+  readonly #left = new Set<MemberRecord>();
   readonly #tombstones: Tombstones;
-  #self: MemberState;
+  readonly #own: { state: MemberState };
 
   constructor(options: ResolvedOptions, admits: (id: string) => boolean) {
     const { id, generation, status, address } = options;
     this.#options = options;
     this.#admits = admits;
-    this.#self = { id, generation, heartbeat: 0, status, address };
+    this.#own = { state: { id, generation, heartbeat: 0, status, address } };
     this.#tombstones = new Tombstones(gossipLimits.tombstones, options.forgotten);
     this.#rhythm = {
       expectedIntervalMs: options.heartbeatIntervalMs,
@@ -47,7 +50,7 @@ export class Membership {
   }
 
   get self(): MemberState {
-    return this.#self;
+    return this.#own.state;
   }
 
   /**
@@ -55,7 +58,12 @@ export class Membership {
    * arrival.
    */
   get others(): readonly MemberRecord[] {
-    return (this.#sorted ??= [...this.#records.values()].sort((a, b) => (a.state.id < b.state.id ? -1 : 1)));
+    return this.#sorted;
+  }
+
+  /** Like {@link others}, with this member. Each entry goes on showing its member's newest state. */
+  all(): readonly { readonly state: MemberState }[] {
+    return inserted<{ readonly state: MemberState }>(this.#sorted, this.#own);
   }
 
   get forgotten(): ForgottenMember[] {
@@ -68,7 +76,7 @@ export class Membership {
 
   /** The newest known state of a member, including this member and those that left long ago. */
   state(id: string): MemberState | undefined {
-    if (id === this.#self.id) return this.#self;
+    if (id === this.self.id) return this.self;
     return this.#records.get(id)?.state ?? this.#tombstones.get(id)?.leftState ?? undefined;
   }
 
@@ -98,12 +106,16 @@ export class Membership {
 
   /** Applies the change to this member's state, and raises its heartbeat. */
   renewSelf(change: { readonly status?: MemberStatus; readonly address?: string } = {}): void {
-    this.#self = { ...this.#self, ...change, heartbeat: this.#self.heartbeat + 1 };
+    const previous = this.self;
+    const { id, generation, heartbeat } = previous;
+    const { status = previous.status, address = previous.address } = change;
+    this.#own.state = { id, generation, heartbeat: heartbeat + 1, status, address };
+    if (!isSameButHeartbeat(previous, this.self)) this.revision += 1;
   }
 
   /** True for a state of this member that is later than its own: another process has, or had, this member's id. */
   isLaterSelf(state: MemberState): boolean {
-    return state.id === this.#self.id && compareStates(state, this.#self) > 0;
+    return state.id === this.self.id && compareStates(state, this.self) > 0;
   }
 
   /**
@@ -111,7 +123,7 @@ export class Membership {
    * @param isStale true if the sender itself suspects the member. The state may be new here, but is no sign of life
    */
   merge(state: MemberState, from: string, now: number, isStale = false): GossipEffect[] | undefined {
-    if (state.id === this.#self.id) return [];
+    if (state.id === this.self.id) return [];
     const record = this.#records.get(state.id);
     if (record === undefined) return this.#meet(state, from === state.id ? 'spoke' : 'hearsay', now);
     return compareStates(state, record.state) <= 0 ? [] : this.#update(record, state, now, isStale);
@@ -129,8 +141,10 @@ export class Membership {
 
   /** Replaces members with tombstones once `leftRetentionMs` has passed since they left. */
   expireLeft(now: number): GossipEffect[] {
-    const due = this.others.filter(({ leftAt }) => leftAt !== null && now - leftAt >= this.#options.leftRetentionMs);
-    return due.map(({ state }) => {
+    const due = [...this.#left].filter(
+      ({ leftAt }) => leftAt !== null && now - leftAt >= this.#options.leftRetentionMs,
+    );
+    return due.sort(byId).map(({ state }) => {
       this.#tombstones.add({ id: state.id, generation: state.generation, leftState: state });
       this.#remove(state.id);
       return { type: 'member-forgotten', id: state.id, generation: state.generation };
@@ -144,7 +158,8 @@ export class Membership {
     this.#tombstones.delete(state.id);
     const record: MemberRecord = { state, liveness: this.#newLiveness(acquaintance, now), leftAt: null };
     this.#records.set(state.id, record);
-    this.#sorted = undefined;
+    this.#sorted = inserted(this.#sorted, record);
+    this.revision += 1;
     return [{ type: 'member-joined', member: viewOf(record) }];
   }
 
@@ -153,12 +168,15 @@ export class Membership {
     const wasAlive = record.liveness.liveness === 'alive';
     const restarted = state.generation > previous.generation;
     record.state = state;
+    if (!isSameButHeartbeat(previous, state)) this.revision += 1;
     if (restarted) {
       record.liveness = this.#newLiveness('spoke', now);
       record.leftAt = null;
+      this.#left.delete(record);
     }
     if (state.status === 'left') {
       record.leftAt ??= now;
+      this.#left.add(record);
       record.liveness.leave();
     } else if (!restarted && !isStale) {
       record.liveness.heard(now);
@@ -177,8 +195,28 @@ export class Membership {
   }
 
   #remove(id: string): void {
-    if (this.#records.delete(id)) this.#sorted = undefined;
+    const record = this.#records.get(id);
+    if (record === undefined) return;
+    this.#records.delete(id);
+    this.#left.delete(record);
+    this.#sorted = this.#sorted.filter((each) => each !== record);
+    this.revision += 1;
   }
+}
+
+/** Returns a copy of a list that is sorted by id, with one more member. */
+function inserted<Member extends Pick<MemberRecord, 'state'>>(sorted: readonly Member[], member: Member): Member[] {
+  let [low, high] = [0, sorted.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (byId(sorted[middle] as Member, member) < 0) low = middle + 1;
+    else high = middle;
+  }
+  return sorted.slice(0, low).concat([member], sorted.slice(low));
+}
+
+function isSameButHeartbeat(a: MemberState, b: MemberState): boolean {
+  return a.generation === b.generation && a.status === b.status && a.address === b.address;
 }
 
 /**

@@ -11,6 +11,10 @@ export const gossipLimits = {
   digests: 256,
   /** States in one message. */
   states: 256,
+  /** Groups in a summary. */
+  summary: 64,
+  /** Digits in one group of a summary. */
+  digits: 1024,
   /** Suspected members named in one message. */
   suspects: 64,
   /** Forgotten members remembered; beyond it the oldest is dropped. */

@@ -7,6 +7,8 @@ import type { Digest, MemberState } from './member-state.ts';
  *     ack   the states that the initiator lacks, and the versions for which the responder wants newer states
  *     ack2  those states
  *
+ * A syn may have a summary of the table in place of most digests. The ack then has one too (`summary.ts`).
+ *
  * Each message also names the members that its sender considers suspect or down.
  */
 export type GossipMessage = GossipSyn | GossipAck | GossipAck2;
@@ -17,10 +19,20 @@ interface MessageHead {
   readonly suspects: readonly string[];
 }
 
+/** The states of a group of members, for a reader that holds nearly the same ones. */
+export interface GroupSummary {
+  /** Of the whole states; an integer below 2^48. */
+  readonly hash: number;
+  /** Each member's heartbeat modulo 8, in the order of their ids. */
+  readonly digits: readonly number[];
+}
+
 /** Opens an exchange. */
 export interface GossipSyn extends MessageHead {
   readonly type: 'gossip-syn';
   readonly digests: readonly Digest[];
+  /** Stands for the members that `digests` leaves out. If it is empty, the exchange leaves them out too. */
+  readonly summary?: readonly GroupSummary[] | undefined;
 }
 
 /** Answers a {@link GossipSyn}. */
@@ -29,6 +41,8 @@ export interface GossipAck extends MessageHead {
   /** The sender requests states that are newer than these. */
   readonly digests: readonly Digest[];
   readonly states: readonly MemberState[];
+  /** Present if the syn had one. */
+  readonly summary?: readonly GroupSummary[] | undefined;
 }
 
 /** Closes an exchange; also sent unasked by a member that leaves. */

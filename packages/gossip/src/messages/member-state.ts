@@ -59,3 +59,8 @@ export function ageAgainst(state: MemberState, digest: Digest): StateAge {
   if (state.heartbeat === digest.heartbeat) return 'same';
   return state.heartbeat > digest.heartbeat || state.status === 'left' ? 'newer' : 'older';
 }
+
+/** True if the first version is the later one. */
+export function isAhead(seen: Digest, held: Digest): boolean {
+  return seen.generation > held.generation || (seen.generation === held.generation && seen.heartbeat > held.heartbeat);
+}

@@ -5,7 +5,7 @@
  */
 import { isBoundedText } from './bounded-text.ts';
 import { gossipLimits } from './gossip-limits.ts';
-import type { GossipMessage } from './gossip-message.ts';
+import type { GossipMessage, GroupSummary } from './gossip-message.ts';
 import { type Digest, isMemberStatus, type MemberState } from './member-state.ts';
 
 /** The receiver's knowledge, against which a message is checked. */
@@ -60,7 +60,7 @@ export function refused(reason: RefusalReason, detail: string): Refusal {
 }
 
 type Fields = Readonly<Record<string, unknown>>;
-type ListName = 'digests' | 'states' | 'suspects';
+type ListName = 'digests' | 'states' | 'summary' | 'suspects';
 
 /** Reads one message, up to the first invalid field. */
 class MessageReader {
@@ -78,11 +78,14 @@ class MessageReader {
     if (!isBoundedText(clusterId, gossipLimits.idBytes)) return this.#refuse('malformed', 'clusterId');
     if (clusterId !== this.#context.clusterId) return this.#refuse('foreign-cluster', 'clusterId');
     switch (type) {
-      case 'gossip-syn':
-        return { type, clusterId, digests: this.#digests(input), suspects: this.#suspects(input) };
+      case 'gossip-syn': {
+        const digests = this.#digests(input);
+        return { type, clusterId, digests, suspects: this.#suspects(input), ...this.#summary(input) };
+      }
       case 'gossip-ack': {
         const digests = this.#digests(input);
-        return { type, clusterId, digests, states: this.#states(input), suspects: this.#suspects(input) };
+        const states = this.#states(input);
+        return { type, clusterId, digests, states, suspects: this.#suspects(input), ...this.#summary(input) };
       }
       case 'gossip-ack2':
         return { type, clusterId, states: this.#states(input), suspects: this.#suspects(input) };
@@ -99,11 +102,11 @@ class MessageReader {
   #states(input: Fields): MemberState[] {
     const seen = new Set<string>();
     return this.#list(input, 'states', (item, at) => {
-      const version = this.#version(item, at, seen);
+      const { id, generation, heartbeat } = this.#version(item, at, seen);
       const { status, address } = item as Fields;
       if (!isMemberStatus(status)) return this.#refuse('malformed', `${at}.status`);
       if (!isBoundedText(address, gossipLimits.addressBytes)) return this.#refuse('malformed', `${at}.address`);
-      return { ...version, status, address };
+      return { id, generation, heartbeat, status, address };
     });
   }
 
@@ -111,6 +114,27 @@ class MessageReader {
     return this.#list(input, 'suspects', (id, at) => {
       return isBoundedText(id, gossipLimits.idBytes) ? id : this.#refuse('malformed', at);
     });
+  }
+
+  #summary({ summary }: Fields): { summary?: GroupSummary[] } {
+    if (summary === undefined) return {};
+    return { summary: this.#list({ summary }, 'summary', (item, at) => this.#group(item, at)) };
+  }
+
+  #group(item: unknown, at: string): GroupSummary {
+    if (!isObject(item)) return this.#refuse('malformed', at);
+    const { hash, digits: given } = item;
+    if (!isCounter(hash)) return this.#refuse('malformed', `${at}.hash`);
+    if (!Array.isArray(given)) return this.#refuse('malformed', `${at}.digits`);
+    const { length } = given;
+    if (length > gossipLimits.digits) return this.#refuse('oversized', `${at}.digits`);
+    const digits: number[] = [];
+    for (let index = 0; index < length; index += 1) {
+      const digit: unknown = given[index];
+      if (!isCounter(digit) || digit > 7) return this.#refuse('malformed', `${at}.digits[${index}]`);
+      digits.push(digit);
+    }
+    return { hash, digits };
   }
 
   /** Each id may appear once. A repeated id could pass the limits on jumps in small steps. */

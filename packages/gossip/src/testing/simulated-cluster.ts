@@ -22,6 +22,8 @@ export interface SimulatedClusterOptions {
   readonly delayMs?: readonly [number, number];
   /** Milliseconds between two ticks of a member. Default 250. */
   readonly tickMs?: number;
+  /** True for the members that get summaries in place of digests. Default: none. */
+  readonly readsSummaries?: (id: string) => boolean;
   /** Options of every gossiper. */
   readonly gossip?: Partial<GossiperOptions>;
 }
@@ -108,7 +110,8 @@ export class SimulatedCluster {
     const seeds = this.#seeds.filter((seed) => seed !== address);
     const random = new SeededRandom(Math.floor(this.#random.next() * 4_294_967_296));
     const base = { id, clusterId: 'simulated', address, generation, status: 'normal' as const, seeds };
-    const gossiper = new Gossiper({ random }, { ...base, ...this.#options.gossip, ...gossip });
+    const { readsSummaries } = this.#options;
+    const gossiper = new Gossiper({ random, readsSummaries }, { ...base, ...this.#options.gossip, ...gossip });
     member.gossiper = gossiper;
     this.#tickFrom(member, gossiper, this.now + this.#random.between(0, 1000));
   }

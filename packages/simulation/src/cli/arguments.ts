@@ -39,7 +39,7 @@ export const usage: string = `npm run simulate -- [options]
   --without KINDS   leave faults out, for example loss,crash
   --bug NAME        run with this bug planted: ${plantedBugs.map(({ name }) => name).join(', ')}
   --trace FILE      write down everything that happens in a single seed
-  --members N,N     run no seeds, but measure idle clusters of these sizes, for example 10,50,200
+  --members N,N     run no seeds, but grow a cluster and measure it at these sizes, for example 12,50,200
   --help
 `;
 

@@ -4,7 +4,7 @@ import { finished } from 'node:stream/promises';
 import { plantedBug } from '../planted-bugs/all-planted-bugs.ts';
 import { isClean, makeReport } from '../report.ts';
 import { runSeed } from '../run-seed.ts';
-import { measureSize } from '../size/measure-size.ts';
+import { measureSizes } from '../size/measure-size.ts';
 import { parseArguments, type SimulateArguments, usage, UsageError } from './arguments.ts';
 import { runCampaign } from './campaign.ts';
 import { printReport } from './print-report.ts';
@@ -18,7 +18,7 @@ async function main(): Promise<number> {
     console.log(usage);
     return 0;
   }
-  if (args.members.length > 0) return measureSizes(args);
+  if (args.members.length > 0) return printSizes(args);
   // Before the run, so that the seed is known if the campaign is interrupted.
   if (!args.json) console.log(`${args.scenario}: the first seed is ${args.seed}`);
   if (args.trace !== undefined) await writeTrace(args, args.trace);
@@ -36,12 +36,9 @@ async function main(): Promise<number> {
   }
 }
 
-async function measureSizes({ members, json }: SimulateArguments): Promise<number> {
+async function printSizes({ members, json }: SimulateArguments): Promise<number> {
   if (!json) for (const line of sizesHead) console.log(line);
-  for (const size of members) {
-    const figures = await measureSize(size);
-    console.log(json ? JSON.stringify(figures) : sizeRow(figures));
-  }
+  for await (const figures of measureSizes(members)) console.log(json ? JSON.stringify(figures) : sizeRow(figures));
   return 0;
 }
 

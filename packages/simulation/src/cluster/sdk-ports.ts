@@ -8,7 +8,12 @@ import { encodeGreeting, encodeHello, frameIn } from './greeted-frame.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 
 /** The machine must be running. */
-export function sdkPorts(world: World, cluster: SimulatedCluster, machine: Machine, random: SeededRandom): ClientPorts {
+export function sdkPorts(
+  world: World,
+  cluster: Pick<SimulatedCluster, 'nodes'>,
+  machine: Machine,
+  random: SeededRandom,
+): ClientPorts {
   const timers = machine.timers();
   let links = 0;
   const open = (address: string, handlers: LinkHandlers): Link => {

@@ -1,20 +1,19 @@
-/**
- * Measures a cluster of a given size: its idle traffic, the time to detect a dead member, and the time to agree on a
- * change. The members use the production options.
- */
-import type { TopologyChangeResult, TopologyConfig } from '@kv/cluster-node';
-import { noCodec } from '@kv/lsm-storage/core';
-import { encodeTopologyRecord } from '@kv/wire';
-import { drawUuid } from '../cluster/draw-uuid.ts';
-import { frameIn } from '../cluster/greeted-frame.ts';
-import { addressOfNode, nameOf } from '../cluster/simulated-cluster.ts';
-import { SimulatedNode } from '../cluster/simulated-node.ts';
+/** Grows one cluster through several sizes, and measures at each what depends on the number of members. */
+import { connectWith } from '@kv/client-sdk/core';
+import type { ClusterNode, TopologyChangeResult } from '@kv/cluster-node';
+import { encodeTopologyRecord, type KeyspaceChange } from '@kv/wire';
+import { sdkPorts } from '../cluster/sdk-ports.ts';
+import type { SimulatedNode } from '../cluster/simulated-node.ts';
 import { totalPowerLoss } from '../world/disk/crash.ts';
 import { SeededRandom } from '../world/kernel/seeded-random.ts';
-import { World } from '../world/world.ts';
+import { GrowingCluster, limitMs } from './growing-cluster.ts';
+import { type Sent, totalOf, type Traffic, TrafficCounter } from './traffic.ts';
 
 export interface SizeFigures {
   readonly members: number;
+  readonly partitions: number;
+  /** The copies of the member that has most, divided by the mean. */
+  readonly fullestToMean: number;
   /** The size of the topology as each member stores it. */
   readonly topologyBytes: number;
   /** The messages and bytes that one member sends per second in an idle cluster. */
@@ -24,88 +23,116 @@ export interface SizeFigures {
   readonly agreedMs: number;
   /** The time from the death of a member until every other one considers it down. */
   readonly noticedMs: number;
+  /** All that is sent for an ordered page of ten values of 10 kB, the client's request and its reply included. */
+  readonly page: Sent;
+  /** The length of a cursor of `changes`. */
+  readonly cursorCharacters: number;
+  /** The last joins: ten, unless the size before was nearer. All their messages about the topology count. */
+  readonly joins: { readonly count: number; readonly topologyBytes: number };
 }
 
-/** The default of `kv init`. */
-const partitions = 256;
-const settleMs = 10_000;
-const quietMs = 20_000;
-const stepMs = 250;
-const limitMs = 120_000;
+const countedJoins = 10;
+/** After a change, the members tidy up for a while. */
+const tidyMs = 5000;
+const quietMs = 10_000;
+/** This keyspace has the only data, and exists only during a measurement. */
+const measured = 'measured';
+const storedValues = 300;
+const valueBytes = 10_000;
 
-export async function measureSize(members: number): Promise<SizeFigures> {
-  const world = new World({ seed: `size ${members}` });
-  const random = new SeededRandom(`size ${members}`);
-  const names = Array.from({ length: members }, (_, index) => nameOf(index + 1));
-  const topology: TopologyConfig = {
-    clusterId: drawUuid(random),
-    partitions,
-    members: names.map((name) => ({ id: drawUuid(random), name, address: addressOfNode(name) })),
-    keyspaces: [{ id: 1, name: 'default', replicas: Math.min(3, members) }],
-  };
-  const nodes = topology.members.map((member) => nodeOf(world, topology, member));
-  for (const node of nodes) node.start(true);
-  const [first] = nodes as [SimulatedNode];
-  await until(world, () => nodes.every(({ ready }) => ready));
-  await world.run(settleMs);
-
-  const sent = { isCounted: true, messages: 0, bytes: 0 };
-  world.network.onSend((_, __, packed) => {
-    if (!sent.isCounted) return;
-    sent.messages += 1;
-    sent.bytes += frameIn(packed).length;
-  });
-  await world.run(quietMs);
-  sent.isCounted = false;
-  const perSecond = (count: number): number => count / members / (quietMs / 1000);
-
-  const agreedMs = await agreement(world, first);
-  const noticedMs = await notice(world, nodes);
-  const state = first.node?.topology.state;
-  const topologyBytes = state === undefined ? 0 : encodeTopologyRecord(state).length;
-  return {
-    members,
-    topologyBytes,
-    messages: perSecond(sent.messages),
-    bytes: perSecond(sent.bytes),
-    agreedMs,
-    noticedMs,
-  };
-}
-
-function nodeOf(world: World, topology: TopologyConfig, { id, name, address }: TopologyConfig['members'][number]) {
-  return new SimulatedNode(world, world.machine(name, { disk: { stallChance: 0 } }), {
-    ...{ topology, nodeId: id, address, options: {}, codec: noCodec, jobWaitMs: 1, replacements: {} },
-    ended: (_, what, error) => {
-      throw new Error(`${name} ${what}`, { cause: error });
-    },
-  });
-}
-
-async function agreement(world: World, { node }: SimulatedNode): Promise<number> {
-  const begunAt = world.now;
-  let result: TopologyChangeResult | undefined;
-  const change = { kind: 'create', name: 'another', settings: {} } as const;
-  node?.changeKeyspace({ change, timeoutMs: limitMs }, (told) => (result = told));
-  await world.run(limitMs, () => result !== undefined);
-  if (result?.outcome === 'changed' && result.behind.length === 0) return world.now - begunAt;
-  throw new Error(`the members did not agree: ${result?.outcome}`);
-}
-
-async function notice(world: World, nodes: readonly SimulatedNode[]): Promise<number> {
-  const diedAt = world.now;
-  const last = nodes.at(-1);
-  last?.crash(totalPowerLoss);
-  let unaware = nodes.slice(0, -1);
-  const isAware = ({ node }: SimulatedNode): boolean => node?.status().members.at(-1)?.state === 'down';
-  await until(world, () => (unaware = unaware.filter((node) => !isAware(node))).length === 0);
-  return world.now - diedAt;
-}
-
-async function until(world: World, isSo: () => boolean): Promise<void> {
-  for (let waitedMs = 0; waitedMs < limitMs; waitedMs += stepMs) {
-    await world.run(stepMs);
-    if (isSo()) return;
+/** Yields the figures of each size once, from the smallest to the largest. */
+export async function* measureSizes(sizes: readonly number[]): AsyncGenerator<SizeFigures> {
+  const cluster = await GrowingCluster.found(Math.min(...sizes));
+  const counter = new TrafficCounter(cluster.world);
+  for (const members of [...new Set(sizes)].sort((a, b) => a - b)) {
+    await cluster.growTo(members - countedJoins);
+    const count = members - cluster.nodes.size;
+    const growth = await counter.during(() => cluster.growOneByOneTo(members));
+    await cluster.world.run(tidyMs);
+    const idle = await counter.during(() => cluster.world.run(quietMs));
+    const { messages, bytes } = totalOf(idle);
+    const perSecond = (total: number): number => total / members / (quietMs / 1000);
+    const { state } = cluster.first.topology;
+    yield {
+      members,
+      partitions: state.partitions,
+      fullestToMean: fullestToMean(cluster.first),
+      topologyBytes: encodeTopologyRecord(state).length,
+      messages: perSecond(messages),
+      bytes: perSecond(bytes),
+      ...(await measureKeyspace(cluster, counter, idle)),
+      noticedMs: await noticeDeath(cluster),
+      joins: { count, topologyBytes: totalOf(growth, (type) => type.includes('topology')).bytes },
+    };
   }
-  throw new Error(`it took longer than ${limitMs / 1000} virtual seconds`);
+}
+
+function fullestToMean(node: ClusterNode): number {
+  const copies = node.status().members.map((member) => member.copies);
+  return (Math.max(...copies) * copies.length) / copies.reduce((sum, each) => sum + each, 0);
+}
+
+/** @param idle its types of messages are sent all the time, and do not count for a call */
+async function measureKeyspace(
+  cluster: GrowingCluster,
+  counter: TrafficCounter,
+  idle: Traffic,
+): Promise<Pick<SizeFigures, 'agreedMs' | 'page' | 'cursorCharacters'>> {
+  const { world, first, nodes } = cluster;
+  const begunAt = world.now;
+  await agree(cluster, { kind: 'create', name: measured, settings: {} });
+  const agreedMs = world.now - begunAt;
+
+  const machine = world.machine(`client-of-${nodes.size}`);
+  machine.start();
+  const ports = sdkPorts(world, cluster, machine, new SeededRandom(machine.name));
+  const seeds = first.topology.state.members.slice(0, 3).map(({ address }) => address);
+  const kv = await cluster.finish('a client connects', connectWith(ports, { nodes: seeds }));
+  const values = kv.keyspace(measured);
+  const writes = Array.from({ length: storedValues }, (_, at) => values.set(`key-${at}`, new Uint8Array(valueBytes)));
+  await cluster.finish('the values are written', Promise.all(writes));
+  // A write is acknowledged before its last copy is.
+  await world.run(250);
+  const scan = (): Promise<unknown> => cluster.finish('a page', values.scanPage({ order: 'ascending', limit: 10 }));
+  const page = totalOf(await counter.during(scan), (type) => !idle.has(type));
+
+  await cluster.finish('changes are kept', kv.keyspaces.alter(measured, { changesKeptMs: 3_600_000 }));
+  const cursor = await cluster.finish('a cursor', firstCursor(values.changes({ prefix: 'quiet/' })));
+  await cluster.finish('the client closes', kv.close());
+  await agree(cluster, { kind: 'drop', name: measured });
+  return { agreedMs, page, cursorCharacters: cursor.length };
+}
+
+async function firstCursor(changes: AsyncIterable<{ readonly cursor: string }>): Promise<string> {
+  for await (const { cursor } of changes) return cursor;
+  throw new Error('the changes ended without a cursor');
+}
+
+async function agree(cluster: GrowingCluster, change: KeyspaceChange): Promise<void> {
+  const asked = new Promise<TopologyChangeResult>((done) =>
+    cluster.first.changeKeyspace({ change, timeoutMs: limitMs }, done),
+  );
+  const result = await cluster.finish('a change of the keyspaces', asked);
+  if (result.outcome !== 'changed' || result.behind.length > 0) {
+    throw new Error(`the members did not agree to ${change.kind} a keyspace: ${result.outcome}`);
+  }
+}
+
+/** Kills the newest member, and starts it again when all others have noticed. */
+async function noticeDeath(cluster: GrowingCluster): Promise<number> {
+  const { world, nodes } = cluster;
+  const diedAt = world.now;
+  const unaware = [...nodes.values()];
+  const last = unaware.pop() as SimulatedNode;
+  last.crash(totalPowerLoss);
+  const isAware = ({ node }: SimulatedNode): boolean => node?.status().members.at(-1)?.state === 'down';
+  await cluster.until('all notice a death', () => {
+    // A status is costly in a large cluster, and one member that is unaware is enough.
+    while (unaware[0] !== undefined && isAware(unaware[0])) unaware.shift();
+    return unaware.length === 0;
+  });
+  const noticedMs = world.now - diedAt;
+  last.start(false);
+  await cluster.settle();
+  return noticedMs;
 }

@@ -187,6 +187,16 @@ describe('the frozen bytes', () => {
       '0001' + '0123456789abcdef0123456789abcdef' + '0001' + '6b' + '0001' + '09' + '00000001' + '02',
     ],
     [{ type: 'hint-read', partition: 3, key }, '0003' + '0001' + '6b'],
+    [
+      {
+        type: 'gossip-summary',
+        clusterId: nodeId,
+        digests: [],
+        suspects: [],
+        summary: [{ hash: 9, digits: [1, 2, 7] }],
+      },
+      '0123456789abcdef0123456789abcdef 00000000 00000000 00000001 000000000009 0003 d101',
+    ],
     [{ type: 'lives', receiver: { generation: 1, writeMark: 2 } }, '00 01 0000000000000001 0000000000000002'],
     [{ type: 'health', problems: ['no-room'], reason: 'a', slow: true }, '00000001 03 01 0001 61 01 00'],
     [{ type: 'traced', traceparent: '00-1', frame: key }, '0004' + '30302d31' + '00000001' + '6b'],

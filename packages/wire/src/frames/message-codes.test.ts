@@ -16,6 +16,8 @@ it('the codes of the message types never change', () => {
     'gossip-syn': 10,
     'gossip-ack': 11,
     'gossip-ack2': 12,
+    'gossip-summary': 190,
+    'gossip-summary-ack': 191,
     lives: 13,
     health: 150,
     traced: 14,

@@ -6,9 +6,11 @@
  * Each exchange also measures the offset between two wall clocks (Cristian 1989). An ack has the operation id of its
  * syn and carries the time, so the sender of the syn knows the offset to within the round trip.
  */
+import { malformed } from '../bytes/errors.ts';
 import { text } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
 import { uuid } from '../layout/fields.ts';
+import type { Layout } from '../layout/layout.ts';
 import { choice, u48, u64 } from '../layout/scalars.ts';
 
 /** The version of a member's state that the sender knows. */
@@ -57,6 +59,25 @@ export interface GossipAck2 {
   readonly suspects: readonly string[];
 }
 
+/** The states of a group of members, for a reader that holds nearly the same ones. `@kv/gossip` defines the groups and the hash. */
+interface GroupSummary {
+  /** Integer in [0, 2^48). */
+  readonly hash: number;
+  /** Each member's heartbeat modulo 8. */
+  readonly digits: readonly number[];
+}
+
+/** A syn in which a summary of at most 64 groups stands for most digests. Only for members with the feature `release4`. */
+interface GossipSummary extends Omit<GossipSyn, 'type'> {
+  readonly type: 'gossip-summary';
+  readonly summary: readonly GroupSummary[];
+}
+
+interface GossipSummaryAck extends Omit<GossipAck, 'type'> {
+  readonly type: 'gossip-summary-ack';
+  readonly summary: readonly GroupSummary[];
+}
+
 /** One run of a member, and how far its writes have come. */
 export interface Incarnation {
   /** Raised at every start of the member. */
@@ -77,7 +98,7 @@ export interface IncarnationReport {
   readonly receiver?: Incarnation | undefined;
 }
 
-export type GossipMessage = GossipSyn | GossipAck | GossipAck2 | IncarnationReport;
+export type GossipMessage = GossipSyn | GossipAck | GossipAck2 | GossipSummary | GossipSummaryAck | IncarnationReport;
 
 const maxEntries = 1024;
 const suspects = list(uuid, maxEntries);
@@ -93,11 +114,54 @@ const states = list(
   maxEntries,
 );
 
+/** `u16 count`, then three bits for each digit, from the lowest bit of each byte. The bits that are left over are 0. */
+const octalDigits: Layout<readonly number[]> = {
+  minSize: 2,
+  write: (writer, digits) => {
+    writer.u16(checkedCount(digits.length));
+    let [bits, held] = [0, 0];
+    for (const digit of digits) {
+      if (digit !== (digit & 7)) throw malformed(`needed an integer from 0 to 7, got ${digit}`);
+      bits |= digit << held;
+      held += 3;
+      if (held < 8) continue;
+      writer.u8(bits & 255);
+      bits >>= 8;
+      held -= 8;
+    }
+    if (held > 0) writer.u8(bits);
+  },
+  read: (reader) => {
+    const digits: number[] = [];
+    let [bits, held] = [0, 0];
+    for (let left = checkedCount(reader.u16()); left > 0; left -= 1) {
+      if (held < 3) {
+        bits |= reader.u8() << held;
+        held += 8;
+      }
+      digits.push(bits & 7);
+      bits >>= 3;
+      held -= 3;
+    }
+    if (bits !== 0) throw malformed('needed 0 in the bits after the last digit');
+    return digits;
+  },
+};
+
+function checkedCount(count: number): number {
+  if (count <= maxEntries) return count;
+  throw malformed(`needed at most ${maxEntries} digits, got ${count}`);
+}
+
+const summary = list(struct<GroupSummary>({ hash: u48, digits: octalDigits }), 64);
+
 const incarnation = struct<Incarnation>({ generation: u64, writeMark: u64 });
 
 export const gossipMessages: MessageLayouts<GossipMessage> = {
   'gossip-syn': [10, { clusterId: uuid, digests, suspects }],
   'gossip-ack': [11, { clusterId: uuid, wallMs: u48, digests, states, suspects }],
   'gossip-ack2': [12, { clusterId: uuid, states, suspects }],
+  'gossip-summary': [190, { clusterId: uuid, digests, suspects, summary }],
+  'gossip-summary-ack': [191, { clusterId: uuid, wallMs: u48, digests, states, suspects, summary }],
   lives: [13, { sender: optional(incarnation), receiver: optional(incarnation) }],
 };

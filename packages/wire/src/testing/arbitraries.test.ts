@@ -49,6 +49,7 @@ export * from './field-arbitraries.test.ts';
 const background = { background: fc.boolean() };
 const registerWant = fc.constantFrom('value' as const, 'ballot' as const);
 const want = fc.constantFrom('value' as const, 'version' as const);
+const summary = fc.array(record({ hash: u48, digits: fc.array(fc.nat(7), { maxLength: 20 }) }), { maxLength: 3 });
 const digest = record({ id: uuid, generation: safe, heartbeat: safe });
 const state = record({
   id: uuid,
@@ -312,6 +313,14 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
     digests: fc.array(digest, few),
     states: fc.array(state, few),
     suspects: fc.array(uuid, few),
+  }),
+  'gossip-summary': record({
+    ...{ type: fc.constant('gossip-summary'), clusterId: uuid, summary },
+    ...{ digests: fc.array(digest, few), suspects: fc.array(uuid, few) },
+  }),
+  'gossip-summary-ack': record({
+    ...{ type: fc.constant('gossip-summary-ack'), clusterId: uuid, wallMs: u48, summary },
+    ...{ digests: fc.array(digest, few), states: fc.array(state, few), suspects: fc.array(uuid, few) },
   }),
   'gossip-ack2': record({
     type: fc.constant('gossip-ack2'),

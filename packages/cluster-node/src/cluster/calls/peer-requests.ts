@@ -189,7 +189,7 @@ export class PeerRequests {
    */
   memberRestarted(member: string): void {
     const waitsInVain = ({ request: { to, message } }: OpenRequest): boolean =>
-      to === member && !('key' in message) && message.type !== 'gossip-syn';
+      to === member && !('key' in message) && !message.type.startsWith('gossip-');
     this.#end(waitsInVain, 'LINK_LOST');
   }
 

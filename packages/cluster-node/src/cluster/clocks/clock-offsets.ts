@@ -56,6 +56,8 @@ export const clockSampleKeptMs = 30_000;
 const keptMsPerMember = 2000;
 /** Samples widen with age, so the bounds are recomputed at this interval. */
 const recomputeEveryMs = 250;
+/** They are also recomputed once this share of the samples is new: in a cluster of up to 33 members, after every sample. */
+const recomputeAtShare = 1 / 32;
 /**
  * A sample widens by this share of its age. That is more than quartz drifts or an NTP daemon slews a clock (0.0005).
  */
@@ -79,11 +81,15 @@ export class ClockOffsets {
   /** The high bound of the other member whose clock is the latest. */
   #latest = Number.POSITIVE_INFINITY;
   /** The high bounds of the other members, the lowest first. */
-  #highs: readonly number[] = [];
+  #highs = new Float64Array(0);
   /** If most clocks are right, any set of this many clocks includes a right one. */
   #enough = 1;
   /** The monotonic time at which these bounds must be recomputed. */
   #recomputeAt = Number.NEGATIVE_INFINITY;
+  /** The number of samples that these bounds do not include yet. */
+  #newSamples = 0;
+  /** The last result of `#others`, for lookups. */
+  #known: { readonly list: readonly string[]; readonly set: ReadonlySet<string> } = { list: [], set: new Set() };
 
   /**
    * @param others returns the ids of all other members of the cluster
@@ -99,11 +105,15 @@ export class ClockOffsets {
   /** Adds a sample. Impossible samples and samples of unknown members are ignored. */
   heard({ member, ...sample }: ClockSample): void {
     const { sentAt, receivedAt } = sample;
-    if (receivedAt < sentAt || !this.#others().includes(member)) return;
+    const others = this.#otherMembers();
+    if (receivedAt < sentAt || !others.has(member)) return;
     const known = this.#samples.get(member);
     const bounds = boundsOf(sample);
     this.#samples.set(member, known === undefined ? bounds : better(bounds, known, receivedAt));
-    this.#recompute(receivedAt);
+    this.#newSamples += 1;
+    // With half of the clocks, `latestMs` has a value. With more than half, this member's clock is judged.
+    const isDecisive = known === undefined && Math.abs(this.#samples.size - others.size / 2) <= 1;
+    if (isDecisive || this.#newSamples >= this.#samples.size * recomputeAtShare) this.#recompute(receivedAt);
   }
 
   /**
@@ -129,9 +139,10 @@ export class ClockOffsets {
    */
   latestMs(): number | undefined {
     const now = this.#refreshedNow();
-    const clocks = [this.#clock.wallMs(), ...this.#highs.map((high) => high + now)].sort((a, b) => a - b);
-    const bound = clocks[this.#enough - 1];
-    return bound === undefined ? undefined : Math.max(bound, this.correctedMs());
+    if (this.#highs.length + 1 < this.#enough) return undefined;
+    // The clock at the place `#enough`, if this member's own is sorted in among the others.
+    const [below = -Infinity, above = Infinity] = [this.#highs[this.#enough - 2], this.#highs[this.#enough - 1]];
+    return Math.max(below + now, Math.min(this.#clock.wallMs(), above + now), this.correctedMs());
   }
 
   /**
@@ -203,11 +214,20 @@ export class ClockOffsets {
   /** Two majorities share a member, whose own low bound is below its high bound. So `#low` never exceeds `#high`. */
   #recompute(now: number): void {
     this.#dropStaleSamples(now);
-    const samples = Array.from(this.#samples.values(), (sample) => widened(sample, now));
+    this.#newSamples = 0;
+    const lows = new Float64Array(this.#samples.size);
+    const highs = new Float64Array(this.#samples.size);
+    let index = 0;
+    for (const sample of this.#samples.values()) {
+      const { low, high } = widened(sample, now);
+      lows[index] = low;
+      highs[index] = high;
+      index += 1;
+    }
+    lows.sort().reverse();
+    highs.sort();
     // The clocks up to this index are a majority of all members.
     const last = Math.floor((this.#others().length + 1) / 2);
-    const lows = samples.map(({ low }) => low).sort((a, b) => b - a);
-    const highs = samples.map(({ high }) => high).sort((a, b) => a - b);
     this.#highs = highs;
     this.#enough = Math.ceil((this.#others().length + 1) / 2);
     this.#low = lows[last] ?? Number.NEGATIVE_INFINITY;
@@ -222,16 +242,30 @@ export class ClockOffsets {
    * clock must have stopped, as it does while a machine sleeps.
    */
   #dropStaleSamples(now: number): void {
-    const others = new Set(this.#others());
-    const keptMs = Math.max(clockSampleKeptMs, keptMsPerMember * (others.size + 1));
-    for (const member of this.#samples.keys()) if (!others.has(member)) this.#samples.delete(member);
-    const recent = [...this.#samples.values()].filter(({ at }) => now - at < keptMs);
+    const keptMs = Math.max(clockSampleKeptMs, keptMsPerMember * (this.#otherMembers().size + 1));
     this.#own = better(this.#sampleOwnClock(), this.#own, now);
-    const steadySince = Math.min(this.#own.steadySince, ...recent.map((sample) => sample.steadySince));
-    this.#recomputeAt = Math.min(now + recomputeEveryMs, ...recent.map(({ at }) => at + keptMs));
-    for (const [member, { at }] of this.#samples) {
-      if (now - at >= keptMs && at < steadySince) this.#samples.delete(member);
+    let { steadySince } = this.#own;
+    let recomputeAt = now + recomputeEveryMs;
+    let oldestAt = now;
+    for (const sample of this.#samples.values()) {
+      oldestAt = Math.min(oldestAt, sample.at);
+      if (now - sample.at >= keptMs) continue;
+      steadySince = Math.min(steadySince, sample.steadySince);
+      recomputeAt = Math.min(recomputeAt, sample.at + keptMs);
     }
+    this.#recomputeAt = recomputeAt;
+    const isStale = (at: number): boolean => now - at >= keptMs && at < steadySince;
+    if (isStale(oldestAt)) for (const [member, { at }] of this.#samples) if (isStale(at)) this.#samples.delete(member);
+  }
+
+  /** Also drops the samples of members that are no longer among them. */
+  #otherMembers(): ReadonlySet<string> {
+    const list = this.#others();
+    if (isSame(list, this.#known.list)) return this.#known.set;
+    const set = new Set(list);
+    for (const member of this.#samples.keys()) if (!set.has(member)) this.#samples.delete(member);
+    this.#known = { list: [...list], set };
+    return set;
   }
 
   #sampleOwnClock(): Bounds {
@@ -261,6 +295,10 @@ export function clockAlarm(offsets: ClockOffsets, log: Log, maxMs: number): () =
   };
 }
 
+function isSame(a: readonly string[], b: readonly string[]): boolean {
+  return a.length === b.length && a.every((each, index) => each === b[index]);
+}
+
 /** Either clock may be truncated to whole milliseconds, so both bounds get a margin of 1 ms. */
 function boundsOf({ sentAt, receivedAt, wallMs }: Omit<ClockSample, 'member'>): Bounds {
   return { low: wallMs - 1 - receivedAt, high: wallMs + 1 - sentAt, at: sentAt, steadySince: sentAt };
@@ -277,7 +315,7 @@ function better(newer: Bounds, older: Bounds, now: number): Bounds {
   return { ...narrower, steadySince: older.steadySince };
 }
 
-function widened({ low, high, ...sample }: Bounds, now: number): Bounds {
-  const more = Math.max(0, now - sample.at) * drift;
-  return { low: low - more, high: high + more, ...sample };
+function widened({ low, high, at }: Bounds, now: number): Pick<Bounds, 'low' | 'high'> {
+  const more = Math.max(0, now - at) * drift;
+  return { low: low - more, high: high + more };
 }

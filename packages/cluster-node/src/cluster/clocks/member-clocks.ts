@@ -44,7 +44,11 @@ export class MemberClocks {
 
   constructor(parts: MemberClocksParts) {
     const { self, clock, log, topology, options, strategies } = parts;
-    const others = (): string[] => otherRingMembers(topology().state, self);
+    let last: { readonly of: PlacedTopology; readonly others: readonly string[] } | undefined;
+    const others = (): readonly string[] => {
+      if (last?.of !== topology()) last = { of: topology(), others: otherRingMembers(topology().state, self) };
+      return last.others;
+    };
     this.#parts = parts;
     this.certain = new CertainTime(parts);
     this.offsets = strategies.clockOffsets(clock, others, this.certain);

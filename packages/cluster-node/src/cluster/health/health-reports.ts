@@ -25,6 +25,9 @@ const spaceStep = 0.005;
 export class HealthReports {
   readonly #parts: HealthReportsParts;
   readonly #received = new Map<string, { readonly health: MemberHealth; readonly at: number }>();
+  /** The members whose reports {@link expire} must look at, as long as the epoch is `#checkedEpoch`. */
+  readonly #unchecked = new Set<string>();
+  #checkedEpoch = 0;
   #sent: MemberHealth = { problems: [] };
   #repeatAt = 0;
   #turn = 0;
@@ -40,6 +43,7 @@ export class HealthReports {
   receive(from: string, { problems, reason, slow, disk }: HealthReport): void {
     const health = { problems, ...(reason && { reason }), ...(slow && { slow }), ...(disk && { disk }) };
     this.#received.set(from, { health, at: this.#parts.clock.monotonicMs() });
+    this.#unchecked.add(from);
   }
 
   connected(member: string): void {
@@ -65,10 +69,14 @@ export class HealthReports {
   /** Forgets former members, and the problems of those that stepped back and then fell silent. Returns true if it forgot any problems. */
   expire(): boolean {
     const { clock, topology } = this.#parts;
+    const members = topology().epoch === this.#checkedEpoch ? this.#unchecked : this.#received.keys();
+    this.#checkedEpoch = topology().epoch;
     let hasExpired = false;
-    for (const [member, { health, at }] of this.#received) {
+    for (const member of members) {
       if (topology().member(member) === undefined) this.#received.delete(member);
-      else if (hasSteppedBack(health) && clock.monotonicMs() - at > steppedBackForMs) {
+      const { health, at = 0 } = this.#received.get(member) ?? {};
+      if (health === undefined || !hasSteppedBack(health)) this.#unchecked.delete(member);
+      else if (clock.monotonicMs() - at > steppedBackForMs) {
         this.#received.set(member, { health: { problems: [], ...(health.disk && { disk: health.disk }) }, at });
         hasExpired = true;
       }

@@ -8,10 +8,11 @@
  * Peers reply to the address that they know, so a member that has moved announces its address unasked.
  */
 import { type GossipEffect, Gossiper, type GossipMessage, type MemberView } from '@kv/gossip';
-import type { GossipAck, GossipAck2, GossipState, GossipSyn, IncarnationReport } from '@kv/wire';
+import type { GossipState, IncarnationReport } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { ClusterNodeError } from '../../base/errors.ts';
 import type { MemberState } from '../../base/member-state.ts';
+import type { Handshake } from '../calls/handshake.ts';
 import type { PeerRequests } from '../calls/peer-requests.ts';
 import type { MemberClocks } from '../clocks/member-clocks.ts';
 import type { Health } from '../health/health.ts';
@@ -19,6 +20,16 @@ import { hasSteppedBack } from '../health/member-health.ts';
 import { isVacant } from '../topology/places.ts';
 import type { PlacedTopology, Topology } from '../topology/topology.ts';
 import type { AddressBook } from './address-book.ts';
+import {
+  type AckFrame,
+  ackFrame,
+  type GossipFrame,
+  greetingOf,
+  messageIn,
+  readsSummaries,
+  synFrame,
+} from './gossip-frames.ts';
+import { Hearsay } from './hearsay.ts';
 import type { Incarnations } from './incarnations.ts';
 import { MemberSearch } from './member-search.ts';
 import { StartCheck } from './start-check.ts';
@@ -28,6 +39,7 @@ interface MembershipParts
   extends Uses<'clock' | 'counters' | 'fatal' | 'faults' | 'identity' | 'log' | 'options' | 'random' | 'self'> {
   readonly addresses: AddressBook;
   readonly clocks: MemberClocks;
+  readonly handshake: Handshake;
   readonly health: Health;
   readonly incarnations: Incarnations;
   readonly membership: Membership;
@@ -44,9 +56,6 @@ const maxRoundTripMs = 5000;
  */
 const unheardForMs = 10_000;
 
-/** A member that is cut off suspects the others five times later. It must not promise for that long that they are there. */
-const maxSilenceMs = 10_000;
-
 export class Membership {
   /** Rises whenever {@link stateOf} may return another state for a member. */
   changes = 0;
@@ -60,8 +69,7 @@ export class Membership {
   readonly #silent = new Set<string>();
   /** The addresses of former members, which still get replies. */
   readonly #former = new Map<string, string>();
-  /** Members that were unknown or long silent, and have not answered since. A heartbeat may be long past when it arrives. */
-  readonly #hearsay = new Set<string>();
+  readonly #hearsay: Hearsay;
   #silenceEnds = Number.POSITIVE_INFINITY;
 
   constructor(parts: MembershipParts) {
@@ -77,9 +85,10 @@ export class Membership {
       others.map(({ id }) => id),
     );
     this.#gossiper = new Gossiper(
-      { random, admits: (id) => topology().member(id) !== undefined },
+      { random, admits: (id) => topology().member(id) !== undefined, readsSummaries: (id) => this.#readsSummaries(id) },
       { clusterId, id: self, generation: identity.generation, address, status: 'normal', seeds },
     );
+    this.#hearsay = new Hearsay(parts, this.#gossiper);
   }
 
   /** The new topology may have other members, or other addresses for them. */
@@ -93,7 +102,7 @@ export class Membership {
       this.#former.set(id, address);
       this.#check.giveUpOn(id);
       this.#answering.delete(id);
-      this.#hearsay.delete(id);
+      this.#hearsay.end(id);
       this.#execute(this.#gossiper.forget(id));
     }
   }
@@ -103,7 +112,7 @@ export class Membership {
     const { clock, self, topology } = this.#parts;
     this.#silenceEnds = clock.monotonicMs() + unheardForMs;
     this.#check.start();
-    for (const { id } of topology().state.members) if (id !== self) this.#greet(id);
+    this.#greetAll(topology().state.members.flatMap(({ id }) => (id === self ? [] : id)));
     this.tick();
   }
 
@@ -112,25 +121,28 @@ export class Membership {
     this.#parts.addresses.tick();
     this.#check.advance();
     // A frame may be lost, and a member of release 0.2.0 confirms a start only in its next answer.
-    for (const member of [...this.#search.guess(), ...this.#check.awaited]) this.#greet(member);
+    this.#greetAll([...this.#search.guess(), ...this.#check.awaited]);
     if (this.#parts.clock.monotonicMs() >= this.#silenceEnds) this.#giveUpOnUnheard();
     this.#execute(this.#gossiper.tick(this.#parts.clock.monotonicMs()));
   }
 
   /** @param operationId the operation id in the frame's header */
-  receive(from: string, message: GossipSyn | GossipAck | GossipAck2, operationId: number): void {
+  receive(from: string, frame: GossipFrame, operationId: number): void {
     const { clock, peers, incarnations } = this.#parts;
+    const message = messageIn(frame, this.#readsSummaries(from));
     const announced = message.type === 'gossip-syn' ? undefined : message.states.find(({ id }) => id === from);
     if (announced !== undefined && !this.#allows(announced)) return;
     if (message.type === 'gossip-syn') this.#search.gossipRequested(from);
-    else this.#noteHearsay(message.states, message.type === 'gossip-ack' ? from : undefined);
+    else this.#greetAll(this.#hearsay.noteStates(message.states), message.type === 'gossip-ack' ? from : undefined);
     if (message.type === 'gossip-ack') {
-      peers.receiveReply(from, operationId, message);
+      peers.receiveReply(from, operationId, frame);
       this.#answering.add(from);
       this.#search.end(from);
     }
     const { changes } = this;
+    const silent = 'summary' in frame ? this.#hearsay.longSilent() : [];
     const effects = this.#gossiper.receive(from, message, clock.monotonicMs());
+    this.#greetAll(this.#hearsay.noteRisen(silent.filter(({ id }) => id !== from)));
     if (announced !== undefined && !effects.some(({ type }) => type === 'refused')) this.#learnAddress(announced);
     this.#execute(effects, operationId);
     if (this.changes !== changes) this.#parts.health.judge();
@@ -205,10 +217,9 @@ export class Membership {
     return this.viewOf(member)?.liveness ?? (this.#silent.has(member) ? 'down' : 'unheard');
   }
 
-  /** True if the member's heartbeat has certainly risen lately. Also true for this member, and for one that has not been heard. */
+  /** See {@link Hearsay.isRecentlyHeard}. */
   isRecentlyHeard(member: string): boolean {
-    const view = member === this.#parts.self ? undefined : this.viewOf(member);
-    return view === undefined || !(this.#hearsay.has(member) || this.#isLongSilent(view));
+    return this.#hearsay.isRecentlyHeard(member);
   }
 
   viewOf(member: string): MemberView | undefined {
@@ -230,20 +241,8 @@ export class Membership {
     return this.#search.guessFor(member) ?? (this.#parts.addresses.toDial(member) || (this.#former.get(member) ?? ''));
   }
 
-  #isLongSilent({ lastHeardAt }: MemberView): boolean {
-    return this.#parts.clock.monotonicMs() - lastHeardAt >= maxSilenceMs;
-  }
-
-  /** @param answering the member whose answer has brought the states */
-  #noteHearsay(states: readonly GossipState[], answering: string | undefined): void {
-    const { self, topology } = this.#parts;
-    for (const { id } of states) {
-      if (id === self || this.#hearsay.has(id) || topology().member(id) === undefined) continue;
-      const view = this.viewOf(id);
-      if (view !== undefined && !this.#isLongSilent(view)) continue;
-      this.#hearsay.add(id);
-      if (id !== answering) this.#greet(id);
-    }
+  #readsSummaries(member: string): boolean {
+    return readsSummaries(member, this.#parts.handshake, this.#parts.topology());
   }
 
   #giveUpOnUnheard(): void {
@@ -306,10 +305,8 @@ export class Membership {
     return this.#parts.topology().member(member)?.name ?? member;
   }
 
-  #greet(member: string): void {
-    const { clusterId, nodeId, generation } = this.#parts.identity;
-    const digests = [{ id: nodeId, generation, heartbeat: 0 }];
-    this.#send(member, { type: 'gossip-syn', clusterId, digests, suspects: [] });
+  #greetAll(members: readonly string[], except?: string): void {
+    for (const member of members) if (member !== except) this.#send(member, greetingOf(this.#parts.identity));
   }
 
   /** @param operationId the operation id of the frame that caused the effects */
@@ -357,18 +354,18 @@ export class Membership {
     this.#parts.incarnations.sendTo(to);
     if (message.type === 'gossip-ack') {
       const wallMs = Math.max(0, Math.trunc(clocks.offsets.toldMs()));
-      return peers.send(to, { ...message, wallMs }, { operationId });
+      return peers.send(to, ackFrame(message, wallMs), { operationId });
     }
     // A member that this one searches for at another address may be withholding this member's address.
     const mayLackAddress = addresses.hasMoved || this.#search.guessFor(to) !== undefined;
     if (!this.#answering.delete(to) && mayLackAddress) this.#announceAddress(to);
     const sentAt = clock.monotonicMs();
-    const answered = ({ wallMs }: GossipAck): void => {
-      this.#hearsay.delete(to);
+    const answered = ({ wallMs }: AckFrame): void => {
+      this.#hearsay.end(to);
       clocks.offsets.heard({ member: to, sentAt, receivedAt: clock.monotonicMs(), wallMs });
     };
     const deadline = sentAt + maxRoundTripMs;
-    peers.ask({ to, keyspaceId: 0, message, deadline, answered, failed: () => undefined });
+    peers.ask({ to, keyspaceId: 0, message: synFrame(message), deadline, answered, failed: () => undefined });
   }
 
   /** Every release accepts an ack2 without the syn and ack before it. */

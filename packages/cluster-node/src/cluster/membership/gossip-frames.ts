@@ -1,0 +1,40 @@
+/** Converts between the gossiper's messages and those on the wire, where a message with a summary has a type of its own. */
+import type { GossipAck, GossipMessage, GossipSyn } from '@kv/gossip';
+import { features, type Identity, type GossipMessage as WireMessage } from '@kv/wire';
+import type { Handshake } from '../calls/handshake.ts';
+import type { Topology } from '../topology/topology.ts';
+
+export type GossipFrame = Exclude<WireMessage, { readonly type: 'lives' }>;
+type SynFrame = Extract<GossipFrame, { readonly type: 'gossip-syn' | 'gossip-summary' }>;
+export type AckFrame = Extract<GossipFrame, { readonly wallMs: number }>;
+
+/** In a smaller cluster, summaries save next to nothing. */
+const summariesFrom = 8;
+
+export function readsSummaries(member: string, handshake: Handshake, topology: Topology): boolean {
+  const listed = topology.member(member);
+  if (listed === undefined || topology.state.members.length < summariesFrom) return false;
+  return handshake.allCertainlyKnow([listed], features.release4);
+}
+
+/** Asks a member for its state. A round of gossip never shows the heartbeat 0. */
+export function greetingOf({ clusterId, nodeId, generation }: Identity): GossipSyn {
+  return { type: 'gossip-syn', clusterId, digests: [{ id: nodeId, generation, heartbeat: 0 }], suspects: [] };
+}
+
+/** @param senderReadsSummaries see {@link readsSummaries} */
+export function messageIn(frame: GossipFrame, senderReadsSummaries: boolean): GossipMessage {
+  if (frame.type === 'gossip-summary') return { ...frame, type: 'gossip-syn' };
+  if (frame.type === 'gossip-summary-ack') return { ...frame, type: 'gossip-ack' };
+  const isGreeting = frame.type === 'gossip-syn' && frame.digests.length === 1 && frame.digests[0]?.heartbeat === 0;
+  // A starting member greets all others. If each of them sent its whole table, that would be the square of their number.
+  return isGreeting && senderReadsSummaries ? { ...frame, summary: [] } : frame;
+}
+
+export function synFrame({ summary = [], ...syn }: GossipSyn): SynFrame {
+  return summary.length === 0 ? syn : { summary, ...syn, type: 'gossip-summary' };
+}
+
+export function ackFrame({ summary = [], ...ack }: GossipAck, wallMs: number): AckFrame {
+  return summary.length === 0 ? { wallMs, ...ack } : { summary, wallMs, ...ack, type: 'gossip-summary-ack' };
+}

@@ -1,0 +1,60 @@
+/** In a cluster of eight or more, gossip sends summaries in place of digests. */
+import { setImmediate } from 'node:timers/promises';
+import { decodeFrame, features, type Message } from '@kv/wire';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { TestCluster } from '../../testing/test-cluster.ts';
+import type { TestMember } from '../../testing/test-member.ts';
+
+let cluster: TestCluster;
+let a: TestMember;
+let b: TestMember;
+beforeEach(async () => {
+  cluster = await TestCluster.start({ turn: () => setImmediate(), members: 8, partitions: 8 });
+  [a, b] = cluster.members as [TestMember, TestMember];
+  await cluster.elapse(2000);
+});
+afterEach(() => cluster.close());
+
+/** Collects the gossip that reaches `b`. */
+function listen(isMeant: (from: string) => boolean = () => true): Message[] {
+  const heard: Message[] = [];
+  b.intercept = (frame, from) => {
+    const { message } = decodeFrame(frame);
+    if (message.type.startsWith('gossip') && isMeant(from)) heard.push(message);
+    b.node?.receive(from, frame);
+  };
+  return heard;
+}
+
+const typesOf = (messages: readonly Message[]): string[] => [...new Set(messages.map(({ type }) => type))].sort();
+const stateOfB = (): string | undefined => a.node!.status().members.find(({ id }) => id === b.id)?.state;
+
+it('idle members send summaries, and still sample the clocks', async () => {
+  const heard = listen();
+  await cluster.elapse(5000);
+  expect(typesOf(heard)).toEqual(['gossip-ack2', 'gossip-summary', 'gossip-summary-ack']);
+  expect(Math.min(...b.node!.clockOffsets.map(({ ageMs }) => ageMs))).toBeLessThanOrEqual(1000);
+  expect(b.node!.counters.framesRefused).toBe(0);
+});
+
+it('a member of an older release is sent digests', async () => {
+  const hello = b.node!.hello('node');
+  a.node!.checkHello({ ...hello, features: hello.features & ~features.release4 });
+  const heard = listen((from) => from === a.id);
+  await cluster.elapse(10_000);
+  expect(typesOf(heard)).toContain('gossip-syn');
+  expect(typesOf(heard)).not.toContain('gossip-summary');
+});
+
+it('a member that died is down, and at its next start each other member tells it only of the two', async () => {
+  await cluster.kill(b);
+  await cluster.elapse(10_000);
+  expect(stateOfB()).toBe('down');
+  const heard = listen();
+  await cluster.restart(b);
+  await cluster.elapseUntil(() => b.node!.ready && stateOfB() === 'alive');
+  const counts = heard.flatMap((message) => (message.type === 'gossip-ack' ? [message.states.length] : []));
+  // Its first round, which is no greeting, gets a whole table.
+  expect(counts.filter((count) => count > 2).length).toBeLessThanOrEqual(1);
+  expect(counts.length).toBeGreaterThanOrEqual(7);
+});

@@ -1,0 +1,15 @@
+import type { Random } from '../random.ts';
+
+export interface GossiperDependencies {
+  readonly random: Random;
+  /**
+   * True for unknown ids that may become members, for clusters that keep a list. It must follow that list. Default:
+   * all.
+   */
+  readonly admits?: ((id: string) => boolean) | undefined;
+  /**
+   * True for members that get a summary of the table in place of its digests. They must run release 0.4.0 or later, and
+   * the transport must carry the field `summary`. Default: none.
+   */
+  readonly readsSummaries?: ((id: string) => boolean) | undefined;
+}
