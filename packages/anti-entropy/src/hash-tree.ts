@@ -89,6 +89,11 @@ export class HashTree {
     return this.#nodes.hashOf(0, 0);
   }
 
+  /** The memory that the hashes take. */
+  get bytes(): number {
+    return this.#nodes.bytes;
+  }
+
   /** Entries that were added and not removed. */
   get entries(): number {
     return this.#entries;

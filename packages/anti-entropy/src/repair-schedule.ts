@@ -95,28 +95,37 @@ export class RepairSchedule {
 
   /** Like {@link setPairings}, for one range. The other ranges are not touched. */
   setPeers(range: string, peers: readonly string[], now: number, confirmedAt: number = now): void {
-    const jobs = this.#jobs.get(range) ?? new Map<string, Job>();
-    for (const [peer, job] of jobs) {
-      if (peers.includes(peer)) continue;
-      jobs.delete(peer);
-      if (job.startedAt !== undefined) this.#underWay -= 1;
-      else this.#queueOf(job).remove(job);
-      // A removed peer may never come back, so its empty queues are dropped.
-      const waiting = this.#waiting.get(peer);
-      if (waiting?.marked.first === undefined && waiting?.others.first === undefined) this.#waiting.delete(peer);
-    }
+    for (const peer of this.#jobs.get(range)?.keys() ?? []) if (!peers.includes(peer)) this.remove({ range, peer });
     for (const peer of peers) {
-      if (jobs.has(peer)) continue;
-      const dueAt = now + this.#random.next() * this.#intervalMs;
-      const job: Job = {
-        ...{ range, peer, dueAt, confirmedAt, request: undefined },
-        ...{ index: undefined, startedAt: undefined, marked: false, startedMarked: false, failures: 0 },
-      };
-      jobs.set(peer, job);
-      this.#queueOf(job).add(job);
+      if (this.#jobs.get(range)?.has(peer) === true) continue;
+      this.add({ range, peer }, now + this.#random.next() * this.#intervalMs, confirmedAt);
     }
-    if (jobs.size > 0) this.#jobs.set(range, jobs);
-    else this.#jobs.delete(range);
+  }
+
+  /** Adds one pairing, whose first exchange is due at `dueAt`. A known pairing keeps its schedule. */
+  add({ range, peer }: Pairing, dueAt: number, confirmedAt: number): void {
+    const jobs = this.#jobs.get(range) ?? new Map<string, Job>();
+    if (jobs.has(peer)) return;
+    const job: Job = {
+      ...{ range, peer, dueAt, confirmedAt, request: undefined },
+      ...{ index: undefined, startedAt: undefined, marked: false, startedMarked: false, failures: 0 },
+    };
+    this.#jobs.set(range, jobs.set(peer, job));
+    this.#queueOf(job).add(job);
+  }
+
+  /** Removes one pairing, if it is known. */
+  remove({ range, peer }: Pairing): void {
+    const jobs = this.#jobs.get(range);
+    const job = jobs?.get(peer);
+    if (jobs === undefined || job === undefined) return;
+    jobs.delete(peer);
+    if (jobs.size === 0) this.#jobs.delete(range);
+    if (job.startedAt !== undefined) this.#underWay -= 1;
+    else this.#queueOf(job).remove(job);
+    // A removed peer may never come back, so its empty queues are dropped.
+    const waiting = this.#waiting.get(peer);
+    if (waiting?.marked.first === undefined && waiting?.others.first === undefined) this.#waiting.delete(peer);
   }
 
   /**

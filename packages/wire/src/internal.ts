@@ -15,6 +15,15 @@ export {
   topologyRecordOf,
 } from './frames/topology-delta.ts';
 export type { TopologyDelta } from './messages/topology-register.ts';
+export {
+  type KeyspaceDigest,
+  maxSurveyedRanges,
+  type RangeDigest,
+  type TreeDigest,
+  type TreeRoots,
+  type TreeSketch,
+  type TreeSummary,
+} from './messages/tree.ts';
 export type { HotSpot } from './messages/scaling.ts';
 export { lockContentType } from './messages/lock.ts';
 export { hasBounds, type SumBounds } from './messages/bounds.ts';

@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { startNode } from '@kv/node';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { useFolder, useSource } from '../testing/backup-setup.ts';
 import { backup, restore } from '../testing/commands.ts';
 import { type BackupDocument, writeDocument } from './backup-document.ts';
@@ -74,15 +74,19 @@ it('every backup succeeds while a server joins, and has all values', async () =>
   await drop('single');
 }, 120_000);
 
-it('a keyspace is replaced in a cluster with 64 keyspaces, but none is added', async () => {
-  await source.kv.keyspaces.create('extra');
-  await source.kv.keyspace('default').set('key', 'before');
-  await backUp('full');
-  await drop('extra');
-  for (let number = 2; number <= 64; number += 1) await source.kv.keyspaces.create(`keyspace-${number}`);
-  await source.kv.keyspace('default').set('key', 'after');
-  await restoreFrom('full', 'default');
-  expect(await source.kv.keyspace('default').get('key')).toBe('before');
-  await expect(restoreFrom('full', 'extra')).rejects.toThrow('at most 64 keyspaces: first drop 1 of');
-  expect(await source.kv.keyspaces.list()).toHaveLength(64);
-}, 120_000);
+describe('a cluster with 256 keyspaces', () => {
+  const alone = useSource({ nodes: 1 });
+
+  it('has a keyspace replaced, but none added', async () => {
+    await alone.kv.keyspaces.create('extra');
+    await alone.kv.keyspace('default').set('key', 'before');
+    await backUp('full');
+    await alone.kv.keyspaces.drop('extra', { confirm: 'extra' });
+    for (let number = 2; number <= 256; number += 1) await alone.kv.keyspaces.create(`keyspace-${number}`);
+    await alone.kv.keyspace('default').set('key', 'after');
+    await restoreFrom('full', 'default');
+    expect(await alone.kv.keyspace('default').get('key')).toBe('before');
+    await expect(restoreFrom('full', 'extra')).rejects.toThrow('at most 256 keyspaces: first drop 1 of');
+    expect(await alone.kv.keyspaces.list()).toHaveLength(256);
+  }, 120_000);
+});

@@ -22,7 +22,7 @@ export function layOutCluster(typed: readonly string[], perMachine = 1): Topolog
 
 /**
  * The number of partitions never changes, and a member needs 32 for an even load. So a cluster gets enough for twice its size, as long as
- * that leaves room for all 64 keyspaces.
+ * that leaves room for 64 keyspaces.
  */
 function partitionsFor(members: number): number {
   const atLeast = (count: number): number => 2 ** Math.ceil(Math.log2(count));

@@ -30,7 +30,7 @@ export const memoryOptions: MemoryOptions = {
     .meta({
       value: 'MIB',
       description:
-        'memory for memtables, block cache and indexes together, in MiB; ' +
+        'memory for memtables, block cache, indexes and hash trees, in MiB; ' +
         'if not given: a quarter of the memory of the machine or container',
     }),
   watchBudget: z.coerce

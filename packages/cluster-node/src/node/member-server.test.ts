@@ -106,7 +106,7 @@ it.each([
     ...{ clock: { monotonicMs: () => 0 }, options: { requestBytes }, ready: () => true },
     ownership: { givesTo: () => isReceiver, owns: () => true, refusal: () => undefined },
     topology: () => ({ epoch: 1, keyspaceById: () => ({ id: 1, since: 1 }) }),
-    trees: { of: () => ({ complete: false }), buildRange },
+    trees: { peek: () => ({ complete: false }), buildRange },
   });
   const answers: Message[] = [];
   const tree = { level: 0, nodes: [], hashes: new Uint8Array(0), watermark: zeroStamp };

@@ -34,6 +34,7 @@ import { AddressBook } from '../cluster/membership/address-book.ts';
 import { Incarnations } from '../cluster/membership/incarnations.ts';
 import { Membership } from '../cluster/membership/membership.ts';
 import type { Service } from '../cluster/service.ts';
+import { SharedRanges } from '../cluster/topology/shared-ranges.ts';
 import { TopologyStore } from '../cluster/topology/topology-store.ts';
 import type { PlacedTopology } from '../cluster/topology/topology.ts';
 import { AtomicCoordinator } from '../coordinator/atomic/atomic-coordinator.ts';
@@ -164,6 +165,7 @@ export class Parts extends PartsBase implements Basics {
   readonly voter: TopologyAcceptor = new TopologyAcceptor(this);
   readonly changer: TopologyChanger = new TopologyChanger(this);
   readonly agree: TopologyChanger['agree'] = this.changer.agree;
+  readonly sharedRanges: SharedRanges = new SharedRanges(this.self);
   readonly watermarks: Watermarks = this.strategies.watermarks(this);
   readonly losses: Losses = this.strategies.losses(this.engine);
   readonly ceiling: BallotCeiling = new BallotCeiling(this);

@@ -296,6 +296,12 @@ export class StorageEngine extends StoreReads {
     return this.#orPoison(this.#checkpoints.make(name, options));
   }
 
+  /** Counts memory of the caller towards the budget: the cache shrinks by as much, but at most by half. Each call replaces the last. */
+  setMemoryAside(bytes: number): void {
+    if (!(bytes >= 0)) throw new StorageError('INVALID_ARGUMENT', `bytes must be at least 0, got ${bytes}`);
+    this.#cache.setAside(bytes);
+  }
+
   stats(): StorageStats {
     return statsOf({
       scaling: this.#options.scaling,

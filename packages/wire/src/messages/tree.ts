@@ -1,12 +1,13 @@
 /**
  * The requests and responses of an `@kv/anti-entropy` exchange, in which two owners compare their hash trees (Merkle
- * trees) of one partition of the keyspace that the frame names.
+ * trees) of one partition of the keyspace that the frame names; and those of a survey, in which they compare all ranges that
+ * both own. Only members with the feature `release4` know surveys and sketches.
  */
 import type { Stamp } from '@kv/quorum';
 import { longBytes, shortBytes } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
 import { key, stamp } from '../layout/fields.ts';
-import { u16, u32, u8 } from '../layout/scalars.ts';
+import { boolean, u16, u32, u8 } from '../layout/scalars.ts';
 
 export interface TreeCompare {
   readonly type: 'tree-compare';
@@ -58,14 +59,86 @@ export interface TreeListReply {
   readonly through?: Uint8Array | undefined;
 }
 
-export type TreeMessage = TreeCompare | TreeCompareReply | TreeList | TreeListReply;
+/** 64 bits, as two unsigned halves. docs/formats/hash-trees.md says what they cover. */
+export interface TreeDigest {
+  readonly high: number;
+  readonly low: number;
+}
+
+export interface KeyspaceDigest extends TreeDigest {
+  readonly keyspaceId: number;
+}
+
+export interface RangeDigest extends KeyspaceDigest {
+  readonly partition: number;
+}
+
+export interface TreeSummary {
+  readonly type: 'tree-summary';
+  /** Of all ranges that the sender and the recipient own. Absent if the sender cannot vouch for one of them. */
+  readonly digest?: TreeDigest | undefined;
+}
+
+export interface TreeSummaryReply {
+  readonly type: 'tree-summary-reply';
+  /** Absent if the digests are equal. A keyspace is left out if the sender cannot vouch for one of its shared ranges. */
+  readonly keyspaces?: readonly KeyspaceDigest[] | undefined;
+}
+
+export interface TreeRoots {
+  readonly type: 'tree-roots';
+  /** At most {@link maxSurveyedRanges}. */
+  readonly ranges: readonly RangeDigest[];
+}
+
+export interface TreeRootsReply {
+  readonly type: 'tree-roots-reply';
+  /** The indexes of the requested ranges that have the same digest at the sender. */
+  readonly equal: readonly number[];
+  /** True if the sender has not built the tree of one of the others yet. */
+  readonly isBuilding: boolean;
+}
+
+export interface TreeSketch {
+  readonly type: 'tree-sketch';
+  readonly partition: number;
+}
+
+export interface TreeSketchReply {
+  readonly type: 'tree-sketch-reply';
+  /** Sums over the keys of the range, from which a few differing keys can be computed. See docs/formats/hash-trees.md. */
+  readonly sketch: Uint8Array;
+}
+
+export type TreeMessage =
+  | TreeCompare
+  | TreeCompareReply
+  | TreeList
+  | TreeListReply
+  | TreeSummary
+  | TreeSummaryReply
+  | TreeRoots
+  | TreeRootsReply
+  | TreeSketch
+  | TreeSketchReply;
+
+export const maxSurveyedRanges = 4096;
 
 const nodes = list(u32, 4096);
 const entry = struct<TreeEntry>({ key, version: shortBytes(1, 255) });
+const digest = { high: u32, low: u32 };
+const keyspaceDigest = struct<KeyspaceDigest>({ keyspaceId: u32, ...digest });
+const rangeDigest = struct<RangeDigest>({ keyspaceId: u32, partition: u16, ...digest });
 
 export const treeMessages: MessageLayouts<TreeMessage> = {
   'tree-compare': [24, { partition: u16, level: u8, nodes, hashes: longBytes, watermark: stamp }],
   'tree-compare-reply': [25, { levels: u8, differing: nodes, watermark: stamp }],
   'tree-list': [26, { partition: u16, level: u8, nodes, after: optional(key), through: optional(key), limit: u16 }],
   'tree-list-reply': [27, { entries: list(entry, 1024), through: optional(key) }],
+  'tree-summary': [163, { digest: optional(struct<TreeDigest>(digest)) }],
+  'tree-summary-reply': [164, { keyspaces: optional(list(keyspaceDigest, 1024)) }],
+  'tree-roots': [165, { ranges: list(rangeDigest, maxSurveyedRanges) }],
+  'tree-roots-reply': [166, { equal: list(u16, maxSurveyedRanges), isBuilding: boolean }],
+  'tree-sketch': [167, { partition: u16 }],
+  'tree-sketch-reply': [168, { sketch: longBytes }],
 };

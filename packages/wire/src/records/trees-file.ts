@@ -37,6 +37,8 @@ export interface TreeRecord {
   readonly hashes: Uint8Array;
   /** The keys that have a value. Release 0.3.0 did not count them. */
   readonly keys?: number | undefined;
+  /** The sketch of the keys. Absent if the tree is empty, and in a file of release 0.3.0. */
+  readonly sketch?: Uint8Array | undefined;
 }
 
 /** The size of a record's length field, and of its checksum. */
@@ -58,6 +60,7 @@ const tree = struct<TreeRecord>({
   hasDeletions: boolean,
   hashes: longBytes,
   keys: trailing(u64),
+  sketch: trailing(longBytes),
 });
 const checked = struct<{ body: Uint8Array; checksum: number }>({ body: longBytes, checksum: u32 });
 

@@ -42,6 +42,7 @@ import {
   version,
 } from './field-arbitraries.test.ts';
 import { quantity, scalingMessages } from './scaling-arbitraries.test.ts';
+import { surveyMessages } from './survey-arbitraries.test.ts';
 import { watchMessages } from './watch-arbitraries.test.ts';
 
 export * from './field-arbitraries.test.ts';
@@ -283,6 +284,7 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
   ...activityMessages,
   ...atomicMessages,
   ...roomMessages,
+  ...surveyMessages,
   ...watchMessages,
   hello: record({
     type: fc.constant('hello'),

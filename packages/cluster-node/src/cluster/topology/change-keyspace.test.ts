@@ -44,6 +44,13 @@ describe('a keyspace that is created while servers join or leave', () => {
     );
   });
 
+  it('is refused if the topology could not list its data centres', () => {
+    const spread = Array.from({ length: 1024 }, (_, n) => ({ keyspaceId: 10 + n, dataCentre: 'east', copies: 1 }));
+    const state = { ...first, members: [{ ...member, dataCentre: 'east' }], elastic: { ...emptyElastic, spread } };
+    const change = { kind: 'create', name: 'new', settings: {}, spread: [{ dataCentre: 'east', copies: 1 }] } as const;
+    expect(() => changeKeyspace(state, idOf(1), change)).toThrow('at most 1024 data centres');
+  });
+
   it('has no more copies than there are owners that stay', () => {
     const joining = { ...first, members, partitions: 4, owners: [0, 1, 0, 1] };
     expect(create(joining)).toBe(2);
@@ -54,24 +61,24 @@ describe('a keyspace that is created while servers join or leave', () => {
   });
 });
 
-describe('a cluster with 64 keyspaces', () => {
-  const keyspaces = Array.from({ length: 64 }, (_, n) => keyspaceOf({ name: `k${n}`, replicas: 1 }, n + 1, 1));
-  const full: TopologyState = { ...first, keyspaces, nextKeyspaceId: 65 };
+describe('a cluster with 256 keyspaces', () => {
+  const keyspaces = Array.from({ length: 256 }, (_, n) => keyspaceOf({ name: `k${n}`, replicas: 1 }, n + 1, 1));
+  const full: TopologyState = { ...first, keyspaces, nextKeyspaceId: 257 };
   const create = (state: TopologyState, name: string): TopologyState =>
     changeKeyspace(state, idOf(state.epoch), { kind: 'create', name, settings: {} });
   const temporary = (n: number): string => restoringName(n, '0123abcd');
 
   it('has room for the temporary keyspaces of eight restores, and for nothing else', () => {
-    expect(() => create(full, 'more')).toThrow('at most 64 keyspaces');
+    expect(() => create(full, 'more')).toThrow('at most 256 keyspaces');
     const crowded = [1, 2, 3, 4, 5, 6, 7, 8].map(temporary).reduce(create, full);
     expect(() => create(crowded, temporary(9))).toThrow(`too many temporary keyspaces, such as ${temporary(1)}`);
   });
 
-  it('lets a temporary keyspace replace another one, but not become the 65th', () => {
+  it('lets a temporary keyspace replace another one, but not become the 257th', () => {
     const rename = (to: string): TopologyState =>
       changeKeyspace(create(full, temporary(1)), idOf(9), { kind: 'rename', name: temporary(1), to, replaces: true });
-    expect(rename('k0').keyspaces).toHaveLength(64);
-    expect(() => rename('more')).toThrow('at most 64 keyspaces');
+    expect(rename('k0').keyspaces).toHaveLength(256);
+    expect(() => rename('more')).toThrow('at most 256 keyspaces');
   });
 });
 

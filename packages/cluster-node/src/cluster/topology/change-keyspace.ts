@@ -3,7 +3,14 @@
  * allowed.
  */
 import { type Copies, murmur3 } from '@kv/hash-ring';
-import { changeIdAt, changeIdMs, type KeyspaceChange, type TopologyKeyspace, type TopologyState } from '@kv/wire';
+import {
+  type Elastic,
+  changeIdAt,
+  changeIdMs,
+  type KeyspaceChange,
+  type TopologyKeyspace,
+  type TopologyState,
+} from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import { centresOf, copiesOf, nameOfCopies, withCentres } from './data-centres.ts';
 import { withJournal } from './journal-settings.ts';
@@ -11,17 +18,18 @@ import { keyspaceOf, keyspaceProblems, type NamedKeyspace, ownersOnly } from './
 import { newMachineProblem } from './machines.ts';
 import { emptyElastic, startResizing } from './next-ring.ts';
 import { stayingOwners } from './places.ts';
+import { maxRanges, maxRangesOfMember, roomForRanges } from './range-limit.ts';
 import { isRestoring } from './restoring-name.ts';
 
-/** Every keyspace costs each member a hash tree in each of its partitions. */
-export const maxKeyspaces = 64;
+/** Every topology lists all keyspaces, and a member that has crashed looks into each of their ranges. */
+export const maxKeyspaces = 256;
 /** The temporary keyspaces of restores are extra, so that a cluster at the limit can be restored too. */
 const maxRestoring = 8;
+/** The most pairs of keyspace and data centre that a topology can list. */
+const maxNamedCentres = 1024;
 /** The number of recent changes whose retries are recognised. */
 const rememberedChanges = 16;
 const defaultReplicas = 3;
-/** The most ranges that a topology can list as moving. */
-export const maxRanges = 65_536;
 
 /**
  * @param id the id of the change. If the topology already has it, the same object is returned
@@ -53,6 +61,10 @@ export function changeKeyspace(state: TopologyState, id: string, change: Keyspac
 function checked(state: TopologyState, next: TopologyState): TopologyState {
   const problem = newMachineProblem(state, next);
   if (problem !== undefined) refuseProblems([problem.message]);
+  if ((next.elastic?.spread.length ?? 0) > maxNamedCentres) {
+    const found = `all keyspaces together name at most ${maxNamedCentres} data centres`;
+    throw new RequestError('TOO_MANY_KEYSPACES', `${found}: drop one first`);
+  }
   return next;
 }
 
@@ -89,29 +101,43 @@ function byTime(a: string, b: string): number {
 }
 
 function created(next: TopologyState, change: KeyspaceChange & { kind: 'create' }): TopologyState {
-  const { elastic, keyspaces, nextKeyspaceId, partitions } = next;
+  const { elastic, keyspaces, nextKeyspaceId } = next;
   const { name, settings } = change;
   if (keyspaces.some((keyspace) => keyspace.name === name)) {
     throw new RequestError('KEYSPACE_EXISTS', `there is a keyspace ${name} already`);
   }
   checkRoom(keyspaces, name);
-  // A member may be about to join or leave, and that was checked only against the existing keyspaces.
-  if (elastic !== undefined && partitions * (keyspaces.length + 1) > maxRanges) {
-    const found = `a cluster of ${partitions} partitions whose members come and go`;
-    throw new RequestError(
-      'TOO_MANY_KEYSPACES',
-      `${found} has at most ${Math.floor(maxRanges / partitions)} keyspaces: drop one first`,
-    );
-  }
   const copies = requestedCopies(change);
   const requested = { name, replicas: copies ?? Math.min(defaultReplicas, stayingOwners(next).length), ...settings };
   refuseProblems(problemsOf(requested, next));
-  return {
+  const made = {
     ...next,
     keyspaces: [...keyspaces, keyspaceOf(requested, nextKeyspaceId, next.epoch)],
     nextKeyspaceId: nextKeyspaceId + 1,
     ...(typeof copies === 'object' && { elastic: withCentres(elastic ?? emptyElastic, nextKeyspaceId, copies) }),
   };
+  if (elastic !== undefined) checkRanges(made, elastic);
+  return made;
+}
+
+/** @param state has the new keyspace */
+function checkRanges(state: TopologyState, { leaving }: Elastic): void {
+  const { keyspaces, members, owners, partitions } = state;
+  if (partitions * keyspaces.length <= maxRanges) return;
+  const refusal = (why: string): RequestError =>
+    new RequestError('TOO_MANY_KEYSPACES', `the cluster would have more than ${maxRanges} ranges, ${why}`);
+  // The moves of a join or a leave were counted only for the existing keyspaces.
+  const onRing = new Set(owners);
+  if (
+    members.some(({ weight }, index) =>
+      leaving.includes(index) ? onRing.has(index) : weight > 0 && !onRing.has(index),
+    )
+  ) {
+    throw refusal('and a member is about to join or leave: try again when its copies move');
+  }
+  if (roomForRanges(state) < 1) {
+    throw refusal(`and a member more than ${maxRangesOfMember} of them: add members, or drop a keyspace first`);
+  }
 }
 
 /** @throws RequestError TOO_MANY_KEYSPACES if a keyspace with this name would exceed the limits */

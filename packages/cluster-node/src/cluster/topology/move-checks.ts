@@ -2,8 +2,8 @@
 import type { TopologyMember, TopologyState } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
-import { maxRanges } from './change-keyspace.ts';
 import { emptyElastic } from './next-ring.ts';
+import { maxRanges } from './range-limit.ts';
 
 /** Call it before the number of copies changes. @throws RequestError NOT_SUPPORTED, MEMBER_DOWN */
 export function checkMoves(state: TopologyState, stateOf: StateOf): void {

@@ -48,7 +48,7 @@ export class TreeShortcut {
       return digest && { type: 'group-compare', partition, others: scan.others, ...digest };
     }
     const range = { partition, keyspaceId };
-    const counted = trees.of(range);
+    const counted = trees.peek(range);
     if (counted?.complete !== true) return undefined;
     const whole = { level: 1, nodes, hashes: counted.tree.hashesOf(1, nodes) };
     return { type: 'tree-compare', partition, ...whole, watermark: watermarks.of(range).watermark };

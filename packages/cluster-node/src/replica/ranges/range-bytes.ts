@@ -22,9 +22,9 @@ export async function rangeBytes(parts: RangeBytesParts, keyspace: TopologyKeysp
   const partitioning = partitioningOf(topology().state);
   const bucket = partitioning.inBucket(range);
   const held = partitioning.partsOf(bucket).filter(({ partition }) => topology().holds(self, keyspace, partition));
-  const isCounted = held.every((each) => trees.of(each)?.complete === true);
-  const keys = isCounted ? held.reduce((sum, each) => sum + (trees.of(each)?.keys ?? 0), 0) : 0;
-  const share = keys > 0 ? (trees.of(range)?.keys ?? 0) / keys : 1 / Math.max(1, held.length);
+  const isCounted = held.every((each) => trees.peek(each)?.complete === true);
+  const keys = isCounted ? held.reduce((sum, each) => sum + (trees.peek(each)?.keys ?? 0), 0) : 0;
+  const share = keys > 0 ? (trees.peek(range)?.keys ?? 0) / keys : 1 / Math.max(1, held.length);
   const { gte, lt } = recordsIn(keyspace).rangeOf(bucket);
   return share * (await slices.do(() => engine.estimateBytes(gte, lt)));
 }

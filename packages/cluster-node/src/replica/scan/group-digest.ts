@@ -17,7 +17,7 @@ export function groupDigest(
   let [high, low] = [0, 0];
   for (const partition of partitions) {
     const range = { partition, keyspaceId };
-    const counted = trees.of(range);
+    const counted = trees.peek(range);
     if (counted?.complete !== true || losses.of(range).length > 0) return undefined;
     // The hashes cover storage keys, which name their partition. So equal keys of two ranges do not cancel out.
     const { root } = counted.tree;

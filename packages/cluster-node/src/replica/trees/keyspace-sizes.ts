@@ -6,7 +6,7 @@ import type { TopologyKeyspace } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import type { Range, RecordKey } from '../../base/range.ts';
 import type { Service } from '../../cluster/service.ts';
-import { ownersIn } from '../../cluster/topology/ranges.ts';
+import type { SharedRanges } from '../../cluster/topology/shared-ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { rangeBytes } from '../ranges/range-bytes.ts';
 import type { RangeTrees } from './range-trees.ts';
@@ -21,11 +21,19 @@ export interface KeyspaceSize {
 }
 
 interface SizeParts extends Uses<'clock' | 'engine' | 'failures' | 'options' | 'ready' | 'self' | 'slices'> {
+  readonly sharedRanges: SharedRanges;
   readonly topology: () => PlacedTopology;
   readonly trees: RangeTrees;
 }
 
 type CountedRange = Range & { readonly keys: number };
+
+/** The ranges of a keyspace that this member owns and has counted. */
+interface Counted {
+  readonly ranges: number;
+  /** Those that have keys. */
+  readonly used: readonly CountedRange[];
+}
 
 /** The most ranges of a keyspace that are measured. Higher: more exact if sizes vary. Lower: fewer reads of indexes. */
 const sampledRanges = 32;
@@ -61,9 +69,10 @@ export class KeyspaceSizes implements Service {
   /** Returns undefined if estimates are turned off, or if this member has counted no range of the keyspace. */
   estimate(name: string): KeyspaceSize | undefined {
     const keyspace = this.isOn ? this.#parts.topology().keyspace(name) : undefined;
-    const ranges = keyspace === undefined ? [] : this.#countedRanges(keyspace);
-    if (keyspace === undefined || ranges.length === 0) return undefined;
-    const keys = this.#scaled(keysIn(ranges), ranges);
+    if (keyspace === undefined) return undefined;
+    const { ranges, used } = this.#counted(keyspace);
+    if (ranges === 0) return undefined;
+    const keys = this.#scaled(keysIn(used), ranges);
     const newBytes = this.#scaled(this.#newBytes.get(keyspace.id) ?? 0, ranges);
     return { keyspace: name, keys, bytes: keys === 0 ? 0 : (this.#measuredBytes.get(keyspace.id) ?? 0) + newBytes };
   }
@@ -80,8 +89,8 @@ export class KeyspaceSizes implements Service {
   async #measure(): Promise<void> {
     const { engine, topology } = this.#parts;
     const { runBytes, valueBytes, memtableBytes } = engine.stats();
-    const counted = topology().state.keyspaces.map((keyspace) => ({ keyspace, ranges: this.#countedRanges(keyspace) }));
-    const state = [runBytes, valueBytes, ...counted.map(({ ranges }) => ranges.length)].join();
+    const counted = topology().state.keyspaces.map((keyspace) => ({ keyspace, ...this.#counted(keyspace) }));
+    const state = [runBytes, valueBytes, ...counted.map(({ ranges }) => ranges)].join();
     if (state === this.#measuredState) return;
 
     // What the memtables no longer hold was flushed, and is part of this measurement.
@@ -89,10 +98,10 @@ export class KeyspaceSizes implements Service {
     const unflushed = newBefore.reduce((sum, [, bytes]) => sum + bytes, this.#replayedBytes);
     const keptShare = unflushed > memtableBytes ? memtableBytes / unflushed : 1;
     const replayedBytes = this.#replayedBytes * keptShare;
-    const replayedPerKey = replayedBytes / Math.max(1, keysIn(counted.flatMap(({ ranges }) => ranges)));
+    const replayedPerKey = replayedBytes / Math.max(1, keysIn(counted.flatMap(({ used }) => used)));
     const measured = new Map<number, number>();
-    for (const { keyspace, ranges } of counted.filter((each) => each.ranges.length > 0)) {
-      const bytes = (await this.#flushedBytes(keyspace, ranges)) + replayedPerKey * keysIn(ranges);
+    for (const { keyspace, ranges, used } of counted.filter((each) => each.ranges > 0)) {
+      const bytes = (await this.#flushedBytes(keyspace, used)) + replayedPerKey * keysIn(used);
       measured.set(keyspace.id, this.#scaled(bytes, ranges));
     }
 
@@ -103,13 +112,12 @@ export class KeyspaceSizes implements Service {
     }
   }
 
-  /** Scales an amount in these ranges to all partitions. */
-  #scaled(amount: number, ranges: readonly Range[]): number {
-    return Math.round((amount * this.#parts.topology().state.partitions) / ranges.length);
+  /** Scales an amount in so many ranges to all partitions. */
+  #scaled(amount: number, ranges: number): number {
+    return Math.round((amount * this.#parts.topology().state.partitions) / ranges);
   }
 
-  async #flushedBytes(keyspace: TopologyKeyspace, ranges: readonly CountedRange[]): Promise<number> {
-    const used = ranges.filter(({ keys }) => keys > 0);
+  async #flushedBytes(keyspace: TopologyKeyspace, used: readonly CountedRange[]): Promise<number> {
     const sample = used.filter((_, index) => index % Math.ceil(used.length / sampledRanges) === 0);
     let bytes = 0;
     for (const range of sample) bytes += await rangeBytes(this.#parts, keyspace, range);
@@ -117,16 +125,17 @@ export class KeyspaceSizes implements Service {
   }
 
   /** Ranges that this member is still receiving are left out, and so are those whose trees are being built. */
-  #countedRanges({ id: keyspaceId }: TopologyKeyspace): CountedRange[] {
-    const { self, topology, trees } = this.#parts;
-    const ranges: CountedRange[] = [];
-    for (let partition = 0; partition < topology().state.partitions; partition++) {
-      const range = { partition, keyspaceId };
-      const tree = trees.of(range);
-      if (tree?.complete !== true || !ownersIn(topology(), range).includes(self)) continue;
-      ranges.push({ partition, keyspaceId, keys: tree.keys });
+  #counted(keyspace: TopologyKeyspace): Counted {
+    const { self, sharedRanges, topology, trees } = this.#parts;
+    const used: CountedRange[] = [];
+    let ranges = 0;
+    for (const partition of sharedRanges.partitionsWith(self, topology(), keyspace)) {
+      const tree = trees.peek({ partition, keyspaceId: keyspace.id });
+      if (tree?.complete !== true) continue;
+      ranges += 1;
+      if (tree.keys > 0) used.push({ partition, keyspaceId: keyspace.id, keys: tree.keys });
     }
-    return ranges;
+    return { ranges, used };
   }
 }
 

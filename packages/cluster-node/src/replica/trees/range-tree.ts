@@ -7,6 +7,7 @@
  */
 import { compareKeys, HashTree } from '@kv/anti-entropy';
 import { copyBytes } from '@kv/wire';
+import { KeySketch } from './key-sketch.ts';
 
 /** The version of a key before and after one write, in the tree's encoding; `undefined` if it has none. */
 export interface VersionChange {
@@ -36,6 +37,9 @@ interface WrittenKey {
 /** True if the write was tracked when it was decided. Pass it back when the write ends. */
 export type WriteNote = boolean;
 
+/** About what the objects of a tree take, without its hashes. */
+const objectBytes = 1000;
+
 export class RangeTree {
   /** Replaced by each {@link RangeTree.restart}. */
   tree: HashTree;
@@ -46,6 +50,7 @@ export class RangeTree {
   /** The last key that the scan has added, after which it continues; `undefined` before the scan begins. */
   scanned: Uint8Array | undefined;
   readonly #levels: number;
+  #sketch = new KeySketch();
   /**
    * The scan cannot know whether it read these keys before or after their writes: the writes are unfinished, or
    * finished while the scan was reading.
@@ -64,9 +69,25 @@ export class RangeTree {
     return this.complete && this.#pendingWrites === 0;
   }
 
+  /** The memory that the tree takes. */
+  get bytes(): number {
+    return objectBytes + this.tree.bytes + this.#sketch.bytes;
+  }
+
+  /** A summary of the entries, for {@link differingKeys} at another owner and for {@link load}. */
+  get sketch(): Uint8Array {
+    return this.#sketch.toBytes();
+  }
+
+  /** Returns keys that probably differ in the copy with this {@link sketch}. If only a few differ, it finds most of them. */
+  differingKeys(sketch: Uint8Array): Uint8Array[] {
+    return this.#sketch.differingKeys(KeySketch.fromBytes(sketch));
+  }
+
   /** Adopts a complete tree instead of building one. Call it before the first write. */
-  load(tree: HashTree, keys = 0): void {
+  load(tree: HashTree, keys = 0, sketch?: Uint8Array): void {
     this.tree = tree;
+    if (sketch !== undefined) this.#sketch = KeySketch.fromBytes(sketch);
     this.keys = keys;
     this.complete = true;
   }
@@ -77,6 +98,7 @@ export class RangeTree {
    */
   restart(): void {
     this.tree = new HashTree({ levels: this.#levels });
+    this.#sketch = new KeySketch();
     this.keys = 0;
     this.complete = false;
     this.scanned = undefined;
@@ -105,6 +127,7 @@ export class RangeTree {
     if (note) Object.assign(this.#endNoted(key), { version: after, hasValue });
     if (!this.#covers(key)) return;
     this.tree.replace(key, before, after);
+    this.#sketch.replace(key, before, after);
     this.keys += Number(hasValue) - Number(hadValue);
   }
 
@@ -161,6 +184,7 @@ export class RangeTree {
 
   #add({ key, version, hasValue = false }: CountedEntry): void {
     this.tree.replace(key, undefined, version);
+    this.#sketch.replace(key, undefined, version);
     if (hasValue) this.keys += 1;
   }
 

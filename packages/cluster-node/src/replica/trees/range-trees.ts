@@ -1,13 +1,13 @@
 /**
  * Builds and holds the hash trees of all ranges of which this member has a copy, and lists their entries for repair and
- * purge.
+ * purge. A range that is empty and has never been written to has no tree of its own.
  */
-import { compareKeys, type Entry, listFrom, type Listing, type Query } from '@kv/anti-entropy';
+import { compareKeys, type Entry, HashTree, listFrom, type Listing, type Query } from '@kv/anti-entropy';
 import { hasIntentIn, type ScannedEntry } from '@kv/wire';
 import type { Factory, Uses } from '../../base/basics.ts';
 import { type Partitioning, partitioningOf } from '../../base/partitioning.ts';
 import { numberOfRange, type Range, rangeNumbered } from '../../base/range.ts';
-import { mayRunInBackground, rangesIn } from '../../cluster/topology/ranges.ts';
+import { mayRunInBackground } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Deletions } from '../ranges/deletions.ts';
 import { keysOf, type RangeRecords, recordsIn } from '../ranges/range-records.ts';
@@ -24,7 +24,12 @@ interface TrackedRange {
   readonly tree: RangeTree;
   /** The piece that is being added to the tree. */
   piece?: Promise<void> | undefined;
+  /** True once a writer or a sweep may rely on this tree. It is then kept even if it is empty. */
+  isHandedOut: boolean;
 }
+
+/** What a reader sees of a range. It must not change the tree. */
+export type TreeView = Readonly<Pick<RangeTree, 'complete' | 'keys' | 'tree'>>;
 
 /** The result of one piece of a sweep. */
 interface PurgeablePiece {
@@ -52,13 +57,22 @@ interface RangeTreesParts extends Uses<'engine' | 'failures' | 'options' | 'read
 export class RangeTrees {
   readonly #parts: RangeTreesParts;
   readonly #trees = new Map<number, TrackedRange>();
-  /** The ranges whose trees are not complete. */
-  readonly #unbuilt = new Set<TrackedRange>();
+  /** The ranges whose trees are not complete. A range of this member that is neither here nor in `#trees` is empty. */
+  readonly #unbuilt = new Set<number>();
+  /** Goes through `#unbuilt`. A new iterator would have to skip all deleted entries, each time. */
+  #buildOrder: Iterator<number, undefined> = this.#unbuilt.values();
+  /** The range that {@link buildNext} works on. */
+  #building: number | undefined;
+  /** The views of ranges without a tree. */
+  readonly #blank: Readonly<Record<'empty' | 'unbuilt', TreeView>>;
+  /** The epoch that says which ranges this member holds. */
+  #followed: PlacedTopology;
   /** The trees whose ranges could not be read. */
   readonly #unreadable = new Set<RangeTree>();
   /** The trees whose rebuild waits for earlier writes to finish. */
   readonly #waiting = new Set<RangeTree>();
-  #partitioning: Partitioning;
+  /** The splits whose earlier writes have not finished. These report to the old trees, so no build may begin. */
+  #unsettledSplits = 0;
 
   /**
    * Construct it before the first write.
@@ -66,66 +80,131 @@ export class RangeTrees {
    */
   constructor(parts: RangeTreesParts, saved: readonly SavedTree[] = []) {
     this.#parts = parts;
-    this.#partitioning = partitioningOf(parts.topology().state);
-    this.onTopology(parts.topology(), rangesIn(parts.topology()).map(numberOfRange));
+    const tree = new HashTree({ levels: parts.options.repairTreeLevels });
+    this.#blank = { empty: { complete: true, keys: 0, tree }, unbuilt: { complete: false, keys: 0, tree } };
+    this.#followed = parts.topology();
+    this.#beginAgain();
     for (const each of saved) this.#load(each);
   }
 
-  #load({ range, tree, hasDeletions, keys }: SavedTree): void {
+  /** Forgets all trees. Those of the ranges that this member holds have to be built. */
+  #beginAgain(): void {
+    this.#trees.clear();
+    this.#unbuilt.clear();
+    for (const range of this.#heldRanges()) this.#unbuilt.add(numberOfRange(range));
+  }
+
+  *#heldRanges(): Iterable<Range> {
+    const { keyspaces, partitions } = this.#followed.state;
+    for (const keyspace of keyspaces) {
+      for (let partition = 0; partition < partitions; partition += 1) {
+        if (this.#followed.holds(this.#parts.self, keyspace, partition)) yield { partition, keyspaceId: keyspace.id };
+      }
+    }
+  }
+
+  #holds({ partition, keyspaceId }: Range, topology = this.#followed): boolean {
+    const keyspace = topology.keyspaceById(keyspaceId);
+    return keyspace !== undefined && topology.holds(this.#parts.self, keyspace, partition);
+  }
+
+  /** Gives the range a tree of its own, if it has none yet. Returns `undefined` if this member has no copy of it. */
+  #track(range: Range): TrackedRange | undefined {
+    const number = numberOfRange(range);
+    const known = this.#trees.get(number);
+    if (known !== undefined) return known;
+    const { options, strategies } = this.#parts;
+    const keyspace = this.#followed.keyspaceById(range.keyspaceId);
+    if (keyspace === undefined || !this.#holds(range)) return undefined;
+    const tree = strategies.rangeTree(options.repairTreeLevels);
+    if (!this.#unbuilt.has(number)) tree.load(tree.tree);
+    const partitioning = partitioningOf(this.#followed.state);
+    const tracked = {
+      range: rangeNumbered(number),
+      partitioning,
+      records: recordsIn(keyspace),
+      tree,
+      isHandedOut: false,
+    };
+    this.#trees.set(number, tracked);
+    return tracked;
+  }
+
+  #load({ range, tree, hasDeletions, keys, sketch }: SavedTree): void {
     const { deletions, options } = this.#parts;
-    const tracked = this.#trees.get(numberOfRange(range));
-    if (tracked === undefined || keys === undefined || tree.levels !== options.repairTreeLevels) return;
-    tracked.tree.load(tree, keys);
-    this.#unbuilt.delete(tracked);
+    const isWhole = keys !== undefined && (sketch !== undefined || tree.entries === 0);
+    if (!isWhole || !this.#holds(range) || tree.levels !== options.repairTreeLevels) return;
+    this.#unbuilt.delete(numberOfRange(range));
+    if (tree.entries > 0) this.#track(range)?.tree.load(tree, keys, sketch);
     if (hasDeletions) deletions.note(range);
   }
 
   /** Returns the trees that match the storage exactly. A range with intents is left out: its next build finds them. */
   toSave(): SavedTree[] {
     const { deletions, storedIntents } = this.#parts;
-    const { ranges } = storedIntents;
-    const settled = [...this.#trees.values()].filter(
-      ({ range, tree }) => tree.isSettled && !ranges.has(numberOfRange(range)),
-    );
-    const needsSweep = (range: Range): boolean => deletions.has(range) || deletions.hasBarePromises(range);
-    return settled.map(({ range, tree: { tree, keys } }) => ({ range, tree, keys, hasDeletions: needsSweep(range) }));
+    const { ranges: withIntents } = storedIntents;
+    return [...this.#heldRanges()].flatMap((range) => {
+      const number = numberOfRange(range);
+      const own = this.#trees.get(number)?.tree;
+      if (this.#unbuilt.has(number) || own?.isSettled === false || withIntents.has(number)) return [];
+      const { tree, keys } = own ?? this.#blank.empty;
+      const hasDeletions = deletions.has(range) || deletions.hasBarePromises(range);
+      return { range, tree, keys, hasDeletions, sketch: tree.entries === 0 ? undefined : own?.sketch };
+    });
   }
 
   /**
-   * Keeps a tree for exactly the ranges that this member holds or is receiving. New trees still have to be built.
+   * Follows which ranges this member holds or is receiving. The trees of new ones still have to be built.
    * @param changed the numbers of the ranges whose owners may have changed
    */
   onTopology(topology: PlacedTopology, changed: Iterable<number>): void {
-    const { self, options, strategies } = this.#parts;
-    const partitioning = partitioningOf(topology.state);
-    const hasSplit = partitioning !== this.#partitioning;
-    this.#partitioning = partitioning;
-    if (hasSplit) for (const each of [this.#trees, this.#unbuilt, this.#unreadable]) each.clear();
+    const before = this.#followed;
+    this.#followed = topology;
+    if (topology.state.partitions !== before.state.partitions) return this.#split();
     for (const number of changed) {
       const range = rangeNumbered(number);
-      const keyspace = topology.keyspaceById(range.keyspaceId);
-      const known = this.#trees.get(number);
-      if (keyspace === undefined || !topology.holds(self, keyspace, range.partition)) {
+      if (!this.#holds(range)) {
         this.#trees.delete(number);
-        if (known !== undefined) this.#unbuilt.delete(known);
-      } else if (known === undefined) {
-        const tracked = {
-          range,
-          partitioning,
-          records: recordsIn(keyspace),
-          tree: strategies.rangeTree(options.repairTreeLevels),
-        };
-        this.#trees.set(number, tracked);
-        this.#unbuilt.add(tracked);
-      }
+        this.#unbuilt.delete(number);
+      } else if (!this.#holds(range, before)) this.#unbuilt.add(number);
     }
-    // Writes that are under way report to the old trees, so the builds must wait for them.
-    if (hasSplit) this.#afterEarlierWrites(Array.from(this.#trees.values(), ({ tree }) => tree)).catch(() => undefined);
   }
 
-  /** Returns `undefined` if this member has no copy of the range. */
+  #split(): void {
+    this.#beginAgain();
+    this.#unreadable.clear();
+    this.#unsettledSplits += 1;
+    const settled = (): void => void (this.#unsettledSplits -= 1);
+    this.#parts.engine.batch([]).then(settled, settled);
+  }
+
+  /**
+   * Returns the tree that writes of the range must update, or `undefined` if this member has no copy of the range. The range keeps this
+   * tree from now on, so a caller that only reads should use {@link peek}.
+   */
   of(range: Range): RangeTree | undefined {
-    return this.#trees.get(numberOfRange(range))?.tree;
+    const tracked = this.#track(range);
+    if (tracked !== undefined) tracked.isHandedOut = true;
+    return tracked?.tree;
+  }
+
+  /** Like {@link of}, but takes no memory. The view of an empty range does not show later writes. */
+  peek(range: Range): TreeView | undefined {
+    const number = numberOfRange(range);
+    const own = this.#trees.get(number)?.tree;
+    if (own !== undefined || !this.#holds(range)) return own;
+    return this.#unbuilt.has(number) ? this.#blank.unbuilt : this.#blank.empty;
+  }
+
+  /** The memory that all trees take. */
+  get bytes(): number {
+    let bytes = 0;
+    for (const { tree } of this.#trees.values()) bytes += tree.bytes;
+    return bytes;
+  }
+
+  get hasUnbuilt(): boolean {
+    return this.#unbuilt.size > 0;
   }
 
   /**
@@ -133,14 +212,20 @@ export class RangeTrees {
    * unreadable range stays incomplete, so that range is not compared with other owners.
    */
   async buildNext(): Promise<boolean> {
-    for (const tracked of this.#unbuilt) if (this.#canBuild(tracked)) return this.buildRange(tracked.range);
+    // One turn more than a round, because the end of the order takes one too.
+    for (let turns = this.#unbuilt.size + 1; turns >= 0; turns -= 1) {
+      const number = this.#building;
+      if (number !== undefined && this.#canBuild(number)) return this.buildRange(rangeNumbered(number));
+      this.#building = this.#buildOrder.next().value;
+      if (this.#building === undefined) this.#buildOrder = this.#unbuilt.values();
+    }
     return false;
   }
 
   /** Like {@link buildNext}, for one range that a caller waits for. */
   async buildRange(range: Range): Promise<boolean> {
-    const tracked = this.#trees.get(numberOfRange(range));
-    if (tracked === undefined || !this.#canBuild(tracked)) return false;
+    const tracked = this.#canBuild(numberOfRange(range)) ? this.#track(range) : undefined;
+    if (tracked === undefined) return false;
     tracked.piece ??= this.#buildPiece(tracked).finally(() => (tracked.piece = undefined));
     await tracked.piece;
     return true;
@@ -153,27 +238,31 @@ export class RangeTrees {
 
   /** Discards a tree that no longer matches the storage. Resolves when it can be built again. */
   async rebuild(range: Range): Promise<void> {
-    const tracked = this.#trees.get(numberOfRange(range));
+    const tracked = this.#track(range);
     if (tracked === undefined) return;
     const { tree } = tracked;
     tree.restart();
-    this.#unbuilt.add(tracked);
+    this.#unbuilt.add(numberOfRange(range));
     this.#unreadable.delete(tree);
-    await this.#afterEarlierWrites([tree]);
-  }
-
-  async #afterEarlierWrites(trees: readonly RangeTree[]): Promise<void> {
-    for (const tree of trees) this.#waiting.add(tree);
+    this.#waiting.add(tree);
     try {
       // An empty batch finishes after all earlier writes.
       await this.#parts.engine.batch([]);
     } finally {
-      for (const tree of trees) this.#waiting.delete(tree);
+      this.#waiting.delete(tree);
     }
   }
 
-  #canBuild({ tree }: TrackedRange): boolean {
+  #canBuild(number: number): boolean {
+    if (this.#unsettledSplits > 0) return false;
+    const tree = this.#trees.get(number)?.tree;
+    if (tree === undefined) return this.#unbuilt.has(number);
     return !tree.complete && !this.#unreadable.has(tree) && !this.#waiting.has(tree);
+  }
+
+  /** False if this member has given the range up since it got this tree. */
+  #isCurrent(tracked: TrackedRange): boolean {
+    return this.#trees.get(numberOfRange(tracked.range)) === tracked;
   }
 
   async #buildPiece(tracked: TrackedRange): Promise<void> {
@@ -187,11 +276,13 @@ export class RangeTrees {
       tree.count(
         found.map(({ key, meta }) => ({ key, version: records.versionIn(meta), hasValue: records.hasValue(meta) })),
       );
-      if (this.of(range) === tree) this.#parts.deletions.noteAll(range, records, found);
+      if (this.#isCurrent(tracked)) this.#parts.deletions.noteAll(range, records, found);
       for (const { key, meta } of found) if (hasIntentIn(meta)) this.#parts.storedIntents.note({ ...range, key });
       if (found.length === pieceEntries) return;
       tree.finish();
-      this.#unbuilt.delete(tracked);
+      if (!this.#isCurrent(tracked)) return;
+      this.#unbuilt.delete(numberOfRange(range));
+      if (hashes.entries === 0 && !tracked.isHandedOut) this.#trees.delete(numberOfRange(range));
     } catch (error) {
       this.#readFailed(error);
       if (tree.tree === hashes) this.#unreadable.add(tree);
@@ -206,7 +297,7 @@ export class RangeTrees {
    * @throws StorageError if the keys cannot be read
    */
   async list(range: Range, query: Query): Promise<Listing> {
-    const tracked = this.#trees.get(numberOfRange(range));
+    const tracked = this.#track(range);
     const entries: Entry[] = [];
     if (tracked === undefined) return { entries, through: undefined };
     const { records } = tracked;
@@ -233,8 +324,9 @@ export class RangeTrees {
    * later.
    */
   async purgeableIn(range: Range, after: Uint8Array | undefined, limit: number): Promise<PurgeablePiece> {
-    const tracked = this.#trees.get(numberOfRange(range));
+    const tracked = this.#track(range);
     if (tracked === undefined) return { purgeable: [], through: undefined };
+    tracked.isHandedOut = true;
     const { deletions, watermarks } = this.#parts;
     const { watermark } = watermarks.of(range);
     const { records } = tracked;
@@ -242,7 +334,7 @@ export class RangeTrees {
       (records.dueMs(meta) ?? Infinity) <= watermark.ms && records.isPurgeable(meta, watermark);
     try {
       const found = await this.#read(tracked, after, limit);
-      if (this.of(range) !== tracked.tree) return { purgeable: [], through: undefined };
+      if (!this.#isCurrent(tracked)) return { purgeable: [], through: undefined };
       const kept = found.filter((entry) => !isPurgeable(entry));
       deletions.noteAll(range, records, kept);
       const through = found.length < limit ? undefined : found.at(-1)?.key;

@@ -21,6 +21,8 @@ export interface SavedTree {
   readonly hasDeletions: boolean;
   /** The keys that have a value. Undefined in a file of release 0.3.0. */
   readonly keys?: number | undefined;
+  /** See `RangeTree.sketch`. Undefined if the tree is empty, and in a file of release 0.3.0. */
+  readonly sketch?: Uint8Array | undefined;
 }
 
 export interface TreesFile {
@@ -31,7 +33,7 @@ export interface TreesFile {
 export const treesFileName = 'hash-trees';
 const temporaryName = `${treesFileName}.tmp`;
 /** Records are buffered up to this size. */
-const writeBytes = 1024 * 1024;
+const bufferBytes = 1024 * 1024;
 
 /** The file gets its name only when all of it is durable. */
 export async function writeTreesFile(fileSystem: FileSystem, { origin, trees }: TreesFile): Promise<void> {
@@ -39,12 +41,12 @@ export async function writeTreesFile(fileSystem: FileSystem, { origin, trees }: 
     const header = encodeTreesHeader({ origin, trees: trees.length });
     let records = [header];
     let [start, end] = [0, header.length];
-    for (const { range, tree, hasDeletions, keys } of trees) {
-      if (end - start >= writeBytes) {
+    for (const { range, tree, hasDeletions, keys, sketch } of trees) {
+      if (end - start >= bufferBytes) {
         await file.write(start, records);
         [records, start] = [[], end];
       }
-      const record = encodeTreeRecord({ ...range, hasDeletions, hashes: tree.toBytes(), keys });
+      const record = encodeTreeRecord({ ...range, hasDeletions, hashes: tree.toBytes(), keys, sketch });
       records.push(record);
       end += record.length;
     }
@@ -63,8 +65,8 @@ export async function readTreesFile(fileSystem: FileSystem): Promise<TreesFile |
     const { origin, trees: count } = decodeTreesHeader(await next());
     const trees: SavedTree[] = [];
     while (trees.length < count) {
-      const { partition, keyspaceId, hasDeletions, hashes, keys } = decodeTreeRecord(await next());
-      trees.push({ range: { partition, keyspaceId }, tree: HashTree.fromBytes(hashes), hasDeletions, keys });
+      const { partition, keyspaceId, hasDeletions, hashes, keys, sketch } = decodeTreeRecord(await next());
+      trees.push({ range: { partition, keyspaceId }, tree: HashTree.fromBytes(hashes), hasDeletions, keys, sketch });
     }
     return { origin, trees };
   });
@@ -75,17 +77,20 @@ export async function removeTreesFile(fileSystem: FileSystem): Promise<void> {
   for (const name of [treesFileName, temporaryName]) if (await fileSystem.exists(name)) await fileSystem.remove(name);
 }
 
-/** Returns a function that reads the next record. Each read also fetches the length of the following record. */
+/** Returns a function that reads the next record. Most records are small, so it reads ahead. */
 async function recordsOf(file: StorageFile): Promise<() => Promise<Uint8Array>> {
   const size = await file.size();
   let position = 0;
-  let start = await file.read(0, treesFieldBytes);
-  return async () => {
-    const length = treesRecordBytes(start);
+  let ahead: Uint8Array = new Uint8Array(0);
+  const peek = async (length: number): Promise<Uint8Array> => {
     // A damaged length must not ask for more memory than the file has bytes.
-    const bytes = await file.read(position, Math.min(length + treesFieldBytes, size - position));
-    position += length;
-    start = bytes.subarray(length);
-    return bytes.subarray(0, length);
+    if (ahead.length < length) ahead = await file.read(position, Math.min(length + bufferBytes, size - position));
+    return ahead.subarray(0, length);
+  };
+  return async () => {
+    const record = await peek(treesRecordBytes(await peek(treesFieldBytes)));
+    position += record.length;
+    ahead = ahead.subarray(record.length);
+    return record;
   };
 }

@@ -14,19 +14,34 @@ import {
   queryOf,
 } from '@kv/anti-entropy';
 import { type Stamp, zeroStamp } from '@kv/quorum';
-import { differInCountingDeadlines, type Message, type TreeCompare, type TreeList, versionOfBytes } from '@kv/wire';
+import {
+  differInCountingDeadlines,
+  features,
+  type Message,
+  type Refusal,
+  type TreeCompare,
+  type TreeList,
+  versionOfBytes,
+} from '@kv/wire';
+import type { TreeSketch } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { PlannedKey, Range } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import { kindIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Losses } from '../../replica/ranges/losses.ts';
 import type { Watermarks } from '../../replica/ranges/watermarks.ts';
+import type { RangeTree } from '../../replica/trees/range-tree.ts';
 import type { RangeTrees } from '../../replica/trees/range-trees.ts';
+import { locateDifferences } from './locate-differences.ts';
 import type { RecordCopy } from './record-copy.ts';
 
+export type ExchangeQuestion = TreeCompare | TreeList | TreeSketch;
+
 export interface ExchangeParts extends Uses<'counters' | 'self'> {
+  readonly handshake: Handshake;
   readonly peers: PeerRequests;
   readonly records: RecordCopy;
   readonly strategies: { readonly isNewer: typeof isNewerVersion };
@@ -37,6 +52,10 @@ export interface ExchangeParts extends Uses<'counters' | 'self'> {
 
 /** The limit of concurrent repairs. It is low, because repair must not slow clients down. */
 const repairsAtOnce = 8;
+/** Writes may cause new differences while the located ones are repaired. After so many tries the keys are listed. */
+const maxLocatings = 3;
+
+export const splitSince: Refusal = refusal('EPOCH_TOO_OLD', 'the range has split since the comparison began');
 
 /** An undefined version means that the owner has no record. */
 export function isNewerVersion(ours: Uint8Array | undefined, theirs: Uint8Array | undefined): boolean {
@@ -48,6 +67,7 @@ export function isNewerVersion(ours: Uint8Array | undefined, theirs: Uint8Array 
  * @param ask sends a request to the other member
  * @param take receives the differences, and the purge watermark that the other member reported first, which may have
  *   risen since
+ * @param locate finds some differences without listing the range. The comparison begins again after them
  * @throws StorageError if the local keys that it must list are damaged
  */
 export async function compareRange(
@@ -55,12 +75,14 @@ export async function compareRange(
   range: Range,
   ask: (message: TreeCompare | TreeList) => Promise<Message>,
   take: (differences: readonly Difference[], theirWatermark: Stamp) => Promise<void>,
+  locate?: () => Promise<readonly Difference[]>,
 ): Promise<boolean> {
   const { partition } = range;
-  const rangeTree = trees.of(range);
+  const rangeTree = trees.peek(range);
   if (rangeTree?.complete !== true) return false;
   const { tree } = rangeTree;
-  const exchange = new Exchange(tree);
+  let exchange = new Exchange(tree);
+  let locatings = 0;
   let theirWatermark = zeroStamp;
   for (let effects = exchange.start(); ; ) {
     for (const effect of effects) if (effect.type === 'different') await take(effect.differences, theirWatermark);
@@ -68,10 +90,16 @@ export async function compareRange(
     if (next?.type !== 'request') return next?.type === 'done' && next.outcome !== 'refused';
     let { request } = next;
     if (request.type === 'list') {
+      const mayLocate = locate !== undefined && request.after === undefined && locatings++ < maxLocatings;
+      const located = mayLocate ? await locate() : [];
+      if (located.length > 0) {
+        await take(located, theirWatermark);
+        exchange = new Exchange(tree);
+        effects = exchange.start();
+        continue;
+      }
       request = exchange.withOwnPage(request, await trees.list(range, queryOf(request, tree)));
     }
-    // After a split the range's number names other keys.
-    if (trees.of(range) !== rangeTree) return false;
     const { watermark } = watermarks.of(range);
     const answer = await ask(
       request.type === 'list'
@@ -93,8 +121,8 @@ export async function compareRange(
  * @throws StorageError if the local keys that it must list are damaged
  */
 export async function repairWith(parts: ExchangeParts, range: Range, peer: string): Promise<boolean> {
-  const { counters, peers, records, self, strategies, topology, trees, watermarks } = parts;
-  const tree = trees.of(range);
+  const { counters, handshake, peers, records, self, strategies, topology, trees, watermarks } = parts;
+  const { partitions } = topology().state;
   let isRepaired = true;
   const recordKeyOf = (key: Uint8Array): PlannedKey => ({ ...range, key, epoch: topology().epoch });
   const send = (key: Uint8Array): Promise<boolean> => {
@@ -121,12 +149,17 @@ export async function repairWith(parts: ExchangeParts, range: Range, peer: strin
     };
     await Promise.all(Array.from({ length: repairsAtOnce }, repairWorker));
   };
-  const ask = async (message: TreeCompare | TreeList): Promise<Message> => {
-    const answer = await peers.call({ to: peer, keyspaceId: range.keyspaceId, message });
-    if (answer.type === 'tree-compare-reply' && trees.of(range) === tree) watermarks.raise(range, answer.watermark);
+  // After a split the range's number names other keys.
+  const hasSplit = (): boolean => topology().state.partitions !== partitions;
+  const ask = async (message: ExchangeQuestion): Promise<Message> => {
+    const answer = hasSplit() ? splitSince : await peers.call({ to: peer, keyspaceId: range.keyspaceId, message });
+    if (hasSplit()) return splitSince;
+    if (answer.type === 'tree-compare-reply') watermarks.raise(range, answer.watermark);
     return answer;
   };
-  return (await compareRange(parts, range, ask, repairAll)) && isRepaired && trees.of(range) === tree;
+  const locate = (): Promise<Difference[]> =>
+    handshake.knowsFeature(peer, features.release4, false) ? locateDifferences(trees, range, ask) : Promise.resolve([]);
+  return (await compareRange(parts, range, ask, repairAll, locate)) && isRepaired && !hasSplit();
 }
 
 export interface AnswerParts extends Uses<'hlc'> {
@@ -137,9 +170,11 @@ export interface AnswerParts extends Uses<'hlc'> {
 }
 
 /** Answers another owner that compares its tree with this member's. @throws StorageError when the keys cannot be read */
-export async function answerTree(parts: AnswerParts, range: Range, message: TreeCompare | TreeList): Promise<Message> {
-  const rangeTree = parts.trees.of(range);
+export async function answerTree(parts: AnswerParts, range: Range, message: ExchangeQuestion): Promise<Message> {
+  const rangeTree = parts.trees.peek(range);
   if (rangeTree?.complete !== true) return refusal('NOT_READY', 'this member has not counted all that it stores');
+  if (message.type === 'tree-sketch')
+    return { type: 'tree-sketch-reply', sketch: (parts.trees.of(range) as RangeTree).sketch };
   try {
     if (message.type === 'tree-compare') return compared(parts, range, message, rangeTree.tree);
     return await listed(parts, range, message, rangeTree.tree);

@@ -1,7 +1,8 @@
 import { setImmediate } from 'node:timers/promises';
 import { decodeFrame, encodeFrame } from '@kv/wire';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { defaultOptions } from '../../base/options.ts';
+import { Membership } from '../../cluster/membership/membership.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 
@@ -173,14 +174,32 @@ describe('anti-entropy', () => {
     for (const other of [a, b]) cluster.cut(other, c);
     await a.node!.close();
     await cluster.elapse(12_000);
+    b.intercept = (frame, from) => {
+      if (decodeFrame(frame).message.type !== 'tree-summary') b.node!.receive(from, frame);
+    };
     (await cluster.open(a)).start();
     expect(a.node!.status().caughtUp).toBe(false);
     await cluster.elapse(500);
     expect(a.node!.status()).toMatchObject({ ready: true, caughtUp: false });
+    b.intercept = undefined;
     await cluster.elapse(8000);
     expect(a.node!.status()).toMatchObject({ caughtUp: true, repairDebt: { peer: c.id } });
     cluster.heal();
     await cluster.elapse(100);
+    expect(a.node!.status().caughtUp).toBe(true);
+  });
+
+  it('has not caught up while an owner that it was not compared with is only suspect', async () => {
+    const [a, , c] = (await start()) as [TestMember, TestMember, TestMember];
+    await cluster.elapse(1000);
+    await cluster.stop(a);
+    const stateOf = vi.spyOn(Membership.prototype, 'stateOf');
+    stateOf.mockImplementation((member) => (member === c.id ? 'suspect' : 'alive'));
+    await cluster.restart(a);
+    await cluster.elapse(2000);
+    expect(a.node!.status()).toMatchObject({ ready: true, caughtUp: false, repairDebt: { peer: c.id } });
+    stateOf.mockRestore();
+    await cluster.elapse(1000);
     expect(a.node!.status().caughtUp).toBe(true);
   });
 

@@ -1,27 +1,28 @@
 /**
  * Schedules anti-entropy (Dynamo §4.7). It compares each range of this member with every other owner, continuously and
- * at low priority, so that keys converge even if no client reads them.
+ * at low priority, so that keys converge even if no client reads them. Surveys confirm the equal ranges together, and
+ * exchanges repair the others one by one.
  */
-import { RepairSchedule, type RequestedExchanges } from '@kv/anti-entropy';
+import type { RequestedExchanges } from '@kv/anti-entropy';
 import type { BatchOperation } from '@kv/lsm-storage/core';
 import { systemKey } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
-import { nameOfRange, numberOfRange, type Range, rangeNamed, rangeNumbered } from '../../base/range.ts';
+import { numberOfRange, type Range, rangeNumbered } from '../../base/range.ts';
 import { decodeWholeNumber, encodeWholeNumber } from '../../base/whole-number.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
-import { isVacant } from '../../cluster/topology/places.ts';
-import { ownersIn, rangesIn } from '../../cluster/topology/ranges.ts';
-import type { Topology } from '../../cluster/topology/topology.ts';
-import type { RangeOwnership } from '../../replica/ranges/range-ownership.ts';
+import { ownersIn } from '../../cluster/topology/ranges.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { TransferThrottle } from '../throttle/transfer-throttle.ts';
 import { type ExchangeParts, repairWith } from './exchange-driver.ts';
+import { RepairPlan, type Survey } from './repair-plan.ts';
+import { rangesWith, survey, type SurveyParts } from './survey.ts';
 
 interface RepairerParts
   extends ExchangeParts,
+    SurveyParts,
     Uses<'clock' | 'corrected' | 'engine' | 'failures' | 'options' | 'random' | 'ready'> {
   readonly throttle: TransferThrottle;
   readonly membership: Membership;
-  readonly ownership: RangeOwnership;
 }
 
 /** The range and owner whose last comparison is the oldest. */
@@ -36,7 +37,10 @@ export interface RepairDebt extends Range {
 /** The interval at which unreadable parts of a range are read again. */
 const rereadMs = 60_000;
 
-/** The interval at which the repair debt is computed for storing. That scans all pairs of range and owner. */
+/** The interval at which the hash trees are counted towards the memory budget. */
+const weighEveryMs = 5000;
+
+/** The interval at which the repair debt is computed for storing. */
 const noteEveryMs = 5000;
 const confirmedKey = systemKey('confirmed-time');
 /** The confirmed time is stored again once it has moved this far. So a restart may overstate the debt by this much. */
@@ -51,11 +55,20 @@ const aloneMs = 60_000;
 /** While this member serves requests, it builds hash trees for at most this long in each tick. */
 const busyBuildMs = 20;
 
+/** Surveys wait at most this long for the hash trees after a start. Each range without a tree would become a single. */
+const firstBuildMs = 5000;
+/** Higher: a member with many far peers catches up sooner. Lower: less work at once. */
+const surveysAtOnce = 8;
+
 export class Repairer {
   readonly #parts: RepairerParts;
-  readonly #schedule: RepairSchedule;
+  readonly #plan: RepairPlan;
+  /** The epoch that the plan is for. */
+  #followed: PlacedTopology;
+  #surveys = 0;
   #rereadAt = 0;
   #noteAt = 0;
+  #weighAt = 0;
   /** In monotonic milliseconds. Undefined before `start`. */
   #startedAt: number | undefined;
   #caughtUp = false;
@@ -70,41 +83,52 @@ export class Repairer {
     const stored = parts.engine.getSync(confirmedKey);
     this.#parts = parts;
     this.#confirmedMs = stored && decodeWholeNumber(stored);
-    this.#schedule = new RepairSchedule(parts.random, { intervalMs: parts.options.repairIntervalMs });
+    this.#plan = new RepairPlan(parts.random, parts.options.repairIntervalMs);
+    this.#followed = parts.topology();
   }
 
   start(): void {
     const { topology, clock } = this.#parts;
     const startedAt = clock.monotonicMs();
-    this.follow(topology(), rangesIn(topology()).map(numberOfRange));
+    this.follow(topology(), new Set());
     this.#startedAt = startedAt;
   }
 
-  /** Updates the schedule. @param changed the numbers of the ranges whose owners may have changed */
-  follow(topology: Topology, changed: Iterable<number>): void {
-    const { self, clock, corrected } = this.#parts;
+  /** Updates the plan. @param changed the numbers of the ranges whose owners may have changed */
+  follow(topology: PlacedTopology, changed: ReadonlySet<number>): void {
+    const { clock, corrected, sharedRanges } = this.#parts;
     const now = clock.monotonicMs();
     const wallMs = corrected.wallMs();
+    // The debt survives a restart. A peer that arrives while this member runs starts without debt.
     const debtMs = this.#startedAt === undefined ? Math.max(0, wallMs - (this.#confirmedMs ?? wallMs)) : 0;
-    // The debt survives a restart. A range that arrives while this member runs starts without debt.
-    for (const range of Array.from(changed, rangeNumbered)) {
-      const owners = ownersIn(topology, range);
-      // The member that fills a vacant place copies the whole range. Until then the other owners owe it nothing.
-      const others = owners.filter((owner) => owner !== self && !isVacant(owner));
-      const peers = owners.includes(self) ? others : [];
-      this.#schedule.setPeers(nameOfRange(range), peers, now, now - debtMs);
-    }
+    const isRenumbered = topology.state.partitions !== this.#followed.state.partitions;
+    const mustRequestAgain = isRenumbered && this.#plan.requested(() => true).size > 0;
+    this.#followed = topology;
+    if (isRenumbered) this.#plan.forgetRanges(now);
+    this.#plan.setPeers(sharedRanges.peersIn(topology), now, now - debtMs);
+    this.#plan.retain((number, peer) => !changed.has(number) || this.#isShared(rangeNumbered(number), peer));
+    if (mustRequestAgain) this.request();
+  }
+
+  #isShared(range: Range, peer: string): boolean {
+    const owners = ownersIn(this.#followed, range);
+    return owners.includes(this.#parts.self) && owners.includes(peer);
   }
 
   tick(): void {
-    const { clock, trees } = this.#parts;
+    const { clock, engine, trees } = this.#parts;
     const now = clock.monotonicMs();
+    if (now >= this.#weighAt) {
+      this.#weighAt = now + weighEveryMs;
+      engine.setMemoryAside(trees.bytes);
+    }
     if (now >= this.#rereadAt) {
       this.#rereadAt = now + rereadMs;
       trees.retryUnreadable();
     }
     if (!this.#isBuilding) void this.#buildTrees(now + busyBuildMs);
-    this.#begin();
+    if (!trees.hasUnbuilt || now >= (this.#startedAt ?? 0) + firstBuildMs) this.#beginSurveys();
+    this.#beginExchange();
     this.#noteConfirmed();
   }
 
@@ -119,21 +143,33 @@ export class Repairer {
 
   /** Records that the owner lacks writes of the range. Marked comparisons run before all others. */
   mark(range: Range, peer: string): void {
-    this.#schedule.mark({ range: nameOfRange(range), peer });
+    if (this.#isShared(range, peer)) this.#plan.mark(numberOfRange(range), peer);
   }
 
-  /** Compares these ranges with all their other owners, one comparison right after the other. */
-  request(isMeant: (range: Range) => boolean): void {
-    this.#schedule.request((name) => isMeant(rangeNamed(name)));
+  /** Compares the ranges of a keyspace, or of all, with their other owners, one comparison right after the other. */
+  request(keyspaceId?: number): void {
+    const numbersWith = (peer: string): number[] => Array.from(this.#rangesWith(peer, keyspaceId), numberOfRange);
+    this.#plan.request(numbersWith, this.#parts.clock.monotonicMs());
   }
 
-  requested(isMeant: (range: Range) => boolean): RequestedExchanges {
-    return this.#schedule.requested((name) => isMeant(rangeNamed(name)));
+  requested(keyspaceId?: number): RequestedExchanges {
+    let pairings = 0;
+    for (const peer of this.#plan.peers) pairings += [...this.#rangesWith(peer, keyspaceId)].length;
+    const isMeant = (number: number): boolean =>
+      keyspaceId === undefined || rangeNumbered(number).keyspaceId === keyspaceId;
+    return { pairings, leftByPeer: this.#plan.requested(isMeant) };
   }
 
   debt(): RepairDebt | undefined {
-    const debt = this.#schedule.debt(this.#parts.clock.monotonicMs());
-    return debt && { ...rangeNamed(debt.range), peer: debt.peer, ageMs: debt.ageMs };
+    const debt = this.#plan.debt(this.#parts.clock.monotonicMs());
+    if (debt === undefined) return undefined;
+    const [range] = debt.range === undefined ? this.#rangesWith(debt.peer) : [rangeNumbered(debt.range)];
+    return range && { ...range, peer: debt.peer, ageMs: debt.ageMs };
+  }
+
+  #rangesWith(peer: string, keyspaceId?: number): Iterable<Range> {
+    const keyspaces = this.#followed.state.keyspaces.filter(({ id }) => id === (keyspaceId ?? id));
+    return rangesWith(this.#parts, peer, this.#followed, keyspaces);
   }
 
   /**
@@ -142,9 +178,12 @@ export class Repairer {
   get caughtUp(): boolean {
     const now = this.#parts.clock.monotonicMs();
     const runsForMs = now - (this.#startedAt ?? 0);
-    const ofAlive = this.#schedule.debt(now, this.#isAlive);
+    // Near owners can be confirmed while a far one is still unheard or suspect.
+    const mayBeAlive = (peer: string): boolean =>
+      this.#isAlive(peer) || (runsForMs < aloneMs && this.#parts.membership.stateOf(peer) !== 'down');
+    const ofAlive = this.#plan.debt(now, mayBeAlive);
     // A member that starts before its network works hears no other member at first, and still lacks the writes that it missed.
-    const debt = ofAlive ?? (runsForMs < aloneMs ? this.#schedule.debt(now) : undefined);
+    const debt = ofAlive ?? (runsForMs < aloneMs ? this.#plan.debt(now) : undefined);
     this.#caughtUp ||= debt === undefined || debt.ageMs <= runsForMs;
     return this.#caughtUp;
   }
@@ -168,21 +207,42 @@ export class Repairer {
     return [{ type: 'put', key: confirmedKey, value: encodeWholeNumber(this.#confirmedMs) }];
   }
 
-  #begin(): void {
+  #beginSurveys(): void {
     const { clock, ready } = this.#parts;
-    const pairing = ready() ? this.#schedule.begin(clock.monotonicMs(), this.#isAlive) : undefined;
-    if (pairing === undefined) return;
-    const range = rangeNamed(pairing.range);
-    if (!this.isCounted(range)) return this.#schedule.finished(pairing, false, clock.monotonicMs());
-    this.compare(range, pairing.peer, (confirmed) => {
-      this.#schedule.finished(pairing, confirmed, clock.monotonicMs());
-      this.#begin();
+    while (ready() && this.#surveys < surveysAtOnce) {
+      const begun = this.#plan.beginSurvey(clock.monotonicMs(), this.#isAlive);
+      if (begun === undefined) return;
+      void this.#survey(begun);
+    }
+  }
+
+  async #survey(begun: Survey): Promise<void> {
+    const { clock, counters } = this.#parts;
+    this.#surveys += 1;
+    const result = await survey(this.#parts, begun.peer);
+    this.#surveys -= 1;
+    if (result === undefined) counters.exchangesFailed += 1;
+    // Ranges may have moved away meanwhile.
+    const singles = [...(result?.singles ?? [])].filter((number) => this.#isShared(rangeNumbered(number), begun.peer));
+    this.#plan.surveyed(begun, result && { ...result, singles: new Set(singles) }, clock.monotonicMs());
+    this.#beginSurveys();
+  }
+
+  #beginExchange(): void {
+    const { clock, ready } = this.#parts;
+    const single = ready() ? this.#plan.beginExchange(clock.monotonicMs(), this.#isAlive) : undefined;
+    if (single === undefined) return;
+    const range = rangeNumbered(single.range);
+    if (!this.isCounted(range)) return this.#plan.exchanged(false, clock.monotonicMs());
+    this.compare(range, single.peer, (confirmed) => {
+      this.#plan.exchanged(confirmed, clock.monotonicMs());
+      this.#beginExchange();
     });
   }
 
   /** True once the range's hash tree is built. Until then the range cannot be compared. */
   isCounted(range: Range): boolean {
-    return this.#parts.trees.of(range)?.complete === true;
+    return this.#parts.trees.peek(range)?.complete === true;
   }
 
   /**

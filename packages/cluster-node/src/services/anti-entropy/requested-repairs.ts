@@ -2,7 +2,6 @@
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
-import type { Range } from '../../base/range.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Repairer } from './repairer.ts';
 
@@ -35,14 +34,14 @@ export class RequestedRepairs {
 
   /** @param keyspace default: all @throws RequestError NOT_READY, UNKNOWN_KEYSPACE */
   request(keyspace?: string): RepairProgress {
-    this.#parts.repairer.request(this.#rangesOf(keyspace));
+    this.#parts.repairer.request(this.#idOf(keyspace));
     return this.progress(keyspace);
   }
 
   /** @throws RequestError NOT_READY, UNKNOWN_KEYSPACE */
   progress(keyspace?: string): RepairProgress {
     const { counters, identity, repairer, stateOf, topology } = this.#parts;
-    const { pairings, leftByPeer } = repairer.requested(this.#rangesOf(keyspace));
+    const { pairings, leftByPeer } = repairer.requested(this.#idOf(keyspace));
     const silent = [...leftByPeer].filter(([peer]) => stateOf(peer) !== 'alive');
     return {
       generation: identity.generation,
@@ -53,12 +52,12 @@ export class RequestedRepairs {
     };
   }
 
-  #rangesOf(name: string | undefined): (range: Range) => boolean {
+  #idOf(name: string | undefined): number | undefined {
     const { ready, topology } = this.#parts;
     if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
-    if (name === undefined) return () => true;
+    if (name === undefined) return undefined;
     const keyspace = topology().keyspace(name);
-    if (keyspace !== undefined) return ({ keyspaceId }) => keyspaceId === keyspace.id;
+    if (keyspace !== undefined) return keyspace.id;
     throw new RequestError('UNKNOWN_KEYSPACE', `there is no keyspace ${JSON.stringify(name)}`);
   }
 }

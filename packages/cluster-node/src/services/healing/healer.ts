@@ -202,7 +202,7 @@ export class Healer implements Service {
       // given up or dropped is not lost.
       const kept = records
         .flatMap(({ range: whole, keys }) => partsOf(whole).map((range) => ({ range, keys })))
-        .filter(({ range }) => trees.of(range) !== undefined);
+        .filter(({ range }) => trees.peek(range) !== undefined);
       await Promise.all([...rebuilds, losses.add(kept, [])]);
     }
     // Ranges that lost nothing may still begin or end in a damaged block.

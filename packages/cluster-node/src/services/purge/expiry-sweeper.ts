@@ -66,11 +66,13 @@ export class ExpirySweeper implements Service {
 
   async #pass(): Promise<void> {
     const { expiries, options, ready, topology, trees } = this.#parts;
-    expiries.retain((range) => trees.of(range) !== undefined);
+    expiries.retain((range) => trees.peek(range) !== undefined);
     // A range that gets no more writes may still have deadlines from before this member started.
     const isWhole = this.#passAt >= this.#wholePassAt + maxWaitIntervals * options.purgeIntervalMs;
     if (isWhole) this.#wholePassAt = this.#passAt;
     for (const range of isWhole ? rangesIn(topology(), ({ mode }) => mode === 'strong') : expiries.ranges) {
+      const seen = trees.peek(range);
+      if (seen?.complete === true && seen.tree.entries === 0 && !expiries.has(range)) continue;
       const tree = ready() && this.#leads(range) ? trees.of(range) : undefined;
       if (tree === undefined || (this.#swept.has(tree) && !this.#isWorthSweeping(range, tree))) continue;
       expiries.forget(range);

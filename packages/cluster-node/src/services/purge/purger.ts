@@ -186,7 +186,7 @@ export class Purger {
     // Other owners may have removed this record already. Then the hash trees differ, and every comparison reads keys.
     if (earliestMs <= watermarks.of(range).watermark.ms) return true;
     if (upToMs - earliestMs >= maxWaitIntervals * options.purgeIntervalMs) return true;
-    const entries = trees.of(range)?.tree.entries ?? 0;
+    const entries = trees.peek(range)?.tree.entries ?? 0;
     return entries <= sweptAtOnce + readsPerDueRecord * deletions.countDueBy(range, upToMs);
   }
 

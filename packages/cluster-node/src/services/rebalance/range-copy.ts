@@ -291,7 +291,7 @@ export class RangeCopy {
     const entries = page.filter(({ meta }) => meta.length > 0);
     const bucket = this.#partitioning.inBucket(range);
     const operations = entries.map((entry) => operationOf(records.storageKey(bucket, entry.key), entry, records));
-    const tree = trees.of(range);
+    const tree = entries.length === 0 ? undefined : trees.of(range);
     const notes = entries.map(({ key }) => tree?.writing(key, undefined) ?? false);
     try {
       await engine.batch(operations);

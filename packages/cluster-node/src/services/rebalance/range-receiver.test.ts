@@ -99,7 +99,7 @@ it('the hash tree of a range is built once, however often the sender cannot comp
     failed();
   };
   const receiver = receiverFrom('a', ask, {
-    trees: { of: () => tree, rebuild, buildRange: () => false },
+    trees: { of: () => tree, peek: () => tree, rebuild, buildRange: () => false },
     repairer: { isCounted: () => true },
     watermarks: { of: () => ({ watermark: zeroStamp }) },
   });

@@ -46,7 +46,7 @@ export class Rebalancer {
   follow(topology: PlacedTopology): void {
     const { self, trees, deletions, losses, store, strategies } = this.#parts;
     this.#moveLeader.follow(topology);
-    const hasCopy = (range: Range): boolean => trees.of(range) !== undefined;
+    const hasCopy = (range: Range): boolean => trees.peek(range) !== undefined;
     deletions.retain(hasCopy);
     losses.follow(topology, hasCopy);
     const wanted = new Set<number>();

@@ -6,9 +6,8 @@ import { features, type TopologyState } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import { maxPartitions } from '../../base/range.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
-import { maxMoves } from '../../cluster/topology/move-checks.ts';
 import { countSharing } from '../../cluster/topology/places.ts';
-import { RingTopology } from '../../cluster/topology/ring-topology.ts';
+import { maxRangesOfMember, roomForRanges } from '../../cluster/topology/range-limit.ts';
 
 /**
  * @param partitions the number after the split
@@ -27,7 +26,7 @@ export function withSplit(state: TopologyState, partitions: number): TopologySta
   }
   const most = mostPartitions(state);
   if (partitions > most) {
-    const why = `a member would hold more than ${maxMoves.repair} ranges, and could not be replaced`;
+    const why = `a member would hold more than ${maxRangesOfMember} ranges, and could not be replaced`;
     throw new RequestError(
       'INVALID_PARTITIONS',
       `with more than ${most} partitions ${why}: add members or drop keyspaces first`,
@@ -51,11 +50,8 @@ export function withSplit(state: TopologyState, partitions: number): TopologySta
 
 /** The most partitions with which all ranges of any one member can move at once, as they must if it dies. */
 export function mostPartitions(state: TopologyState): number {
-  const { keyspaces, members, partitions } = state;
-  const topology = new RingTopology(state);
-  const held = members.map(({ id }) => keyspaces.reduce((sum, each) => sum + topology.shareOf(id, each).copies, 0));
-  const times = Math.floor(Math.log2(maxMoves.repair / Math.max(1, ...held)));
-  return Math.min(maxPartitions, partitions * 2 ** Math.max(0, times));
+  const times = Math.floor(Math.log2(roomForRanges(state)));
+  return Math.min(maxPartitions, state.partitions * 2 ** Math.max(0, times));
 }
 
 /**

@@ -70,7 +70,7 @@ export class Splitter implements Service {
       .map((_, partition) => ({ partition, keyspaceId: keyspace.id }))
       .filter(({ partition }) => current.owners(keyspace, partition).includes(self));
     // Only counted ranges tell which part of a bucket is large.
-    if (own.length < minRanges || own.some((range) => trees.of(range)?.complete === false)) return 0;
+    if (own.length < minRanges || own.some((range) => trees.peek(range)?.complete === false)) return 0;
     const sizes: number[] = [];
     for (const range of own.filter((_, index) => index % Math.ceil(own.length / sampledRanges) === 0)) {
       sizes.push(await rangeBytes(this.#parts, keyspace, range));

@@ -312,3 +312,16 @@ describe('block cache against least recently used', () => {
     expect(hits.s3fifo).toBeGreaterThan(1.05 * hits.lru);
   });
 });
+
+it('shrinks by the memory that is set aside, at most by half, and grows again', () => {
+  const cache = new BlockCache(room(100));
+  const blocks = cache.space<number>();
+  let next = 0;
+  const sizes = [0, 20, 1000, 0].map((aside) => {
+    cache.setAside(room(aside));
+    const atOnce = cache.bytes;
+    for (const end = next + 200; next < end; next += 1) blocks.put(next, next, 1);
+    return [atOnce, cache.bytes].map((bytes) => bytes / room(1));
+  });
+  expect(sizes.flat()).toEqual([0, 100, 80, 80, 50, 50, 50, 100]);
+});

@@ -29,8 +29,16 @@ export class BlockCache {
 
   /** The cache never exceeds `capacityBytes`, counting {@link SLOT_BYTES} for each item. 0 disables it. */
   constructor(capacityBytes: number) {
-    this.memory = new BlockMemory(Math.min(capacityBytes / 16, MAX_SPARE_BYTES), () => capacityBytes - this.bytes);
+    this.memory = new BlockMemory(
+      Math.min(capacityBytes / 16, MAX_SPARE_BYTES),
+      () => this.#policy.capacity - this.bytes,
+    );
     this.#policy = new S3Fifo(capacityBytes);
+  }
+
+  /** See {@link S3Fifo.setAside}. */
+  setAside(bytes: number): void {
+    this.#policy.setAside(bytes);
   }
 
   /** Creates a space. All spaces share the capacity. `dropped` is called for each item that leaves. */

@@ -28,7 +28,8 @@ const REMEMBERED_SHARE = 0.55;
 const HITS_TO_STAY = 2;
 
 export class S3Fifo {
-  readonly capacity: number;
+  #capacity: number;
+  readonly #fullCapacity: number;
   readonly #smallShare: number;
   readonly #small: SlotQueue = new SlotQueue();
   readonly #main: SlotQueue = new SlotQueue();
@@ -44,9 +45,21 @@ export class S3Fifo {
 
   /** `capacity` is in bytes. */
   constructor(capacity: number) {
-    this.capacity = capacity;
+    this.#capacity = this.#fullCapacity = capacity;
     this.#smallShare = Math.floor(capacity / PARTS);
     this.#ghosts = new GhostQueue(capacity * REMEMBERED_SHARE);
+  }
+
+  get capacity(): number {
+    return this.#capacity;
+  }
+
+  /** Lowers the original capacity by this many bytes, but at most by half, and evicts what no longer fits. */
+  setAside(bytes: number): void {
+    const capacity = this.#fullCapacity - Math.min(bytes, Math.floor(this.#fullCapacity / 2));
+    if (capacity > this.#capacity) this.#isFull = false;
+    this.#capacity = capacity;
+    while (this.bytes > capacity) this.#evict();
   }
 
   /** The size of the cached items. Never above the capacity. */

@@ -1,0 +1,16 @@
+/** A cluster may have only so many ranges that those which move after a member's death fit into a topology. */
+import type { TopologyState } from '@kv/wire';
+import { RingTopology } from './ring-topology.ts';
+
+/** The most ranges that a topology can list as moving. */
+export const maxRanges = 65_536;
+/** The most ranges of one member in a cluster with more ranges. A removal also moves ranges of others, and half of the list may be in use. */
+export const maxRangesOfMember: number = maxRanges / 4;
+
+/** Returns the factor by which the number of ranges may grow. It is below 1 if there are too many already. */
+export function roomForRanges(state: TopologyState): number {
+  const { keyspaces, members, partitions } = state;
+  const topology = new RingTopology(state);
+  const held = members.map(({ id }) => keyspaces.reduce((sum, each) => sum + topology.shareOf(id, each).copies, 0));
+  return Math.max(maxRanges / (partitions * keyspaces.length), maxRangesOfMember / Math.max(1, ...held));
+}

@@ -1,0 +1,49 @@
+import { hashKey } from '@kv/anti-entropy';
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { KeySketch } from './key-sketch.ts';
+
+const [older, newer] = [Uint8Array.of(1), Uint8Array.of(2)];
+const key = fc.uint8Array({ minLength: 1, maxLength: 256, size: 'max' });
+const rowOf = (bytes: Uint8Array): number => hashKey(bytes).high >>> 28;
+
+function sketchOf(keys: readonly Uint8Array[]): KeySketch {
+  const sketch = new KeySketch();
+  for (const each of keys) sketch.replace(each, undefined, older);
+  return sketch;
+}
+
+it('names the keys that are newer, missing or added, if each has a row of its own', () => {
+  const changed = fc.uniqueArray(fc.tuple(key, fc.constantFrom('newer', 'missing', 'added')), {
+    selector: ([each]) => rowOf(each),
+  });
+  fc.assert(
+    fc.property(fc.array(fc.uint8Array({ minLength: 1, maxLength: 300, size: 'max' })), changed, (same, changes) => {
+      const both = [...same, ...changes.flatMap(([each, how]) => (how === 'added' ? [] : [each]))];
+      const [ours, theirs] = [sketchOf(both), sketchOf(both.toReversed())];
+      for (const [each, how] of changes) {
+        theirs.replace(each, how === 'added' ? undefined : older, how === 'missing' ? undefined : newer);
+      }
+      const expected = changes.map(([each]) => each).sort((a, b) => rowOf(a) - rowOf(b));
+      expect(ours.differingKeys(KeySketch.fromBytes(theirs.toBytes()))).toEqual(expected);
+    }),
+    { seed: 1 },
+  );
+});
+
+it('names nothing if many keys differ, or if the key is too long', () => {
+  const many = Array.from({ length: 1000 }, (_, n) => new TextEncoder().encode(`user/${n}`));
+  expect(sketchOf(many).differingKeys(new KeySketch())).toEqual([]);
+  expect(sketchOf([new Uint8Array(257)]).differingKeys(new KeySketch())).toEqual([]);
+});
+
+it('takes memory only for the rows in use', () => {
+  const keys = Array.from({ length: 1000 }, (_, n) => new TextEncoder().encode(String(n).padStart(20)));
+  expect([0, 1, 1000].map((count) => sketchOf(keys.slice(0, count)).bytes)).toEqual([0, 48, 768]);
+});
+
+it('is empty if it is read from bytes of a wrong length', () => {
+  const whole = sketchOf([Uint8Array.of(7)]).toBytes();
+  const wrong = [new Uint8Array(0), whole.slice(0, -1), Uint8Array.of(0, 0, ...whole.slice(2))];
+  expect(wrong.map((bytes) => KeySketch.fromBytes(bytes).bytes)).toEqual([0, 0, 0]);
+});

@@ -1,0 +1,76 @@
+import { beforeEach, expect, it } from 'vitest';
+import { RepairPlan, type Survey, type SurveyResult } from './repair-plan.ts';
+
+const intervalMs = 60_000;
+const all = (): boolean => true;
+const found = (...singles: number[]): SurveyResult => ({ singles: new Set(singles), wasAsked: true, isEarly: false });
+let plan: RepairPlan;
+
+beforeEach(() => {
+  plan = new RepairPlan({ next: () => 0 }, intervalMs);
+  plan.setPeers(new Set(['b']), 0, -5000);
+});
+
+const begin = (now: number): Survey => plan.beginSurvey(now, all) as Survey;
+
+it('confirms equal ranges as of the start of the survey', () => {
+  plan.surveyed(begin(100), found(), 400);
+  expect(plan.debt(1000)).toEqual({ peer: 'b', ageMs: 900 });
+  expect([plan.beginExchange(1000, all), plan.beginSurvey(intervalMs, all)]).toEqual([undefined, undefined]);
+});
+
+it('keeps the debt of a range that differs until its exchange is confirmed', () => {
+  plan.surveyed(begin(0), found(7), 0);
+  expect(plan.beginExchange(0, all)).toEqual({ range: 7, peer: 'b' });
+  plan.exchanged(false, 0);
+  plan.surveyed(begin(intervalMs), found(7), intervalMs);
+  expect(plan.debt(intervalMs)).toEqual({ range: 7, peer: 'b', ageMs: intervalMs + 5000 });
+  plan.beginExchange(intervalMs, all);
+  plan.exchanged(true, intervalMs);
+  expect(plan.debt(intervalMs)?.ageMs).toBe(0);
+});
+
+it.each([
+  ['failed', undefined],
+  ['was early', { ...found(7), isEarly: true }],
+])('repeats a survey that %s, ever more slowly', (_, result) => {
+  const times: number[] = [];
+  for (let now = 0; now < 130_000; now += 1000) {
+    const survey = plan.beginSurvey(now, all);
+    if (survey === undefined) continue;
+    times.push(now / 1000);
+    plan.surveyed(survey, result, now);
+  }
+  expect(times).toEqual([0, 1, 3, 7, 15, 31, 63, 123]);
+  expect(plan.debt(130_000)?.ageMs).toBe(135_000);
+});
+
+it('lets only a survey that begins after a request fulfil it', () => {
+  const before = begin(0);
+  plan.request(() => [7, 8], 10);
+  plan.surveyed(before, found(), 20);
+  expect([...plan.requested(all)]).toEqual([['b', 2]]);
+  plan.surveyed(begin(20), found(8), 30);
+  expect([...plan.requested(all)]).toEqual([['b', 1]]);
+});
+
+it('keeps the debt when ranges get other numbers, and ignores what began before', () => {
+  plan.surveyed(begin(0), found(7), 0);
+  plan.beginExchange(0, all);
+  const outdated = begin(intervalMs);
+  plan.forgetRanges(intervalMs);
+  plan.surveyed(outdated, found(), intervalMs);
+  expect(plan.debt(intervalMs)).toEqual({ peer: 'b', ageMs: intervalMs + 5000 });
+  plan.surveyed(begin(intervalMs), found(7), intervalMs);
+  plan.exchanged(true, intervalMs);
+  expect(plan.debt(intervalMs)).toEqual({ range: 7, peer: 'b', ageMs: intervalMs + 5000 });
+});
+
+it('forgets the debt of a range and of a peer that are no longer shared', () => {
+  plan.surveyed(begin(0), found(7), 0);
+  plan.retain(() => false);
+  expect(plan.debt(0)).toEqual({ peer: 'b', ageMs: 0 });
+  plan.mark(8, 'b');
+  plan.setPeers(new Set(), 0, 0);
+  expect(plan.debt(0)).toBeUndefined();
+});

@@ -1,0 +1,192 @@
+/**
+ * Plans the comparisons of this member, and knows up to when each range is confirmed with each other owner.
+ *
+ * A survey compares all ranges that this member shares with one peer. One time for each peer then stands for all ranges that were equal,
+ * so these take no memory. Every other range is a single: it has its own time and its own exchanges, until a survey finds it equal.
+ *
+ * Ranges are given by their numbers, and times in monotonic milliseconds.
+ */
+import { type Pairing, type Random, RepairSchedule } from '@kv/anti-entropy';
+
+/** A survey in progress. */
+export interface Survey {
+  readonly peer: string;
+  readonly startedAt: number;
+  /** The ranges that were marked since it began. It may have seen them before they differed. */
+  readonly marked: Set<number>;
+}
+
+export interface SurveyResult {
+  /** The shared ranges that were not found equal. */
+  readonly singles: ReadonlySet<number>;
+  /** False if the peer was not asked, so that most singles are equal after all. */
+  readonly wasAsked: boolean;
+  /** True if another survey may soon find more ranges equal. */
+  readonly isEarly: boolean;
+}
+
+interface Peer {
+  /** The peer and this member have each other's writes up to this time, in all shared ranges except the singles. */
+  confirmedAt: number;
+  readonly singles: Set<number>;
+  surveyAt: number;
+  survey: Survey | undefined;
+  /** Consecutive surveys that failed or were early. */
+  retries: number;
+}
+
+/** The oldest confirmation. Without a range it holds for all ranges of the peer that are no singles. */
+interface Debt {
+  readonly peer: string;
+  readonly range?: number;
+  readonly ageMs: number;
+}
+
+/** Milliseconds until a survey that failed or was early is repeated. It doubles each time. */
+const retryMs = 1000;
+/** The exchanges of ranges that differ are spread over this share of the interval, and surveys come up to as much earlier. */
+const spread = 0.25;
+
+export class RepairPlan {
+  readonly #random: Random;
+  readonly #intervalMs: number;
+  readonly #peers = new Map<string, Peer>();
+  readonly #singles: RepairSchedule;
+  #exchange: Pairing | undefined;
+
+  constructor(random: Random, intervalMs: number) {
+    this.#random = random;
+    this.#intervalMs = intervalMs;
+    this.#singles = new RepairSchedule(random, { intervalMs });
+  }
+
+  /** Known peers keep their state. A new one counts as confirmed at `confirmedAt`, and is surveyed at once if that is in the past. */
+  setPeers(peers: ReadonlySet<string>, now: number, confirmedAt: number): void {
+    for (const [id, peer] of this.#peers) {
+      if (peers.has(id)) continue;
+      for (const range of peer.singles) this.#remove(range, id, peer);
+      this.#peers.delete(id);
+    }
+    for (const id of peers) {
+      if (this.#peers.has(id)) continue;
+      const surveyAt = confirmedAt < now ? now : now + this.#random.next() * this.#intervalMs;
+      this.#peers.set(id, { confirmedAt, singles: new Set(), surveyAt, survey: undefined, retries: 0 });
+    }
+  }
+
+  /** Forgets the singles that are no longer shared with their peer. */
+  retain(isShared: (range: number, peer: string) => boolean): void {
+    for (const [id, peer] of this.#peers) {
+      for (const range of peer.singles) if (!isShared(range, id)) this.#remove(range, id, peer);
+    }
+  }
+
+  /** Call it when the numbers of ranges change their meaning. Each peer keeps its debt, and is surveyed at once. Requests are lost. */
+  forgetRanges(now: number): void {
+    for (const [id, peer] of this.#peers) {
+      for (const range of peer.singles) {
+        peer.confirmedAt = Math.min(peer.confirmedAt, this.#singles.confirmedUpTo(String(range), [id]) ?? Infinity);
+        this.#remove(range, id, peer);
+      }
+      peer.survey = undefined;
+      peer.surveyAt = now;
+    }
+  }
+
+  /** Records that a shared range differs. Its exchange goes before all others. */
+  mark(range: number, id: string): void {
+    const peer = this.#peers.get(id);
+    if (peer === undefined) return;
+    this.#add(range, id, peer, Number.NEGATIVE_INFINITY);
+    peer.survey?.marked.add(range);
+    this.#singles.mark({ range: String(range), peer: id });
+  }
+
+  /** Marks these shared ranges of each peer. {@link requested} counts each until a comparison that begins after this call confirms it. */
+  request(rangesWith: (peer: string) => readonly number[], now: number): void {
+    const requested = new Set<number>();
+    for (const [id, peer] of this.#peers) {
+      for (const range of rangesWith(id)) {
+        this.mark(range, id);
+        requested.add(range);
+      }
+      peer.surveyAt = now;
+    }
+    this.#singles.request((name) => requested.has(Number(name)));
+  }
+
+  /** Counts, for each peer, the requested comparisons that are left. */
+  requested(isMeant: (range: number) => boolean): ReadonlyMap<string, number> {
+    return this.#singles.requested((name) => isMeant(Number(name))).leftByPeer;
+  }
+
+  get peers(): Iterable<string> {
+    return this.#peers.keys();
+  }
+
+  /** Begins the most overdue survey of a reachable peer. The caller must call {@link surveyed} for it. */
+  beginSurvey(now: number, isReachable: (peer: string) => boolean): Survey | undefined {
+    let due: [string, Peer] | undefined;
+    for (const [id, peer] of this.#peers) {
+      const isDue = peer.survey === undefined && peer.surveyAt <= now;
+      if (isDue && peer.surveyAt < (due?.[1].surveyAt ?? Infinity) && isReachable(id)) due = [id, peer];
+    }
+    if (due === undefined) return undefined;
+    const [id, peer] = due;
+    peer.surveyAt = now + this.#intervalMs * (1 - spread * this.#random.next());
+    peer.survey = { peer: id, startedAt: now, marked: new Set() };
+    return peer.survey;
+  }
+
+  /** @param result undefined if the survey failed */
+  surveyed(survey: Survey, result: SurveyResult | undefined, now: number): void {
+    const id = survey.peer;
+    const peer = this.#peers.get(id);
+    if (peer?.survey !== survey) return;
+    peer.survey = undefined;
+    if (result?.isEarly === false) peer.retries = 0;
+    else peer.surveyAt = Math.min(peer.surveyAt, now + retryMs * 2 ** peer.retries++);
+    if (result === undefined) return;
+    const running = this.#exchange?.peer === id ? Number(this.#exchange.range) : undefined;
+    for (const range of peer.singles) {
+      if (!result.singles.has(range) && !survey.marked.has(range) && range !== running) this.#remove(range, id, peer);
+    }
+    const withinMs = this.#intervalMs * (result.wasAsked ? spread : 1);
+    for (const range of result.singles) this.#add(range, id, peer, now + this.#random.next() * withinMs);
+    peer.confirmedAt = survey.startedAt;
+  }
+
+  /** Begins the most overdue exchange of a single, unless one is in progress. The caller must call {@link exchanged} for it. */
+  beginExchange(now: number, isReachable: (peer: string) => boolean): { range: number; peer: string } | undefined {
+    if (this.#exchange !== undefined) return undefined;
+    this.#exchange = this.#singles.begin(now, isReachable);
+    return this.#exchange && { range: Number(this.#exchange.range), peer: this.#exchange.peer };
+  }
+
+  exchanged(confirmed: boolean, now: number): void {
+    if (this.#exchange !== undefined) this.#singles.finished(this.#exchange, confirmed, now);
+    this.#exchange = undefined;
+  }
+
+  /** Returns undefined if no peer is meant. */
+  debt(now: number, isMeant: (peer: string) => boolean = () => true): Debt | undefined {
+    const single = this.#singles.debt(now, isMeant);
+    let oldest: Debt | undefined = single && { ...single, range: Number(single.range) };
+    for (const [peer, { confirmedAt }] of this.#peers) {
+      const ageMs = Math.max(0, now - confirmedAt);
+      if (ageMs > (oldest?.ageMs ?? -1) && isMeant(peer)) oldest = { peer, ageMs };
+    }
+    return oldest;
+  }
+
+  /** A new single inherits the time that stood for it until now. */
+  #add(range: number, id: string, { singles, confirmedAt }: Peer, dueAt: number): void {
+    singles.add(range);
+    this.#singles.add({ range: String(range), peer: id }, dueAt, confirmedAt);
+  }
+
+  #remove(range: number, id: string, { singles }: Peer): void {
+    singles.delete(range);
+    this.#singles.remove({ range: String(range), peer: id });
+  }
+}

@@ -1,0 +1,98 @@
+import { setImmediate } from 'node:timers/promises';
+import { StorageEngine } from '@kv/lsm-storage/core';
+import { features, type Message } from '@kv/wire';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { Losses } from '../../replica/ranges/losses.ts';
+import { Watermarks } from '../../replica/ranges/watermarks.ts';
+import { TestCluster } from '../../testing/test-cluster.ts';
+import type { TestMember } from '../../testing/test-member.ts';
+
+const partitions = 8;
+const keyspaces = Array.from({ length: 20 }, (_, n) => ({ name: `space-${n}`, replicas: 2 }));
+const options = { repairIntervalMs: 2000, hintBytesPerOwner: 0 };
+let cluster: TestCluster;
+let a: TestMember;
+let b: TestMember;
+
+beforeEach(async () => {
+  cluster = await TestCluster.start({ turn: () => setImmediate(), members: 2, partitions, keyspaces, options });
+  [a, b] = cluster.members as [TestMember, TestMember];
+  await cluster.elapse(3000);
+});
+
+afterEach(async () => {
+  vi.restoreAllMocks();
+  await cluster.close();
+});
+
+/** The requests of anti-entropy in the next two intervals, each kind once. Those about one range name its partition. */
+async function requests(): Promise<string[]> {
+  const sent = new Set<string>();
+  cluster.tap((message: Message) => {
+    if (!message.type.startsWith('tree-') || message.type.endsWith('-reply')) return;
+    sent.add('partition' in message ? `${message.type} ${message.partition}` : message.type);
+  });
+  await cluster.elapse(2 * options.repairIntervalMs);
+  return [...sent].sort();
+}
+
+it('equal owners exchange one digest, and have no debt', async () => {
+  await cluster.put(a, 'key', 'value', { keyspace: 'space-3', w: 2 });
+  expect(await requests()).toEqual(['tree-summary']);
+  expect(a.node!.repairDebt!.ageMs).toBeLessThan(2500);
+});
+
+it('only the range that differs gets an exchange', async () => {
+  await cluster.stop(b);
+  await cluster.put(a, 'key', 'value', { keyspace: 'space-3', w: 1 });
+  await cluster.restart(b);
+  const partition = a.node!.topology.partitionOf(new TextEncoder().encode('key'));
+  expect(await requests()).toEqual([
+    `tree-compare ${partition}`,
+    `tree-list ${partition}`,
+    'tree-roots',
+    'tree-summary',
+  ]);
+  expect(b.node!.status().caughtUp).toBe(true);
+  await cluster.stop(a);
+  expect(await cluster.get(b, 'key', { keyspace: 'space-3', r: 1 })).toMatchObject({ outcome: 'found' });
+});
+
+it('a range with lost keys is not confirmed by its root', async () => {
+  const lost = [{ gte: Uint8Array.of(0), lt: Uint8Array.of(1) }];
+  vi.spyOn(Losses.prototype, 'of').mockImplementation(({ partition }) => (partition === 5 ? lost : []));
+  expect(await requests()).toEqual(['tree-compare 5', 'tree-roots', 'tree-summary']);
+});
+
+it('a higher watermark reaches the other owner although the roots are equal', async () => {
+  const read = vi.spyOn(Watermarks.prototype, 'of');
+  await cluster.elapse(options.repairIntervalMs);
+  const [one, other] = new Set(read.mock.contexts as Watermarks[]);
+  const [range, watermark] = [
+    { partition: 5, keyspaceId: 2 },
+    { ms: 2 ** 32, counter: 0 },
+  ];
+  one!.raise(range, watermark);
+  await cluster.elapse(2 * options.repairIntervalMs);
+  expect(other!.of(range).watermark).toEqual(watermark);
+});
+
+it('owners of an earlier release are compared range by range', async () => {
+  for (const [own, other] of [
+    [a, b],
+    [b, a],
+  ] as const) {
+    const hello = other.node!.hello('node');
+    own.node!.checkHello({ ...hello, features: hello.features - features.release4 });
+  }
+  expect(await requests()).toEqual(Array.from({ length: partitions }, (_, partition) => `tree-compare ${partition}`));
+});
+
+it('only ranges with keys have trees, and these count towards the memory budget', async () => {
+  const setAside = vi.spyOn(StorageEngine.prototype, 'setMemoryAside');
+  await cluster.elapse(5500);
+  expect(setAside).toHaveBeenLastCalledWith(0);
+  await cluster.put(a, 'key', 'value', { keyspace: 'space-3', w: 2 });
+  await cluster.elapse(5500);
+  expect(setAside).toHaveBeenLastCalledWith(1064);
+});
