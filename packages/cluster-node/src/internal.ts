@@ -6,3 +6,4 @@ export { RingTopology } from './cluster/topology/ring-topology.ts';
 export type { ClientCall } from './node/clients/client-call.ts';
 export { clientRequest } from './node/clients/client-requests.ts';
 export type { CollectedHistory } from './services/activity/history-reports.ts';
+export { tagOf } from './services/watch/brief-places.ts';

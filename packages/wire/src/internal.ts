@@ -29,3 +29,5 @@ export { lockContentType } from './messages/lock.ts';
 export { hasBounds, type SumBounds } from './messages/bounds.ts';
 export { maxBulkKeys } from './messages/intent.ts';
 export { decodeRangeKey, encodeRangeKey, leftoverRecords, rangeKeysOf, type SplitRange } from './records/range-key.ts';
+export type { BriefPlaces, SharedPosition, TaggedPlace } from './messages/changes-cursor.ts';
+export { type EpochMark, journalTimesRecord } from './records/journal-records.ts';

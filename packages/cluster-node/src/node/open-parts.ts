@@ -101,7 +101,7 @@ export async function openParts<Member>(
     const identity = await raiseGeneration(fileSystem, engine, expected, previous);
     if (restored) await Promise.all([forgetOthers(engine), forgetGenerations(engine)]);
     const topology = await loadTopology(engine, origin);
-    if (restored && topology.journals !== undefined) await forgetJournalIds(engine, topology.journals);
+    if (restored) await forgetJournalIds(engine, topology.journals ?? []);
     checkSame('cluster', clusterId, topology.clusterId);
     if (!topology.members.some(({ id }) => id === nodeId)) throw hasLeft(nodeId, topology);
     const dotActor = await readDotActor(engine, nodeId, ports.clock.wallMs());

@@ -26,6 +26,8 @@ export interface KeyspaceOptions {
   readonly changesKeptMs?: number;
   /** The watcher of a prefix leaves after this time, and comes back when the tombstones are purged. Absent: it stays. */
   readonly watcherLeavesMs?: number;
+  /** True if every second key has the same hash tag, which the watcher of a prefix follows. */
+  readonly hasTag?: boolean;
   readonly keys: number;
   /** Each operation picks one of these. Empty for a strong keyspace. */
   readonly quorums: readonly QuorumChoice[];
@@ -65,6 +67,12 @@ export function configOf({
 }
 
 /** Returns the keyspace's keys, which are unique in a run. */
-export function keysOf({ name, keys }: KeyspaceOptions): string[] {
-  return Array.from({ length: keys }, (_, index) => `${name}-${index}`);
+export function keysOf(keyspace: KeyspaceOptions): string[] {
+  const plain = `${keyspace.name}-`;
+  const prefixes = [taggedPrefixOf(keyspace) ?? plain, plain];
+  return Array.from({ length: keyspace.keys }, (_, index) => `${prefixes[index % 2]}${index}`);
+}
+
+export function taggedPrefixOf({ name, hasTag }: KeyspaceOptions): string | undefined {
+  return hasTag === true ? `${name}-{tag}` : undefined;
 }

@@ -1,8 +1,10 @@
 /** Bugs that show only to watchers. */
-import type { GetResult } from '@kv/cluster-node';
+import type { GetResult, Strategies } from '@kv/cluster-node';
 import { decodeChangesCursor, encodeChangesCursor, nameOfBytes } from '@kv/wire';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 import { type CreateWatches, withParts } from '../watches/watch-parts.ts';
+
+type CreateJournals = NonNullable<Strategies['journals']>;
 
 function withoutListing(cursor: Uint8Array): Uint8Array {
   const { listing: _, ...following } = decodeChangesCursor(cursor);
@@ -94,7 +96,7 @@ export const skipsTrimmedEntries: PlantedBug = {
       ask: ((request) => {
         const { message } = request;
         if (message.type !== 'journal-read') return peers.ask(request);
-        const { after: _, ...toEnd } = message;
+        const { after: _, afterEpoch: __, ...toEnd } = message;
         const again = { ...request, message: toEnd as typeof message };
         peers.ask({
           ...request,
@@ -105,26 +107,33 @@ export const skipsTrimmedEntries: PlantedBug = {
   })),
 };
 
+const withoutFormerMembers = withParts(({ topology }) => ({
+  topology() {
+    const real = topology();
+    const { elastic } = real.state;
+    const state = elastic === undefined ? real.state : { ...real.state, elastic: { ...elastic, former: [] } };
+    // A cursor that names an unknown member causes a reset too, so former members must seem known.
+    const member = (id: string): ReturnType<typeof real.member> =>
+      real.member(id) ?? (elastic?.former.includes(id) === true ? state.members[0] : undefined);
+    return new Proxy(real, {
+      get(target, name) {
+        if (name === 'member') return member;
+        const field: unknown = name === 'state' ? state : Reflect.get(target, name);
+        return typeof field === 'function' ? (field.bind(target) as unknown) : field;
+      },
+    });
+  },
+}));
+
+/** The member does not wait for its watchers either, or few of them would miss anything. */
 export const forgetsDepartures: PlantedBug = {
   name: 'forgets-departures',
   wrong: 'does not tell a watcher that a member has left with its journal',
-  strategies: withParts(({ topology }) => ({
-    topology() {
-      const real = topology();
-      const { elastic } = real.state;
-      const state = elastic === undefined ? real.state : { ...real.state, elastic: { ...elastic, former: [] } };
-      // A cursor that names an unknown member causes a reset too, so former members must seem known.
-      const member = (id: string): ReturnType<typeof real.member> =>
-        real.member(id) ?? (elastic?.former.includes(id) === true ? state.members[0] : undefined);
-      return new Proxy(real, {
-        get(target, name) {
-          if (name === 'member') return member;
-          const field: unknown = name === 'state' ? state : Reflect.get(target, name);
-          return typeof field === 'function' ? (field.bind(target) as unknown) : field;
-        },
-      });
-    },
-  })),
+  strategies: (defaults) => ({
+    ...withoutFormerMembers(defaults),
+    journals: (parts) =>
+      Object.defineProperty((defaults.journals as CreateJournals)(parts), 'areAwaited', { value: false }),
+  }),
 };
 
 /** The entry follows its record by a write of its own, so a crash or a read in between misses it. */

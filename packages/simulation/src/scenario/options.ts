@@ -65,12 +65,16 @@ export function toleratesLoss({ keyspaces }: ScenarioOptions): boolean {
   return keyspaces.every((keyspace) => kindOf(keyspace).toleratesLoss(keyspace));
 }
 
-/** Lets the keyspaces keep their changes. A short time makes watchers that are away find their entries trimmed. */
-export function watched(options: ScenarioOptions, random: SeededRandom): ScenarioOptions {
+/**
+ * Lets the keyspaces keep their changes. A short time makes watchers that are away find their entries trimmed.
+ * @param mayHaveTag true lets the watcher follow a hash tag. It then sees half of the keys, which slows the search for a planted bug
+ */
+export function watched(options: ScenarioOptions, random: SeededRandom, mayHaveTag: boolean): ScenarioOptions {
   const keyspaces = options.keyspaces.map((each) => ({
     ...each,
     changesKeptMs: random.pick([2000, 10_000, 86_400_000]),
     ...(random.fork(`leaves/${each.name}`).chance(0.2) && { watcherLeavesMs: options.workload.durationMs / 2 }),
+    ...(mayHaveTag && options.keyspaces.length === 1 && random.fork('tag').chance(0.3) && { hasTag: true }),
   }));
   // In a budget of a few requests, the keys of a watcher would leave no room for a single read.
   return { ...options, keyspaces, cluster: { ...options.cluster, requestBytes: ampleBytes } };

@@ -94,11 +94,11 @@ export class Simulation {
     // Watchers would only slow the search for another planted bug down.
     const mayWatch = bug === undefined || bug.within === 'watch' || bug.within === 'strong-watch';
     const isWatched = mayWatch && random.fork('watched').chance(scenarios[scenario].watched ?? 0);
-    const witness = isWatched ? new WatchWitness() : undefined;
+    const witness = isWatched ? new WatchWitness(random.fork('shared-positions').chance(0.5)) : undefined;
     const hasRareUses = (bug === undefined || bug.within === 'mixed') && scenarios[scenario].hasRareUses === true;
     const usual = drawOptions(random.fork('options'), scenario);
     const plain = hasRareUses ? withAbsentSince(usual, random.fork('absent-since')) : usual;
-    const drawn = isWatched ? watched(plain, random.fork('changes')) : plain;
+    const drawn = isWatched ? watched(plain, random.fork('changes'), bug === undefined) : plain;
     const focus = hasFocus ? drawFocus(random.fork('focus')) : undefined;
     const options = faults ? withFocus(drawn, focus) : calmed(drawn);
     const clocks = () => [...this.#cluster.allNodes.values()].map(({ machine }) => machine.wallClock);

@@ -1,9 +1,10 @@
 /**
- * Stands between the watches of each node and the rest of the node. It checks that watchers share their reads, and it can make one member
- * silent for watches only. Such a member goes on voting, so each of its writes is like the last one of an owner that then dies.
+ * Stands between the watches of each node and the rest of the node. It checks that watchers share their reads, notes the ends of the
+ * journals, and can make one member silent for watches only. Such a member goes on voting, so each of its writes is like the last one of an
+ * owner that then dies.
  */
 import type { Strategies } from '@kv/cluster-node';
-import { nameOfBytes } from '@kv/wire';
+import { type JournalPosition, type Message, nameOfBytes } from '@kv/wire';
 import type { Replacements } from '../cluster/simulated-node.ts';
 import type { Violation } from '../history/history.ts';
 import { textOf } from '../history/fingerprint.ts';
@@ -13,6 +14,16 @@ export class WatchWitness {
   readonly violations: Violation[] = [];
   /** The id of the member whose signals and journal reach nobody. */
   silent: string | undefined;
+  /** The number of requests for the end of a journal so far. */
+  asks = 0;
+  readonly #exactMembers: number | undefined;
+  /** By keyspace id and member: the end that the latest answered request has found, with the number of that request. */
+  readonly #ends = new Map<number, Map<string, { readonly ask: number; readonly end: JournalPosition }>>();
+
+  /** @param sharesPositions true makes cursors as in a large cluster, with one position for most members */
+  constructor(sharesPositions: boolean) {
+    this.#exactMembers = sharesPositions ? 0 : undefined;
+  }
 
   /** Returns the replacements with this witness beneath them. */
   beneath(replacements: Replacements): Replacements {
@@ -21,10 +32,17 @@ export class WatchWitness {
       const witnessed = withParts((parts) => ({
         coordinator: { get: this.#get(parts, running) },
         peers: { ask: this.#ask(parts) },
+        exactMembers: this.#exactMembers,
       }))(defaults);
       return replacements.strategies?.(witnessed) ?? witnessed;
     };
     return { ...replacements, strategies };
+  }
+
+  /** Returns the ends of the journals, by member, that were asked for after {@link asks} had this value. */
+  endsSince(keyspaceId: number, asks: number): Map<string, JournalPosition> {
+    const known = [...(this.#ends.get(keyspaceId) ?? [])];
+    return new Map(known.flatMap(([member, { ask, end }]) => (ask > asks ? [[member, end]] : [])));
   }
 
   /** @param running the keys that this node is reading for watchers */
@@ -53,6 +71,21 @@ export class WatchWitness {
   }
 
   #ask({ peers }: WatchesParts): WatchesParts['peers']['ask'] {
-    return (request) => (request.to === this.silent ? request.failed('unreachable', 'LINK_LOST') : peers.ask(request));
+    return (request) => {
+      const { keyspaceId, to } = request;
+      const message: Message = request.message;
+      if (to === this.silent) return request.failed('unreachable', 'LINK_LOST');
+      if (message.type !== 'journal-read' || message.after !== undefined) return peers.ask(request);
+      const ask = (this.asks += 1);
+      const ends = this.#ends.get(keyspaceId) ?? new Map<string, { ask: number; end: JournalPosition }>();
+      this.#ends.set(keyspaceId, ends);
+      const answered: typeof request.answered = (answer) => {
+        const reply: Message = answer;
+        const end = reply.type === 'journal-reply' ? reply.through : undefined;
+        if (end !== undefined && ask > (ends.get(to)?.ask ?? 0)) ends.set(to, { ask, end });
+        request.answered(answer);
+      };
+      peers.ask({ ...request, answered });
+    };
   }
 }

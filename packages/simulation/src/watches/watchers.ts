@@ -3,13 +3,14 @@
  * ordinary workload, and write nothing.
  */
 import { majority } from '@kv/quorum';
-import { type ChangesCursor, decodeChangesCursor, Subscription, type WatchReply } from '@kv/wire';
+import { decodeChangesCursor, Subscription, type WatchReply } from '@kv/wire';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { KeyspaceHistory, Violation } from '../history/history.ts';
-import { keysOf, type KeyspaceOptions } from '../options/keyspace-options.ts';
+import { keysOf, type KeyspaceOptions, taggedPrefixOf } from '../options/keyspace-options.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
 import { checkWatch } from './check-watch.ts';
+import { hasPassed, type JournalEnds } from './passed-ends.ts';
 import { PollClient } from './poll-client.ts';
 import { stateStep, type WatchRecord } from './watch-record.ts';
 import type { WatchWitness } from './watch-witness.ts';
@@ -25,12 +26,13 @@ export interface WatchersDependencies {
 /** The ends of all journals at some moment. A cursor that has passed them has passed all earlier writes. */
 interface Audit {
   readonly since: number;
-  readonly ends: ChangesCursor;
+  readonly ends: JournalEnds;
   /** True if it lacks the ends of a minority. It then proves nothing about writes that began before the watcher's listing ended. */
   readonly isPartial: boolean;
 }
 
 const waitMs = 1000;
+const start = { type: 'changes', watcher: 0, received: 0, expired: [], waitMs } as const;
 /** The time after the faults within which all watchers must have caught up. */
 const catchUpMs = 15_000;
 
@@ -51,7 +53,7 @@ export class Watchers {
     if (hasSilentMember) witness.silent = random.fork('silent').pick(this.#members);
     for (const keyspace of this.#keyspaces) {
       this.#watchKeys(...this.#watcher(`key-watcher-${keyspace.id}`, keyspace, ''));
-      const prefix = this.#dependencies.random.fork(keyspace.name).pick(['', '', `${keyspace.name}-1`]);
+      const prefix = taggedPrefixOf(keyspace) ?? random.fork(keyspace.name).pick(['', '', `${keyspace.name}-1`]);
       void this.#followPrefix(...this.#watcher(`prefix-watcher-${keyspace.id}`, keyspace, prefix), prefix, keyspace);
     }
   }
@@ -119,14 +121,7 @@ export class Watchers {
   ): Promise<void> {
     const { world, random } = client.config;
     const leavesAt = world.now + (keyspace.watcherLeavesMs ?? Infinity);
-    const first = {
-      type: 'changes',
-      prefix: new TextEncoder().encode(prefix),
-      watcher: 0,
-      received: 0,
-      expired: [],
-      waitMs,
-    } as const;
+    const first = { ...start, prefix: new TextEncoder().encode(prefix) };
     let next: Partial<{ cursor: Uint8Array; watcher: number; received: number }> = {};
     let audit: Audit | undefined;
     let syncedAt = 0;
@@ -143,11 +138,7 @@ export class Watchers {
         steps.push({ type: 'reset', at: world.now });
       }
       if (audit === undefined || random.chance(0.05)) {
-        const [since, members] = [world.now, this.#members];
-        const { cursor } = (await client.ask(first, 'changes-reply')) ?? {};
-        const ends = cursor && decodeChangesCursor(cursor);
-        const missing = members.filter((id) => !ends?.positions.some(({ member }) => member === id)).length;
-        audit = ends && missing <= this.#mayBeMissing ? { since, ends, isPartial: missing > 0 } : undefined;
+        audit = await this.#audit(client, keyspace);
         endAudit(world.now);
       }
       const reply = await client.ask({ ...first, ...next }, 'changes-reply');
@@ -162,6 +153,20 @@ export class Watchers {
       if (isSynced) await client.pause(random.logBetween(10, 2000));
       endAudit(at);
     }
+  }
+
+  /** A watcher of all keys that starts makes its node ask all members for their ends. */
+  async #audit(client: PollClient, { id }: KeyspaceOptions): Promise<Audit | undefined> {
+    const { cluster, witness, world } = this.#dependencies;
+    const [since, members, firstAsk] = [world.now, this.#members, witness.asks];
+    const epoch = Math.max(...Array.from(cluster.nodes.values(), ({ node }) => node?.topology.epoch ?? 0));
+    const { cursor } = (await client.ask({ ...start, prefix: new Uint8Array(0) }, 'changes-reply')) ?? {};
+    const byMember = witness.endsSince(id, firstAsk);
+    const missing = members.filter((member) => !byMember.has(member)).length;
+    if (cursor === undefined || missing > this.#mayBeMissing) return undefined;
+    const { brief, epoch: settled, lastFormer } = decodeChangesCursor(cursor);
+    const ends = { byMember, epoch: Math.max(epoch, brief?.known ?? settled), lastFormer };
+    return { since, ends, isPartial: missing > 0 };
   }
 
   /** How many journals an audit may lack. Each write of a strong keyspace has entries at a majority, as long as no copies move. */
@@ -179,11 +184,4 @@ export class Watchers {
     );
     return [...new Set(known)];
   }
-}
-
-function hasPassed(cursor: ChangesCursor, ends: ChangesCursor): boolean {
-  if (cursor.listing !== undefined || cursor.lastFormer !== ends.lastFormer) return false;
-  return ends.positions.every(({ member, journal, position }) =>
-    cursor.positions.some((own) => own.member === member && own.journal === journal && own.position >= position),
-  );
 }

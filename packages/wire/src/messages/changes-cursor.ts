@@ -5,7 +5,8 @@
 import { shortBytes } from '../layout/byte-strings.ts';
 import { list, optional, struct } from '../layout/composites.ts';
 import { uuid } from '../layout/fields.ts';
-import { u32, u64 } from '../layout/scalars.ts';
+import { decode, encode } from '../layout/layout.ts';
+import { u16, u32, u48, u64, u8 } from '../layout/scalars.ts';
 import { versionedRecord } from '../layout/versioned.ts';
 import type { JournalPosition } from './prefix-watch.ts';
 import { withChecksum, withoutChecksum } from './scan-cursor.ts';
@@ -14,18 +15,52 @@ export interface MemberPosition extends JournalPosition {
   readonly member: string;
 }
 
+/** A place in the journal of the member with this `tag`, a hash of its id. */
+export interface TaggedPlace extends JournalPosition {
+  readonly tag: number;
+  /** If present, the place is where the member's later epochs begin, and the other two fields are 0. */
+  readonly afterEpoch?: number;
+}
+
+/** One position for many members. */
+export interface SharedPosition {
+  readonly position: number;
+  /** It holds for this many members, the first ones in the cursor's `known` epoch. All others are read from their first entry. */
+  readonly members: number;
+  /** The tag of the last of them. */
+  readonly lastTag: number;
+  /** A bit for each of them, the lowest bit first. If it is set, the member has the position `lagging`. */
+  readonly laggards: Uint8Array;
+  readonly lagging: number;
+}
+
+/** The places of a watcher, in a size that does not grow with the cluster. */
+export interface BriefPlaces {
+  /** A checksum of the cluster's id and founding id. */
+  readonly origin: number;
+  /** The epoch whose members the places refer to. */
+  readonly known: number;
+  /** The number of members that have left with unread entries, which the other owners' journals must still make up for. */
+  readonly unread: number;
+  readonly listed: readonly TaggedPlace[];
+  /** For the members that are not listed. If it is absent, they have no entry for the watcher from the epochs up to `known`. */
+  readonly shared?: SharedPosition;
+}
+
 export interface ChangesCursor {
   readonly keyspaceId: number;
   /** The epoch since which the keyspace has journals. */
   readonly since: number;
   /** A checksum of the prefix. */
   readonly filter: number;
-  /** The epoch in which the listing began. */
+  /** The unreported writes are from this epoch or later ones. At first, it is the epoch in which the listing began. */
   readonly epoch: number;
-  /** The member that had left last by that epoch. If another one leaves, its journal is gone. */
+  /** The member that had left last when the cursor was made. If another one leaves, its journal is gone. */
   readonly lastFormer?: string;
   /** A member that is not listed is read from its first entry. */
   readonly positions: readonly MemberPosition[];
+  /** Takes the place of `positions`, which are then empty. */
+  readonly brief?: BriefPlaces;
   /** The cursor of the scan that lists the keys: empty at its start, and absent after its end. */
   readonly listing?: Uint8Array;
 }
@@ -33,7 +68,7 @@ export interface ChangesCursor {
 const record = versionedRecord(
   'a cursor of changes',
   1,
-  struct<ChangesCursor>({
+  struct<Omit<ChangesCursor, 'brief'>>({
     keyspaceId: u32,
     since: u64,
     filter: u32,
@@ -44,11 +79,33 @@ const record = versionedRecord(
   }),
 );
 
+/**
+ * A brief cursor has the keyspace id 0, and these fields in the place of the listing. So a member of release 0.3.0 takes it for that of
+ * another keyspace and answers with a `reset`. It would refuse a new layout, and that would end the watch.
+ */
+const briefFields = struct<Pick<ChangesCursor, 'keyspaceId' | 'listing'> & { readonly brief: BriefPlaces }>({
+  keyspaceId: u32,
+  brief: struct<BriefPlaces>({
+    origin: u32,
+    known: u64,
+    unread: u8,
+    listed: list(struct<TaggedPlace>({ tag: u48, journal: u32, position: u64, afterEpoch: optional(u48) }), 1024),
+    shared: optional(
+      struct<SharedPosition>({ position: u64, members: u16, lastTag: u48, laggards: shortBytes(0, 128), lagging: u64 }),
+    ),
+  }),
+  listing: optional(shortBytes(0, 8192)),
+});
+
 export function encodeChangesCursor(cursor: ChangesCursor): Uint8Array<ArrayBuffer> {
-  return withChecksum(record.encode(cursor));
+  const { brief } = cursor;
+  const fields = brief && { ...cursor, keyspaceId: 0, listing: encode(briefFields, { ...cursor, brief }) };
+  return withChecksum(record.encode(fields ?? cursor));
 }
 
 /** @throws WireError MALFORMED for bytes that are damaged or no such cursor, UNSUPPORTED_VERSION for a later layout */
 export function decodeChangesCursor(bytes: Uint8Array): ChangesCursor {
-  return record.decode(withoutChecksum(bytes));
+  const cursor = record.decode(withoutChecksum(bytes));
+  const { listing, ...outer } = cursor;
+  return cursor.keyspaceId !== 0 || listing === undefined ? cursor : { ...outer, ...decode(briefFields, listing) };
 }

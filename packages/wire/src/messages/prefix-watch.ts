@@ -3,7 +3,7 @@
  * keys. Only for nodes with the feature `watches`.
  */
 import { longBytes, shortBytes } from '../layout/byte-strings.ts';
-import { list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
+import { list, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
 import { maxKeyBytes, meta } from '../layout/fields.ts';
 import type { Layout } from '../layout/layout.ts';
 import { boolean, choice, u16, u32, u48, u64 } from '../layout/scalars.ts';
@@ -60,6 +60,13 @@ export interface JournalRead {
   /** Without it, the reply only names the end of the journal. */
   readonly after?: JournalPosition;
   readonly waitMs: number;
+  /**
+   * True moves the end of the journal up to the present time, even without entries. The positions of all members are then close to each
+   * other. Only for members with the feature `release4`.
+   */
+  readonly advances?: boolean;
+  /** Only after `advances`. The read may skip what the member has logged in the epochs up to this one. */
+  readonly afterEpoch?: number;
 }
 
 export interface JournalEntry extends KeySignal {
@@ -123,7 +130,10 @@ export const changesMessages: MessageLayouts<ChangesMessage> = {
 };
 
 export const journalMessages: MessageLayouts<JournalMessage> = {
-  'journal-read': [146, { since: u64, prefix, after: place, waitMs: u16 }],
+  'journal-read': [
+    146,
+    { since: u64, prefix, after: place, waitMs: u16, advances: trailing(boolean), afterEpoch: trailing(u48) },
+  ],
   'journal-reply': [147, { entries, through: place }],
   'replica-read-many': [148, { want, keys: pollKeys }],
   'replica-read-many-reply': [149, { records }],

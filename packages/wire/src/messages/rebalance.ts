@@ -70,7 +70,7 @@ export interface MovesTold {
   readonly type: 'moves-told';
   /** At most 65,536. */
   readonly reports: readonly MoveReport[];
-  /** Hints that the member still keeps for others. It leaves only when there are none. */
+  /** Hints that the member still keeps for others, and one more while watchers read its journals. It leaves only at 0. */
   readonly hintsLeft: number;
 }
 

@@ -1,6 +1,6 @@
 /** The stored records of a member's journal of one keyspace. A persistent format: see docs/formats/journal.md. */
-import { struct } from '../layout/composites.ts';
-import { u32, u64 } from '../layout/scalars.ts';
+import { list, optional, struct } from '../layout/composites.ts';
+import { u32, u48, u64 } from '../layout/scalars.ts';
 import { type VersionedRecord, versionedRecord } from '../layout/versioned.ts';
 import { type KeySignal, keySignal } from '../messages/watch.ts';
 
@@ -16,6 +16,29 @@ export const journalHeader: VersionedRecord<JournalHeader> = versionedRecord(
   'the header of a journal',
   1,
   struct<JournalHeader>({ id: u32, trimmed: u64 }),
+);
+
+/** What the member logs in this epoch or a later one has positions from this certain time on, in milliseconds since 1970. */
+export interface EpochMark {
+  readonly epoch: number;
+  readonly ms: number;
+}
+
+/** The system record `journal-times`, which holds for all journals of a member. */
+export interface JournalTimesRecord {
+  /** The member may have lost entries from before this certain time. Absent if it has lost some, and does not know the time yet. */
+  readonly wholeFromMs?: number;
+  /** In the order of their epochs. */
+  readonly marks: readonly EpochMark[];
+}
+
+export const journalTimesRecord: VersionedRecord<JournalTimesRecord> = versionedRecord(
+  'the times of the journals',
+  1,
+  struct<JournalTimesRecord>({
+    wholeFromMs: optional(u48),
+    marks: list(struct<EpochMark>({ epoch: u48, ms: u48 }), 1024),
+  }),
 );
 
 /** Says that the member has stored a new record of a key. */

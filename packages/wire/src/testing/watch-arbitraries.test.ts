@@ -24,6 +24,7 @@ const stateDetails = { version, context: bytes(1, 40, maxContextBytes) };
 const prefix = bytes(0, 20, 4096);
 const cursor = bytes(1, 200, 0xffff);
 const place = record({ journal: u32, position: safe });
+const journalRead = { type: fc.constant('journal-read' as const), since: safe, prefix, waitMs: u16 };
 
 export const watchMessages = {
   changes: record(
@@ -39,9 +40,9 @@ export const watchMessages = {
     },
     { cursor, event: fc.constantFrom('reset' as const, 'synced' as const) },
   ),
-  'journal-read': record(
-    { type: fc.constant('journal-read' as const), since: safe, prefix, waitMs: u16 },
-    { after: place },
+  'journal-read': fc.oneof(
+    record(journalRead, { after: place }),
+    record({ ...journalRead, advances: fc.boolean() }, { after: place, afterEpoch: u48 }),
   ),
   'journal-reply': record(
     {

@@ -110,6 +110,10 @@ export class LongPolls<Watched extends Watcher> {
     return this.#polls.size;
   }
 
+  watchers(): Watched[] {
+    return Array.from(this.#polls.values(), ({ watcher }) => watcher);
+  }
+
   /** Ids are random, so that a poll for a watcher of another member or an earlier start finds none. */
   open(origin: PollOrigin, create: (wake: () => void) => Watched): LongPoll<Watched> {
     const { clock, random } = this.#parts;

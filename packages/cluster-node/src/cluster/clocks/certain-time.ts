@@ -23,12 +23,19 @@ export class CertainTime {
   /** The time `ms`, since 1970, was certain at the monotonic time `at`. */
   #known: { readonly ms: number; readonly at: number };
   #written: { readonly ms: number; readonly at: number };
+  #storedMs: number;
 
   constructor(parts: CertainTimeParts) {
     const stored = parts.engine.getSync(certainKey);
     this.#parts = parts;
     this.#known = { ms: stored === undefined ? 0 : decodeWholeNumber(stored), at: parts.clock.monotonicMs() };
     this.#written = this.#known;
+    this.#storedMs = this.#known.ms;
+  }
+
+  /** The latest time that is durable. No later incarnation begins before it. */
+  get storedMs(): number {
+    return this.#storedMs;
   }
 
   /** In milliseconds since 1970; 0 while nothing is known. */
@@ -57,6 +64,7 @@ export class CertainTime {
     if (ms <= this.#written.ms) return;
     this.#written = { ms, at: this.#parts.clock.monotonicMs() };
     await this.#parts.engine.put(certainKey, encodeWholeNumber(ms));
+    this.#storedMs = Math.max(this.#storedMs, ms);
   }
 
   /** See `Service.ownRecords`. */

@@ -37,11 +37,18 @@ describe('a keyspace that is created while servers join or leave', () => {
       .keyspaces[1]?.replicas;
 
   it('is refused if the topology could not list all ranges that may move', () => {
-    const many = { ...first, partitions: 40_000 };
-    expect(create(many)).toBe(1);
-    expect(() => create({ ...many, elastic: emptyElastic })).toThrow(
-      expect.objectContaining({ code: 'TOO_MANY_KEYSPACES' }),
-    );
+    const refusal = expect.objectContaining({ code: 'TOO_MANY_KEYSPACES' }) as Error;
+    const sharedBy = (count: number): TopologyState => ({
+      ...first,
+      partitions: 65_536,
+      members: Array.from({ length: count }, (_, n) => ({ ...member, id: idOf(n), name: `m${n}` })),
+      owners: Array.from({ length: 65_536 }, (_, partition) => partition % count),
+    });
+    expect(create(sharedBy(1))).toBe(1);
+    expect(() => create({ ...sharedBy(1), elastic: emptyElastic })).toThrow(refusal);
+    const large = { ...sharedBy(32), elastic: emptyElastic };
+    expect(create(large)).toBe(3);
+    expect(() => create({ ...large, elastic: { ...emptyElastic, leaving: [0] } })).toThrow(refusal);
   });
 
   it('is refused if the topology could not list its data centres', () => {

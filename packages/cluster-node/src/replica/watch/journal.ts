@@ -2,7 +2,8 @@
  * This member's journal of one keyspace: for each record that it stored, the key and the version, in the order of the commit log. An entry
  * is logged right before its record, so a durable record has a durable entry, and entries become readable in order.
  *
- * Positions rise, and follow the clock so that old entries can be found without reading them.
+ * Positions rise, and follow the clock so that old entries can be found without reading them, and so that one position can stand for
+ * many journals.
  */
 import { CorruptionError, type IteratorOptions, type KeyedEntry, type StorageEngine } from '@kv/lsm-storage/core';
 import {
@@ -22,7 +23,7 @@ import { JournalTail } from './journal-tail.ts';
 import { maxSignalBytes } from './key-signals.ts';
 
 export interface JournalParts extends Uses<'clock' | 'engine' | 'failures' | 'options' | 'random'> {
-  readonly clocks: { certainMs(): number };
+  readonly clocks: { certainMs(): number; readonly certain: { readonly storedMs: number } };
 }
 
 /** A read that has reached the end of the journal, and waits for an entry with its prefix. */
@@ -34,12 +35,12 @@ interface Waiter {
   readonly wake: (skipped: number) => void;
 }
 
-const positionsPerMs = 1024;
+export const positionsPerMs = 1024;
 /** The newest entries are kept in memory for this long after a read. */
 const tailKeptMs = 10_000;
 /** They take at most this much memory, enough for about 8,000 short keys, or a 32nd of a cache that is set to be small. */
 const maxTailBytes = 2 * 1024 * 1024;
-const gap: JournalReply = { type: 'journal-reply', entries: [] };
+export const gap: JournalReply = { type: 'journal-reply', entries: [] };
 
 export class Journal {
   readonly keyspaceId: number;
@@ -50,7 +51,7 @@ export class Journal {
   #trimmed = 0;
   /** The position up to which all entries are durable, or were refused. */
   #head = 0;
-  /** The position of the newest entry. */
+  /** No later entry gets this position or a lower one. */
   #last = 0;
   /** The entries after the head, in order. */
   readonly #pending: JournalEntry[] = [];
@@ -71,6 +72,11 @@ export class Journal {
     this.#id = 1 + Math.floor(parts.random.next() * (2 ** 32 - 1));
   }
 
+  /** All entries up to this position can be read. */
+  get end(): number {
+    return this.#head;
+  }
+
   /**
    * Notes that this member may have stored records before the journal began. A watcher that began without this member's answer then
    * finds a gap, because some of these records may be newer than its listing.
@@ -83,9 +89,11 @@ export class Journal {
   /**
    * Reads synchronously, so call it only while the member starts.
    * @param holdsRecords tells whether the member has records of the keyspace. Called only if no journal is stored
+   * @returns false if the journal is damaged
    */
-  load(holdsRecords: () => boolean): void {
+  load(holdsRecords: () => boolean): boolean {
     const { engine, failures } = this.#parts;
+    let isIntact = true;
     try {
       const header = engine.getSync(encodeJournalKey(this.keyspaceId, 0));
       if (header !== undefined) ({ id: this.#id, trimmed: this.#trimmed } = journalHeader.decode(header));
@@ -99,8 +107,10 @@ export class Journal {
       // The last position is unknown, so no cursor may match this journal.
       this.#id = 1 + ((this.#id + 1) % (2 ** 32 - 1));
       this.#trimmed = this.#nextPosition();
+      isIntact = false;
     }
     this.#head = this.#last;
+    return isIntact;
   }
 
   /** Returns the entry to log with a record. Call {@link written} when the record is durable. */
@@ -122,6 +132,16 @@ export class Journal {
     }
     pending.splice(0, count);
     this.#head = Math.max(this.#head, position);
+  }
+
+  /**
+   * Moves the end up to the stored certain time. No entry can get an earlier position, not even after a restart with the clocks set back.
+   */
+  advance(): void {
+    const [oldest] = this.#pending;
+    const stored = this.#parts.clocks.certain.storedMs * positionsPerMs;
+    this.#head = Math.max(this.#head, Math.min(stored, oldest?.position ?? stored) - 1);
+    this.#last = Math.max(this.#last, this.#head);
   }
 
   /** Forgets an entry whose record was refused. */
@@ -152,6 +172,8 @@ export class Journal {
     const until = clock.monotonicMs() + waitMs;
     await this.store();
     if (after === undefined) return this.#reply([], this.#head);
+    // The reader may have its position from an earlier incarnation that had advanced.
+    if (after.position > this.#head) this.advance();
     if ((after.journal !== 0 && after.journal !== this.#id) || after.position > this.#head) return gap;
     const { cacheBytes = Number.POSITIVE_INFINITY } = options.storage;
     this.#tail ??= new JournalTail(this.#head, Math.min(maxTailBytes, cacheBytes / 32));

@@ -1,12 +1,18 @@
 /** This member's journals, one for each keyspace with `changesKeptMs`. It follows the topology, and serves the reads of coordinators. */
 import { compareKeys } from '@kv/anti-entropy';
-import { type KeyRange as EngineRange, type StorageEngine, StorageError } from '@kv/lsm-storage/core';
+import {
+  type BatchOperation,
+  type KeyRange as EngineRange,
+  type StorageEngine,
+  StorageError,
+} from '@kv/lsm-storage/core';
 import {
   acceptorRange,
   dataRange,
   encodeJournalKey,
   journalRange,
   type JournalRead,
+  type JournalReply,
   type KeyspaceJournal,
 } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
@@ -16,14 +22,25 @@ import type { Handlers, Reply } from '../../cluster/calls/handler.ts';
 import { memberWaitMs } from '../../cluster/calls/long-polls.ts';
 import type { Service } from '../../cluster/service.ts';
 import { journalOf } from '../../cluster/topology/journal-settings.ts';
+import { isLeaving } from '../../cluster/topology/places.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { IncomingRanges } from '../ranges/incoming-ranges.ts';
-import { Journal, type JournalParts } from './journal.ts';
+import { JournalTimes, type JournalTimesParts, lostTimes } from './journal-times.ts';
+import { gap, Journal, type JournalParts } from './journal.ts';
+import { isAboutToLeave } from './journal-keepers.ts';
 
-export interface JournalsParts extends JournalParts, Uses<'ready'> {
+export interface JournalsParts extends JournalParts, JournalTimesParts, Uses<'ready' | 'self' | 'timers'> {
+  readonly clocks: JournalTimesParts['clocks'];
   readonly incomingRanges: Pick<IncomingRanges, 'isTaking'>;
   readonly topology: () => PlacedTopology;
 }
+
+/** A watcher that follows a journal reads it again within this time. */
+const readAgainMs = memberWaitMs + 1000;
+/** A member that has handed over all its copies waits at most this long for watchers to finish its journals. */
+const maxLingerMs = 15_000;
+/** A read that does not wait for entries waits at most this long for the disk to store the time. */
+const maxStoreMs = 200;
 
 export class Journals implements Service {
   readonly handlers: Handlers = {
@@ -37,14 +54,31 @@ export class Journals implements Service {
   readonly #journals = new Map<number, Journal>();
   /** The topology that the journals follow. */
   #followed: PlacedTopology;
+  readonly #times: JournalTimes;
+  /** Until when watchers count as reading. This and the next two are in monotonic milliseconds. */
+  #readUntil = Number.NEGATIVE_INFINITY;
+  /** By keyspace id: until when the end of its journal follows the time. */
+  readonly #advancing = new Map<number, number>();
+  /** Since when this member leaves and holds nothing. */
+  #emptySince: number | undefined;
 
   /** Construct it before the first write. */
   constructor(parts: JournalsParts) {
     this.#parts = parts;
     this.#followed = parts.topology();
+    this.#times = new JournalTimes(parts);
     for (const setting of this.#followed.state.journals ?? []) {
-      this.#open(setting).load(() => this.#holdsRecords(setting.keyspaceId));
+      if (!this.#open(setting).load(() => this.#holdsRecords(setting.keyspaceId))) this.#times.noteLoss();
     }
+    this.#noteEmptiness();
+  }
+
+  /** True while this member must not leave yet, because watchers have not read its journals to their ends. */
+  get areAwaited(): boolean {
+    const { clock, self } = this.#parts;
+    const now = clock.monotonicMs();
+    const mayLinger = now < (this.#emptySince ?? now) + maxLingerMs;
+    return now < this.#readUntil && mayLinger && isLeaving(self, this.#followed.state);
   }
 
   /**
@@ -68,6 +102,8 @@ export class Journals implements Service {
     const { state } = current;
     const before = this.#followed;
     this.#followed = current;
+    this.#noteEmptiness();
+    if (state.journals !== undefined) this.#times.mark(before.epoch + 1, state.journals);
     for (const [keyspaceId, journal] of this.#journals) {
       if (journalOf(state, keyspaceId)?.since === journal.since) continue;
       journal.close();
@@ -81,9 +117,24 @@ export class Journals implements Service {
   }
 
   tick(): void {
-    for (const { keyspaceId, keptMs } of this.#parts.topology().state.journals ?? []) {
-      this.#journals.get(keyspaceId)?.tick(keptMs);
+    const { clock, clocks, topology } = this.#parts;
+    this.#times.tick();
+    if (this.#advancing.size > 0) clocks.certain.persistIfDue();
+    for (const [keyspaceId, until] of this.#advancing) {
+      this.#journals.get(keyspaceId)?.advance();
+      if (until < clock.monotonicMs()) this.#advancing.delete(keyspaceId);
     }
+    for (const { keyspaceId, keptMs } of topology().state.journals ?? []) this.#journals.get(keyspaceId)?.tick(keptMs);
+  }
+
+  ownRecords(): BatchOperation[] {
+    return this.#times.ownRecords();
+  }
+
+  #noteEmptiness(): void {
+    const { clock, self } = this.#parts;
+    const isEmpty = isAboutToLeave(self, this.#followed.state);
+    this.#emptySince = isEmpty ? (this.#emptySince ?? clock.monotonicMs()) : undefined;
   }
 
   #open({ keyspaceId, since }: KeyspaceJournal): Journal {
@@ -101,12 +152,12 @@ export class Journals implements Service {
     return false;
   }
 
-  #serve(keyspaceId: number, { since, after, prefix, waitMs }: JournalRead, reply: Reply): void {
+  #serve(keyspaceId: number, message: JournalRead, reply: Reply): void {
     const { ready } = this.#parts;
     const journal = this.#journals.get(keyspaceId);
     const isThere = (): boolean => ready() && this.#journals.get(keyspaceId) === journal;
-    if (journal?.since !== since || !isThere()) return reply(noJournal);
-    journal.read(after, prefix, Math.min(waitMs, memberWaitMs)).then(
+    if (journal?.since !== message.since || !isThere()) return reply(noJournal);
+    this.#read(journal, message).then(
       (answer) => reply(isThere() ? answer : noJournal),
       (error: unknown) => {
         if (!(error instanceof StorageError)) throw error;
@@ -114,11 +165,38 @@ export class Journals implements Service {
       },
     );
   }
+
+  /** Fails with a StorageError. */
+  async #read(journal: Journal, { after, afterEpoch, advances, prefix, waitMs }: JournalRead): Promise<JournalReply> {
+    const until = this.#parts.clock.monotonicMs() + readAgainMs;
+    const marked = afterEpoch === undefined ? undefined : this.#times.positionAfter(afterEpoch);
+    if (after !== undefined) this.#readUntil = until;
+    // Without the id of the journal, only the time tells whether the reader has followed an earlier one.
+    const byTime = marked ?? (after?.journal === 0 && after.position > 0 ? after.position : undefined);
+    if (byTime !== undefined && !this.#times.isWholeAfter(byTime)) return gap;
+    if (advances === true) {
+      this.#advancing.set(journal.keyspaceId, until);
+      if (waitMs === 0) await this.#storeTime();
+      journal.advance();
+    }
+    const start = marked === undefined ? after : { journal: 0, position: Math.min(marked, journal.end) };
+    return journal.read(start, prefix, Math.min(waitMs, memberWaitMs));
+  }
+
+  #storeTime(): Promise<void> {
+    const { clocks, failures, timers } = this.#parts;
+    return new Promise((done) => {
+      timers.set(maxStoreMs, done);
+      clocks.certainMs();
+      failures.trackWrite(clocks.certain.persist().finally(done));
+    });
+  }
 }
 
 const noJournal = refusal('NOT_READY', 'this member does not keep this journal now');
 
 /** Gives each journal a new id. After a folder is restored, cursors may name positions that it has lost. */
 export async function forgetJournalIds(engine: StorageEngine, journals: readonly KeyspaceJournal[]): Promise<void> {
-  await engine.batch(journals.map(({ keyspaceId }) => ({ type: 'delete', key: encodeJournalKey(keyspaceId, 0) })));
+  const keys = journals.map(({ keyspaceId }) => encodeJournalKey(keyspaceId, 0));
+  await engine.batch([lostTimes(), ...keys.map((key) => ({ type: 'delete', key }) as const)]);
 }

@@ -21,6 +21,7 @@ import { stalledAfterMs } from './stall.ts';
 export interface RebalancerParts extends RangeSenderParts, MoveLeaderParts, RangeReceiverDependencies, Uses<'faults'> {
   readonly deletions: Deletions;
   readonly hints: HintStore;
+  readonly journals: { readonly areAwaited: boolean };
   readonly room: Room;
   readonly strategies: { readonly rangeReceiver: Factory<typeof RangeReceiver> };
 }
@@ -160,12 +161,13 @@ export class Rebalancer {
   };
 
   #report(): void {
-    const { self, clock, peers, leader, hints } = this.#parts;
+    const { self, clock, peers, leader, hints, journals } = this.#parts;
     this.#reportAt = clock.monotonicMs() + reportEveryMs;
     const reports = Array.from(this.#receivers.values(), ({ job, state = 'copying' }): MoveReport => {
       return { ...job.range, since: job.since, done: state === 'copying' ? 'nothing' : state, bytesLeft: 0 };
     });
-    const hintsLeft = hints.ledger.totals().reduce((sum, { count }) => sum + count, 0);
+    // Journals that watchers still read keep a leaving member in the cluster, as its hints do.
+    const hintsLeft = hints.ledger.totals().reduce((sum, { count }) => sum + count, Number(journals.areAwaited));
     const message = { type: 'moves-told', reports, hintsLeft } as const;
     const leaderId = leader();
     if (leaderId === self) this.onProgress(self, message);

@@ -1,4 +1,4 @@
-import { type AnswerTo, features, type Question } from '@kv/wire';
+import { type AnswerTo, features, type JournalRead, type JournalReply, type Question } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
@@ -40,4 +40,18 @@ export function askMember<Asking extends Question & { readonly waitMs: number }>
       },
     });
   });
+}
+
+/** Like {@link askMember}. A member of an earlier release does not advance, and reads from `after` instead of `afterEpoch`. */
+export function askJournal(
+  parts: AskMemberParts,
+  to: string,
+  keyspaceId: number,
+  message: JournalRead & { readonly advances: boolean },
+  onFailure?: (code: string) => void,
+): Promise<JournalReply | undefined> {
+  const { advances, afterEpoch, ...plain } = message;
+  const isPlain =
+    (!advances && afterEpoch === undefined) || !parts.handshake.knowsFeature(to, features.release4, false);
+  return askMember<JournalRead>(parts, to, keyspaceId, isPlain ? plain : message, onFailure);
 }

@@ -1,6 +1,6 @@
 /**
- * Follows the journals of all members for one client, from the positions in its cursor. Each entry is a signal to read its key. A member
- * that is down holds nothing up: the other owners report the same keys.
+ * Follows the members' journals for one client, from the positions in its cursor. Each entry is a signal to read its key. A member that is
+ * down holds nothing up: the other owners report the same keys.
  *
  * The cursor passes an entry only when the client has got the state that answers it. So the feed can be dropped at any time.
  */
@@ -16,15 +16,21 @@ import {
 import { RequestError } from '../../base/errors.ts';
 import { memberWaitMs, type Watcher } from '../../cluster/calls/long-polls.ts';
 import { hasPrefix } from '../../replica/watch/journal.ts';
-import { askAgainMs, askMember, type AskMemberParts } from './ask-member.ts';
+import { askAgainMs, askJournal, type AskMemberParts } from './ask-member.ts';
+import type { Place, Reported } from './brief-places.ts';
+import { cursorOf, type FeedCursorParts, sharesPosition } from './feed-cursor.ts';
+import { type FeedSources, isAtGoal, isFinished, type Source } from './feed-sources.ts';
 import type { QuietFeeds, QuietWait } from './quiet-feeds.ts';
 import { readAgain, StateReader, type StateReaderParts, type WatchContext } from './state-reader.ts';
 
-export type ChangeFeedParts = AskMemberParts & StateReaderParts<KeyState> & { readonly quiet: QuietFeeds };
+export type ChangeFeedParts = AskMemberParts &
+  FeedCursorParts &
+  StateReaderParts<KeyState> & { readonly quiet: QuietFeeds };
 
-/** One member's journal, as far as the feed has fetched it. */
-interface Source {
-  fetched: JournalPosition;
+/** The polling of one source. */
+interface JournalPoll {
+  readonly member: string;
+  readonly source: Source;
   /** `idle`: it may be asked. `resting`: its last poll failed, or there was no memory for its entries. */
   state: 'idle' | 'asked' | 'resting';
   /** Set while it is asked by the poll that quiet feeds share. */
@@ -45,45 +51,70 @@ const feedBytes = 8192;
  * before it reads the keys and asks again. Batches grow meanwhile, and the writes reach the other owners, so that few keys need a get.
  */
 const busy = { msPerEntry: 5, burstMs: 80, pauseMs: 25 } as const;
+/**
+ * A feed whose members share a position holds its first reply back for this long, until all have answered and their keys are read.
+ * Otherwise a client that takes one reply from each feed would get the same position again, and with it the same changes.
+ */
+const firstRoundMs = 500;
 
 export class ChangeFeed implements Watcher {
   readonly prefix: Uint8Array;
-  /** True if a journal has lost entries that the client has not seen. */
-  hasGap = false;
   readonly #parts: ChangeFeedParts;
   readonly #context: WatchContext;
   readonly #reader: StateReader<KeyState>;
-  readonly #sources = new Map<string, Source>();
+  readonly #sources: FeedSources;
+  /** By member. */
+  readonly #polls = new Map<string, JournalPoll>();
+  readonly #reported: Reported;
+  /** Set while the first reply is held back. `until` is in monotonic milliseconds. */
+  #firstRound: { readonly unheard: Set<string>; readonly until: number } | undefined;
   #cursor: ChangesCursor;
-  /** The number of sources that have `shared`. */
+  /** The number of polls that have `shared`. */
   #sharing = 0;
   #isClosed = false;
 
   /** @throws RequestError BUSY */
-  constructor(parts: ChangeFeedParts, context: WatchContext, prefix: Uint8Array, cursor: ChangesCursor) {
+  constructor(
+    parts: ChangeFeedParts,
+    context: WatchContext,
+    prefix: Uint8Array,
+    cursor: ChangesCursor,
+    sources: FeedSources,
+  ) {
     if (!context.memory.keep(feedBytes))
       throw new RequestError('BUSY', 'this node has no memory left for more watchers');
     this.#parts = parts;
     this.#context = context;
     this.prefix = prefix;
     this.#cursor = cursor;
+    this.#sources = sources;
+    this.#reported = { positions: new Map(), from: cursor.brief?.shared?.position ?? 0 };
+    // A place that the cursor lists keeps its claim to be listed.
+    for (const [member, { fetched }] of cursor.brief === undefined ? [] : sources.all) {
+      if (fetched.journal !== 0) this.#reported.positions.set(member, fetched.position);
+    }
+    const until = parts.clock.monotonicMs() + firstRoundMs;
+    this.#firstRound = this.#advances ? { unheard: new Set(sources.all.keys()), until } : undefined;
     this.#reader = new StateReader(parts, context);
     this.#reader.onRead = () => {
-      if (this.#reader.open.size === maxOpenKeys / 2) this.#fetch();
+      if (this.#reader.open.size === maxOpenKeys / 2) this.#fetchAll();
+      this.#endFirstRound();
     };
-    for (const { member, ...fetched } of cursor.positions) this.#sources.set(member, idleAt(fetched));
-    this.#fetch();
+    this.#fetchAll();
+  }
+
+  /** True if entries are gone that the client has not seen. */
+  get hasGap(): boolean {
+    return this.#sources.hasGap;
   }
 
   get hasNews(): boolean {
-    return this.hasGap || this.#reader.hasStates;
+    return this.hasGap || (this.#reader.hasStates && this.#firstRound === undefined);
   }
 
   /** True if a key cannot be read, or if so many journals fail that a change could be hidden. */
   get isStalled(): boolean {
-    const replicas = this.#parts.topology().keyspaceById(this.#context.keyspaceId)?.replicas ?? 1;
-    const failing = [...this.#sources.values()].filter(({ isFailing }) => isFailing);
-    return this.#reader.isFailing || failing.length >= majority(replicas);
+    return this.#reader.isFailing || this.#mayHideChange(({ isFailing }) => isFailing);
   }
 
   /** Reads a key again, whose value should have expired. */
@@ -96,103 +127,182 @@ export class ChangeFeed implements Watcher {
   take(): { readonly states: KeyState[]; readonly cursor: ChangesCursor } {
     const reader = this.#reader;
     const states = reader.take();
-    if (!reader.hasStates) this.#cursor = { ...this.#cursor, positions: this.#positions() };
+    if (!reader.hasStates) this.#moveCursor();
     if (reader.tracked.size > 2 * rememberedKeys + reader.open.size)
       reader.forgetIdle(rememberedKeys + reader.open.size);
-    this.#fetch();
+    this.#fetchAll();
     return { states, cursor: this.#cursor };
   }
 
   tick(): void {
+    const { stateOf } = this.#parts;
     this.#reader.tick();
-    if (this.#sharing !== this.#parts.topology().state.members.length) this.#fetch();
+    if (this.#sharing !== this.#sources.all.size) this.#fetchAll();
+    // The only other entry of a write may be at a member that stays down.
+    if (this.#sources.unread > 0 && this.#mayHideChange(({ member }) => stateOf(member) === 'down')) this.#noteGap();
+    this.#endFirstRound();
+  }
+
+  onTopology(): void {
+    this.#sources.follow();
+    this.#dropPolls();
+    this.#fetchAll();
   }
 
   close(): void {
     this.#isClosed = true;
-    for (const { shared } of this.#sources.values()) shared?.cancel();
+    for (const { shared } of this.#polls.values()) shared?.cancel();
     this.#reader.close();
     this.#context.memory.give(feedBytes);
   }
 
-  /** For each member: the position before its first entry that still waits for a read. */
-  #positions(): ChangesCursor['positions'] {
-    const positions = new Map(
-      Array.from(this.#sources, ([member, { fetched, shared }]) => [
-        member,
-        { member, ...(shared?.position() ?? fetched) },
-      ]),
-    );
+  /** True if a majority of some key's owners may be among the journals that are gone or missing. */
+  #mayHideChange(isMissing: (poll: JournalPoll) => boolean): boolean {
+    const replicas = this.#parts.topology().keyspaceById(this.#context.keyspaceId)?.replicas ?? 1;
+    const missing = [...this.#polls.values()].filter((poll) => isMissing(poll) && !isFinished(poll.source));
+    return missing.length + this.#sources.unread >= majority(replicas);
+  }
+
+  /** Lets the first reply go, if it is due. */
+  #endFirstRound(): void {
+    if (this.#firstRound === undefined) return;
+    const { unheard, until } = this.#firstRound;
+    if (unheard.size + this.#reader.open.size > 0 && this.#parts.clock.monotonicMs() < until) return;
+    this.#firstRound = undefined;
+    this.#context.wake();
+  }
+
+  #noteGap(): void {
+    this.#sources.hasGap = true;
+    this.#context.wake();
+  }
+
+  /** Moves the cursor to the position before each member's first entry that still waits for a read. */
+  #moveCursor(): void {
+    const places = new Map<string, Place>();
+    for (const [member, { fetched }] of this.#sources.all) {
+      places.set(member, this.#polls.get(member)?.shared?.position() ?? fetched);
+    }
     for (const { signals, reading = [] } of this.#reader.open) {
       for (const { from, after = Number.POSITIVE_INFINITY } of [...signals, ...reading]) {
-        const held = positions.get(from);
-        if (held !== undefined) held.position = Math.min(held.position, after);
+        const held = places.get(from);
+        if (held !== undefined && after < held.position) places.set(from, { ...held, position: after });
       }
     }
-    return [...positions.values()];
+    const progress = this.#sources.confirm(places);
+    const { state } = this.#parts.topology();
+    this.#cursor = (progress && cursorOf(this.#parts, state, this.#cursor, progress, this.#reported)) ?? this.#cursor;
+    this.#dropPolls();
   }
 
-  #fetch(): void {
-    if (this.#isClosed || this.hasGap || this.#reader.open.size >= maxOpenKeys) return;
-    for (const { id } of this.#parts.topology().state.members) {
-      const source = this.#sources.get(id) ?? idleAt({ journal: 0, position: 0 });
-      this.#sources.set(id, source);
-      if (source.state === 'idle') void this.#ask(id, source);
+  /** Forgets the members that are no sources any more, and leaves the shared polls of those whose end must be reached. */
+  #dropPolls(): void {
+    for (const [member, poll] of this.#polls) {
+      const source = this.#sources.all.get(member);
+      const isGone = source !== poll.source;
+      if (poll.shared !== undefined && (isGone || (source.goal !== undefined && !isAtGoal(source)))) {
+        poll.shared.cancel();
+        this.#endSharing(poll, poll.shared.position());
+      }
+      if (!isGone) continue;
+      this.#polls.delete(member);
+      this.#reported.positions.delete(member);
     }
   }
 
-  async #ask(member: string, source: Source): Promise<void> {
-    const { since } = this.#cursor;
+  #fetchAll(): void {
+    for (const [member, source] of this.#sources.all) {
+      const poll = this.#polls.get(member) ?? idlePoll(member, source);
+      this.#polls.set(member, poll);
+      this.#fetch(poll);
+    }
+  }
+
+  #fetch(poll: JournalPoll): void {
+    const isDue = poll.state === 'idle' && !isFinished(poll.source) && this.#reader.open.size < maxOpenKeys;
+    if (isDue && this.#isWanted(poll) && !this.hasGap) void this.#ask(poll);
+  }
+
+  #isWanted(poll: JournalPoll): boolean {
+    return !this.#isClosed && this.#polls.get(poll.member) === poll;
+  }
+
+  async #ask(poll: JournalPoll): Promise<void> {
+    const { member, source } = poll;
+    const { goal } = source;
+    const { afterEpoch, ...after } = source.fetched;
+    const needsEnd = goal !== undefined && goal.at === undefined;
+    const isUrgent = this.#firstRound?.unheard.has(member) === true || (goal !== undefined && !isAtGoal(source));
     const message = {
       type: 'journal-read',
-      since,
+      since: this.#cursor.since,
       prefix: this.prefix,
-      after: source.fetched,
-      waitMs: memberWaitMs,
+      waitMs: isUrgent ? 0 : memberWaitMs,
+      advances: this.#advances,
+      ...(!needsEnd && { after, ...(afterEpoch !== undefined && { afterEpoch }) }),
     } as const;
-    source.state = 'asked';
-    const reply = await askMember(this.#parts, member, this.#context.keyspaceId, message);
-    if (this.#mustPause(source, reply?.entries.length ?? 0)) {
+    poll.state = 'asked';
+    const reply = await askJournal(this.#parts, member, this.#context.keyspaceId, message);
+    if (this.#mustPause(poll, reply?.entries.length ?? 0)) {
       await new Promise<void>((resume) => this.#parts.timers.set(busy.pauseMs, resume));
     }
-    if (this.#isClosed) return;
-    source.isFailing = reply === undefined;
-    if (reply === undefined || !this.#accept(member, source, reply)) return this.#rest(source);
-    if (reply.entries.length === 0 && !this.hasGap && this.#share(member, source)) return;
-    source.state = 'idle';
-    this.#fetch();
+    if (!this.#isWanted(poll)) return;
+    if (!needsEnd || reply === undefined) this.#firstRound?.unheard.delete(member);
+    poll.isFailing = reply === undefined;
+    if (reply === undefined) return this.#rest(poll);
+    if (needsEnd) goal.at = reply.through;
+    else if (!this.#accept(poll, reply)) return this.#rest(poll);
+    // The end of a journal that had advanced may be lower after a restart.
+    else if (goal !== undefined && source.fetched.position === after.position && !isAtGoal(source)) goal.at = undefined;
+    this.#endFirstRound();
+    const isQuiet = reply.entries.length === 0 && !isUrgent && source.goal === goal && !source.isRetired;
+    if (isQuiet && !this.hasGap && this.#share(poll)) return;
+    poll.state = 'idle';
+    this.#fetch(poll);
+  }
+
+  get #advances(): boolean {
+    return !this.#sources.isNarrow && sharesPosition(this.#parts);
   }
 
   /** Returns false if the feed cannot use the shared poll. */
-  #share(member: string, source: Source): boolean {
-    const journal = { member, keyspaceId: this.#context.keyspaceId, since: this.#cursor.since };
-    source.shared = this.#parts.quiet.wait(journal, this.prefix, source.fetched, (fetched, isFailing) => {
-      this.#sharing -= 1;
-      Object.assign(source, { fetched, isFailing, shared: undefined, state: 'idle' } satisfies Partial<Source>);
-      if (isFailing) this.#rest(source);
-      else this.#fetch();
+  #share(poll: JournalPoll): boolean {
+    const { member, source } = poll;
+    const { keyspaceId, since } = this.#cursor;
+    const journal = { member, keyspaceId, since, advances: this.#advances };
+    poll.shared = this.#parts.quiet.wait(journal, this.prefix, source.fetched, (fetched, isFailing) => {
+      this.#endSharing(poll, fetched);
+      poll.isFailing = isFailing;
+      if (isFailing) this.#rest(poll);
+      else this.#fetch(poll);
     });
-    if (source.shared !== undefined) this.#sharing += 1;
-    return source.shared !== undefined;
+    if (poll.shared !== undefined) this.#sharing += 1;
+    return poll.shared !== undefined;
   }
 
-  #rest(source: Source): void {
-    source.state = 'resting';
-    this.#parts.timers.set(askAgainMs, () => (source.state = 'idle'));
+  #endSharing(poll: JournalPoll, fetched: JournalPosition): void {
+    this.#sharing -= 1;
+    poll.source.fetched = fetched;
+    poll.shared = undefined;
+    poll.state = 'idle';
   }
 
-  #mustPause(source: Source, entries: number): boolean {
+  #rest(poll: JournalPoll): void {
+    poll.state = 'resting';
+    this.#parts.timers.set(askAgainMs, () => (poll.state = 'idle'));
+  }
+
+  #mustPause(poll: JournalPoll, entries: number): boolean {
     const now = this.#parts.clock.monotonicMs();
-    source.busyUntil = Math.min(Math.max(source.busyUntil, now) + entries * busy.msPerEntry, now + 2 * busy.burstMs);
-    return source.busyUntil > now + busy.burstMs && entries < maxPollItems;
+    poll.busyUntil = Math.min(Math.max(poll.busyUntil, now) + entries * busy.msPerEntry, now + 2 * busy.burstMs);
+    return poll.busyUntil > now + busy.burstMs && entries < maxPollItems;
   }
 
   /** Returns false if there was no memory for all entries. */
-  #accept(member: string, source: Source, { entries, through }: JournalReply): boolean {
+  #accept({ member, source }: JournalPoll, { entries, through }: JournalReply): boolean {
     const reader = this.#reader;
     if (through === undefined) {
-      this.hasGap = true;
-      this.#context.wake();
+      this.#noteGap();
       return true;
     }
     for (const { key, version, isExact, position } of entries) {
@@ -205,12 +315,13 @@ export class ChangeFeed implements Watcher {
         return false;
       }
       reader.signal(tracked, { from: member, version, isExact, after: position - 1 });
+      this.#reported.positions.set(member, position);
     }
     source.fetched = through;
     return true;
   }
 }
 
-function idleAt(fetched: JournalPosition): Source {
-  return { fetched, state: 'idle', shared: undefined, isFailing: false, busyUntil: 0 };
+function idlePoll(member: string, source: Source): JournalPoll {
+  return { member, source, state: 'idle', shared: undefined, isFailing: false, busyUntil: 0 };
 }

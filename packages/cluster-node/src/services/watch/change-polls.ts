@@ -1,11 +1,11 @@
 /**
  * Serves the polls of clients that watch a prefix. Their cursor says which of three steps is due:
  *
- * 1. Start: note the epoch, and then the end of every journal. A later write is after one of these positions.
+ * 1. Start: note the epoch, and then the ends of the journals. A later write is after one of these positions.
  * 2. List the keys, page by page. An earlier write is in the listing.
  * 3. Follow the journals (change-feed.ts).
  *
- * If a journal has lost unread entries, or its member has left, the client gets `reset` and starts again.
+ * If unread entries are gone, the client gets `reset` and starts again.
  */
 import { majority } from '@kv/quorum';
 import {
@@ -23,14 +23,18 @@ import {
 } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
-import { LongPolls, type PollOrigin, unknownWatcher } from '../../cluster/calls/long-polls.ts';
+import { type LongPoll, LongPolls, type PollOrigin, unknownWatcher } from '../../cluster/calls/long-polls.ts';
 import type { TopologyFollower } from '../../cluster/consensus/topology-follower.ts';
 import { journalOf } from '../../cluster/topology/journal-settings.ts';
 import { knownKeyspace } from '../../coordinator/request/request-plan.ts';
 import type { Scanner } from '../../coordinator/scan/page-scan.ts';
 import type { ScanEntry, ScanResult } from '../../coordinator/scan/scan-request.ts';
-import { askAgainMs, askMember } from './ask-member.ts';
+import { hasAllCopies } from '../../replica/watch/journal-keepers.ts';
+import { askAgainMs, askJournal } from './ask-member.ts';
+import { journalStart } from './brief-places.ts';
 import { ChangeFeed, type ChangeFeedParts } from './change-feed.ts';
+import { cursorOf, formerAfter, progressOf, sharesPosition } from './feed-cursor.ts';
+import { FeedSources, narrowTo } from './feed-sources.ts';
 import { ListingSlots } from './listing-slots.ts';
 import type { WatchMemory } from './state-reader.ts';
 
@@ -66,42 +70,65 @@ export class ChangePolls {
     return { type: 'changes-reply', ...unknownWatcher, states: [], stalled: false, ...step, ...text };
   }
 
+  /** Waiting polls are answered, with a cursor of the new epoch. */
+  onTopology(): void {
+    for (const feed of this.feeds.watchers()) feed.onTopology();
+    this.feeds.answerAll();
+  }
+
   async #step(client: WatchClient, request: Changes): Promise<Step> {
-    const { follower, topology } = this.#parts;
     const { keyspaceId } = client;
     const { prefix } = request;
     const cursor = request.cursor && readCursor(request.cursor, prefix);
     if (cursor === undefined) return this.#start(keyspaceId, prefix, undefined);
-    if (cursor.epoch > topology().epoch || this.#namesStranger(cursor)) {
-      await new Promise<void>((done, refused) => follower.refresh((error) => (error ? refused(error) : done())));
-    }
-    if (!this.#isCurrent(cursor, keyspaceId)) return this.#start(keyspaceId, prefix, cursor);
-    const step =
-      cursor.listing === undefined ? this.#follow(client, request, cursor) : this.#list(client, prefix, cursor);
+    const running = cursor.listing === undefined ? this.#runningFeed(client, request, cursor) : undefined;
+    const step = running === undefined ? this.#resume(client, request, cursor) : this.#follow(running, request);
     return (await step) ?? this.#start(keyspaceId, prefix, cursor);
   }
 
-  /**
-   * True if the cursor has a position in the journal of a member that this one does not know. It may be from another cluster. If that had
-   * the same members, the ids of their journals differ, and the feed finds a gap.
-   */
-  #namesStranger({ positions }: ChangesCursor): boolean {
-    const topology = this.#parts.topology();
-    return positions.some(({ member }) => topology.member(member) === undefined);
+  /** Returns the feed whose last reply the client has got. Any other feed that the request names is closed. */
+  #runningFeed(client: WatchClient, request: Changes, cursor: ChangesCursor): LongPoll<ChangeFeed> | undefined {
+    const known = this.feeds.find(client, request.watcher);
+    if (known === undefined) return undefined;
+    const isSameJournal = cursor.since === journalOf(this.#parts.topology().state, client.keyspaceId)?.since;
+    const continues =
+      known.sent === request.received && nameOfBytes(known.watcher.prefix) === nameOfBytes(request.prefix);
+    if (isSameJournal && continues && !known.isWaiting) return known;
+    this.feeds.close(known);
+    return undefined;
   }
 
-  /** False if the cursor is of another cluster, another keyspace or earlier journals, or if a member has taken its journal away. */
-  #isCurrent(cursor: ChangesCursor, keyspaceId: number): boolean {
-    if (this.#namesStranger(cursor)) return false;
-    const { state } = this.#parts.topology();
-    const isSameJournal = cursor.keyspaceId === keyspaceId && cursor.since === journalOf(state, keyspaceId)?.since;
-    return isSameJournal && cursor.epoch <= state.epoch && cursor.lastFormer === state.elastic?.former.at(-1);
+  /** Continues from the cursor alone. Resolves to undefined if changes may be missing. */
+  async #resume(client: WatchClient, request: Changes, cursor: ChangesCursor): Promise<Step | undefined> {
+    const parts = this.#parts;
+    const { keyspaceId, memory } = client;
+    let progress = progressOf(parts, keyspaceId, cursor);
+    if (progress === undefined && this.#mayBeAhead(cursor)) {
+      await new Promise<void>((done, refused) => parts.follower.refresh((error) => (error ? refused(error) : done())));
+      progress = progressOf(parts, keyspaceId, cursor);
+    }
+    if (progress === undefined) return undefined;
+    const prefix = copyBytes(request.prefix);
+    const sources = new FeedSources(parts, keyspaceId, prefix, progress);
+    if (sources.hasGap) return undefined;
+    if (cursor.listing !== undefined) return this.#list(client, prefix, cursor);
+    const create = (wake: () => void): ChangeFeed =>
+      new ChangeFeed(parts, { keyspaceId, memory, wake }, prefix, cursor, sources);
+    return this.#follow(this.feeds.open(client, create), request);
+  }
+
+  /** True if the cursor names an epoch or a member that this member does not know. */
+  #mayBeAhead({ brief, epoch, lastFormer, positions }: ChangesCursor): boolean {
+    const topology = this.#parts.topology();
+    if ((brief?.known ?? epoch) > topology.epoch || formerAfter(topology.state, lastFormer) === undefined) return true;
+    return positions.some(({ member }) => topology.member(member) === undefined);
   }
 
   /** @param outdated the cursor that the client had, if any */
   async #start(keyspaceId: number, prefix: Uint8Array, outdated: ChangesCursor | undefined): Promise<Step> {
     const { stateOf, topology } = this.#parts;
-    const { name, replicas } = knownKeyspace(topology(), keyspaceId);
+    const keyspace = knownKeyspace(topology(), keyspaceId);
+    const { name, replicas } = keyspace;
     const { state } = topology();
     const since = journalOf(state, keyspaceId)?.since;
     if (since === undefined) {
@@ -110,11 +137,14 @@ export class ChangePolls {
         `keyspace ${name} keeps no changes: give it the setting changesKeptMs (kv keyspace change ${name} --changes-kept 1d)`,
       );
     }
-    const message = { type: 'journal-read', since, prefix: noBytes, waitMs: 0 } as const;
+    const holders = narrowTo(this.#parts, keyspaceId, prefix);
+    const isNarrow = holders !== undefined;
+    const advances = !isNarrow && sharesPosition(this.#parts);
+    const message = { type: 'journal-read', since, prefix: noBytes, waitMs: 0, advances } as const;
     const ends = await Promise.all(
-      state.members.map(async ({ id }) => {
+      [...(holders ?? state.members.map(({ id }) => id))].map(async (id) => {
         let code: string | undefined;
-        const reply = await askMember(this.#parts, id, keyspaceId, message, (failure) => (code = failure));
+        const reply = await askJournal(this.#parts, id, keyspaceId, message, (failure) => (code = failure));
         return { id, end: reply?.through, hasNoJournal: code === 'NOT_READY' };
       }),
     );
@@ -125,16 +155,15 @@ export class ChangePolls {
     if (missing.some(({ id, hasNoJournal }) => stateOf(id) === 'alive' && (hasNoJournal || !hasMajority))) {
       return this.#stall(outdated);
     }
-    const positions = ends.flatMap(({ id, end }) => (end === undefined ? [] : [{ member: id, ...end }]));
-    const lastFormer = state.elastic?.former.at(-1);
-    const origin = {
-      keyspaceId,
-      since,
-      filter: scanFilter({ prefix }),
-      epoch: state.epoch,
-      ...(lastFormer && { lastFormer }),
+    const answered = isNarrow ? ends : ends.filter(({ end }) => end !== undefined);
+    const progress = {
+      places: new Map(answered.map(({ id, end = journalStart }) => [id, end])),
+      ...{ isNarrow, known: state.epoch, lastFormer: state.elastic?.former.at(-1), unread: 0 },
+      settled: hasAllCopies(state, keyspace) ? state.epoch : 0,
     };
-    return { cursor: { ...origin, positions, listing: noBytes }, ...(outdated && { event: 'reset' }) };
+    const cursor = cursorOf(this.#parts, state, { keyspaceId, since, filter: scanFilter({ prefix }) }, progress);
+    if (cursor === undefined) return this.#stall(outdated);
+    return { cursor: { ...cursor, listing: noBytes }, ...(outdated && { event: 'reset' }) };
   }
 
   /** Resolves to undefined if the listing began in another founding of the cluster. */
@@ -168,15 +197,7 @@ export class ChangePolls {
   }
 
   /** Resolves to undefined if the feed has found a gap. */
-  #follow(client: WatchClient, request: Changes, cursor: ChangesCursor): Promise<Step | undefined> {
-    const { keyspaceId, memory } = client;
-    const known = this.feeds.find(client, request.watcher);
-    const continues =
-      known?.sent === request.received && nameOfBytes(known.watcher.prefix) === nameOfBytes(request.prefix);
-    if (known !== undefined && (!continues || known.isWaiting)) this.feeds.close(known);
-    const create = (wake: () => void): ChangeFeed =>
-      new ChangeFeed(this.#parts, { keyspaceId, memory, wake }, copyBytes(request.prefix), cursor);
-    const poll = this.feeds.find(client, request.watcher) ?? this.feeds.open(client, create);
+  #follow(poll: LongPoll<ChangeFeed>, request: Changes): Promise<Step | undefined> {
     const feed = poll.watcher;
     for (const key of request.expired) feed.recheck(key);
     return new Promise((done) => {

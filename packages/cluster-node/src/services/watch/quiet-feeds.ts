@@ -4,12 +4,14 @@
  */
 import { type JournalEntry, type JournalPosition, maxPollItems, nameOfBytes } from '@kv/wire';
 import { memberWaitMs } from '../../cluster/calls/long-polls.ts';
-import { askMember, type AskMemberParts } from './ask-member.ts';
+import { askJournal, type AskMemberParts } from './ask-member.ts';
 
 export interface JournalName {
   readonly member: string;
   readonly keyspaceId: number;
   readonly since: number;
+  /** See `JournalRead.advances`. */
+  readonly advances: boolean;
 }
 
 /** A feed that waits for a journal. */
@@ -42,7 +44,7 @@ export class QuietFeeds {
   /** Waits for an entry with the prefix after this position. Returns undefined if the feed must poll by itself. */
   wait(journal: JournalName, prefix: Uint8Array, after: JournalPosition, wake: Wake): QuietWait | undefined {
     if (this.#feeds() < minFeeds) return undefined;
-    const name = `${journal.member} ${journal.keyspaceId} ${journal.since}`;
+    const name = `${journal.member} ${journal.keyspaceId} ${journal.since} ${journal.advances}`;
     const running = this.#polls.get(name);
     if (running !== undefined) return running.isAtOrBefore(after) ? running.add(prefix, after, wake) : undefined;
     const poll = new SharedPoll(after);
@@ -52,11 +54,11 @@ export class QuietFeeds {
     return wait;
   }
 
-  async #run(name: string, { member, keyspaceId, since }: JournalName, poll: SharedPoll): Promise<void> {
+  async #run(name: string, { member, keyspaceId, since, advances }: JournalName, poll: SharedPoll): Promise<void> {
     while (!poll.isEmpty) {
       const after = poll.position;
       const message = { type: 'journal-read', since, prefix: everyKey, after, waitMs: memberWaitMs } as const;
-      const reply = await askMember(this.#parts, member, keyspaceId, message);
+      const reply = await askJournal(this.#parts, member, keyspaceId, { ...message, advances });
       // After a gap, each feed finds out by itself whether it has missed something.
       if (reply?.through === undefined) poll.wakeAll(reply === undefined);
       else poll.advance(reply.entries, reply.through);

@@ -19,7 +19,7 @@ import { OwnerSubscriptions } from './owner-subscriptions.ts';
 import { QuietFeeds } from './quiet-feeds.ts';
 import { SharedReads, type SharedReadsParts } from './shared-reads.ts';
 
-interface WatchesParts extends Omit<ChangePollsParts, 'reads' | 'quiet'>, BatchedReadsParts, SharedReadsParts {}
+type WatchesParts = Omit<ChangePollsParts, 'reads' | 'quiet'> & BatchedReadsParts & SharedReadsParts;
 
 /** Counts the watches of one member's clients. */
 export interface WatchLoad {
@@ -41,12 +41,13 @@ export class Watches implements Service {
 
   constructor(parts: WatchesParts) {
     const { clock, deadlineClock, follower, handshake, options, peers, random, ready } = parts;
-    const { scanner, stateOf, timers, topology } = parts;
+    const { exactMembers, scanner, stateOf, timers, topology } = parts;
     this.#parts = parts;
     this.#reads = new SharedReads(parts);
     this.#watcherParts = { clock, deadlineClock, topology, reads: this.#reads };
     this.#changes = new ChangePolls({
       ...{ clock, follower, handshake, options, peers, random, ready, scanner, stateOf, timers, topology },
+      exactMembers,
       quiet: new QuietFeeds(parts, () => this.#changes.feeds.size),
       reads: new BatchedReads(parts, this.#reads),
     });
@@ -104,7 +105,7 @@ export class Watches implements Service {
   onTopology(): void {
     for (const owners of this.#owners.values()) owners.onTopology();
     this.#keys.answerAll();
-    this.#changes.feeds.answerAll();
+    this.#changes.onTopology();
   }
 
   /** Ends all watchers, and refuses new ones. */

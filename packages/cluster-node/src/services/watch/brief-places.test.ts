@@ -1,0 +1,101 @@
+/** Measures the cursors of large clusters. No member runs: a cursor follows from the topology and the positions alone. */
+import { randomUUID } from 'node:crypto';
+import { type ChangesCursor, decodeChangesCursor, encodeChangesCursor, type TopologyState } from '@kv/wire';
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import type { Place } from './brief-places.ts';
+import { cursorOf, type FeedCursorParts, progressOf } from './feed-cursor.ts';
+
+const nowMs = 1_800_000_000_000;
+const hourMs = 3_600_000;
+const ids = Array.from({ length: 1024 }, () => randomUUID() as string);
+const thousand = ids.slice(0, 1000);
+const [clusterId, firstFormer] = [randomUUID(), randomUUID()];
+
+function partsOf(members: readonly string[], former: readonly string[] = [], founding?: string): FeedCursorParts {
+  const state = {
+    ...{ epoch: 5000, clusterId, members: members.map((id) => ({ id })) },
+    ...{ elastic: { former: [firstFormer, ...former] }, journals: [{ keyspaceId: 1, since: 2, keptMs: 24 * hourMs }] },
+  } as unknown as TopologyState;
+  const topology = { state, member: (id: string) => state.members.find((each) => each.id === id) } as PlacedTopology;
+  return { topology: () => topology, handshake: { founding, knowsFeature: () => true }, exactMembers: 0 };
+}
+
+/** @param agesMs how far the position of each member is behind the present time */
+function placesOf(agesMs: readonly number[]): Map<string, Place> {
+  return new Map(agesMs.map((age, index) => [ids[index]!, { journal: index + 1, position: (nowMs - age) * 1024 + 7 }]));
+}
+
+function bytesOf(places: ReadonlyMap<string, Place>, positions = new Map<string, number>()): Uint8Array {
+  const parts = partsOf([...places.keys()]);
+  const progress = { places, isNarrow: false, known: 5000, lastFormer: firstFormer, settled: 9, unread: 0 };
+  const origin = { keyspaceId: 1, since: 2, filter: 3 };
+  return encodeChangesCursor(
+    cursorOf(parts, parts.topology().state, origin, progress, { positions, from: 0 }) as ChangesCursor,
+  );
+}
+
+const read = (bytes: Uint8Array, parts: FeedCursorParts) => progressOf(parts, 1, decodeChangesCursor(bytes));
+const characters = (bytes: Uint8Array) => Buffer.from(bytes).toString('base64url').length;
+/** Members that are up answer a poll at least every two seconds, with a time that is up to a second old. */
+const upToDate = thousand.map((_, index) => (index * 7) % 3000);
+
+describe('the cursor of 1,000 members', () => {
+  it('has less than 200 characters, whether they are idle or busy', () => {
+    const places = placesOf(upToDate);
+    const busy = new Map(Array.from(places, ([id, { position }]) => [id, position]));
+    expect([characters(bytesOf(places)), characters(bytesOf(places, busy))]).toEqual([136, 136]);
+  });
+
+  it('repeats the changes of three seconds at most, and none after a single one', () => {
+    const places = placesOf(upToDate);
+    const reported = new Map(thousand.slice(0, 3).map((id) => [id, places.get(id)!.position]));
+    const resumed = read(bytesOf(places, reported), partsOf(thousand))!.places;
+    for (const { position } of resumed.values()) expect(position).toBeGreaterThan((nowMs - 3000) * 1024);
+    for (const id of reported.keys()) expect(resumed.get(id)).toEqual(places.get(id));
+  });
+
+  it('keeps the exact places of members that are down, and of one whose time is far ahead', () => {
+    const places = placesOf(
+      upToDate.map((age, index) => (index < 16 ? (index + 1) * hourMs : index === 16 ? -hourMs : age)),
+    );
+    const resumed = read(bytesOf(places), partsOf(thousand))!.places;
+    for (const id of thousand.slice(0, 17)) expect(resumed.get(id)).toEqual(places.get(id));
+    expect(resumed.get(ids[17]!)!.position).toBeGreaterThan((nowMs - 3000) * 1024);
+  });
+
+  it('stays below 4,000 characters while a third is down, and does not hold the others back', () => {
+    const bytes = bytesOf(placesOf(upToDate.map((age, index) => (index % 3 === 0 ? hourMs + age : age))));
+    const resumed = read(bytes, partsOf(thousand))!.places;
+    const isCurrent = thousand.map((id) => resumed.get(id)!.position > (nowMs - 3000) * 1024);
+    expect(isCurrent).toEqual(thousand.map((_, index) => index % 3 !== 0));
+    expect(characters(bytes)).toBeLessThan(4000);
+  });
+
+  it('is of no use in another founding of the cluster', () => {
+    expect(read(bytesOf(placesOf(upToDate)), partsOf(thousand, [], randomUUID()))).toBeUndefined();
+  });
+
+  it('looks like that of another keyspace to a member of release 0.3.0', () => {
+    // The layout, and then the keyspace id.
+    expect([...bytesOf(placesOf(upToDate)).subarray(0, 5)]).toEqual([1, 0, 0, 0, 0]);
+  });
+});
+
+it('never gives a member a later position than it had, whoever has joined or left since', () => {
+  const age = fc.oneof(fc.nat(3000), fc.nat(48 * hourMs));
+  const ages = fc.array(age, { minLength: 1, maxLength: 1000, size: 'max' });
+  const leavers = fc.uniqueArray(fc.oneof(fc.nat(30), fc.nat(1023)), { maxLength: 6 });
+  const property = fc.property(ages, fc.nat(24), leavers, (agesMs, joined, fromEnd) => {
+    const places = placesOf(agesMs);
+    const all = ids.slice(0, agesMs.length + joined);
+    const former = fromEnd.flatMap((index) => all.at(-1 - index) ?? []);
+    const bytes = bytesOf(places);
+    const members = all.filter((id) => !former.includes(id));
+    const resumed = read(bytes, partsOf(members, former))!.places;
+    expect(members.filter((id) => resumed.get(id)!.position > (places.get(id)?.position ?? 0))).toEqual([]);
+    expect(characters(bytes)).toBeLessThan(4000);
+  });
+  fc.assert(property, { numRuns: 40 });
+});

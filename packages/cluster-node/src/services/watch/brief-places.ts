@@ -1,0 +1,103 @@
+/**
+ * Fits the places of a watcher in up to 1,024 journals into a small cursor. Positions follow the time, so one of them stands for most
+ * members. Only those that are far from it are listed. No member is ever given a later position than it has: what a cursor leaves out makes
+ * a change come twice, and never hides one.
+ */
+import { crc32, type JournalPosition, type TopologyMember } from '@kv/wire';
+import type { BriefPlaces, SharedPosition, TaggedPlace } from '@kv/wire/internal';
+import { positionsPerMs } from '../../replica/watch/journal.ts';
+
+/** Where the reading of a journal continues. */
+export type Place = Omit<TaggedPlace, 'tag'>;
+
+/** What a shared position would make the watcher read again. */
+export interface Reported {
+  /** By member: the position of the last entry that the watcher was told of. */
+  readonly positions: Map<string, number>;
+  /** The shared position from which its feed began. */
+  readonly from: number;
+}
+
+/** A cursor with this many places has less than 4,000 characters. */
+export const maxListed = 140;
+/**
+ * A cursor lists this many members only to spare the watcher a repeated change. It lists more while the shared position has not moved,
+ * because a client that keeps starting new feeds would otherwise never get on.
+ */
+const maxRecent = 3;
+/** The positions of members that are up differ by less than this: their polls wait two seconds, and they store the time once a second. */
+const maxSpreadMs = 5000;
+export const journalStart: JournalPosition = { journal: 0, position: 0 };
+
+const tags = new WeakMap<readonly TopologyMember[], readonly number[]>();
+
+/** 48 bits, so that two of 1,024 members have the same tag in one of 500 million clusters. */
+export function tagOf(member: string): number {
+  const bytes = new TextEncoder().encode(member);
+  return crc32(bytes) * 0x1_0000 + (crc32(bytes.reverse()) & 0xffff);
+}
+
+export function tagsOf(members: readonly TopologyMember[]): readonly number[] {
+  const known = tags.get(members) ?? members.map(({ id }) => tagOf(id));
+  tags.set(members, known);
+  return known;
+}
+
+/** @param places none has `afterEpoch`, and a member without one is at the start of its journal */
+export function sharePosition(
+  members: readonly TopologyMember[],
+  places: ReadonlyMap<string, Place>,
+  keptMs: number,
+  reported: Reported | undefined,
+): Required<Pick<BriefPlaces, 'listed' | 'shared'>> {
+  const memberTags = tagsOf(members);
+  const all = members
+    .map(({ id }, index) => {
+      const { journal, position } = places.get(id) ?? journalStart;
+      return { id, index, journal, position };
+    })
+    .sort((a, b) => a.position - b.position);
+  // A position that is older than the entries are kept would cause a reset.
+  const spread = Math.min(maxSpreadMs, keptMs / 4) * positionsPerMs;
+  const usual = all[Math.floor(0.75 * all.length)]?.position ?? 0;
+  const behind = all.filter((each) => each.position < usual - spread);
+  const position = all[behind.length]?.position ?? 0;
+  const near = all.slice(behind.length).filter((each) => each.position <= usual + spread);
+  const ahead = all.slice(behind.length + near.length).reverse();
+  const recent = near.filter(({ id }) => (reported?.positions.get(id) ?? 0) > position);
+  const listsRecent = recent.length <= maxRecent || position <= (reported?.from ?? 0);
+  const listed = [...behind, ...ahead, ...(listsRecent ? recent : [])].slice(0, maxListed);
+  const unlisted = behind.slice(maxListed);
+  const laggards = new Uint8Array(unlisted.length === 0 ? 0 : Math.ceil(members.length / 8));
+  for (const { index } of unlisted) laggards[index >> 3] = (laggards[index >> 3] ?? 0) | (1 << (index & 7));
+  const lagging = unlisted[0]?.position ?? 0;
+  return {
+    listed: listed.map((each) => ({
+      tag: memberTags[each.index] ?? 0,
+      journal: each.journal,
+      position: each.position,
+    })),
+    shared: { position, members: members.length, lastTag: memberTags.at(-1) ?? 0, laggards, lagging },
+  };
+}
+
+/**
+ * Returns the position of each present member, in their order. New members are added at the end, and the others keep their order.
+ * @param departures the number of members that have left since the position was shared
+ */
+export function sharedPositions(
+  shared: SharedPosition,
+  members: readonly TopologyMember[],
+  departures: number,
+): number[] {
+  const { laggards, lagging, position } = shared;
+  const last = tagsOf(members).indexOf(shared.lastTag);
+  const covered = last >= 0 ? last + 1 : shared.members - departures;
+  const lags = (index: number): boolean => ((laggards[index >> 3] ?? 0) & (1 << (index & 7))) !== 0;
+  return members.map((_, index) => {
+    if (index >= covered) return 0;
+    // Each departure may have moved the member forward by one.
+    for (let earlier = index; earlier <= index + departures; earlier += 1) if (lags(earlier)) return lagging;
+    return position;
+  });
+}

@@ -1,0 +1,24 @@
+/** Tells from a cursor, in any of its forms, whether its watcher has read the journals up to given ends. */
+import { tagOf } from '@kv/cluster-node/internal';
+import type { ChangesCursor, JournalPosition } from '@kv/wire';
+
+/** The ends of the journals at some moment. */
+export interface JournalEnds {
+  readonly byMember: ReadonlyMap<string, JournalPosition>;
+  /** The latest epoch that a node knew then. */
+  readonly epoch: number;
+  readonly lastFormer: string | undefined;
+}
+
+export function hasPassed({ brief, lastFormer, listing, positions }: ChangesCursor, ends: JournalEnds): boolean {
+  if (listing !== undefined || lastFormer !== ends.lastFormer) return false;
+  if (brief !== undefined && brief.known < ends.epoch) return false;
+  return [...ends.byMember].every(([member, end]) => {
+    const own = brief
+      ? brief.listed.find(({ tag }) => tag === tagOf(member))
+      : positions.find((each) => each.member === member);
+    if (own !== undefined) return own.journal === end.journal && own.position >= end.position;
+    // Without a shared position, a brief cursor claims that the member has nothing for it.
+    return brief !== undefined && (brief.shared?.position ?? Infinity) >= end.position;
+  });
+}
