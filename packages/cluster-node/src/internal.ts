@@ -1,4 +1,5 @@
 /** Names that only the packages of this workspace use. They may change in any release. */
+export { countBuckets } from './base/partitioning.ts';
 export { maxReplicas } from './cluster/topology/keyspace-settings.ts';
 export { maxMaintenanceMs } from './services/lost-members/healing-part.ts';
 export { type HealingRules, healingRules } from './services/lost-members/rules.ts';

@@ -48,11 +48,11 @@ export class Load implements AsyncDisposable {
     return this.#calls;
   }
 
-  async start(): Promise<void> {
+  /** @param existing the keyspaces that it must not create */
+  async start(existing: readonly string[] = []): Promise<void> {
     const { keyspaces } = (this.#clients[0] as LoadClient).client;
-    await keyspaces.create('plain');
-    await keyspaces.create('strong', { mode: 'strong' });
-    await keyspaces.create('siblings', { conflict: 'siblings' });
+    const settings = { plain: {}, strong: { mode: 'strong' }, siblings: { conflict: 'siblings' } } as const;
+    for (const kind of kinds) if (!existing.includes(kind)) await keyspaces.create(kind, settings[kind]);
     for (const each of this.#clients) {
       const plain = each.client.keyspace<string>('plain');
       await Promise.all(lasting.map((key) => plain.set(key, key)));

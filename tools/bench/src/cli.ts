@@ -6,6 +6,7 @@ import { UsageError } from './command-line.ts';
 import { elasticSuite } from './elastic/elastic-suite.ts';
 import { growthSuite } from './growth/growth-suite.ts';
 import { joinSuite } from './elastic/join-suite.ts';
+import { splitSuite } from './elastic/split-suite.ts';
 import { overloadSuite } from './overload/overload-suite.ts';
 import { scrubSuite } from './scrub/scrub-suite.ts';
 import { spaceSuite } from './space/space-suite.ts';
@@ -21,6 +22,7 @@ const suites = new Map([
   ['space', { usage: spaceSuite.usage, run: (argv: readonly string[]) => runSuite(spaceSuite, argv) }],
   ['elastic', { usage: elasticSuite.usage, run: (argv: readonly string[]) => runSuite(elasticSuite, argv) }],
   ['join', { usage: joinSuite.usage, run: (argv: readonly string[]) => runSuite(joinSuite, argv) }],
+  ['split', { usage: splitSuite.usage, run: (argv: readonly string[]) => runSuite(splitSuite, argv) }],
   ['scrub', { usage: scrubSuite.usage, run: (argv: readonly string[]) => runSuite(scrubSuite, argv) }],
   ['overload', { usage: overloadSuite.usage, run: (argv: readonly string[]) => runSuite(overloadSuite, argv) }],
   [

@@ -23,11 +23,15 @@ export async function readPlan(endpoint: Endpoint): Promise<Plan> {
 }
 
 export function reportPlan(plan: Plan): Report {
-  if (plan.state === 'still') return { text: 'no copies move', json: plan };
+  const partitions = plan.partitions === undefined ? [] : [`the cluster has ${plan.partitions} partitions`];
+  if (plan.state === 'still') return { text: [...partitions, 'no copies move'].join('\n'), json: plan };
   const { left, moved } = plan.copies;
   const bar = isTerminal(process.stdout) ? [formatProgress({ ...progressOf(plan), text: '' })] : [];
   const lines = describePlan(plan).map((line) => printable(line));
-  return { text: [...formatShares(plan), '', ...lines, ...(left + moved > 0 ? bar : [])].join('\n'), json: plan };
+  return {
+    text: [...formatShares(plan), '', ...partitions, ...lines, ...(left + moved > 0 ? bar : [])].join('\n'),
+    json: plan,
+  };
 }
 
 /** @param plan the answer to a request with `dry=true` */
@@ -36,7 +40,8 @@ export function reportDryRun(plan: Plan): Report {
   const summary = `${plan.copies.left} copies would move${size}; nothing was changed`;
   const unchecked = plan.room?.unchecked ?? [];
   if (unchecked.length > 0) warn(describeUnchecked(unchecked));
-  return { text: [...formatShares(plan), '', summary].join('\n'), json: plan };
+  const split = plan.split ? [`the ${plan.split.from} partitions would first split into ${plan.split.to}`] : [];
+  return { text: [...formatShares(plan), '', ...split, summary].join('\n'), json: plan };
 }
 
 export function describeUnchecked(names: readonly string[]): string {

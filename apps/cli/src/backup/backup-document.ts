@@ -21,6 +21,7 @@ const documentSchema = z.object({
   founding: z.guid().default(defaultFounding),
   /** True if `--follow` made it. */
   follows: z.boolean(),
+  /** The number at the founding of the cluster. Storage keys keep it after a split. */
   partitions: z.number().int().min(1).max(65_536),
   keyspaces: z.array(keyspaceSchema),
   /** How many members were down. */

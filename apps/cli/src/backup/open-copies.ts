@@ -120,6 +120,7 @@ export class OpenCopies {
         `keyspace ${name} is not restored: ${tooFew}. ${this.#remedy(replicas)}`,
         'BACKUP_DAMAGED',
       );
+    // By partition of the founding. After a split its parts may have other owners, so this errs towards refusing.
     const damagedIn = new Map<number, Set<number>>();
     return {
       stores: this.stores,

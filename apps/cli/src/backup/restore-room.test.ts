@@ -1,7 +1,16 @@
 import { expect, it } from 'vitest';
-import { bytesByMember, checkDisks, pauseForRoom } from './restore-room.ts';
+import { bytesByMember, checkDisks, pauseForRoom, sizeOf } from './restore-room.ts';
 
 const mapOf = (bytes: Record<string, number>) => new Map(Object.entries(bytes));
+
+it.each([
+  ['all three owners have it', [90, 90, 90, 0]],
+  ['an owner is missing', [90, 90, 0]],
+  ['its halves have moved apart after a split', [45, 45, 45, 45, 45, 45]],
+])('finds the size of one copy of a partition if %s', async (_, sizes) => {
+  const stores = sizes.map((size) => ({ estimateBytes: async () => size }));
+  expect(await sizeOf(stores, { id: 1, mode: 'eventual', replicas: 3 }, 1)).toBe(90);
+});
 
 it('divides the copies by weight, within each data centre', () => {
   const members = [

@@ -42,16 +42,21 @@ export function roomAt(endpoint: Endpoint): ReadRoom {
   };
 }
 
-/** Estimates the size of one copy of a keyspace, from the largest copy of each partition. */
+/**
+ * Estimates the size of one copy of a keyspace.
+ * @param partitions the number at the founding
+ */
 export async function sizeOf(
-  stores: readonly StorageEngine[],
-  { id, mode }: Pick<BackedUpKeyspace, 'id' | 'mode'>,
+  stores: readonly Pick<StorageEngine, 'estimateBytes'>[],
+  { id, mode, replicas }: Pick<BackedUpKeyspace, 'id' | 'mode' | 'replicas'>,
   partitions: number,
 ): Promise<number> {
   let bytes = 0;
   for (let partition = 0; partition < partitions; partition += 1) {
     const { gte, lt } = (mode === 'strong' ? acceptorRange : dataRange)(partition, id);
-    bytes += Math.max(0, ...(await Promise.all(stores.map((store) => store.estimateBytes(gte, lt).catch(unknown)))));
+    const sizes = await Promise.all(stores.map((store) => store.estimateBytes(gte, lt).catch(unknown)));
+    // The mean is too low if an owner is missing. The largest is too low after a split: each member may have only a part.
+    bytes += Math.max(...sizes, sizes.reduce((sum, size) => sum + size, 0) / replicas);
   }
   return bytes;
 }

@@ -21,8 +21,8 @@ export function layOutCluster(typed: readonly string[], perMachine = 1): Topolog
 }
 
 /**
- * The number of partitions never changes, and a member needs 32 for an even load. So a cluster gets enough for twice its size, as long as
- * that leaves room for 64 keyspaces.
+ * A member gets at least 32 partitions, for an even load. Up to 1,024 partitions, a cluster gets enough for twice its size. If it grows
+ * further, they split.
  */
 function partitionsFor(members: number): number {
   const atLeast = (count: number): number => 2 ** Math.ceil(Math.log2(count));

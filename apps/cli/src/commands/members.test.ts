@@ -186,6 +186,22 @@ describe('kv leave, kv remove and kv recover', () => {
   });
 });
 
+describe('kv split', () => {
+  const status = { body: { members: [], partitions: 256 } };
+  const problem = (code: string, status = 409): Answer => ({ status, body: { code, detail: 'why' } });
+
+  it.each([
+    [problem('RANGES_MOVING'), 'RANGES_MOVING', 'do not split: why. npx kv plan --wait waits for that'],
+    [problem('MEMBERS_TOO_OLD'), 'MEMBERS_TOO_OLD', 'do not split: why'],
+    [problem('NOT_FOUND', 404), 'MEMBERS_TOO_OLD', 'upgrade all members to release 0.4.0'],
+    [problem('CHANGE_UNKNOWN', 504), 'CHANGE_UNKNOWN', 'repeat the split with npx kv split --to 512'],
+    [undefined, 'UNREACHABLE', 'repeat the split with npx kv split --to 512'],
+  ])('says what to do after the answer %j', async (answer, code, message) => {
+    nodesThat((method) => (method === 'GET' ? status : answer));
+    await expect(kv('split')).rejects.toMatchObject({ code, message: expect.stringContaining(message) as unknown });
+  });
+});
+
 describe('kv maintenance', () => {
   it('announces it, shows it and ends it', async () => {
     const healing = { maintenanceMs: 7_200_000, members: [] };

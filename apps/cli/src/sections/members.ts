@@ -74,6 +74,27 @@ export const members: Section = {
       load: () => import('../commands/weight.ts'),
     }),
     define({
+      name: 'split',
+      summary: 'double the number of partitions',
+      about: [
+        'Every key keeps its owners, so no copy moves, and the cluster goes on serving. The cluster also splits by itself, when new members need it or when its ranges grow too large.',
+        'A split cannot be undone. It needs release 0.4.0 on all members, and is refused while copies move.',
+      ],
+      forms: ['[--to N]'],
+      options: {
+        to: text('N', 'the number of partitions afterwards, a power of two (default: twice as many)'),
+        'dry-run': flag('check that the partitions can split, and change nothing'),
+        ca,
+      },
+      args: [0, 0],
+      examples: [
+        ['', 'make two partitions of each'],
+        ['--to 1024', 'split up to this number; a script can safely repeat it'],
+      ],
+      synonyms: ['partitions', 'reshard'],
+      load: () => import('../commands/split.ts'),
+    }),
+    define({
       name: 'plan',
       summary: 'show which copies move, and how long it will take',
       about: ['Copies move when a member joins, leaves or gets another weight, and when the number of copies changes.'],

@@ -409,7 +409,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await large.getByText('The member does not report.').waitFor();
       await large.getByRole('region', { name: 'Health' }).getByText('node-7 is down.').waitFor();
       await large.getByRole('link', { name: 'The ring' }).click();
-      await large.getByText('4,096').waitFor();
+      await large.getByText('8,192', { exact: true }).waitFor();
       expect(await large.locator('.ring path').count()).toBeLessThan(60);
       await large.getByRole('link', { name: 'Keys' }).click();
       await large.getByText('order:0000099').waitFor();

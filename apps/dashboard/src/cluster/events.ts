@@ -1,5 +1,6 @@
 /** Tells what changed between two looks at the cluster. */
 import type { Plan } from '../api/types.ts';
+import { formatCount } from '../base/format.ts';
 import type { Tone } from './health.ts';
 import { type Member, type MemberState, sumOf } from './members.ts';
 
@@ -48,6 +49,9 @@ export function eventsBetween(before: Look, after: Look, atMs: number): ClusterE
   // A member that does not report may still keep some.
   if (hadHints && !hasHints && after.members.every(({ figures }) => figures))
     told.push(['good', 'All hints are handed over']);
+  const [had, has] = [before.plan?.partitions, after.plan?.partitions];
+  if (had !== undefined && has !== undefined && has > had)
+    told.push(['neutral', `The ${formatCount(had)} partitions have split into ${formatCount(has)}`]);
   if (before.plan && after.plan && before.plan.state !== after.plan.state) told.push(planEvents[after.plan.state]);
   return told.map(([tone, text]) => ({ atMs, tone, text }));
 }

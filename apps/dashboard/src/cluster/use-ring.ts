@@ -7,7 +7,7 @@ import type { Cluster } from './use-cluster.ts';
 /** The node's work for an answer grows with the partitions, so the time until the next request does too. */
 const restMsPerPartition = 2;
 
-/** Loads the ring when the epoch has changed: every step of a move raises it. */
+/** Loads the ring when the epoch has changed: every step of a move raises it. After a split it loads at once. */
 export function useRing(connection: Connection, cluster: Cluster, keyspace: string): Loaded<Ring> {
   const path = `v1/cluster/ring?keyspace=${keyspace}`;
   const wanted = useRef({ epoch: cluster.status?.epoch, restUntilMs: 0 }).current;
@@ -19,6 +19,6 @@ export function useRing(connection: Connection, cluster: Cluster, keyspace: stri
       return ring;
     },
     [path],
-    [wanted.epoch, cluster.returns],
+    [wanted.epoch, cluster.status?.partitions, cluster.returns],
   );
 }

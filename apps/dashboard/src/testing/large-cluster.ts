@@ -24,7 +24,7 @@ const reports = members.map(({ id, name, state }) => ({
   },
 }));
 
-const partitions = Array.from({ length: 4096 }, (_, at) => ({
+const partitions = Array.from({ length: 8192 }, (_, at) => ({
   owners: [0, 1, 2].map((place) => `node-${((((at * 7919) % 997) + place * 17) % 50) + 1}`),
 }));
 
@@ -40,7 +40,15 @@ function pageOf(query: URLSearchParams): object {
 
 const answers: Readonly<Record<string, (query: URLSearchParams) => object>> = {
   '/v1/cluster/status': () => ({
-    ...{ name: 'node-1', epoch: 412, ready: true, members, keyspaces: [keyspace], lostRanges: 0 },
+    ...{
+      name: 'node-1',
+      epoch: 412,
+      ready: true,
+      partitions: partitions.length,
+      members,
+      keyspaces: [keyspace],
+      lostRanges: 0,
+    },
     ...{ canLose: { data: 1, availability: 0 }, scaling: { members: 50, wanted: 50 } },
   }),
   '/v1/cluster/activity': () => ({

@@ -272,6 +272,11 @@ export class ClusterNode {
     this.#parts.splitter.split(partitions, timeoutMs, done);
   }
 
+  /** A dry run of {@link split}. @throws RequestError what the split would be refused with now */
+  checkSplit(partitions: number): void {
+    this.#parts.splitter.check(partitions);
+  }
+
   /**
    * Fetches the topologies that this member may have missed while it was cut off. Call it before reporting an unknown
    * keyspace.

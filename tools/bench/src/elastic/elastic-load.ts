@@ -4,6 +4,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Keyspace, KvError } from '@kv/client-sdk';
+import { documentBytes, makeDocument } from '../measurement/documents.ts';
 import { Histogram } from '../measurement/histogram.ts';
 import { Random } from '../measurement/random.ts';
 import { fillValue } from '../measurement/value-pool.ts';
@@ -58,6 +59,7 @@ export class ElasticLoad {
     this.#acknowledged = new Uint32Array(options.values);
     this.#strict = new Uint32Array(options.values);
     this.#samples = Array.from({ length: sampleValues }, () => {
+      if (options.valueBytes === documentBytes) return makeDocument(this.#random);
       const sample = Buffer.alloc(Math.max(headerBytes, options.valueBytes));
       fillValue(sample, this.#random);
       return sample;

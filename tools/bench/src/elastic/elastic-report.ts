@@ -60,7 +60,7 @@ export function printReport(report: ElasticReport, print: (line: string) => void
   for (const line of describeTargets(report.targets, ({ workload }) => meanings[workload] ?? '')) print(line);
 }
 
-function describePhase({ seconds, done, failed, p50Us = 0, p99Us = 0 }: Phase): string[] {
+export function describePhase({ seconds, done, failed, p50Us = 0, p99Us = 0 }: Phase): string[] {
   const failures = Object.entries(failed).map(([code, count]) => `${count} ${code}`);
   return [
     seconds.toFixed(1),

@@ -1,14 +1,13 @@
 /** A fourth node joins three that have no clients. Then a bare program streams the files that the new node has. */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import { connect } from '@kv/client-sdk';
-import { LocalCluster, type LocalNode } from '@kv/local-cluster';
+import { LocalCluster } from '@kv/local-cluster';
 import { usualMemoryBudgetMib } from '../cluster/servers/servers.ts';
 import { listFiles } from '../measurement/directory.ts';
-import { sumProcessorTimeUs } from '../measurement/process-io.ts';
 import { ElasticLoad } from './elastic-load.ts';
 import { PlanWatch } from './plan-watch.ts';
+import { processorSeconds, untilQuiet } from './quiet.ts';
 import { type Streamed, streamFiles } from './stream-files.ts';
 
 export interface JoinOptions {
@@ -40,10 +39,6 @@ export interface Join extends JoinCost {
 }
 
 const streamRuns = 3;
-/** Nodes are quiet when each uses less than this share of a processor on average. An idle node needs about a third of that. */
-const quietShare = 0.08;
-/** Longer than a storage engine waits before it compacts in idle time. */
-const quietSeconds = 7;
 const dataFile = /\.(run|values|log)$/;
 
 export async function runJoin(options: JoinOptions): Promise<Join> {
@@ -102,21 +97,4 @@ async function streamSeveralTimes(files: readonly string[], to: string, signal: 
     rmSync(to, { recursive: true });
   }
   return runs.sort((a, b) => a.processorSeconds - b.processorSeconds)[(streamRuns - 1) / 2] as Streamed;
-}
-
-/** Resolves to the share of a processor that the quiet nodes use together. */
-async function untilQuiet(nodes: readonly LocalNode[], signal: AbortSignal): Promise<number> {
-  for (;;) {
-    const before = processorSeconds(nodes);
-    await delay(quietSeconds * 1000, undefined, { signal });
-    const share = (processorSeconds(nodes) - before) / quietSeconds;
-    if (share < quietShare * nodes.length) return share;
-  }
-}
-
-function processorSeconds(nodes: readonly LocalNode[]): number {
-  const us = sumProcessorTimeUs(nodes.map(({ pid }) => pid));
-  if (us === undefined)
-    throw new Error('the processor time of a node cannot be read: it has ended, or this is not Linux');
-  return us / 1e6;
 }

@@ -82,7 +82,10 @@ function Keyspaces(props: ClusterViewProps): VNode {
           })}
         </tbody>
       </table>
-      <p class="footnote">Keys and sizes are estimates. The size is what one copy takes in storage.</p>
+      <p class="footnote">
+        Each keyspace has {formatCount(status.partitions)} partitions. Keys and sizes are estimates. The size is what
+        one copy takes in storage.
+      </p>
     </Card>
   );
 }

@@ -22,6 +22,7 @@ import { addMemberRoutes, type MemberRoutesDependencies } from './cluster/member
 import { addPlanRoutes, type PlanRoutesDependencies } from './cluster/plan-routes.ts';
 import { addRemovalRoute } from './cluster/removal-route.ts';
 import { addRepairRoutes, type RepairRoutesDependencies } from './cluster/repair-routes.ts';
+import { addSplitRoute, type SplitRouteDependencies } from './cluster/split-route.ts';
 import { addScalingRoute } from './cluster/scaling-route.ts';
 import { serveDashboard } from './dashboard/serve-dashboard.ts';
 import { allowCrossOrigin, refuseForeignPages, refuseReboundPages } from './foreign-pages.ts';
@@ -53,7 +54,8 @@ export interface HttpAppDependencies extends ClusterRoutesDependencies, MetricsD
     ReturnType<RepairRoutesDependencies['member']> &
     ReturnType<MaintenanceRoutesDependencies['member']> &
     ReturnType<MemberRoutesDependencies['member']> &
-    ReturnType<PlanRoutesDependencies['member']>;
+    ReturnType<PlanRoutesDependencies['member']> &
+    ReturnType<SplitRouteDependencies['member']>;
   /** Is called for each request that the member refused. */
   readonly refused?: () => void;
   readonly nameOf: KeyRoutesDependencies['nameOf'];
@@ -125,6 +127,7 @@ export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
   addMemberRoutes(app, dependencies);
   addMaintenanceRoutes(app, dependencies);
   addPlanRoutes(app, dependencies);
+  addSplitRoute(app, dependencies);
   addRepairRoutes(app, dependencies);
   addDiskRoutes(app, dependencies);
   if (copy !== undefined && lastBackup !== undefined) addBackupRoutes(app, { member, copy, lastBackup });

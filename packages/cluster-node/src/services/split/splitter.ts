@@ -37,6 +37,12 @@ export class Splitter implements Service {
     this.#parts.agree((current) => withSplit(current, partitions), timeoutMs, done);
   }
 
+  /** @throws RequestError what {@link split} would be refused with now */
+  check(partitions: number): void {
+    const { state } = this.#parts.topology();
+    this.#parts.handshake.checkReaders(state, withSplit(state, partitions));
+  }
+
   tick(): void {
     const { clock, failures, leader, ready, self } = this.#parts;
     if (clock.monotonicMs() < this.#lookAt || leader() !== self) return;

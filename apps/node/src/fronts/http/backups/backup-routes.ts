@@ -2,6 +2,7 @@
 import { Readable } from 'node:stream';
 import type { HttpBindings } from '@hono/node-server';
 import { type ClusterNode, viewKeyspace } from '@kv/cluster-node';
+import { countBuckets } from '@kv/cluster-node/internal';
 import type { Hono } from 'hono';
 import { describeRoute, type DescribeRouteOptions } from 'hono-openapi';
 import { z } from 'zod';
@@ -24,7 +25,7 @@ const momentSchema = z.object({
     .number()
     .int()
     .meta({ description: 'If all members have the same one, no copies of keys have moved meanwhile.' }),
-  partitions: z.number().int(),
+  partitions: z.number().int().meta({ description: 'The number at the founding. Storage keys keep it after a split.' }),
   keyspaces: z.array(keyspaceSchema),
   nowMs: z.number().int().meta({ description: 'Nothing in the copy has a later stamp.' }),
 });
@@ -111,7 +112,7 @@ export function addBackupRoutes(
     const nowMs = await copy.make(idOf(context.req.param('id')));
     const { state } = member().topology;
     const keyspaces = state.keyspaces.map((keyspace) => viewKeyspace(state, keyspace));
-    return context.json({ epoch: state.epoch, partitions: state.partitions, keyspaces, nowMs });
+    return context.json({ epoch: state.epoch, partitions: countBuckets(state), keyspaces, nowMs });
   });
 
   const describeRelease = describeBackup('releaseWrites', 'Lets writes continue', {

@@ -154,7 +154,7 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
     checkReachable(asked.address, here.status());
     // A missing name or weight is chosen when the members agree on the change, because other servers may join at the same time.
     const change = { kind: 'join', member: { id, ...asked }, instead, formerly, acceptDataLoss } as const;
-    if (isDry) return context.json(viewPlan(await here.plans.preview(change)));
+    if (isDry) return context.json(viewPlan(await here.plans.preview(change), here.topology));
     const result = await new Promise<TopologyChangeResult>((done) => here.changeMembers(change, timeoutMs, done));
     const { topology } = requireDecided(result, here.topology, 'ask again under the same id');
     return context.json({
@@ -173,7 +173,7 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
     const isDry = booleanOf(parameters, 'dry');
     const asked = { ...(await read()), ignoreRoom: booleanOf(parameters, 'ignore-room') };
     const here = member();
-    if (isDry) return viewPlan(await here.plans.preview(asked));
+    if (isDry) return viewPlan(await here.plans.preview(asked), here.topology);
     const result = await new Promise<TopologyChangeResult>((done) => here.changeMembers(asked, timeoutMs, done));
     requireDecided(result, here.topology, 'ask again');
     return undefined;

@@ -30,7 +30,7 @@ export function addPlanRoutes(app: Hono<{ Bindings: HttpBindings }>, { member }:
     }),
     (context) => {
       readParameters(context.env.incoming, []);
-      return context.json(viewPlan(member().plans.current()));
+      return context.json(viewPlan(member().plans.current(), member().topology));
     },
   );
 
@@ -59,7 +59,7 @@ export function addPlanRoutes(app: Hono<{ Bindings: HttpBindings }>, { member }:
       const here = member();
       const result = await new Promise<TopologyChangeResult>((done) => here.plans.change(change, timeoutMs, done));
       requireDecided(result, here.topology, 'look at the plan to find out');
-      return context.json(viewPlan(here.plans.current()));
+      return context.json(viewPlan(here.plans.current(), here.topology));
     },
   );
 

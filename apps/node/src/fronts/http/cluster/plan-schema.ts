@@ -1,5 +1,5 @@
 /** The schemas of a rebalance plan and of the ring. */
-import type { MovePlan } from '@kv/cluster-node';
+import type { ClusterNode, MovePlan } from '@kv/cluster-node';
 import { z } from 'zod';
 
 const count = z.number().int().nonnegative();
@@ -9,6 +9,10 @@ export const planSchema = z
   .object({
     epoch: count,
     state: z.enum(['still', 'moving', 'paused']),
+    partitions: count.optional().meta({ description: 'How many the cluster has now. Absent before release 0.4.0.' }),
+    split: z.object({ from: count, to: count }).optional().meta({
+      description: 'In the dry run of a join: the numbers of partitions, if they split before the copies move.',
+    }),
     copies: z
       .object({
         left: count.meta({ description: 'Still to move.' }),
@@ -54,8 +58,13 @@ export const planSchema = z
 
 export type PlanView = z.input<typeof planSchema>;
 
-export function viewPlan({ members, waitingFor, ...plan }: MovePlan): PlanView {
-  return { ...plan, members: members.map((member) => ({ ...member })), waitingFor: [...waitingFor] };
+export function viewPlan({ members, waitingFor, ...plan }: MovePlan, { state }: ClusterNode['topology']): PlanView {
+  return {
+    ...plan,
+    partitions: state.partitions,
+    members: members.map((member) => ({ ...member })),
+    waitingFor: [...waitingFor],
+  };
 }
 
 const names = z.array(z.string().nullable());

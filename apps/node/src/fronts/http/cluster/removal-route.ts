@@ -88,7 +88,8 @@ export function addRemovalRoute(app: Hono<{ Bindings: HttpBindings }>, { member 
     const acceptDataLoss = booleanOf(parameters, acceptsLoss);
     const ignoreRoom = booleanOf(parameters, 'ignore-room');
     const change = { kind: 'remove', name: context.req.param('name'), acceptDataLoss, ignoreRoom } as const;
-    if (booleanOf(parameters, 'dry')) return context.json(viewPlan(await member().plans.preview(change)));
+    if (booleanOf(parameters, 'dry'))
+      return context.json(viewPlan(await member().plans.preview(change), member().topology));
     await decide(change, timeoutMs);
     return context.body(null, 202);
   });

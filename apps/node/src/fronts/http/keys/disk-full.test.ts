@@ -50,6 +50,8 @@ function askFor(method: string, write: DataMember['delete']): Promise<Response> 
     changeKeyspace: nothing,
     founding: undefined,
     changeMembers: nothing,
+    split: nothing,
+    checkSplit: nothing,
     status: nothing as never,
     repairs: {} as ClusterNode['repairs'],
     scrubs: {} as ClusterNode['scrubs'],
