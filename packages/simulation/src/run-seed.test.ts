@@ -30,6 +30,7 @@ const knownSeeds: Record<string, readonly [seed: number, check: string]> = {
   'believes-one-acceptor': [135, 'linearizability'],
   'commits-retries': [157, 'counting'],
   'context-not-kept': [1207, 'replaced-for-good'],
+  'copies-over-leftovers': [28, 'replica-memory'],
   'counts-ack-twice': [6, 'replica-memory'],
   'counts-hint-twice': [6, 'replica-memory'],
   'counts-refusals': [6, 'replica-memory'],
@@ -40,6 +41,7 @@ const knownSeeds: Record<string, readonly [seed: number, check: string]> = {
   'drops-signals': [16, 'jobs-run'],
   'entry-after-record': [135, 'watch-complete'],
   'erases-early': [9, 'replica-memory'],
+  'erases-whole-bucket': [28, 'replica-memory'],
   'expires-held-values': [38, 'linearizability'],
   'forgets-aborts': [26, 'whole-changes'],
   'forgets-commits': [135, 'counting'],
@@ -54,15 +56,20 @@ const knownSeeds: Record<string, readonly [seed: number, check: string]> = {
   'forgets-seals': [29, 'acceptor-memory'],
   'giver-goes-on': [387, 'given-up'],
   'gives-only-seal': [6, 'acceptor-memory'],
+  'halves-forget-losses': [2304, 'losses-inherited'],
+  'halves-forget-seals': [539, 'acceptor-memory'],
   'heals-without-room': [6378, 'room-stays'],
+  'hints-keep-partition': [557, 'hints-drained'],
   'ignores-bounds': [16, 'stock'],
   'ignores-guards': [16, 'indexes-match'],
   'ignores-stamps': [6, 'clock-hears'],
   'keeps-first-deadline': [724, 'replica-memory'],
   'keeps-given-ranges': [135, 'copies-in-place'],
+  'keeps-leftovers': [28, 'copies-in-place'],
   'last-arrival-wins': [6, 'replica-memory'],
   'locks-by-unsure-clock': [845, 'one-holder'],
   'merge-drops-siblings': [135, 'no-lost-sibling'],
+  'missed-split-is-move': [557, 'replica-memory'],
   'no-directory-sync': [15, 'node-failed'],
   'no-last-look': [31, 'replica-memory'],
   'no-repair-before-answer': [597, 'monotone-reads'],
@@ -82,8 +89,11 @@ const knownSeeds: Record<string, readonly [seed: number, check: string]> = {
   'removes-many': [7695, 'one-at-a-time'],
   'removes-needed-owner': [160, 'majority-stays'],
   'removes-rack': [108, 'rack-stays'],
+  'renumbers-no-cursor': [4221, 'whole-scans'],
   'repairs-backwards': [26, 'repaired-unread'],
+  'restarts-without-whole': [774, 'watermark-memory'],
   'serves-earlier-names': [24, 'present-names'],
+  'serves-old-partitions': [26, 'present-partitions'],
   'skips-purged-deletions': [707, 'watch-complete'],
   'skips-trimmed-entries': [121, 'watch-complete'],
   'starts-on-emptied-folder': [31, 'node-failed'],
@@ -121,11 +131,12 @@ const cleanRuns = new Map<string, Promise<SeedResult>>();
 /**
  * Runs a seed without a bug, once for all tests.
  *
- * @param asFor a bug whose settings the run gets: it then has no watchers and no bank unless that bug needs them
+ * @param asFor a bug whose settings the run gets: it then has no watchers, no bank and no splits unless that bug needs them
  */
 function runClean(scenario: ScenarioName, seed: number, asFor?: PlantedBug): Promise<SeedResult> {
-  const bug = asFor && { name: 'none', wrong: 'does nothing wrong', ...(asFor.within && { within: asFor.within }) };
-  const name = `${scenario} ${seed} ${bug?.name}`;
+  const needs = { ...(asFor?.within && { within: asFor.within }), needsSplits: asFor?.needsSplits === true };
+  const bug = asFor && { name: 'none', wrong: 'does nothing wrong', ...needs };
+  const name = `${scenario} ${seed} ${bug?.name} ${needs.needsSplits}`;
   const result = cleanRuns.get(name) ?? runSeed({ scenario, seed, bug });
   cleanRuns.set(name, result);
   return result;

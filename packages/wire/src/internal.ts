@@ -28,6 +28,14 @@ export type { HotSpot } from './messages/scaling.ts';
 export { lockContentType } from './messages/lock.ts';
 export { hasBounds, type SumBounds } from './messages/bounds.ts';
 export { maxBulkKeys } from './messages/intent.ts';
-export { decodeRangeKey, encodeRangeKey, leftoverRecords, rangeKeysOf, type SplitRange } from './records/range-key.ts';
+export {
+  decodeLeftoverKey,
+  decodeRangeKey,
+  encodeLeftoverKey,
+  encodeRangeKey,
+  leftoverKeys,
+  rangeKeysOf,
+  type SplitRange,
+} from './records/range-key.ts';
 export type { BriefPlaces, SharedPosition, TaggedPlace } from './messages/changes-cursor.ts';
 export { type EpochMark, journalTimesRecord } from './records/journal-records.ts';

@@ -95,9 +95,12 @@ describe('a replanned write', () => {
     const learn = withhold(coordinator, 'topology-delta');
     const changing = cluster.change(coordinator, 'key', 'value', { timeoutMs: 1000 });
     await cluster.elapse(200);
+    // The second plan gets no promises, so by itself it has changed nothing.
+    const releases = [deaf, ahead].map((member) => withhold(member, 'prepare'));
     learn();
     const changed = await changing;
     expect(changed).toMatchObject({ outcome: 'unknown', receipt: { epoch: 2 } });
+    for (const release of releases) release();
     cluster.heal();
     await cluster.elapse(1000);
     cluster.cut(coordinator, deaf);

@@ -35,8 +35,20 @@ const intactEventual: Requirements = { ...eventual, needsIntact: true };
 const intactStrong: Requirements = { ...strong, needsIntact: true };
 
 export function replicaService(parts: ReplicaServiceParts): Service {
-  const { acceptors, deletions, dotActor, expiries, losses, replica, incomingRanges, store, trees, watermarks } = parts;
-  let partitioning = partitioningOf(store.current.state);
+  const {
+    acceptors,
+    deletions,
+    dotActor,
+    expiries,
+    losses,
+    replica,
+    incomingRanges,
+    store,
+    topology,
+    trees,
+    watermarks,
+  } = parts;
+  let partitioning = partitioningOf(topology().state);
   return {
     handlers: {
       'replica-write': {

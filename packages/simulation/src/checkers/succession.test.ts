@@ -63,6 +63,15 @@ describe('the receiver of a copy', () => {
     expect(succession.incomingCopyOf('n4', 'r')?.at).toBe(10);
   });
 
+  it('keeps both halves of that copy after a split, and each can move by itself', () => {
+    const succession = new Succession();
+    succession.takes(incoming);
+    succession.gave('n1', 'r', 30);
+    succession.takes({ ...incoming, member: 'n1', from: 'n2', range: 'r.1', since: 9 });
+    expect(['r.0', 'r.1'].map((half) => succession.copyOf('n4', half))).toEqual(['n1', 'n1']);
+    expect(['r.0', 'r.1'].map((half) => succession.hasGiven('n1', half))).toEqual([true, false]);
+  });
+
   it('may hold no less than the member before it', () => {
     const memory = new ReplicaMemory();
     memory.claim({ replica: 'n1', key: 'k', version: versionAt(5), at: 1 });

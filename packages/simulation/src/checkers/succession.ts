@@ -1,8 +1,9 @@
 /**
  * Tracks which member holds which copy of a range. After a handover the receiver continues the sender's replica: the
  * sender stops answering, and the receiver must keep all that the sender has reported. So the claims of replicas and
- * acceptors are checked per copy, not per member.
+ * acceptors are checked per copy, not per member. The halves of a range that has split continue its copies.
  */
+import { ByRange } from '../cluster/range-names.ts';
 import type { Violation } from '../history/history.ts';
 
 export interface IncomingCopy {
@@ -18,9 +19,9 @@ export interface IncomingCopy {
 }
 
 export class Succession {
-  readonly #incomingCopies = new Map<string, IncomingCopy & { readonly copy: string }>();
+  readonly #incomingCopies = new ByRange<IncomingCopy & { readonly copy: string }>();
   /** The time when each member confirmed the handover of a range. Infinite while the handover is only requested. */
-  readonly #given = new Map<string, number>();
+  readonly #given = new ByRange<number | undefined>();
   readonly #violations: Violation[] = [];
 
   get violations(): readonly Violation[] {
@@ -32,31 +33,28 @@ export class Succession {
    */
   takes(incoming: IncomingCopy): void {
     const { member, from, range, since } = incoming;
-    const name = nameOf(member, range);
-    const known = this.#incomingCopies.get(name);
+    const known = this.#incomingCopies.get(member, range);
     if (known?.since === since && known.from === from) return;
     const copy = from === undefined ? `${member} since ${since}` : this.copyOf(from, range);
-    this.#incomingCopies.set(name, { ...incoming, copy });
-    this.#given.delete(name);
+    this.#incomingCopies.set(member, range, { ...incoming, copy });
+    this.#given.set(member, range, undefined);
   }
 
   /** Records that the member is asked to hand the range over. */
   relieves(member: string, range: string): void {
-    const name = nameOf(member, range);
-    if (!this.#given.has(name)) this.#given.set(name, Number.POSITIVE_INFINITY);
+    if (!this.hasGiven(member, range)) this.#given.set(member, range, Number.POSITIVE_INFINITY);
   }
 
   /** Records that the member confirms the handover. Returns true the first time. */
   gave(member: string, range: string, at: number): boolean {
-    const name = nameOf(member, range);
-    if (Number.isFinite(this.#given.get(name))) return false;
-    this.#given.set(name, at);
+    if (Number.isFinite(this.#given.get(member, range))) return false;
+    this.#given.set(member, range, at);
     return true;
   }
 
   /** Records that the member answers a request as an owner of the range. `askedAt` is the time of the request. */
   answers(member: string, range: string, askedAt: number): void {
-    const gaveAt = this.#given.get(nameOf(member, range)) ?? Number.POSITIVE_INFINITY;
+    const gaveAt = this.#given.get(member, range) ?? Number.POSITIVE_INFINITY;
     if (askedAt <= gaveAt) return;
     const times = `${gaveAt.toFixed(1)}, and answers what it was asked at ${askedAt.toFixed(1)}`;
     const message = `${member} gave the range ${range} up at ${times}`;
@@ -65,20 +63,16 @@ export class Succession {
 
   /** True if the member was asked to hand its copy over. Its later replies may be out of date. */
   hasGiven(member: string, range: string): boolean {
-    return this.#given.has(nameOf(member, range));
+    return this.#given.get(member, range) !== undefined;
   }
 
   /** Returns the step by which the member got its copy, or `undefined` if it had the copy from the start. */
   incomingCopyOf(member: string, range: string): IncomingCopy | undefined {
-    return this.#incomingCopies.get(nameOf(member, range));
+    return this.#incomingCopies.get(member, range);
   }
 
   /** A copy has the name of the member that had it first. The name of an additional copy also has the epoch of its step. */
   copyOf(member: string, range: string): string {
-    return this.#incomingCopies.get(nameOf(member, range))?.copy ?? member;
+    return this.#incomingCopies.get(member, range)?.copy ?? member;
   }
-}
-
-function nameOf(member: string, range: string): string {
-  return `${member} ${range}`;
 }

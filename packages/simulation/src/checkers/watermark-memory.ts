@@ -1,8 +1,9 @@
 /**
- * Checks that the purge watermark of a range never goes back on an owner, or on the receiver of its copy. Otherwise a
- * write from before a purged tombstone could resurrect the value. Runs during the simulation.
+ * Checks that the purge watermark of a range never goes back on an owner, on the receiver of its copy, or in its halves.
+ * Otherwise a write from before a purged tombstone could resurrect the value. Runs during the simulation.
  */
 import { compareStamps, type Stamp } from '@kv/quorum';
+import { ByRange } from '../cluster/range-names.ts';
 import type { Violation } from '../history/history.ts';
 
 /** The watermark that one owner sent to another. */
@@ -17,7 +18,7 @@ export interface WatermarkClaim {
 }
 
 export class WatermarkMemory {
-  readonly #highest = new Map<string, WatermarkClaim>();
+  readonly #highest = new ByRange<WatermarkClaim>();
   readonly #violations: Violation[] = [];
 
   get violations(): readonly Violation[] {
@@ -26,10 +27,9 @@ export class WatermarkMemory {
 
   claim(claim: WatermarkClaim): void {
     const { member, copy, range, watermark, at } = claim;
-    const name = `${copy} ${range}`;
-    const before = this.#highest.get(name);
+    const before = this.#highest.get(copy, range);
     if (before === undefined || compareStamps(watermark, before.watermark) >= 0) {
-      this.#highest.set(name, claim);
+      this.#highest.set(copy, range, claim);
       return;
     }
     const then = `${before.member} had ${before.watermark.ms} at ${before.at.toFixed(1)}`;

@@ -12,6 +12,7 @@ import {
   isTombstoneMeta,
   versionBytesOfMeta,
 } from '@kv/wire';
+import { bucketOf } from './range-names.ts';
 
 const plain = {
   rangeOf: dataRange,
@@ -32,14 +33,14 @@ export function findWrongTrees(trees: readonly SavedTree[], engine: StorageEngin
     const keyspace = topology.keyspaceById(keyspaceId);
     if (keyspace === undefined) return false;
     const { rangeOf, decodeKey, versionIn, hasValue } = keyspace.mode === 'strong' ? strong : plain;
-    const stored = engine.scanMeta({ ...rangeOf(partition, keyspaceId), tombstones: true });
+    const stored = engine.scanMeta({ ...rangeOf(bucketOf(partition, topology.state), keyspaceId), tombstones: true });
     const counted = new RangeTree(saved.levels);
     counted.count(
       Array.from(stored, ({ key, meta }) => ({
         key: decodeKey(key).key,
         version: versionIn(meta),
         hasValue: hasValue(meta),
-      })),
+      })).filter(({ key }) => topology.partitionOf(key) === partition),
     );
     if (keys !== undefined && keys !== counted.keys) return true;
     return counted.tree.entries !== saved.entries || saved.differing(0, [0], counted.tree.hashesOf(0, [0])).length > 0;

@@ -36,6 +36,8 @@ export interface ScanClientConfig {
   readonly tryTimeoutMs: number;
   /** Mean pause between scans, and before a page is asked for again. */
   readonly pauseMs: number;
+  /** Mean pause between the pages of a scan. Default: none. */
+  readonly pagePauseMs?: number | undefined;
   readonly random: SeededRandom;
   /** Draws the bounds of the next scan. */
   readonly drawBounds: () => KeyBounds;
@@ -131,8 +133,10 @@ export class ScanClient {
       } else this.#found.push({ ...found, value: fingerprint(value) });
     }
     this.#cursor = cursor && copyBytes(cursor);
+    const { random, pagePauseMs } = this.#config;
     if (cursor === undefined) this.#end();
-    else this.#ask();
+    else if (pagePauseMs === undefined) this.#ask();
+    else this.#timeout = this.#timers.set(random.exponential(pagePauseMs), () => this.#ask());
   }
 
   #end(): void {

@@ -9,6 +9,7 @@ import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
 import { drawUuid } from './draw-uuid.ts';
 import { Operator } from './operator.ts';
+import { nameOfRange, splitsOf } from './range-names.ts';
 import { type Replacements, SimulatedNode } from './simulated-node.ts';
 
 export interface SimulatedClusterConfig {
@@ -45,6 +46,8 @@ export class SimulatedCluster {
   readonly #clocks: SeededRandom;
   readonly #recruits: SeededRandom;
   #members: number;
+  /** A topology with the most splits that any node has known. */
+  #finest: Topology | undefined;
 
   constructor(world: World, config: SimulatedClusterConfig) {
     const { options, keyspaces, random, failed, unattended } = config;
@@ -121,15 +124,14 @@ export class SimulatedCluster {
     return here.length === 0 ? this.addresses : here.map(({ address }) => address);
   }
 
-  /** Names the keyspace and partition of a key. The first call for a key needs a running node. */
+  /** Names the range of a key after the latest split, see `range-names.ts`. The first call needs a running node. */
   rangeOf(key: string): string {
+    const topology = this.#finestTopology();
     const known = this.#ranges.get(key);
     if (known !== undefined) return known;
-    const topology = this.#topologyOfAny();
-    if (topology === undefined) throw new TypeError('no node is running');
-    const [keyspace] = key.split('-');
-    const id = topology.keyspace(keyspace ?? '')?.id;
-    const range = `${id} ${topology.partitionOf(new TextEncoder().encode(key))}`;
+    const [keyspace = ''] = key.split('-');
+    const id = topology.keyspace(keyspace)?.id ?? 0;
+    const range = nameOfRange(id, topology.partitionOf(new TextEncoder().encode(key)), topology.state);
     this.#ranges.set(key, range);
     return range;
   }
@@ -166,6 +168,17 @@ export class SimulatedCluster {
     refused?.machine.incarnation?.runAfter(this.#world.network.options.latencyMs, () =>
       refused.node?.refused(code, epoch),
     );
+  }
+
+  #finestTopology(): Topology {
+    for (const { node } of this.#nodes.values()) {
+      if (node === undefined || splitsOf(node.topology.state) <= (this.#finest ? splitsOf(this.#finest.state) : -1))
+        continue;
+      this.#finest = node.topology;
+      this.#ranges.clear();
+    }
+    if (this.#finest === undefined) throw new TypeError('no node is running');
+    return this.#finest;
   }
 
   #topologyOfAny(): Topology | undefined {
@@ -216,10 +229,10 @@ function nodeOptions(options: ClusterOptions): SimulatedNode['config']['options'
     scaling,
   } = options;
   const { separateBytes, garbageRatio, cacheBytes, expiredKeptMs, purge, requestBytes, peerQueueBytes } = options;
-  const { readsInFlight = 32 } = options;
+  const { readsInFlight = 32, splitBelowCopies = 0 } = options;
   const bounds = { requestBytes, requestBytesPerClient: requestBytes, peerQueueBytes };
   const storage = { memtableBytes, blockBytes, scaling, separateBytes, garbageRatio, cacheBytes, readsInFlight };
   const purging = { purgeAfterMs: purge.afterMs, purgeIntervalMs: purge.intervalMs, hintMaxAgeMs };
   const waits = { requestTimeoutMs, hedgeAfterMs, hintAfterMs, repairIntervalMs, ...purging };
-  return { ...waits, ...bounds, repairTreeLevels: 1, expiredKeptMs, healAfterMs, storage };
+  return { ...waits, ...bounds, repairTreeLevels: 1, expiredKeptMs, healAfterMs, splitBelowCopies, storage };
 }

@@ -33,6 +33,8 @@ export interface Replacements {
   strategies?(defaults: Strategies): Strategies;
   /** Changes the frame of a client's request before the node reads it. */
   clientRequest?(frame: Uint8Array, node: ClusterNode): Uint8Array;
+  /** Likewise for a frame from another member. Returns undefined if the node ignores the frame. */
+  memberFrame?(frame: Uint8Array, node: ClusterNode): Uint8Array | undefined;
   /** Treats every start as the node's first. */
   readonly alwaysCreates?: boolean;
 }
@@ -209,7 +211,11 @@ export class SimulatedNode {
       receive: (from, packed) => {
         const hello = greetings.check(from, packed);
         const asked = frameIn(packed);
-        if (hello?.role === 'node') node.receive(hello.nodeId, asked);
+        if (hello?.role === 'node') {
+          const { replacements } = this.config;
+          const frame = replacements.memberFrame === undefined ? asked : replacements.memberFrame(asked, node);
+          if (frame !== undefined) node.receive(hello.nodeId, frame);
+        }
         if (hello?.role === 'client' && this.#comesFirst(from, asked)) {
           const client = clients.get(from) ?? node.admission.client();
           clients.set(from, client);

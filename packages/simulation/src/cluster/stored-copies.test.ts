@@ -46,7 +46,12 @@ it('is all that damage has left readable', async () => {
   machine.disk.rot.turnOne(runs, random, { mayBeTorn: () => false });
 
   const node = { machine, config: { nodeId: 'id', codec: noCodec } } as unknown as SimulatedNode;
-  const topology = { partitionOf: () => 0, keyspaceById: () => ({}), owners: () => ['id'] } as unknown as Topology;
+  const topology = {
+    state: {},
+    partitionOf: () => 0,
+    keyspaceById: () => ({}),
+    owners: () => ['id'],
+  } as unknown as Topology;
   const places = keys.map((key) => ({ keyspaceId: 1, key, purgesTombstones: false }));
   const { copies } = await inTime(readStoredCopies(node, topology, places));
   expect(copies).toMatchObject([

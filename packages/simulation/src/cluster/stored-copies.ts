@@ -16,6 +16,7 @@ import {
 } from '@kv/wire';
 import { hashBytes, textOf } from '../history/fingerprint.ts';
 import type { StoredCopy } from '../history/history.ts';
+import { bucketOf } from './range-names.ts';
 import { findWrongTrees } from './saved-trees.ts';
 import type { SimulatedNode } from './simulated-node.ts';
 import { VirtualJobs } from './virtual-jobs.ts';
@@ -30,7 +31,7 @@ export interface StoredKey {
 
 export interface DiskContent {
   readonly copies: readonly StoredCopy[];
-  /** Stored keys that the node does not own. Empty for a damaged disk. */
+  /** Stored keys that the node does not own, or that are in the wrong bucket. Empty for a damaged disk. */
   readonly strays: readonly string[];
   /** Ranges whose saved hash tree does not match their records. Empty for a damaged disk. */
   readonly wrongTrees: readonly string[];
@@ -78,7 +79,9 @@ async function readDisk(node: SimulatedNode, topology: Topology, keys: readonly 
 }
 
 function straysIn(engine: StorageEngine, topology: Topology, nodeId: string): string[] {
-  const isOwned = ({ partition, keyspaceId }: DataKey): boolean => {
+  const isOwned = ({ partition: bucket, keyspaceId, key }: DataKey): boolean => {
+    const partition = topology.partitionOf(key);
+    if (bucket !== bucketOf(partition, topology.state)) return false;
     const keyspace = topology.keyspaceById(keyspaceId);
     return keyspace !== undefined && topology.owners(keyspace, partition).includes(nodeId);
   };
@@ -113,7 +116,7 @@ function copyOf(
   const partition = topology.partitionOf(bytes);
   const config = topology.keyspaceById(keyspaceId);
   if (config === undefined || !topology.owners(config, partition).includes(node.config.nodeId)) return [];
-  const entry = engine.getEntrySync(encodeDataKey(partition, keyspaceId, bytes));
+  const entry = engine.getEntrySync(encodeDataKey(bucketOf(partition, topology.state), keyspaceId, bytes));
   const damaged = node.machine.disk.rot.happened;
   const copy = { replica: node.machine.name, keyspaceId, key, ...(damaged && { damaged }) };
   if (entry === undefined) return [{ ...copy, version: undefined, bytes: 'none' }];

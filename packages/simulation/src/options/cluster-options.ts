@@ -3,7 +3,10 @@ import type { PurgeOptions } from './purge-options.ts';
 
 export interface ClusterOptions {
   readonly nodes: number;
+  /** At the founding. */
   readonly partitions: number;
+  /** Set only in seeds with splits. See the option of the same name in `@kv/cluster-node`. */
+  readonly splitBelowCopies?: number;
   /** True if values and blocks are compressed. */
   readonly compress: boolean;
   readonly requestTimeoutMs: number;

@@ -9,6 +9,7 @@ import { type ScenarioName, scenarios } from '../scenario/scenarios.ts';
 import * as shop from './shop-bugs.ts';
 import * as siblings from './sibling-bugs.ts';
 import * as slowReads from './slow-read-bugs.ts';
+import * as splits from './split-bugs.ts';
 import * as storage from './storage-bugs.ts';
 import * as strong from './strong-bugs.ts';
 import * as strongWatch from './strong-watch-bugs.ts';
@@ -24,6 +25,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...showing('strong', strong),
   ...showing('mixed', mixed),
   ...showing('membership', membership),
+  ...showing('membership', splits).map((bug) => ({ ...bug, needsSplits: true })),
   ...showing('atomic', atomic),
   ...showing('unattended', healing),
   ...showing('collections', shop),

@@ -9,10 +9,11 @@ import type { ScenarioName } from '../scenario/scenarios.ts';
 import { Simulation } from '../scenario/simulation.ts';
 import { drawRun, healAfterMs, type Incident } from '../unattended/draw.ts';
 import type { UnattendedRun } from '../unattended/unattended-run.ts';
+import { plantedBug } from './all-planted-bugs.ts';
 
 /** The settings and faults of a seed. */
 type Drawn = Pick<Simulation, 'options' | 'plan'> &
-  Partial<Pick<Simulation, 'copiesMove' | 'focus' | 'hasRenames'> & Pick<UnattendedRun, 'incidents'>>;
+  Partial<Pick<Simulation, 'copiesMove' | 'focus' | 'hasRenames' | 'splits'> & Pick<UnattendedRun, 'incidents'>>;
 type Condition = (drawn: Drawn) => boolean;
 
 const has =
@@ -63,6 +64,35 @@ const restartsUncorrected: Condition = ({ plan }) => {
   const times = plan.flatMap(({ kind, at }) => (kind === 'restart' ? at : []));
   return new Set(times).size < times.length;
 };
+const splitsBetween =
+  (fromMs: number, toMs: number): Condition =>
+  ({ splits }) =>
+    (splits?.planned ?? []).some(({ at }) => at >= fromMs && at < toMs);
+/** The moves of the run then come after a split. With the focus `damage` a split may wait for ever. */
+const splitsEarly: Condition = (drawn) => drawn.focus !== 'damage' && splitsBetween(0, 5000)(drawn);
+/** A node is down during a split, when there are records already. */
+const missesSplit: Condition = ({ plan, splits, focus }) =>
+  focus !== 'damage' &&
+  plan.some(
+    (each) =>
+      each.kind === 'restart' &&
+      splits?.planned.some(({ at }) => at > Math.max(10_000, each.at) && at < each.until - 2000),
+  );
+/** A node restarts soon after a split, when tombstones have been purged already. */
+const restartsAfterSplit: Condition = ({ plan, splits }) =>
+  plan.some(
+    (each) =>
+      each.kind === 'restart' && splits?.planned.some(({ at }) => at > 15_000 && each.at > at && each.at < at + 2000),
+  );
+/** The voters then agree on a split when it is asked for. */
+const agreesSoon: Condition = (drawn) => drawn.focus === undefined && hasNo('crash', 'partition', 'disk-full')(drawn);
+const deletes = keyspace('eventual', ({ deleteShare, keys, replicas }) => deleteShare > 0 && keys > 5 && replicas > 1);
+/** Ranges move when a member dies, and most of them have keys. */
+const halvesMove = [
+  splitsEarly,
+  ({ focus }: Drawn) => focus === 'death',
+  keyspace('eventual', ({ keys }) => keys > 10),
+];
 
 const incident =
   (kind: Incident['kind'], isSo: (incident: Incident, all: readonly Incident[]) => boolean): Condition =>
@@ -94,16 +124,20 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'answers-before-taken': [keysAreBusy],
   'answers-what-it-lost': [rotsAtRest, readsFromRuns, hasNo('crash', 'wipe')],
   'context-not-kept': [keyspace('siblings', readsOneOfMany), operationsMeet, has('loss')],
+  'copies-over-leftovers': halvesMove,
   'counts-hint-twice': [keyspace('eventual', ({ sloppy }) => sloppy), ownersMissWrites],
   'drops-last-segment': [losesPower],
   'expires-held-values': [({ options }) => options.clockSpreadMs <= 10],
   'entry-after-record': [({ options }) => options.cluster.cacheBytes <= 4096],
+  'erases-whole-bucket': halvesMove,
   'forgets-departures': [hasOneCopy, ({ copiesMove }) => copiesMove === true],
   'forgets-hints-early': [keyspace('eventual', ({ sloppy }) => sloppy), ownersMissWrites],
   'forgets-others': [has('set-back')],
   'forgets-promises': [losesPower],
   'forgets-removed': [hasSpareNodes(3, 1), incident('outage', (each) => isLong(each) && each.machines.length === 1)],
   'forgets-seals': [purges],
+  'halves-forget-losses': [splitsBetween(0, Infinity), rotsAtRest, readsFromRuns, hasNo('crash', 'wipe')],
+  'halves-forget-seals': [purgesSoon, deletes, splitsBetween(20_000, 35_000), staysWhole],
   'heals-without-room': [
     // Each of the three that are left gains copies, and gives none up.
     ({ options }) => options.cluster.nodes === 4,
@@ -115,8 +149,16 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
         freeBytes > 1e6 && at < deathAt + 5000 && until > deathAt + 2 * healAfterMs,
     ),
   ],
+  'hints-keep-partition': [
+    missesSplit,
+    agreesSoon,
+    ({ options }) => options.cluster.hintMaxAgeMs > 3000 && options.leaps.length === 0,
+    keyspace('eventual', ({ keys, replicas }) => keys > 5 && replicas > 2),
+  ],
   'keeps-first-deadline': [keyspace('eventual', ({ ttlShare }) => ttlShare > 0.5), ownersMissWrites],
+  'keeps-leftovers': halvesMove,
   'locks-by-unsure-clock': [restartsUncorrected, ({ options }) => options.leaps.length === 0],
+  'missed-split-is-move': [missesSplit, agreesSoon, keyspace('eventual', ({ keys }) => keys > 5)],
   'no-directory-sync': [losesPower],
   'no-repair-before-answer': [keyspace('eventual', usesMajorities), ownersMissWrites, framesOvertake],
   'no-sync-before-ack': [losesPower],
@@ -141,7 +183,7 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
     has('partition', 'one-way-cut'),
     // Neither a hint nor a repair then brings the tombstone to the owner that missed it.
     (drawn) => drawn.options.cluster.hintMaxAgeMs <= 3000 && !repairs(drawn),
-    keyspace('eventual', ({ deleteShare, keys, replicas }) => deleteShare > 0 && keys > 5 && replicas > 1),
+    deletes,
   ],
   'purges-promises': [
     purgesSoon,
@@ -160,8 +202,11 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
     incident('outage', (each) => isLong(each) && each.machines.length === 2 && !hitsRack(each)),
   ],
   'removes-rack': [hasSpareNodes(3, 3), incident('outage', (each) => isLong(each) && hitsRack(each))],
+  'renumbers-no-cursor': [splitsBetween(10_000, 30_000), agreesSoon, keyspace('eventual', ({ keys }) => keys > 10)],
   'repairs-backwards': [repairs, staysWhole, ownersMissWrites],
+  'restarts-without-whole': [purgesSoon, deletes, restartsAfterSplit, staysWhole],
   'serves-earlier-names': [({ hasRenames }) => hasRenames === true],
+  'serves-old-partitions': [splitsEarly],
   'skips-purged-deletions': [
     purgesSoon,
     keyspace(
@@ -188,9 +233,10 @@ export function* promisingSeeds(
   first: number,
   ...more: readonly Condition[]
 ): Generator<number, void> {
+  const planted = plantedBug(bug);
   const conditions = [...(conditionsOfBugs[bug] ?? []), ...more];
   const draw = (seed: number): Drawn =>
-    scenario === 'unattended' ? { ...drawRun(seed), plan: [] } : new Simulation({ scenario, seed });
+    scenario === 'unattended' ? { ...drawRun(seed), plan: [] } : new Simulation({ scenario, seed, bug: planted });
   for (let seed = first, skipped = 0; skipped < maxSkipped; seed += 1) {
     const drawn = conditions.length === 0 ? undefined : draw(seed);
     const isPromising = drawn === undefined || conditions.every((holds) => holds(drawn));

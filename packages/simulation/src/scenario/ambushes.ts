@@ -36,8 +36,8 @@ export class Ambushes {
    * @param inTurn only the first ambush is armed. Otherwise those for the earliest messages would always win.
    */
   sprung(message: Message, inTurn = false): AmbushEpisode[] {
-    // Topologies from before the first change of members are not about a rebalance.
-    if ('topology' in message && message.topology.elastic === undefined) return [];
+    // Topologies from before the first change of members or split are not about a rebalance.
+    if ('topology' in message && (message.topology.elastic ?? message.topology.splits) === undefined) return [];
     const sprung: AmbushEpisode[] = [];
     for (const [episode, passing] of inTurn ? [...this.#waiting].slice(0, 1) : this.#waiting) {
       if (episode.message !== message.type) continue;

@@ -7,7 +7,7 @@ import { keysOf } from '../options/keyspace-options.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
 import { drawBounds } from './draw-bounds.ts';
-import type { ScenarioOptions } from './options.ts';
+import { hasSplits, type ScenarioOptions } from './options.ts';
 
 export interface ClientsDependencies {
   readonly world: World;
@@ -48,17 +48,23 @@ export function isLarge({ cluster }: ScenarioOptions): boolean {
 /**
  * Creates a scanner for each keyspace with probability 0.5. Half of the scanners use bounds. In large clusters two of three
  * scans have an order.
+ *
+ * Where partitions split, the first keyspace always has a scanner, two of five scans have an order, and all are slow. So most splits meet a
+ * cursor that names a partition.
  */
 export function makeScanners(dependencies: ClientsDependencies, options: ScenarioOptions): ScanClient[] {
   const { world, cluster } = dependencies;
   const random = dependencies.random.fork('scanners');
+  const splits = hasSplits(options);
   return options.keyspaces.flatMap((keyspace) => {
     const { id, name, mode, conflict, replicas } = keyspace;
     const draws = random.fork(name);
-    if (draws.chance(0.5)) return [];
+    const meetsSplits = splits && id === 1;
+    if (draws.chance(0.5) && !meetsSplits) return [];
     const bounds = draws.fork('bounds');
-    const isBounded = bounds.chance(0.5);
+    const isBounded = bounds.chance(0.5) && !meetsSplits;
     const orders = draws.fork('orders');
+    const orderless = splits ? [undefined, undefined, undefined] : [undefined];
     const keys = keysOf(keyspace);
     return new ScanClient(world, world.machine(`scanner-${id}`), {
       get nodes() {
@@ -70,12 +76,14 @@ export function makeScanners(dependencies: ClientsDependencies, options: Scenari
         mode === 'strong'
           ? undefined
           : draws.pick([majority(replicas), majority(replicas), draws.integer(1, replicas)]),
-      limit: draws.pick([1, 3, 100]),
+      limit: draws.pick(splits ? [1, 1, 3] : [1, 3, 100]),
       tryTimeoutMs: options.workload.tryTimeoutMs,
-      pauseMs: draws.logBetween(200, 10_000),
+      pauseMs: draws.logBetween(200, splits ? 1000 : 10_000),
+      pagePauseMs: splits ? draws.pick([100, 1000]) : undefined,
       random: draws.fork('client'),
       drawBounds: () => (isBounded ? drawBounds(bounds, keys) : { prefix: '' }),
-      drawOrder: () => (isLarge(options) ? orders.pick([undefined, 'ascending', 'descending'] as const) : undefined),
+      drawOrder: () =>
+        splits || isLarge(options) ? orders.pick([...orderless, 'ascending', 'descending'] as const) : undefined,
     });
   });
 }

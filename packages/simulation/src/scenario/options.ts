@@ -60,6 +60,10 @@ function forBank({ cluster, workload, ...rest }: ScenarioOptions): ScenarioOptio
   return { ...rest, cluster: { ...cluster, standInAfterMs }, workload: { ...workload, operations: 30 } };
 }
 
+export function hasSplits({ cluster }: ScenarioOptions): boolean {
+  return cluster.splitBelowCopies !== undefined;
+}
+
 /** True if every acknowledged write survives the loss of any one disk. */
 export function toleratesLoss({ keyspaces }: ScenarioOptions): boolean {
   return keyspaces.every((keyspace) => kindOf(keyspace).toleratesLoss(keyspace));

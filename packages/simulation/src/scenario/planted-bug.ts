@@ -22,9 +22,16 @@ export interface PlantedBug extends Replacements {
     | 'atomic'
     | 'unattended'
     | 'collections';
+  /** True if the bug shows only where partitions split. */
+  readonly needsSplits?: boolean;
 }
 
 /** A run with another planted bug has no bank, which would only make the search for that bug slower. */
 export function bankShareOf(scenario: ScenarioName, bug: PlantedBug | undefined): number {
   return bug === undefined || bug.within === 'atomic' ? (scenarios[scenario].bank ?? 0) : 0;
+}
+
+/** Nor do its partitions split, unless the bug needs that. */
+export function splitShareOf(scenario: ScenarioName, bug: PlantedBug | undefined): number {
+  return bug === undefined || bug.needsSplits === true ? (scenarios[scenario].splitting ?? 0) : 0;
 }

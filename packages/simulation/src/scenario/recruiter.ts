@@ -1,6 +1,6 @@
 /**
  * Makes servers join during the workload and the faults. Each asks random serving nodes until it is accepted as a
- * member, and then starts. Sometimes its process crashes soon after. It gives up if no partition is left for it.
+ * member, and then starts. Sometimes its process crashes soon after. If no partition is left for it, they split.
  */
 import { nameOf, type Recruit, type SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
@@ -40,7 +40,7 @@ export class Recruiter {
     }
   }
 
-  /** True once each of them is a member or has given up. */
+  /** True once each of them is a member. */
   get ended(): boolean {
     return this.#waiting === 0;
   }
@@ -58,7 +58,6 @@ export class Recruiter {
     world.scheduler.after(askEveryMs, () => end(() => this.#ask(member)));
     if (asked?.ready !== true) return;
     asked.changeMembers({ kind: 'join', member: { ...member, weight: 1 } }, timeoutMs, (result) => {
-      if (result.outcome === 'refused' && result.error.code === 'TOO_MANY_MEMBERS') end(() => (this.#waiting -= 1));
       if (result.outcome !== 'changed') return;
       end(() => {
         this.#waiting -= 1;

@@ -23,6 +23,8 @@ export interface Scenario {
   readonly hasSilentMember?: boolean;
   /** The share of seeds in which servers join and leave. */
   readonly moving?: number;
+  /** The share of seeds in which the partitions split, see `split-plan.ts`. */
+  readonly splitting?: number;
   /** True if some seeds have a focus, see `focus.ts`. */
   readonly hasFocus?: boolean;
   /** The share of seeds with transfers and atomic reads, see `bank/`. */
@@ -36,7 +38,7 @@ export interface Scenario {
 
 /**
  * - `mixed`: eventual, strong and siblings keyspaces at once. In some seeds servers also join and leave.
- * - `membership`: like `mixed`, and servers join and leave in every seed.
+ * - `membership`: like `mixed`, and servers join and leave in every seed. In most seeds the partitions split.
  * - `watch`: an eventual keyspace with watchers. In some seeds servers join and leave.
  * - `strong-watch`: a strong keyspace with watchers, who do not hear from one member until the faults are over.
  * - `calm`: no faults, and no changes of members.
@@ -69,24 +71,26 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     keyspaces: ['eventual', 'strong', 'siblings'],
     faults: true,
     moving: 0.1,
+    splitting: 0.2,
     watched: 0.5,
     bank: 0.3,
     hasRareUses: true,
   },
-  watch: { keyspaces: ['eventual'], faults: true, moving: 0.3, watched: 1 },
-  'strong-watch': { keyspaces: ['strong'], faults: true, watched: 1, hasSilentMember: true },
+  watch: { keyspaces: ['eventual'], faults: true, moving: 0.3, splitting: 0.3, watched: 1 },
+  'strong-watch': { keyspaces: ['strong'], faults: true, splitting: 0.3, watched: 1, hasSilentMember: true },
   calm: { keyspaces: ['eventual', 'strong', 'siblings'], faults: false },
   membership: {
     keyspaces: ['eventual', 'strong', 'siblings'],
     faults: true,
     moving: 1,
+    splitting: 0.6,
     watched: 0.5,
     bank: 0.3,
     hasRareUses: true,
     hasFocus: true,
   },
   centres: { keyspaces: ['centres'], faults: true },
-  atomic: { keyspaces: ['strong'], faults: true, moving: 0.2, hasFocus: true, bank: 1 },
+  atomic: { keyspaces: ['strong'], faults: true, moving: 0.2, splitting: 0.3, hasFocus: true, bank: 1 },
   collections: { keyspaces: ['strong'], faults: true },
   unattended: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
 };

@@ -31,12 +31,14 @@ import { makeClients, makeScanners } from './make-clients.ts';
 import { MembershipChanges, type Risks } from './membership-changes.ts';
 import { Nemesis } from './nemesis.ts';
 import { calmed, drawOptions, type ScenarioOptions, toleratesLoss, watched, withAbsentSince } from './options.ts';
-import { bankShareOf, type PlantedBug } from './planted-bug.ts';
+import { bankShareOf, type PlantedBug, splitShareOf } from './planted-bug.ts';
 import { Probes } from './probes.ts';
 import { Recorder } from './recorder.ts';
 import { Renames } from './renames.ts';
 import { Repairs } from './repairs.ts';
 import { type ScenarioName, scenarios } from './scenarios.ts';
+import { drawAbsences, drawSplits, withSplits } from './split-plan.ts';
+import { Splits } from './splits.ts';
 import { Witnesses } from './witnesses.ts';
 import { Workload } from './workload.ts';
 import { drawUncorrectedRestarts, drawWrongClocks, withWrongClocks } from './wrong-clocks.ts';
@@ -64,6 +66,7 @@ export class Simulation {
   /** True if members join and leave. */
   readonly copiesMove: boolean;
   readonly hasRenames: boolean;
+  readonly splits: Splits;
   readonly plan: readonly FaultEpisode[];
   readonly recorder: Recorder;
   readonly bank: Bank | undefined;
@@ -96,7 +99,7 @@ export class Simulation {
     const isWatched = mayWatch && random.fork('watched').chance(scenarios[scenario].watched ?? 0);
     const witness = isWatched ? new WatchWitness(random.fork('shared-positions').chance(0.5)) : undefined;
     const hasRareUses = (bug === undefined || bug.within === 'mixed') && scenarios[scenario].hasRareUses === true;
-    const usual = drawOptions(random.fork('options'), scenario);
+    const usual = withSplits(drawOptions(random.fork('options'), scenario), random, splitShareOf(scenario, bug));
     const plain = hasRareUses ? withAbsentSince(usual, random.fork('absent-since')) : usual;
     const drawn = isWatched ? watched(plain, random.fork('changes'), bug === undefined) : plain;
     const focus = hasFocus ? drawFocus(random.fork('focus')) : undefined;
@@ -105,15 +108,18 @@ export class Simulation {
     const { purge } = options.cluster;
     const purging = purgesTombstones(purge) ? { forgetsAfterMs: purge.afterMs } : {};
     const believed = (since: number): readonly WallClock[] => this.#believed.since(since);
-    const recorder = new Recorder(options.keyspaces, clocks, purging, believed);
+    this.recorder = new Recorder(options.keyspaces, clocks, purging, believed);
     this.#settings = settings;
     this.#random = random;
     this.options = options;
     this.focus = focus;
     this.copiesMove = copiesMove;
-    this.recorder = recorder;
-    const operationsUnderWay = (): number => recorder.underWay;
-    this.world = new World({ seed, network: options.network, operationsUnderWay, onTrace });
+    this.world = new World({
+      seed,
+      network: options.network,
+      operationsUnderWay: () => this.recorder.underWay,
+      onTrace,
+    });
     const ofLocks = drawLockKeyspace(random.fork('has-locks'), options);
     const others = [...options.keyspaces, ...ofLocks];
     const bank = drawBankKeyspace(random.fork('accounts'), bankShareOf(scenario, bug), others);
@@ -159,6 +165,9 @@ export class Simulation {
     const request = { ...names, ...layout, durationMs, casualty, without };
     const drawPlan = focus === 'kills' ? drawKills : drawFaultPlan;
     const plan = faults ? drawPlan(random.fork('faults'), request) : [];
+    const splitting = { ...shared, random: random.fork('splits'), waitsForLoss: focus === 'damage' };
+    this.splits = new Splits(splitting, drawSplits(random.fork('split-plan'), options));
+    if (focus !== 'kills') plan.push(...drawAbsences(random.fork('absences'), this.splits.planned, first));
     const testsLock = hasRareUses && ofLocks.length > 0 && !focus && random.fork('lock-clocks').chance(0.5);
     const needsTime = testsLock || options.keyspaces.some(({ ttlShare }) => ttlShare > 0);
     const setsClocks = faults && needsTime && without?.has('clock-jump') !== true;
@@ -186,7 +195,7 @@ export class Simulation {
 
   /** The violations that are certain before the run has ended. */
   get witnessed(): readonly Violation[] {
-    const observers = [this.#witnesses, this.#lockers, this.#renames];
+    const observers = [this.#witnesses, this.#lockers, this.#renames, this.splits];
     return [...this.#violations, ...observers.flatMap((observer) => observer?.violations ?? [])];
   }
 
@@ -248,6 +257,7 @@ export class Simulation {
     for (const scanner of this.#scanners) scanner.begin();
     this.#lockers?.begin();
     this.#renames?.begin(this.options.workload.durationMs);
+    this.splits.begin();
     for (const { at, byMs } of this.options.leaps) world.scheduler.after(at, () => world.leap(byMs));
     this.#watchers?.begin();
     workload.begin();
@@ -263,6 +273,7 @@ export class Simulation {
     for (const scanner of this.#scanners) scanner.stop();
     this.#lockers?.stop();
     this.#renames?.stop();
+    this.splits.stop();
     const failed = recorder.counts.operations - recorder.counts.succeeded;
     const isCalm = !scenarios[this.#settings.scenario].faults;
     if (isCalm && failed > 0) this.#violated('calm', `${failed} operations failed without a fault`);

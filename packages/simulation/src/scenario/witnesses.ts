@@ -14,6 +14,7 @@ import { type ReplicaClaim, ReplicaMemory } from '../checkers/replica-memory.ts'
 import { Succession } from '../checkers/succession.ts';
 import { WatermarkMemory } from '../checkers/watermark-memory.ts';
 import { listenToNodes } from '../cluster/listen-to-nodes.ts';
+import { isPartOf, nameOfRange } from '../cluster/range-names.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
 import { textOf } from '../history/fingerprint.ts';
@@ -124,7 +125,7 @@ export class Witnesses {
     const at = this.#dependencies.world.now;
     const ask = (what: string): void => void this.#asked.set(`${from}>${to} ${header.operationId}`, what);
     const asked = this.#asked.get(`${to}>${from} ${header.operationId}`) ?? '';
-    const range = 'partition' in message ? `${header.keyspaceId} ${message.partition}` : asked;
+    const range = 'partition' in message ? this.#rangeAt(from, header.keyspaceId, message.partition) : asked;
     switch (message.type) {
       case 'copy-range':
       case 'hand-over': {
@@ -170,7 +171,7 @@ export class Witnesses {
     const told = { copy: this.#succession.copyOf(member, range), at: world.now };
     this.#watermarks.claim({ ...told, member, range, watermark });
     if (sealed.ms === 0) return;
-    for (const key of strongKeys.filter((each) => cluster.rangeOf(each) === range)) {
+    for (const key of strongKeys.filter((each) => isPartOf(cluster.rangeOf(each), range))) {
       this.#acceptors.claim({ ...told, acceptor: member, key, what: 'told', ballot: sealedBallot(sealed) });
     }
   }
@@ -186,6 +187,11 @@ export class Witnesses {
     else if (reply.type === 'promised' && reply.accepted !== undefined) {
       topologies.accepted(reply.accepted.value.epoch, member);
     }
+  }
+
+  /** Names the range that the node at this address means by a partition. */
+  #rangeAt(address: string, keyspaceId: number, partition: number): string {
+    return nameOfRange(keyspaceId, partition, this.#nodeAt(address)?.node?.topology.state ?? {});
   }
 
   #keeperAt(address: string): Keeper | undefined {

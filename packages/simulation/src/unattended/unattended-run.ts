@@ -4,6 +4,7 @@
  */
 import type { Frame } from '@kv/wire';
 import { checkDisks } from '../checkers/check-disks.ts';
+import { isPartOf, nameOfRange } from '../cluster/range-names.ts';
 import type { SimulatedClient } from '../cluster/simulated-client.ts';
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { readStoredCopies } from '../cluster/stored-copies.ts';
@@ -162,7 +163,7 @@ export class UnattendedRun {
     const hasData = (keyspaceId: number, partition: number): boolean =>
       this.histories
         .flatMap(({ writes }) => writes.filter(isAcknowledged))
-        .some(({ key }) => this.#cluster.rangeOf(key) === `${keyspaceId} ${partition}`);
+        .some(({ key }) => isPartOf(this.#cluster.rangeOf(key), nameOfRange(keyspaceId, partition, before.state)));
     for (const member of before.state.members.filter(({ id }) => !after.members.some((each) => each.id === id))) {
       const removal = `${after.epoch} ${member.id}`;
       if (!this.#judged.has(removal))

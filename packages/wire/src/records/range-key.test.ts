@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { decodeRangeKey, encodeRangeKey } from './range-key.ts';
+import { decodeLeftoverKey, decodeRangeKey, encodeLeftoverKey, encodeRangeKey, leftoverKeys } from './range-key.ts';
 import { encodeIncomingRangeKey, encodeKey, encodePurgeKey, storageKinds } from './storage-key.ts';
 
 it('the key of a range that never split is that of earlier releases', () => {
@@ -10,12 +10,23 @@ it('the key of a range that never split is that of earlier releases', () => {
 
 it('the key of a range that has split begins with its bucket', () => {
   const range = { partition: 0x123, keyspaceId: 9, splits: 4 };
-  const key = encodeRangeKey('leftover', range);
-  expect([...key]).toEqual([9, 0, 0x12, 0, 0, 0, 9, 4, 0x01, 0x23]);
-  expect(decodeRangeKey('leftover', key)).toEqual(range);
+  const key = encodeRangeKey('purge', range);
+  expect([...key]).toEqual([5, 0, 0x12, 0, 0, 0, 9, 4, 0x01, 0x23]);
+  expect(decodeRangeKey('purge', key)).toEqual(range);
 });
 
 it.each([[[4, 0x02, 0x23]], [[4]], [[0, 0, 0]]])('a key that ends in %j names no range of its bucket', (end) => {
   const key = encodeKey(storageKinds.purge, 0x12, 9, Uint8Array.from(end));
   expect(() => decodeRangeKey('purge', key)).toThrow(expect.objectContaining({ code: 'MALFORMED' }));
+});
+
+it('a leftover note is among those of its bucket, and of no other', () => {
+  const range = { partition: 49, keyspaceId: 1, splits: 2 };
+  const key = encodeLeftoverKey(range);
+  expect(new TextDecoder().decode(key.subarray(7))).toBe('leftover/1/12/2/49');
+  expect(decodeLeftoverKey(key)).toEqual(range);
+  const buckets = [undefined, ...[12, 1, 120].map((partition) => ({ partition, keyspaceId: 1 }))];
+  const isIn = ({ gte, lt }: ReturnType<typeof leftoverKeys>) =>
+    Buffer.compare(gte, key) <= 0 && Buffer.compare(key, lt) < 0;
+  expect(buckets.map(leftoverKeys).map(isIn)).toEqual([true, true, false, false]);
 });

@@ -4,7 +4,7 @@
  */
 import { malformed } from '../bytes/errors.ts';
 import type { KeyRange } from '../layout/fields.ts';
-import { decodeKey, encodeKey, rangeOf, storageKinds } from './storage-key.ts';
+import { decodeKey, encodeKey, rangeOf, storageKinds, systemKey } from './storage-key.ts';
 
 /** A range as it was numbered after so many splits. */
 export interface SplitRange {
@@ -13,7 +13,7 @@ export interface SplitRange {
   readonly splits: number;
 }
 
-export type RangeKeyKind = 'purge' | 'taking' | 'leftover';
+export type RangeKeyKind = 'purge' | 'taking';
 
 /** @throws WireError MALFORMED */
 export function encodeRangeKey(kind: RangeKeyKind, range: SplitRange): Uint8Array<ArrayBuffer> {
@@ -37,8 +37,24 @@ export function rangeKeysOf(kind: RangeKeyKind, bucket: number, keyspaceId: numb
   return rangeOf(storageKinds[kind], bucket, keyspaceId);
 }
 
-/** The keys of all records that name a range whose records are being erased. */
-export const leftoverRecords: KeyRange = {
-  gte: Uint8Array.of(storageKinds.leftover),
-  lt: Uint8Array.of(storageKinds.leftover + 1),
-};
+const leftovers = 'leftover/';
+
+/** The key of the note that a range's records are being erased. It is a system key. */
+export function encodeLeftoverKey({ partition, keyspaceId, splits }: SplitRange): Uint8Array<ArrayBuffer> {
+  return systemKey(`${leftovers}${keyspaceId}/${partition >>> splits}/${splits}/${partition}`);
+}
+
+/** @throws WireError MALFORMED for another key */
+export function decodeLeftoverKey(storageKey: Uint8Array): SplitRange {
+  const name = String.fromCharCode(...decodeKey(storageKinds.system, storageKey).key);
+  const found = /^leftover\/(\d+)\/\d+\/(\d+)\/(\d+)$/.exec(name);
+  if (found === null) throw malformed('needed the key of a leftover note, got another system key');
+  return { keyspaceId: Number(found[1]), splits: Number(found[2]), partition: Number(found[3]) };
+}
+
+/** The keys of the leftover notes: all of them, or those of one bucket. */
+export function leftoverKeys(bucket?: Omit<SplitRange, 'splits'>): KeyRange {
+  const name = bucket === undefined ? leftovers : `${leftovers}${bucket.keyspaceId}/${bucket.partition}/`;
+  // The character 0 follows the slash.
+  return { gte: systemKey(name), lt: systemKey(`${name.slice(0, -1)}0`) };
+}

@@ -87,7 +87,6 @@ describe('data keys', () => {
       loss: 6,
       taking: 7,
       journal: 8,
-      leftover: 9,
     });
   });
 

@@ -26,7 +26,6 @@ export const storageKinds = {
   loss: 6,
   taking: 7,
   journal: 8,
-  leftover: 9,
 } as const;
 
 export interface DataKey {

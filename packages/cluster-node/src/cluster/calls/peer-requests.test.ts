@@ -33,7 +33,8 @@ describe('PeerRequests', () => {
       send: (to, address, frame) => sent.push({ to, address, frame }),
     };
     const serve: MemberServer['serve'] = (asked, reply) => reply(asked.message === question ? answer : question);
-    const real = new MemberServer({ options: defaultOptions, services: [replicaService({} as never)] } as never);
+    const services = [replicaService({ topology: () => ({ state: {} }) } as never)];
+    const real = new MemberServer({ options: defaultOptions, services } as never);
     return new PeerRequests({
       ...{
         self,

@@ -108,7 +108,9 @@ export class Scanner {
     // A member that has been down since this one started must not stop the scans that can do without it.
     const older = handshake.membersWithout(topology().state.members, features.orderedScans, true);
     if (order === undefined) {
-      return new PartitionWalk(page, reader, older.length > 0 ? undefined : (key) => topology().partitionOf(key));
+      // An answer may arrive after a split, and its keys must still be sorted into the partitions of the page.
+      const begun = topology();
+      return new PartitionWalk(page, reader, older.length > 0 ? undefined : (key) => begun.partitionOf(key));
     }
     if (older.length === 0) return new MemberWalk(this.#readerParts, page, reader);
     const names = older.map(({ name }) => name).join(', ');
@@ -138,6 +140,8 @@ export class Scanner {
       const { epoch } = topology();
       const receipt = { mode: 'strict', epoch, needed: 0, got: 0, replicas: [], repairs: noRepairs } as const;
       if (!page.hasProgressed && !this.#hasSplit(page)) return { outcome: 'unavailable', receipt };
+      // A walk that failed in the middle of a step may look as if it were over.
+      return pageOf(page, false);
     }
     return pageOf(page, walk.isOver);
   }

@@ -69,6 +69,8 @@ const maxInRound = 31;
 const reassureEveryMs = 100;
 /** If the voters need more than this multiple of their usual time, another member may reach them better. */
 const stalledFactor = 4;
+/** How long a round waits for the other voters after one has refused its plan as stale. */
+const fencedWaitMs = 100;
 
 /** One operation on the register of a key. */
 class Round {
@@ -296,7 +298,7 @@ export class ProposalQueue {
           answered(isPromise ? { type: 'promised', accepted } : { type: 'accepted' });
         },
         failed: (answer, reason) => {
-          round.isFenced ||= isStalePlan(reason);
+          if (isStalePlan(reason)) this.#fence(round);
           ledger.answered(voter, { answer, reason }, clock.monotonicMs());
           failed();
         },
@@ -304,6 +306,13 @@ export class ProposalQueue {
     };
     if (ownCopy === undefined) return ask;
     return (to, answered, failed) => ownCopy.whenRead(() => ask(to, answered, failed));
+  }
+
+  /** The other voters may still make a majority. But one that is silent must not hold the round up until its deadline. */
+  #fence(round: Round): void {
+    const { ready, timers } = this.#dependencies;
+    if (!round.isFenced) timers.set(fencedWaitMs, () => (ready() ? round.expire() : undefined));
+    round.isFenced = true;
   }
 
   /**

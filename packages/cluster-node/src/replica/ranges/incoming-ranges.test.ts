@@ -1,12 +1,13 @@
-import { encodeIncomingRangeKey, encodeIncomingRangeRecord } from '@kv/wire';
+import { encodeIncomingRangeKey, encodeIncomingRangeRecord, incomingRangeRecords } from '@kv/wire';
 import { expect, it } from 'vitest';
 import { IncomingRanges } from './incoming-ranges.ts';
 
 const range = { partition: 1, keyspaceId: 1 };
 const stored = { key: encodeIncomingRangeKey(1, 1), value: encodeIncomingRangeRecord({ since: 5, state: 'copied' }) };
+const scan = (keys: object) => (keys === incomingRangeRecords ? [stored] : []);
 
 it('only callers that still wait are notified of a completed handover', async () => {
-  const engine = { scan: () => [stored], batch: () => Promise.resolve() };
+  const engine = { scan, batch: () => Promise.resolve() };
   const incomingRanges = new IncomingRanges(engine as never, 'self');
   const told: string[] = [];
   const giveUp = incomingRanges.whenTaken(range, () => told.push('first'));
@@ -19,7 +20,7 @@ it('only callers that still wait are notified of a completed handover', async ()
 it('a handover does not count as complete if the copy restarted while this was being stored', async () => {
   let written = (): void => undefined;
   const batch = (): Promise<void> => new Promise((done) => (written = done));
-  const incomingRanges = new IncomingRanges({ scan: () => [stored], batch } as never, 'self');
+  const incomingRanges = new IncomingRanges({ scan, batch } as never, 'self');
   const noted = incomingRanges.note(range, { since: 5, state: 'taken' });
   incomingRanges.begin(range, 5);
   written();

@@ -6,7 +6,7 @@
  * member does not serve the range, a receiver waits before it copies, and a restore leaves them out.
  */
 import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
-import { decodeRangeKey, encodeRangeKey, leftoverRecords, type SplitRange } from '@kv/wire/internal';
+import { decodeLeftoverKey, encodeLeftoverKey, leftoverKeys, type SplitRange } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { partitioningOf } from '../../base/partitioning.ts';
 import { numberOfRange, type Range } from '../../base/range.ts';
@@ -29,14 +29,9 @@ export class Leftovers {
 
   /** Loads the stored notes. */
   constructor(engine: StorageEngine) {
-    for (const { key, value } of engine.scan(leftoverRecords)) {
-      if (value !== undefined) this.add(decodeRangeKey('leftover', key));
+    for (const { key, value } of engine.scan(leftoverKeys())) {
+      if (value !== undefined) this.add(decodeLeftoverKey(key));
     }
-  }
-
-  /** The number of ranges whose records are not gone yet. */
-  get count(): number {
-    return [...this.#noted.values()].reduce((sum, { length }) => sum + length, 0);
   }
 
   /** Notes the range at once, and returns the write that stores the note. */
@@ -102,7 +97,7 @@ export class Leftovers {
         after = piece.through;
       }
       const erased = (this.#noted.get(number) ?? []).filter((range) => ranges.includes(range));
-      await engine.batch(erased.map((range) => ({ type: 'delete', key: encodeRangeKey('leftover', range) })));
+      await engine.batch(erased.map((range) => ({ type: 'delete', key: encodeLeftoverKey(range) })));
     } catch (error) {
       if (ready()) failures[isReading ? 'readFailed' : 'writeFailed'](error);
       return false;
@@ -143,5 +138,5 @@ function bucketOf({ partition, keyspaceId, splits }: SplitRange): Range {
 }
 
 function noteOf(range: SplitRange): BatchOperation {
-  return { type: 'put', key: encodeRangeKey('leftover', range), value: noBytes, makesRoom: true };
+  return { type: 'put', key: encodeLeftoverKey(range), value: noBytes, makesRoom: true };
 }

@@ -27,7 +27,6 @@ import {
   type Refusal,
   systemRecords,
 } from '@kv/wire';
-import { leftoverRecords } from '@kv/wire/internal';
 import { countBuckets, type Partitioning, partitioningOf } from '../../base/partitioning.ts';
 import { nameOfRange, type Range, rangeNamed, type RecordKey } from '../../base/range.ts';
 import { rangesIn } from '../../cluster/topology/ranges.ts';
@@ -169,7 +168,7 @@ export function lostRecordsIn(lost: readonly EngineRange[], self: string, topolo
   const hasLostHints = ({ id }: { readonly id: number }, bucket: number): boolean =>
     bucket < countBuckets(topology.state) && meets(hintsOfRange(bucket, id));
   const hints = meets(hintsOfAll) ? rangesIn(topology, hasLostHints) : [];
-  const own = [systemRecords, purgeRecords, lossRecords, incomingRangeRecords, leftoverRecords].some(meets);
+  const own = [systemRecords, purgeRecords, lossRecords, incomingRangeRecords].some(meets);
   return { records, hints, own };
 }
 

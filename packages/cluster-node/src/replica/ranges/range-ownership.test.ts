@@ -1,4 +1,10 @@
-import { encodeIncomingRangeKey, encodeIncomingRangeRecord, type MovingRange, type TopologyState } from '@kv/wire';
+import {
+  encodeIncomingRangeKey,
+  encodeIncomingRangeRecord,
+  incomingRangeRecords,
+  type MovingRange,
+  type TopologyState,
+} from '@kv/wire';
 import { expect, it } from 'vitest';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
 import { emptyElastic } from '../../cluster/topology/next-ring.ts';
@@ -25,7 +31,7 @@ function standingOf(member: number): RangeOwnership {
     key: encodeIncomingRangeKey(5, keyspaceId),
     value: encodeIncomingRangeRecord({ since: 8, state: 'copied' }),
   };
-  const engine = { scan: () => (member === 4 ? [taking] : []) };
+  const engine = { scan: (keys: object) => (member === 4 && keys === incomingRangeRecords ? [taking] : []) };
   return new RangeOwnership(engine as never, idOf(member), () => topology);
 }
 

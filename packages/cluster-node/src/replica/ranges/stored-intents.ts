@@ -3,6 +3,7 @@
  * list is in memory only: after a start, the build of the hash trees fills it again.
  */
 import { copyBytes } from '@kv/wire';
+import type { Partitioning } from '../../base/partitioning.ts';
 import { nameOfKey, numberOfRange, type RecordKey } from '../../base/range.ts';
 
 export interface StoredIntent {
@@ -18,9 +19,9 @@ export class StoredIntents {
     return this.#keys.values();
   }
 
-  /** The numbers of the ranges that have a listed key. */
-  get ranges(): ReadonlySet<number> {
-    return new Set(Array.from(this.all, ({ recordKey }) => numberOfRange(recordKey)));
+  /** The numbers of the ranges that have a listed key. A key may have been listed before a split. */
+  rangesIn(partitioning: Partitioning): ReadonlySet<number> {
+    return new Set(Array.from(this.all, ({ recordKey }) => numberOfRange(partitioning.renumbered(recordKey))));
   }
 
   note({ partition, keyspaceId, key }: RecordKey): void {

@@ -7,7 +7,7 @@ it('a failed seal is reported to its caller before it stops the member', async (
   const events: string[] = [];
   const failures = new StorageFailures({ fatal: () => void events.push('stopped') } as never);
   const put = (): Promise<void> => Promise.reject(new StorageError('POISONED', 'an earlier write failed'));
-  const topology = (): unknown => ({ keyspaceById: () => ({}) });
+  const topology = (): unknown => ({ state: {}, keyspaceById: () => ({}) });
   const dependencies = { engine: { scan: () => [], put }, failures, topology } as unknown as WatermarksDependencies;
   const watermarks = new Watermarks(dependencies);
   await new Promise<void>((over) => {
@@ -31,7 +31,7 @@ it('reports a seal that is in effect once earlier writes have ended, even if the
   const watermarks = new Watermarks({
     engine: { scan: () => [], put, batch: () => earlierWrites },
     failures: { freeSpace: { checkRecovery: () => undefined }, writeFailed: (_: unknown, end: () => void) => end() },
-    topology: () => ({ keyspaceById: () => ({}) }),
+    topology: () => ({ state: {}, keyspaceById: () => ({}) }),
   } as unknown as WatermarksDependencies);
   expect(await new Promise((done) => watermarks.seal(range, upTo, done))).toBe(false);
   expect([watermarks.of(range).sealed.ms, watermarks.settled(range).ms]).toEqual([5, 0]);

@@ -142,7 +142,7 @@ export class RangeTrees {
   /** Returns the trees that match the storage exactly. A range with intents is left out: its next build finds them. */
   toSave(): SavedTree[] {
     const { deletions, storedIntents } = this.#parts;
-    const { ranges: withIntents } = storedIntents;
+    const withIntents = storedIntents.rangesIn(partitioningOf(this.#followed.state));
     return [...this.#heldRanges()].flatMap((range) => {
       const number = numberOfRange(range);
       const own = this.#trees.get(number)?.tree;

@@ -3,14 +3,7 @@
  * would have found.
  */
 import { compareKeys } from '@kv/anti-entropy';
-import {
-  type BatchOperation,
-  type Codec,
-  type Decide,
-  type KeyedEntry,
-  type StorageEngine,
-  StorageError,
-} from '@kv/lsm-storage/core';
+import { type BatchOperation, type Codec, type Decide, type StorageEngine, StorageError } from '@kv/lsm-storage/core';
 import { equalPartitionOf, tokenOf } from '@kv/hash-ring';
 import { mergeSiblings } from '@kv/quorum';
 import {
@@ -33,7 +26,7 @@ import {
   type TopologyKeyspace,
   versionOfMeta,
 } from '@kv/wire';
-import { decodeRangeKey, rangeKeysOf, type SplitRange } from '@kv/wire/internal';
+import { decodeLeftoverKey, decodeRangeKey, leftoverKeys, rangeKeysOf, type SplitRange } from '@kv/wire/internal';
 import { committedRecord, committedVersionIn, pendingIntentIn } from '../../base/intents.ts';
 import { kindOf } from '../../base/keyspace-kind.ts';
 import { countBuckets } from '../../base/partitioning.ts';
@@ -161,13 +154,12 @@ function narrowed({ gte }: KeyRange, key: Uint8Array): KeyRange {
  * records may have been deleted since, and the owners may have purged the tombstones. The owners have all other records.
  */
 function invalidRanges(store: Store, bucket: number, keyspaceId: number): SplitRange[] {
-  const stored = (kind: 'taking' | 'leftover'): KeyedEntry[] => [
-    ...store.iterator(rangeKeysOf(kind, bucket, keyspaceId)),
-  ];
-  const copying = stored('taking').filter(({ value }) => value && decodeIncomingRangeRecord(value).state === 'copying');
+  const incoming = [...store.iterator(rangeKeysOf('taking', bucket, keyspaceId))];
+  const copying = incoming.filter(({ value }) => value && decodeIncomingRangeRecord(value).state === 'copying');
+  const leftovers = [...store.iterator(leftoverKeys({ partition: bucket, keyspaceId }))];
   return [
     ...copying.map(({ key }) => decodeRangeKey('taking', key)),
-    ...stored('leftover').map(({ key }) => decodeRangeKey('leftover', key)),
+    ...leftovers.map(({ key }) => decodeLeftoverKey(key)),
   ];
 }
 

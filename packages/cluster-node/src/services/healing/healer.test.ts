@@ -21,7 +21,12 @@ it('heals a file whose damage was found before the healer was created, as with h
     return new Promise(() => undefined);
   };
   const engine = { stats: () => ({}), lossOf };
-  new Healer({ clock: new VirtualTime(), engine, failures } as unknown as Parts).tick();
+  new Healer({
+    clock: new VirtualTime(),
+    engine,
+    failures,
+    topology: () => ({ state: {} }),
+  } as unknown as Parts).tick();
   expect(looked).toEqual(['early.run']);
 });
 
@@ -34,7 +39,12 @@ it('compares no further range during a cut: the trees still cover the damaged re
     ready: () => true,
     clock: new VirtualTime(),
     options: { healAfterMs: 0 },
-    topology: () => ({ keyspaceById: () => ({ mode: 'eventual' }), owners: () => ['a', 'b'], moveOf: () => undefined }),
+    topology: () => ({
+      state: {},
+      keyspaceById: () => ({ mode: 'eventual' }),
+      owners: () => ['a', 'b'],
+      moveOf: () => undefined,
+    }),
     ownership: { answersFor: () => true },
     membership: { stateOf: () => 'alive' },
     ceiling: { seal: { ms: 1, counter: 0 } },
@@ -89,7 +99,7 @@ function partsWithDamage(replicas: number, more: object): Parts {
     journals: { within: () => [] },
     rebalancer: { restartCopies: async () => new Set() },
     incomingRanges: { isTaking: () => false },
-    trees: { of: () => ({}), rebuild: async () => undefined, retryUnreadable: () => undefined },
+    trees: { peek: () => ({}), rebuild: async () => undefined, retryUnreadable: () => undefined },
     ...more,
   };
   return parts as unknown as Parts;

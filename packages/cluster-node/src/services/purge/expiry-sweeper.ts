@@ -76,10 +76,11 @@ export class ExpirySweeper implements Service {
       const tree = ready() && this.#leads(range) ? trees.of(range) : undefined;
       if (tree === undefined || (this.#swept.has(tree) && !this.#isWorthSweeping(range, tree))) continue;
       expiries.forget(range);
+      const { splits } = partitioningOf(topology().state);
       if (await this.#sweep(range)) this.#swept.add(tree);
       else {
         this.#swept.delete(tree);
-        expiries.note(range);
+        for (const part of partitioningOf(topology().state).partsOf(range, splits)) expiries.note(part);
       }
     }
   }

@@ -12,9 +12,12 @@ function deletionsIn(range: Range): Deletions {
   return deletions;
 }
 
-it('tombstones are not purged after the owners have changed, because a new one may lack them', () => {
+it.each([
+  ['the owners have changed, because a new one may lack them', { owners: ['a', 'b', 'c'] }],
+  ['a split, because the comparison was of other keys', { partitions: 16 }],
+])('tombstones are not purged after %s', (_, change) => {
   const range = { partition: 1, keyspaceId: 1 };
-  const owners = ['a', 'b'];
+  const state = { members: [], partitions: 8, owners: ['a', 'b'] };
   let compare: PurgeRoundDependencies['compare'] | undefined;
   const parts = {
     self: 'a',
@@ -30,13 +33,13 @@ it('tombstones are not purged after the owners have changed, because a new one m
         return { start: () => undefined };
       },
     },
-    topology: () => ({ state: { members: [] }, keyspaceById: () => ({}), owners: () => [...owners] }),
+    topology: () => ({ state, keyspaceById: () => ({}), owners: () => state.owners }),
     watermarks: { of: () => ({ watermark: { ms: 0, counter: 0 } }) },
   } as unknown as Parts;
   new Purger(parts).tick();
   const told: boolean[] = [];
   compare?.(range, 'b', (isConfirmed) => told.push(isConfirmed));
-  owners.push('c');
+  Object.assign(state, change);
   compare?.(range, 'b', (isConfirmed) => told.push(isConfirmed));
   expect(told).toEqual([true, false]);
 });

@@ -130,8 +130,11 @@ export class Purger {
     const owners = ownersIn(topology(), range);
     // A member that has become an owner since was not asked, and may lack a tombstone that the others would purge.
     const hasSameOwners = (): boolean => isSameSet(ownersIn(topology(), range), owners);
+    // After a split the comparison is of other keys, and an owner that has not heard of it would still raise its watermark.
+    const { partitions } = topology().state;
+    const isSameRange = (): boolean => topology().state.partitions === partitions && hasSameOwners();
     const compare: Repairer['compare'] = (target, peer, done) =>
-      repairer.compare(target, peer, (confirmed) => done(confirmed && hasSameOwners()));
+      repairer.compare(target, peer, (confirmed) => done(confirmed && isSameRange()));
     const canCompare: Repairer['isCounted'] = (target) => repairer.isCounted(target);
     const { clock, membership, peers, self } = this.#parts;
     const { requestTimeoutMs } = options;

@@ -9,6 +9,7 @@ import { VirtualTime } from '../../testing/virtual-time.ts';
 import { advance } from './advance.ts';
 import { MoveLeader, type MoveLeaderParts } from './move-leader.ts';
 
+const withoutSplits = { handshake: { membersWithout: () => [] }, options: { splitBelowCopies: 0 } };
 const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
 const memberOf = (n: number) => ({ id: idOf(n), name: `m${n}`, address: `m:${n}`, weight: 1 });
 const clusterOf = (members: readonly number[], partitions = 8): TopologyState =>
@@ -55,6 +56,7 @@ function leaderTurns(warned: unknown[] = []): (given: TopologyState) => Promise<
   let now = 0;
   let state: TopologyState;
   const moveLeader = new MoveLeader({
+    ...withoutSplits,
     self: idOf(1),
     clock: { monotonicMs: () => (now += 1000) },
     topology: () => new RingTopology(state),
@@ -203,6 +205,7 @@ it('a member that leads again recomputes the ring, also for the same member: it 
   let [isFirstUp, answer] = [false, (): void => undefined];
   const moveLeader = new MoveLeader({
     room: { isLacking: () => false },
+    ...withoutSplits,
     ...{ self: idOf(2), ready: () => true, stateOf: () => 'alive' },
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
     topology: () => new RingTopology(state),
@@ -307,6 +310,7 @@ it('a ring that is yet to be computed when the member stops is not agreed on', a
     const clock = { monotonicMs: () => (now = Math.min(100, now + 10)), wallMs: () => now };
     const ready = (): boolean => isReady;
     const moveLeader = new MoveLeader({
+      ...withoutSplits,
       ...{ self: idOf(1), clock, ready, slices: new TimeSlices({ clock, ready, timers }) },
       topology: () => topology,
       stateOf: () => 'alive',

@@ -45,8 +45,10 @@ function receiverFrom(
     room: {},
     trees: { of: () => undefined, rebuild: () => Promise.resolve() },
     repairer: { isCounted: () => true },
+    topology: () => ({ state: {} }),
     ...more,
   } as unknown as RangeReceiverDependencies;
+  Object.assign(dependencies.incomingRanges, { leftovers: { erase: () => Promise.resolve(true) } });
   const step = { range: { partition, keyspaceId: 1 }, records: recordsIn({ mode: 'eventual' }), from, since: 5 };
   return new RangeReceiver(dependencies, { ...step, places: 3, epoch: 5 });
 }
@@ -242,7 +244,7 @@ it('an owner that loses records while a vacant place is filled does not count as
   const note = vi.fn(() => Promise.resolve());
   const receiver = receiverFrom(undefined, () => undefined, {
     self: 'self',
-    topology: () => ({ keyspaceById: () => ({}), owners: () => owners }),
+    topology: () => ({ state: {}, keyspaceById: () => ({}), owners: () => owners }),
     stateOf: (member: string) => (member === 'down' ? 'down' : 'alive'),
     incomingRanges: { of: () => ({ since: 5, state: 'copied' }), note },
   });

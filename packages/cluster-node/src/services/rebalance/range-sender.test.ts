@@ -18,7 +18,7 @@ function answered(more: {
   const { isForReceiver = true, isLost = false, since = 5 } = more;
   const answers: Message[] = [];
   const step = { since: 5, from: 0 };
-  const current = { keyspaceById: () => ({ id: 1, mode: 'eventual' }), moveOf: () => ({ step }) };
+  const current = { state: {}, keyspaceById: () => ({ id: 1, mode: 'eventual' }), moveOf: () => ({ step }) };
   const parts = {
     store: { current },
     ownership: { givesTo: () => isForReceiver, owns: () => true },
@@ -43,7 +43,11 @@ describe('the sender of a range', () => {
 
 describe('a page of a copy', () => {
   const header = { operationId: 0, epoch: 0, keyspaceId: 0, deadlineMs: 0, stamp: zeroStamp };
-  const current = { keyspaceById: () => ({ id: 1, mode: 'eventual' }), moveOf: () => ({ step: { since: 5 } }) };
+  const current = {
+    state: {},
+    keyspaceById: () => ({ id: 1, mode: 'eventual' }),
+    moveOf: () => ({ step: { since: 5 } }),
+  };
   const ownership = { givesTo: () => true, owns: () => true };
   const sizes = [900_000, 3_900_000, 10, 10];
   const keys = sizes.map((_, key) => Uint8Array.of(key + 1));

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { encodeIncomingRangeKey, encodeIncomingRangeRecord } from '@kv/wire';
+import { encodeIncomingRangeKey, encodeIncomingRangeRecord, incomingRangeRecords } from '@kv/wire';
 import { expect, it, vi } from 'vitest';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Parts } from '../../node/parts.ts';
@@ -19,11 +19,11 @@ function topologyWith(from: string | undefined, owners: readonly string[]): Plac
 
 function partsWith(current: PlacedTopology, batch: () => Promise<void>) {
   const stored = { key: encodeIncomingRangeKey(1, 1), value: encodeIncomingRangeRecord({ since: 5, state: 'copied' }) };
-  const engine = { scan: () => [stored], batch };
+  const engine = { scan: (keys: object) => (keys === incomingRangeRecords ? [stored] : []), batch };
   const tick = vi.fn();
   return {
     ...{ self: 'self', ready: () => true, engine, incomingRanges: new IncomingRanges(engine as never, 'self'), tick },
-    ...{ store: { current, written: Promise.resolve(), hasStored: () => true }, trees: { of: () => undefined } },
+    ...{ store: { current, written: Promise.resolve(), hasStored: () => true }, trees: { peek: () => undefined } },
     ...{ deletions: { retain: () => undefined }, losses: { follow: () => undefined } },
     strategies: {
       rangeReceiver: (_: unknown, job: RangeReceiverJob) => ({ job, copy: { stop: () => undefined }, tick }),

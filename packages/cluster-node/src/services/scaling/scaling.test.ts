@@ -42,8 +42,8 @@ describe('the wanted number of members', () => {
     await cluster.elapse(2000);
     expect(new Set(policy.asked.map(({ by }) => by))).toEqual(new Set([cluster.members[0]!.id]));
     expect(policy.last).toMatchObject({ copies: 3, waitingFor: undefined, loads: [{}, {}, { loop: 0.25, disk: 0 }] });
-    // Three members share 16 partitions.
-    expect(policy.last?.vacancies).toBe(13);
+    // The 16 partitions can split.
+    expect(policy.last?.vacancies).toBe(1024 - 3);
     const operations = policy.asked.flatMap(({ situation }) => situation.loads.map((load) => load.operations));
     expect(Math.max(...operations)).toBeGreaterThan(5);
     const decision = { acts: false, members: 3, rule: 'load', because: 'the test wants it' };
