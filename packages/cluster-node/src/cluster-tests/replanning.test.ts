@@ -50,6 +50,16 @@ function withhold(member: TestMember, type: Message['type']): () => void {
 }
 
 describe('a replanned write', () => {
+  it('reaches the last owner although the client has its answer', async () => {
+    const [a, , c] = (await start(3)) as [TestMember, TestMember, TestMember];
+    const release = withhold(c, 'replica-write');
+    expect(await cluster.put(a, 'key', 'value')).toMatchObject({ outcome: 'applied' });
+    await alter(a, 'default');
+    release();
+    await cluster.elapse(100);
+    expect(await cluster.get(c, 'key', { r: 1 })).toMatchObject({ outcome: 'found' });
+  });
+
   it.each(['default', 'siblings'])(
     'in %s is not reported as rejected if its first plan stored it somewhere',
     async (name) => {

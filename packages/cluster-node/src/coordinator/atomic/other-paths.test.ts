@@ -232,6 +232,8 @@ describe('full disks', () => {
     await abandonAndFill('release');
     const request = { keyspace, key: bytes('c'), to: { type: 'put', value: bytes('x'), contentType: 'a/b' } } as const;
     const put = await resultOf(begin<ChangeResult>((...ends) => second.node!.change(request, ...ends)));
+    // If the release shared the writer's round, it is made in the next one.
+    await cluster.elapse(50);
     expect([put.outcome === 'applied', await isHeld('c')]).toEqual([false, false]);
   });
 

@@ -105,6 +105,8 @@ export class PlainWrite extends RequestDriver<WriteEffect, PutResult> {
   }
 
   #answer(result: WriteResult): void {
+    if (this.isAcknowledged) return;
+    this.isAcknowledged = result.outcome === 'applied' || result.outcome === 'superseded';
     this.done(withTooOldReason(this.attempt === 0 ? result : unknownIfRejected(result)));
   }
 }

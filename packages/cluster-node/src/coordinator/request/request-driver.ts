@@ -77,6 +77,8 @@ export abstract class RequestDriver<
   protected readonly done: (result: Result) => void;
   /** When to call the state machine's `late`, in monotonic milliseconds. */
   protected lateAt: number = never;
+  /** True once a write has reported its success. It is still planned again, so that the remaining owners get it. */
+  protected isAcknowledged = false;
   /** True if the request was refused, whatever the state of its machine. */
   #isEnded = false;
 
@@ -114,7 +116,7 @@ export abstract class RequestDriver<
     const fail = (): void => {
       if (this.#waitsFor(call)) this.run(this.onFailure(call, failure, reason, this.now()));
     };
-    const isWanted = (): boolean => this.#waitsFor(call) && !this.machine.answered;
+    const isWanted = (): boolean => this.#waitsFor(call) && (this.isAcknowledged || !this.machine.answered);
     if (!isStalePlan(reason) || !isWanted()) return fail();
     const { requestContext } = this;
     planAgain(this.dependencies.follower, {
@@ -122,7 +124,7 @@ export abstract class RequestDriver<
       plan: () => requestContext.planAgain(requestContext.keyspaceId),
       isWanted,
       planned: (plan) => this.#restart(plan),
-      refused: requestContext.refused && ((error) => this.#refuse(error)),
+      refused: requestContext.refused && ((error) => (this.isAcknowledged ? fail() : this.#refuse(error))),
       giveUp: fail,
     });
   }

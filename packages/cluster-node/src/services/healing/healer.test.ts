@@ -108,7 +108,7 @@ function partsWithDamage(replicas: number, more: object): Parts {
 it('a range that is given up while damage is cut out of it does not count as lost', async () => {
   const added: number[] = [];
   const losses = { add: async (lost: readonly unknown[]) => void added.push(lost.length) };
-  const trees = { of: () => undefined, rebuild: async () => undefined, retryUnreadable: () => undefined };
+  const trees = { peek: () => undefined, rebuild: async () => undefined, retryUnreadable: () => undefined };
   new Healer(partsWithDamage(2, { losses, trees })).tick();
   await setImmediate();
   expect(added).toEqual([1, 0]);
