@@ -138,9 +138,10 @@ export class ClusterNodeOptions {
   readonly removeDownAfterMs: number = Number.POSITIVE_INFINITY;
   /**
    * The partitions split if a join would leave the members fewer copies of partitions than this, on average. Higher:
-   * more even shares. Lower: fewer ranges. With 0 they split only if a member would hold nothing.
+   * more even shares; with 20 the fullest member holds at most a tenth too much. Lower: fewer ranges.
+   * With 0 they split only if a member would hold nothing.
    */
-  readonly splitBelowCopies: number = 12;
+  readonly splitBelowCopies: number = 20;
   /** The partitions split if the median range of a keyspace takes more. Lower: a range moves sooner. Higher: fewer ranges. */
   readonly splitAboveBytes: number = 8_000_000_000;
   readonly storage: Partial<StorageOptions> = {};

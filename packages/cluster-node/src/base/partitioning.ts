@@ -14,11 +14,10 @@ import type { Range } from './range.ts';
 /** A range, or one of its keys. */
 type RangeOrKey = Range & { readonly key?: Uint8Array | undefined };
 
-/** Returns true for the storage keys that an iterator must skip. */
-export type KeyFilter = (storageKey: Uint8Array) => boolean;
-
 /** The bytes before the user's key in the storage key of a record. */
 const prefixBytes = 7;
+/** Skipping this many cached keys takes some milliseconds. */
+export const maxSkipped = 16_384;
 
 export class Partitioning {
   /** How often the partitions have doubled since the founding. */
@@ -57,11 +56,32 @@ export class Partitioning {
     return splits === 0 || equalPartitionOf(tokenOf(key), this.#partitions) >>> (this.splits - splits) === partition;
   }
 
-  /** Returns the iterator option that skips the records of all other partitions. It is empty before the first split. */
-  only(partitions: readonly number[]): { readonly passes?: KeyFilter } {
-    if (this.splits === 0) return {};
-    const wanted = new Set(partitions);
-    return { passes: (key) => !wanted.has(equalPartitionOf(tokenOf(key.subarray(prefixBytes)), this.#partitions)) };
+  /** Returns the filter for one read of these partitions. Before the first split none is needed. */
+  filterFor(partitions: readonly number[]): RangeFilter | undefined {
+    return this.splits === 0 ? undefined : new RangeFilter(partitions, this.#partitions);
+  }
+}
+
+/** Tells the records of some partitions from the others in their buckets. */
+export class RangeFilter {
+  readonly #wanted: ReadonlySet<number>;
+  readonly #partitions: number;
+  #skipsLeft = maxSkipped;
+
+  constructor(wanted: readonly number[], partitions: number) {
+    this.#wanted = new Set(wanted);
+    this.#partitions = partitions;
+  }
+
+  readonly isElsewhere = (storageKey: Uint8Array): boolean =>
+    !this.#wanted.has(equalPartitionOf(tokenOf(storageKey.subarray(prefixBytes)), this.#partitions));
+
+  /**
+   * Call it for a key that is elsewhere. It returns false once the read has skipped enough: one hash tag may have millions of
+   * keys in a row. The read must then end at this key, and report it as its progress.
+   */
+  maySkip(): boolean {
+    return (this.#skipsLeft -= 1) >= 0;
   }
 }
 

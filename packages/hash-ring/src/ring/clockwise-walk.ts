@@ -4,10 +4,14 @@ import type { SpreadRule } from './spread-rule.ts';
 /** Server indices by partition, or anything else indexed by partition. */
 export type Owners = ArrayLike<number>;
 
-/** Yields each server once, in the order in which the walk first meets it. */
-export function* distinctClockwise(owners: Owners, start: number): Generator<number, void, undefined> {
+/** Yields each server once, in the order in which the walk first meets it. It ends after `most` servers. */
+export function* distinctClockwise(
+  owners: Owners,
+  start: number,
+  most: number = Infinity,
+): Generator<number, void, undefined> {
   const met = new Set<number>();
-  for (let step = 0; step < owners.length; step++) {
+  for (let step = 0; step < owners.length && met.size < most; step++) {
     const server = owners[(start + step) % owners.length];
     if (server === undefined || met.has(server)) continue;
     met.add(server);
@@ -34,8 +38,8 @@ export function* holdersAsMet(
   const taken = new Int32Array(rule.least.length);
   const extra = Int32Array.from(rule.extra);
   let missing = rule.length;
+  if (missing === 0) return;
   for (const server of distinctClockwise(owners, start)) {
-    if (missing === 0) return;
     const rack = rule.rackOf[server] ?? -1;
     if (rack < 0) continue;
     const round = taken[rack] ?? 0;
@@ -44,7 +48,8 @@ export function* holdersAsMet(
     taken[rack] = round + 1;
     if (round > least || (round === least && (extra[zone] ?? 0) === 0)) continue;
     if (round === least) extra[zone] = (extra[zone] ?? 0) - 1;
-    missing--;
     yield { server, round };
+    // If no other server exists, the search for the next one would go round the whole ring.
+    if (--missing === 0) return;
   }
 }

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { arbitraryServers, numbered } from '../testing/server-arbitraries.test.ts';
+import { PreferenceLists } from './preference-lists.ts';
 import { type Ring, ringOf } from './ring.ts';
 import type { Server } from './server.ts';
 
@@ -108,4 +109,15 @@ describe('a preference list', () => {
     expect(() => list.reverse()).toThrow(TypeError);
     expect(() => Object.assign(list[0]!, { weight: 9 })).toThrow(TypeError);
   });
+});
+
+it.each([1, 64])('the lists of a ring on which all servers hold everything take few steps, with runs of %d', (run) => {
+  const servers = ['a', 'b', 'c'].map((id) => ({ id, weight: 1 }));
+  const table = Array.from({ length: 4096 }, (_, partition) => Math.floor(partition / run) % 3);
+  let steps = 0;
+  const counted = new Proxy(table, { get: (owners, name) => ((steps += 1), Reflect.get(owners, name) as unknown) });
+  const lists = new PreferenceLists(servers, counted, ringOf(servers, table).spreadRule(3));
+  expect(lists.of(run).map(({ id }) => id)).toEqual(['b', 'c', 'a']);
+  expect([...lists.fallbacks(0)]).toEqual([]);
+  expect(steps).toBeLessThan(20 * table.length);
 });

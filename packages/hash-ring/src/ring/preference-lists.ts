@@ -12,9 +12,12 @@ export class PreferenceLists {
   constructor(servers: readonly Server[], owners: Owners, rule: SpreadRule) {
     this.#servers = servers;
     this.#owners = owners;
-    this.#lists = Array.from({ length: owners.length }, (_, partition) =>
-      Object.freeze(holdersOf(owners, partition, rule).map((index) => serverAt(servers, index))),
-    );
+    let list: readonly Server[] = [];
+    this.#lists = Array.from({ length: owners.length }, (_, partition) => {
+      // Neighbours with the same owner have the same walk. A split makes long runs of them.
+      if (partition > 0 && owners[partition] === owners[partition - 1]) return list;
+      return (list = Object.freeze(holdersOf(owners, partition, rule).map((index) => serverAt(servers, index))));
+    });
   }
 
   /**
@@ -32,7 +35,7 @@ export class PreferenceLists {
   /** All other servers in walk order. They replace a server of the list that is down. Computed lazily. */
   *fallbacks(partition: number): Generator<Server, void, undefined> {
     const list = this.of(partition);
-    for (const index of distinctClockwise(this.#owners, partition)) {
+    for (const index of distinctClockwise(this.#owners, partition, this.#servers.length)) {
       const server = serverAt(this.#servers, index);
       if (!list.includes(server)) yield server;
     }

@@ -78,6 +78,11 @@ export interface ReplicaScanReply {
    * for the end: a digest of the deletions left out right before that position, or zeros if there are none.
    */
   readonly leftOut?: Uint8Array;
+  /**
+   * Only in a truncated reply without entries, after a split: the last key that the owner has examined. It belongs to
+   * another partition, whose keys are stored between those that were asked for.
+   */
+  readonly through?: Uint8Array;
 }
 
 /** Asks for the records of keys that owners have listed, in any partitions. Only to members with the feature `release4`. */
@@ -116,6 +121,7 @@ const replicaScanReply = straight<ReplicaScanReply>(
     truncated: boolean,
     registers: trailing(boolean),
     leftOut: trailing(longBytes),
+    through: trailing(key),
   }),
   {
     read(from) {
@@ -126,6 +132,7 @@ const replicaScanReply = straight<ReplicaScanReply>(
       };
       if (from.remaining > 0) reply.registers = boolean.read(from);
       if (from.remaining > 0) reply.leftOut = longBytes.read(from);
+      if (from.remaining > 0) reply.through = key.read(from);
       return reply;
     },
     write(to, message) {
@@ -133,6 +140,7 @@ const replicaScanReply = straight<ReplicaScanReply>(
       boolean.write(to, message.truncated);
       if (message.registers !== undefined) boolean.write(to, message.registers);
       if (message.leftOut !== undefined) longBytes.write(to, message.leftOut);
+      if (message.through !== undefined) key.write(to, message.through);
     },
   },
 );

@@ -20,7 +20,7 @@ import type { Handlers, Reply } from '../calls/handler.ts';
 import type { Handshake } from '../calls/handshake.ts';
 import type { MemberClocks } from '../clocks/member-clocks.ts';
 import type { AddressBook } from '../membership/address-book.ts';
-import { changeKeyspace, rememberedId } from '../topology/change-keyspace.ts';
+import { changeKeyspace, checkEarlierLimits, rememberedId } from '../topology/change-keyspace.ts';
 import { checkMoves } from '../topology/move-checks.ts';
 import { withRenames } from '../topology/renames.ts';
 import type { TopologyStore } from '../topology/topology-store.ts';
@@ -71,6 +71,7 @@ export function changeKeyspaces(
       if (change.kind === 'alter' && changed.elastic !== current.elastic) checkMoves(current, stateOf);
       // A member of an earlier release could not read the record of a rename.
       const hasOlder = handshake.membersWithout(current.members, features.release4, true).length > 0;
+      if (hasOlder && change.kind === 'create' && changed !== current) checkEarlierLimits(changed);
       if (changed === current || (hasOlder && current.renames === undefined)) return changed;
       return withRenames(current, changed, clocks.offsets.latestMs() ?? clocks.corrected.wallMs());
     };

@@ -23,6 +23,7 @@ import { isRestoring } from './restoring-name.ts';
 
 /** Every topology lists all keyspaces, and a member that has crashed looks into each of their ranges. */
 export const maxKeyspaces = 256;
+const earlierMaxKeyspaces = 64;
 /** The temporary keyspaces of restores are extra, so that a cluster at the limit can be restored too. */
 const maxRestoring = 8;
 /** The most pairs of keyspace and data centre that a topology can list. */
@@ -141,6 +142,20 @@ function checkRanges(state: TopologyState, { leaving }: Elastic): void {
 }
 
 /** @throws RequestError TOO_MANY_KEYSPACES if a keyspace with this name would exceed the limits */
+/**
+ * Members before 0.4.0 keep a large hash tree for each range, and cannot change the members of a cluster with too many ranges.
+ * @param state has the new keyspace
+ * @throws RequestError MEMBERS_TOO_OLD
+ */
+export function checkEarlierLimits({ elastic, keyspaces, partitions }: TopologyState): void {
+  const most = Math.min(earlierMaxKeyspaces, elastic === undefined ? Infinity : Math.floor(maxRanges / partitions));
+  if (keyspaces.filter((keyspace) => !isRestoring(keyspace)).length <= most) return;
+  throw new RequestError(
+    'MEMBERS_TOO_OLD',
+    `more than ${most} keyspaces need release 0.4.0: upgrade all members first`,
+  );
+}
+
 function checkRoom(others: readonly TopologyKeyspace[], name: string): void {
   const restoring = others.filter(isRestoring).map((each) => each.name);
   if (!isRestoring({ name }) && others.length - restoring.length >= maxKeyspaces) {

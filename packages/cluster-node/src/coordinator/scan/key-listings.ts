@@ -8,7 +8,7 @@ import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { recordsIn } from '../../replica/ranges/range-records.ts';
 import { nearestFirst } from '../request/request-plan.ts';
 import type { Errand, Standing, Task } from './member-round.ts';
-import { earliest } from './merge-answers.ts';
+import { earliest, endOf } from './merge-answers.ts';
 import { type ListedGroup, type ListedKey, type Listing, mergeListings, type MergeRules } from './merge-listings.ts';
 import type { Page } from './page.ts';
 import { isAnswerTo } from './partition-scan.ts';
@@ -160,7 +160,7 @@ export class KeyListings implements Task {
       if (answer.type !== 'replica-scan-reply' || !isAnswerTo(message, answer, recordsIn(request.keyspace)))
         return false;
       listing.entries = answer.entries;
-      listing.through = answer.truncated ? answer.entries.at(-1)?.key : undefined;
+      listing.through = endOf(answer);
       this.deadEntries += answer.entries.filter(({ meta }) => isDead(meta)).length;
       return true;
     };

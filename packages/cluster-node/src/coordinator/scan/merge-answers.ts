@@ -25,7 +25,7 @@ export interface MergedAnswers {
   readonly doubtful?: Uint8Array | undefined;
 }
 
-type Answer = Pick<ReplicaScanReply, 'entries' | 'truncated' | 'leftOut'>;
+type Answer = Pick<ReplicaScanReply, 'entries' | 'truncated' | 'leftOut' | 'through'>;
 /** Compares two metas of a key: positive if the first one belongs to the newer record, zero if both belong to the same record. */
 type Compare = typeof compareMetas;
 
@@ -36,6 +36,11 @@ export const keyOrders: Readonly<Record<ScanOrder, KeyOrder>> = {
   ascending: compareKeys,
   descending: (a, b) => compareKeys(b, a),
 };
+
+/** Returns the last key that an answer covers. `undefined` is the end of all keys. */
+export function endOf({ entries, truncated, through }: Answer): Uint8Array | undefined {
+  return truncated ? (entries.at(-1)?.key ?? through) : undefined;
+}
 
 /** Returns the end that a scan meets first. `undefined` is the end of all keys. */
 export function earliest(ends: readonly (Uint8Array | undefined)[], order: KeyOrder): Uint8Array | undefined {
@@ -52,7 +57,7 @@ export function mergeAnswers(
   isDead?: (meta: Uint8Array) => boolean,
   order: KeyOrder = compareKeys,
 ): MergedAnswers {
-  const ends = answers.map(({ entries, truncated }) => (truncated ? entries.at(-1)?.key : undefined));
+  const ends = answers.map(endOf);
   const through = earliest(ends, order);
   const merged = answers
     .map(({ entries }): readonly MergedEntry[] => entries)
@@ -74,6 +79,8 @@ export function mergeAgreed(
   compare: Compare,
   order: KeyOrder = compareKeys,
 ): MergedAnswers {
+  // Owners stop at different keys of other partitions, so their digests cannot be compared.
+  if (answers.some(({ through }) => through !== undefined)) return { entries: [], through: undefined, differ: true };
   const shortest = Math.min(...answers.map(({ entries }) => entries.length));
   let common = 0;
   while (common < shortest && isSentByAll(answers, common)) common += 1;

@@ -198,7 +198,8 @@ function orderOf(message: ScanQuestion): KeyOrder {
 
 /** True if the keys are in order and within the requested bounds, and this member can decode their metas. */
 export function isAnswerTo(asked: ScanQuestion, reply: ReplicaScanReply, records: RangeRecords): boolean {
-  const isProgress = reply.entries.length > 0 || !reply.truncated;
+  const { through } = reply;
+  const isProgress = reply.entries.length > 0 || !reply.truncated || through !== undefined;
   if (!isProgress || (reply.registers === true) !== records.areRegisters) return false;
   const order = orderOf(asked);
   let before = asked.type === 'replica-scan' ? asked.after : undefined;
@@ -207,5 +208,5 @@ export function isAnswerTo(asked: ScanQuestion, reply: ReplicaScanReply, records
     if (!isWithin(key, asked) || !records.isMeta(meta)) return false;
     before = key;
   }
-  return true;
+  return through === undefined || (isWithin(through, asked) && (before === undefined || order(through, before) > 0));
 }

@@ -146,7 +146,7 @@ export function recordsIn({ mode }: Pick<TopologyKeyspace, 'mode'>): RangeRecord
   return mode === 'strong' ? registers : versionedRecords;
 }
 
-/** The options of an iterator that reads the records of one range, all or those behind a user's key. */
+/** The options of an iterator that reads the records of one range, all or those behind a user's key. A read with a deadline must replace `passes`: see `RangeFilter`. */
 export function keysOf(
   range: Range,
   partitioning: Partitioning,
@@ -156,5 +156,6 @@ export function keysOf(
   const bucket = partitioning.inBucket(range);
   const { gte, lt } = records.rangeOf(bucket);
   const begin = after === undefined ? { gte } : { gt: records.storageKey(bucket, after) };
-  return { ...begin, lt, ...partitioning.only([range.partition]) };
+  const filter = partitioning.filterFor([range.partition]);
+  return { ...begin, lt, ...(filter && { passes: filter.isElsewhere }) };
 }

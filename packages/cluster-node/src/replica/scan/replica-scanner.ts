@@ -17,6 +17,7 @@ import type { Uses } from '../../base/basics.ts';
 import { kindOf } from '../../base/keyspace-kind.ts';
 import { partitioningOf } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
+import { isDeletion, isExpired } from '../../base/record.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { type RangeRecords, recordsIn } from '../ranges/range-records.ts';
 import { OmittedKeys } from './omitted-keys.ts';
@@ -30,6 +31,7 @@ const sparsePieceEntries = 64;
 const maxOmitted = 4096;
 /** The coordinator checks expiry, not the replicas. */
 const everything = { tombstones: true, now: 0 } as const;
+const noBytes = new Uint8Array(0);
 const maxReplyBytes = 1024 * 1024;
 /** A set of siblings may fill a frame alone. So a larger value is not sent, and the coordinator reads its key with a get. */
 export const maxScannedValueBytes: number = 2 * maxReplyBytes;
@@ -58,11 +60,15 @@ export async function scanReplica(
     deadBy === undefined || kindOf(keyspace) === 'plain' ? undefined : new OmittedKeys(records, deadBy);
   const partitioning = partitioningOf(topology().state);
   const partitions = [range.partition, ...('others' in request ? request.others : [])];
-  const { passes: isElsewhere } = partitioning.only(partitions);
+  const filter = partitioning.filterFor(partitions);
+  // In a plain keyspace the engine shows a dead record only after it has skipped many.
+  const isLandmark = (meta: Uint8Array): boolean =>
+    deadBy !== undefined && omittedKeys === undefined && (isDeletion(meta) || isExpired({ meta }, deadBy));
   const passes: IteratorOptions['passes'] =
-    isElsewhere && omittedKeys
-      ? (key, meta) => isElsewhere(key) || omittedKeys.omits(key, meta)
-      : (isElsewhere ?? omittedKeys?.omits);
+    filter === undefined
+      ? omittedKeys?.omits
+      : (key, meta) =>
+          filter.isElsewhere(key) ? !isLandmark(meta) && filter.maySkip() : omittedKeys?.omits(key, meta) === true;
   const buckets = new Set(partitions.map((partition) => partition >>> partitioning.splits));
   const shown = deadBy === undefined ? everything : { landmarks: maxOmitted, now: deadBy };
   const perPiece = omittedKeys ? sparsePieceEntries : pieceEntries;
@@ -90,6 +96,12 @@ export async function scanReplica(
       let latest = first.meta;
       for (const { key: storageKey, meta, value } of piece) {
         const key = records.keyIn(storageKey);
+        if (filter?.isElsewhere(storageKey) === true) {
+          if (entries.length === 0)
+            return { ...answer(true), registers: records.areRegisters, leftOut: noBytes, through: key };
+          hlc.merge(versionOfMeta(latest));
+          return answer(true);
+        }
         bytes += key.length + meta.length + (value?.length ?? 0);
         if (compareMetaVersions(meta, latest) > 0) latest = meta;
         const isSent = values && value !== undefined && value.length <= maxValueBytes;

@@ -3,6 +3,7 @@
  * purge. A range that is empty and has never been written to has no tree of its own.
  */
 import { compareKeys, type Entry, HashTree, listFrom, type Listing, type Query } from '@kv/anti-entropy';
+import type { IteratorOptions } from '@kv/lsm-storage/core';
 import { hasIntentIn, type ScannedEntry } from '@kv/wire';
 import type { Factory, Uses } from '../../base/basics.ts';
 import { type Partitioning, partitioningOf } from '../../base/partitioning.ts';
@@ -300,12 +301,14 @@ export class RangeTrees {
     const tracked = this.#track(range);
     const entries: Entry[] = [];
     if (tracked === undefined) return { entries, through: undefined };
-    const { records } = tracked;
+    const { partitioning, records } = tracked;
     const { watermark } = this.#parts.watermarks.of(range);
     let looked = 0;
-    for await (const step of this.#steps(tracked, query.after)) {
+    const own = { partition: range.partition, splits: partitioning.splits };
+    // The keys of the bucket's other ranges count as examined too, because the caller has a deadline.
+    for await (const step of this.#steps(tracked, query.after, { passes: () => false })) {
       const live = step.flatMap(({ key, meta }) => {
-        const version = records.versionIn(meta);
+        const version = partitioning.isIn(key, own) ? records.versionIn(meta) : undefined;
         return version === undefined || records.isPurgeable(meta, watermark) ? [] : { key, version };
       });
       const { entries: found, through } = listFrom(live, { ...query, limit: query.limit - entries.length });
@@ -353,7 +356,7 @@ export class RangeTrees {
 
   async #read(tracked: TrackedRange, after: Uint8Array | undefined, limit: number): Promise<ScannedEntry[]> {
     const entries: ScannedEntry[] = [];
-    for await (const step of this.#steps(tracked, after, limit)) entries.push(...step);
+    for await (const step of this.#steps(tracked, after, { limit })) entries.push(...step);
     return entries;
   }
 
@@ -364,13 +367,13 @@ export class RangeTrees {
   async *#steps(
     { range, partitioning, records }: TrackedRange,
     after: Uint8Array | undefined,
-    limit = Infinity,
+    options: Pick<IteratorOptions, 'limit' | 'passes'>,
   ): AsyncIterable<ScannedEntry[]> {
     const { engine, slices, topology } = this.#parts;
     const background = mayRunInBackground(topology(), range);
     const iterator = engine.iterator({
       ...keysOf(range, partitioning, records, after),
-      limit,
+      ...options,
       tombstones: true,
       values: false,
       background,

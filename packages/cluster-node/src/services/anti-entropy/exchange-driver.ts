@@ -127,7 +127,8 @@ export async function repairWith(parts: ExchangeParts, range: Range, peer: strin
   const recordKeyOf = (key: Uint8Array): PlannedKey => ({ ...range, key, epoch: topology().epoch });
   const send = (key: Uint8Array): Promise<boolean> => {
     counters.exchangeRepairsSent += 1;
-    return records.copy(recordKeyOf(key), self, peer, watermarks.of(range).watermark);
+    const recordKey = recordKeyOf(key);
+    return records.copy(recordKey, self, peer, watermarks.of(recordKey).watermark);
   };
   const take = (key: Uint8Array, theirWatermark: Stamp): Promise<boolean> => {
     counters.exchangeRepairsFetched += 1;

@@ -183,14 +183,22 @@ async function readNext(
   { after }: CopyRange,
   page: Page,
 ): Promise<boolean> {
-  const keys = keysOf(range, partitioningOf(store.current.state), records, after);
+  const partitioning = partitioningOf(store.current.state);
+  const filter = partitioning.filterFor([range.partition]);
+  const skips = filter && { passes: (key: Uint8Array): boolean => filter.isElsewhere(key) && filter.maySkip() };
+  const keys = { ...keysOf(range, partitioning, records, after), ...skips };
   const background = mayRunInBackground(store.current, range);
   const iterator = engine.iterator({ ...keys, tombstones: true, now: anyDeadline, background });
   try {
     while (!page.isFull) {
       const piece = await iterator.takeMany(pieceEntries, page.bytesLeft);
       if (piece.length === 0) return true;
-      for (const each of piece) page.add(records.keyIn(each.key), each);
+      for (const each of piece) {
+        const isElsewhere = filter?.isElsewhere(each.key) === true;
+        // The receiver stores nothing for an entry without a meta, and continues behind it.
+        page.add(records.keyIn(each.key), isElsewhere ? { meta: noBytes, value: undefined } : each);
+        if (isElsewhere) return false;
+      }
     }
     return false;
   } finally {

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import fc from 'fast-check';
+import { defaultOptions } from '../../base/options.ts';
 import { atOnce } from '../../base/time-slices.ts';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
 import { ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
@@ -73,14 +74,14 @@ describe('a split', () => {
 
 it('a cluster that grows from three members stays even', () => {
   let state = founded(three, 256);
-  const found = [12, 48, 64, 65, 128, 200].map((size) => {
+  const found = [12, 38, 39, 50, 76, 128, 200].map((size) => {
     state = { ...state, members: numbers(1, size).map((n) => memberOf(n)) };
-    state = withSplit(state, partitionsForBalance(state, 12));
+    state = withSplit(state, partitionsForBalance(state, defaultOptions.splitBelowCopies));
     state = { ...state, owners: atOnce(ownersInSteps(state)) };
     const topology = new RingTopology(state);
     const most = Math.max(...state.members.map(({ id }) => topology.shareOf(id, state.keyspaces[0]!).copies));
     expect(most / ((3 * state.partitions) / size)).toBeLessThanOrEqual(1.1);
     return state.partitions;
   });
-  expect(found).toEqual([256, 256, 256, 512, 512, 1024]);
+  expect(found).toEqual([256, 256, 512, 512, 512, 1024, 2048]);
 });

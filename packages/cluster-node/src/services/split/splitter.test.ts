@@ -1,7 +1,8 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
-import { decodeScanCursor } from '@kv/wire';
+import { decodeScanCursor, type Message } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
+import { maxSkipped } from '../../base/partitioning.ts';
 import { defaultStrategies } from '../../node/strategies.ts';
 import { strayRecords } from '../../testing/stray-records.ts';
 import { TestCluster, type TestClusterSettings } from '../../testing/test-cluster.ts';
@@ -229,3 +230,36 @@ it('a backup leaves out the records that a member has given up and not erased ye
   expect(restored).toEqual(keys.slice(0, 1));
   for (const store of stores) await store.close();
 });
+
+it.each(['default', 'strong'])(
+  'a range of %s is scanned and moved in bounded steps beside a very large hash tag',
+  async (keyspace) => {
+    await start({ members: 1, keyspaces: [{ name: 'strong', mode: 'strong', replicas: 1 }] });
+    const value = new Uint8Array(1);
+    let written = 0;
+    for (let n = 0; n < maxSkipped + 100; n += 1) {
+      const request = { keyspace, key: new TextEncoder().encode(`key-30{tag}${n}`), timeoutMs: 60_000 };
+      const done = () => void (written += 1);
+      if (keyspace === 'default') first.node!.put({ ...request, value, contentType: '' }, done, done);
+      else first.node!.change({ ...request, to: { type: 'put', value, contentType: '' } }, done, done);
+      if (n % 1024 === 0) await cluster.elapse(50);
+    }
+    await cluster.elapseUntil(() => written === maxSkipped + 100);
+    if (keyspace === 'strong') for (const key of keys) await cluster.change(first, key, 'old');
+    await split(16);
+    const replies: Message[] = [];
+    cluster.tap((message) => void replies.push(message));
+    const second = await cluster.addMember();
+    await settled();
+    const skipped = replies.filter((each) => each.type === 'copied-range' && each.entries.at(-1)?.meta.length === 0);
+    expect(skipped).toHaveLength(1);
+    for (const key of keys) expect(await valueOf(second, key, { keyspace })).toBe('old');
+    const found = await scanAll({ keyspace, limit: 1000, values: false });
+    expect(found.filter((key) => !key.includes('{')).sort()).toEqual(keys);
+    expect(new Set(found).size).toBe(keys.length + maxSkipped + 100);
+    // In a plain keyspace equal hash trees spare the other owner its answer.
+    const isSent = replies.some((each) => each.type === 'replica-scan-reply' && each.through !== undefined);
+    expect(isSent).toBe(keyspace === 'strong');
+  },
+  120_000,
+);
