@@ -117,7 +117,9 @@ function created(next: TopologyState, change: KeyspaceChange & { kind: 'create' 
     nextKeyspaceId: nextKeyspaceId + 1,
     ...(typeof copies === 'object' && { elastic: withCentres(elastic ?? emptyElastic, nextKeyspaceId, copies) }),
   };
-  if (elastic !== undefined) checkRanges(made, elastic);
+  // Earlier releases allowed any number of ranges until the members changed.
+  const isBeyondEarlier = !isRestoring({ name }) && countLasting(keyspaces) >= earlierMaxKeyspaces;
+  if (elastic !== undefined || isBeyondEarlier) checkRanges(made, elastic ?? emptyElastic);
   return made;
 }
 
@@ -149,11 +151,15 @@ function checkRanges(state: TopologyState, { leaving }: Elastic): void {
  */
 export function checkEarlierLimits({ elastic, keyspaces, partitions }: TopologyState): void {
   const most = Math.min(earlierMaxKeyspaces, elastic === undefined ? Infinity : Math.floor(maxRanges / partitions));
-  if (keyspaces.filter((keyspace) => !isRestoring(keyspace)).length <= most) return;
+  if (countLasting(keyspaces) <= most) return;
   throw new RequestError(
     'MEMBERS_TOO_OLD',
     `more than ${most} keyspaces need release 0.4.0: upgrade all members first`,
   );
+}
+
+function countLasting(keyspaces: readonly TopologyKeyspace[]): number {
+  return keyspaces.filter((keyspace) => !isRestoring(keyspace)).length;
 }
 
 function checkRoom(others: readonly TopologyKeyspace[], name: string): void {
