@@ -2,7 +2,7 @@
  * One member's side of the gossip protocol: rounds, exchanges and failure detection. It is synchronous; the driver does
  * all I/O.
  */
-import type { GossiperDependencies } from './api/gossiper-dependencies.ts';
+import type { GossiperDependencies } from './gossiper-dependencies.ts';
 import { GossipError } from './api/errors.ts';
 import type { GossipEffect, MemberView } from './api/gossip-effect.ts';
 import { GossipCounters, type GossipStatistics } from './api/gossip-statistics.ts';

@@ -19,7 +19,7 @@ export type { GossipEffect, Liveness, MemberView } from './api/gossip-effect.ts'
 export type { RefusalReason } from './messages/message-validation.ts';
 export type { GossipStatistics } from './api/gossip-statistics.ts';
 export { type GossipActivity, Gossiper } from './gossiper.ts';
-export type { GossiperDependencies } from './api/gossiper-dependencies.ts';
+export type { GossiperDependencies } from './gossiper-dependencies.ts';
 export type { ForgottenMember, GossiperOptions } from './api/gossiper-options.ts';
 export {
   compareStates,

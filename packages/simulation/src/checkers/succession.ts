@@ -3,7 +3,7 @@
  * sender stops answering, and the receiver must keep all that the sender has reported. So the claims of replicas and
  * acceptors are checked per copy, not per member. The halves of a range that has split continue its copies.
  */
-import { ByRange } from '../cluster/range-names.ts';
+import { ByRange } from '../history/range-names.ts';
 import type { Violation } from '../history/history.ts';
 
 export interface IncomingCopy {

@@ -3,7 +3,7 @@
  * Otherwise a write from before a purged tombstone could resurrect the value. Runs during the simulation.
  */
 import { compareStamps, type Stamp } from '@kv/quorum';
-import { ByRange } from '../cluster/range-names.ts';
+import { ByRange } from '../history/range-names.ts';
 import type { Violation } from '../history/history.ts';
 
 /** The watermark that one owner sent to another. */

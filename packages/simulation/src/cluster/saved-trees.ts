@@ -12,7 +12,7 @@ import {
   isTombstoneMeta,
   versionBytesOfMeta,
 } from '@kv/wire';
-import { bucketOf } from './range-names.ts';
+import { bucketOf } from '../history/range-names.ts';
 
 const plain = {
   rangeOf: dataRange,

@@ -9,7 +9,7 @@ import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
 import { drawUuid } from './draw-uuid.ts';
 import { Operator } from './operator.ts';
-import { nameOfRange, splitsOf } from './range-names.ts';
+import { nameOfRange, splitsOf } from '../history/range-names.ts';
 import { type Replacements, SimulatedNode } from './simulated-node.ts';
 
 export interface SimulatedClusterConfig {

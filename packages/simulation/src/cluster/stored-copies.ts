@@ -16,7 +16,7 @@ import {
 } from '@kv/wire';
 import { hashBytes, textOf } from '../history/fingerprint.ts';
 import type { StoredCopy } from '../history/history.ts';
-import { bucketOf } from './range-names.ts';
+import { bucketOf } from '../history/range-names.ts';
 import { findWrongTrees } from './saved-trees.ts';
 import type { SimulatedNode } from './simulated-node.ts';
 import { VirtualJobs } from './virtual-jobs.ts';

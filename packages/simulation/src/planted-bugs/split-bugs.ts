@@ -24,7 +24,7 @@ import {
   storageKinds,
 } from '@kv/wire';
 import { decodeRangeKey } from '@kv/wire/internal';
-import { bucketOf, splitsOf } from '../cluster/range-names.ts';
+import { bucketOf, splitsOf } from '../history/range-names.ts';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 
 /** The halves accept writes from before a purged tombstone, and ballots that the whole had promised to refuse. */

@@ -14,7 +14,7 @@ import { type ReplicaClaim, ReplicaMemory } from '../checkers/replica-memory.ts'
 import { Succession } from '../checkers/succession.ts';
 import { WatermarkMemory } from '../checkers/watermark-memory.ts';
 import { listenToNodes } from '../cluster/listen-to-nodes.ts';
-import { isPartOf, nameOfRange } from '../cluster/range-names.ts';
+import { isPartOf, nameOfRange } from '../history/range-names.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
 import { textOf } from '../history/fingerprint.ts';

@@ -4,7 +4,7 @@
  */
 import type { Frame } from '@kv/wire';
 import { checkDisks } from '../checkers/check-disks.ts';
-import { isPartOf, nameOfRange } from '../cluster/range-names.ts';
+import { isPartOf, nameOfRange } from '../history/range-names.ts';
 import type { SimulatedClient } from '../cluster/simulated-client.ts';
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { readStoredCopies } from '../cluster/stored-copies.ts';
