@@ -52,7 +52,11 @@ export const countedBy = {
   siblingsRefused: ['kv_siblings_refused_total', 'Writes refused because their key had too many siblings.'],
   repairsSent: ['kv_repairs_sent_total', 'Repairs that reads sent to replicas that were behind.'],
   repairsAcknowledged: ['kv_repairs_acknowledged_total', 'Repairs that replicas confirmed.'],
-  exchangesConfirmed: ['kv_exchanges_total', 'Comparisons of hash trees with other owners, by outcome.', 'confirmed'],
+  exchangesConfirmed: [
+    'kv_exchanges_total',
+    'Comparisons of hash trees with other owners, by outcome. Each range that a survey finds equal counts as one.',
+    'confirmed',
+  ],
   exchangesFailed: ['kv_exchanges_total', '', 'failed'],
   exchangeRepairsSent: ['kv_exchange_repairs_sent_total', 'Records that other owners lacked.'],
   exchangeRepairsFetched: ['kv_exchange_repairs_fetched_total', 'Records that this node lacked.'],

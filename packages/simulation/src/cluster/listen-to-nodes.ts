@@ -33,7 +33,7 @@ import { WholeTopologies } from './whole-topologies.ts';
 
 export interface NodeListener {
   /** `askedAt` is the virtual time of the request to the replica. */
-  claimed(claim: ReplicaClaim, askedAt: number): void;
+  claimed(claim: ReplicaClaim, askedAt: number, keyspaceId: number): void;
   /** A receipt says that an owner holds a version. `askedAt` is the virtual time of the client's request. */
   reported(claim: ReplicaClaim, askedAt: number): void;
   promised(claim: AcceptorClaim): void;
@@ -80,10 +80,16 @@ export function listenToNodes(world: World, cluster: SimulatedCluster, listener:
   });
 }
 
+interface AskedKey {
+  readonly key: string;
+  readonly keyspaceId: number;
+  readonly at: number;
+}
+
 class ClaimMatcher {
   readonly #listener: NodeListener;
   readonly #addressOf: (id: string) => string;
-  readonly #asked = new Map<string, { readonly key: string; readonly at: number } | typeof ambiguous>();
+  readonly #asked = new Map<string, AskedKey | typeof ambiguous>();
   /** The meta of each write request to a replica. If its id was used twice, this is the lower version. */
   readonly #brought = new Map<string, Uint8Array>();
   /** Requests of clients for a deletion, or for a value with a time to live. */
@@ -105,7 +111,7 @@ class ClaimMatcher {
       const key = textOf(message.key);
       this.#hearPurgeable(request, key, message);
       const before = this.#asked.get(request);
-      if (before === undefined) this.#asked.set(request, { key, at });
+      if (before === undefined) this.#asked.set(request, { key, at, keyspaceId: header.keyspaceId });
       else if (before !== ambiguous && before.key !== key) this.#asked.set(request, ambiguous);
       const other = this.#brought.get(request);
       if ('meta' in message && (other === undefined || compareMetaVersions(message.meta, other) < 0))
@@ -118,7 +124,7 @@ class ClaimMatcher {
     this.#hearPurgeable(answered, key, message);
     if (message.type === 'write-reply') this.#report(asked, message.receipt, at);
     const claim = claimIn(message, this.#brought.get(answered));
-    if (claim !== undefined) this.#listener.claimed({ replica: from, key, ...claim, at }, asked.at);
+    if (claim !== undefined) this.#listener.claimed({ replica: from, key, ...claim, at }, asked.at, asked.keyspaceId);
   }
 
   /** Each owner answers the coordinator directly, so a relayed write counts as one request to each owner. */
@@ -152,7 +158,7 @@ class ClaimMatcher {
     }
   }
 
-  #report(asked: { readonly key: string; readonly at: number }, { replicas }: Receipt, at: number): void {
+  #report(asked: AskedKey, { replicas }: Receipt, at: number): void {
     for (const { replica, role, answer, version } of replicas) {
       if (role !== 'primary' || (answer !== 'applied' && answer !== 'superseded')) continue;
       this.#listener.reported({ replica: this.#addressOf(replica), key: asked.key, version, at }, asked.at);

@@ -124,13 +124,16 @@ export class SimulatedCluster {
     return here.length === 0 ? this.addresses : here.map(({ address }) => address);
   }
 
-  /** Names the range of a key after the latest split, see `range-names.ts`. The first call needs a running node. */
-  rangeOf(key: string): string {
+  /**
+   * Names the range of a key after the latest split, see `range-names.ts`. The first call needs a running node.
+   * @param keyspaceId default: that of the keyspace with whose name the key begins. A rename gives this name to another one
+   */
+  rangeOf(key: string, keyspaceId?: number): string {
     const topology = this.#finestTopology();
     const known = this.#ranges.get(key);
     if (known !== undefined) return known;
     const [keyspace = ''] = key.split('-');
-    const id = topology.keyspace(keyspace)?.id ?? 0;
+    const id = keyspaceId ?? topology.keyspace(keyspace)?.id ?? 0;
     const range = nameOfRange(id, topology.partitionOf(new TextEncoder().encode(key)), topology.state);
     this.#ranges.set(key, range);
     return range;

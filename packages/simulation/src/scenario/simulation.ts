@@ -114,12 +114,8 @@ export class Simulation {
     this.options = options;
     this.focus = focus;
     this.copiesMove = copiesMove;
-    this.world = new World({
-      seed,
-      network: options.network,
-      operationsUnderWay: () => this.recorder.underWay,
-      onTrace,
-    });
+    const operationsUnderWay = (): number => this.recorder.underWay;
+    this.world = new World({ seed, network: options.network, operationsUnderWay, onTrace });
     const ofLocks = drawLockKeyspace(random.fork('has-locks'), options);
     const others = [...options.keyspaces, ...ofLocks];
     const bank = drawBankKeyspace(random.fork('accounts'), bankShareOf(scenario, bug), others);
@@ -154,10 +150,8 @@ export class Simulation {
     const staysAvailable = focus === 'kills' && !copiesMove;
     this.bank = bank && new Bank({ ...shared, random: random.fork('bank'), keyspace: bank, options, staysAvailable });
     const first = [...this.#cluster.nodes.keys()];
-    const names = {
-      nodes: [...first, ...(this.#membership?.names ?? [])],
-      clients: this.#clients.map(({ name }) => name),
-    };
+    const nodes = [...first, ...(this.#membership?.names ?? [])];
+    const names = { nodes, clients: this.#clients.map(({ name }) => name) };
     const { durationMs } = options.workload;
     const mayBeDamaged = copiesMove ? focus === 'damage' : toleratesLoss(options);
     const casualty = mayBeDamaged ? random.fork('casualty').pick(first) : undefined;

@@ -69,7 +69,7 @@ export class Witnesses {
   begin(): void {
     const { world, cluster, copiesMove } = this.#dependencies;
     listenToNodes(world, cluster, {
-      claimed: (claim, askedAt) => this.#claimed(claim, askedAt),
+      claimed: (claim, askedAt, keyspaceId) => this.#claimed(claim, askedAt, keyspaceId),
       reported: (claim, askedAt) => this.#reported(claim, askedAt),
       promised: (claim) => {
         const { acceptor, key } = claim;
@@ -99,11 +99,11 @@ export class Witnesses {
     for (const { reads } of histories) this.#hints.settled(reads, isGone);
   }
 
-  #claimed(claim: ReplicaClaim, askedAt: number): void {
+  #claimed(claim: ReplicaClaim, askedAt: number, keyspaceId: number): void {
     const { replica, key } = claim;
     const { cluster, copiesMove } = this.#dependencies;
     if (!copiesMove) return this.#replicas.claim(claim);
-    const range = cluster.rangeOf(key);
+    const range = cluster.rangeOf(key, keyspaceId);
     const ofCopy = { ...claim, copy: this.#succession.copyOf(replica, range) };
     this.#succession.answers(replica, range, askedAt);
     if (this.#succession.hasGiven(replica, range)) this.#replicas.reported(ofCopy);

@@ -42,7 +42,10 @@ import {
   version,
 } from './field-arbitraries.test.ts';
 import { quantity, scalingMessages } from './scaling-arbitraries.test.ts';
+import { scanValueMessages } from './scan-value-arbitraries.test.ts';
+import { summaryMessages } from './summary-arbitraries.test.ts';
 import { surveyMessages } from './survey-arbitraries.test.ts';
+import { topologyDeltaMessages } from './topology-delta-arbitraries.test.ts';
 import { watchMessages } from './watch-arbitraries.test.ts';
 
 export * from './field-arbitraries.test.ts';
@@ -50,7 +53,6 @@ export * from './field-arbitraries.test.ts';
 const background = { background: fc.boolean() };
 const registerWant = fc.constantFrom('value' as const, 'ballot' as const);
 const want = fc.constantFrom('value' as const, 'version' as const);
-const summary = fc.array(record({ hash: u48, digits: fc.array(fc.nat(7), { maxLength: 20 }) }), { maxLength: 3 });
 const digest = record({ id: uuid, generation: safe, heartbeat: safe });
 const state = record({
   id: uuid,
@@ -194,8 +196,6 @@ const bareTopology = topology.map(
 
 export const topologyState: Arbitrary<TopologyState> = topology.map(({ type: _, ...rest }) => rest);
 export const ballot: Arbitrary<Ballot> = record({ counter: safe, proposer: printable.map((it) => it.slice(0, 64)) });
-const topologyDigest = bytes(16, 16, 16).map(hexOf);
-const delta = record({ digest: topologyDigest, length: u32, edits: value }, { base: topologyDigest });
 const settings: Arbitrary<KeyspaceSettings> = record(
   {},
   {
@@ -237,16 +237,6 @@ const scans = {
   ),
   'group-compare': record({ type: fc.constant('group-compare' as const), ...group, high: u32, low: u32 }),
   'group-compare-reply': record({ type: fc.constant('group-compare-reply' as const), isSame: fc.boolean() }),
-  'scan-values': record({
-    type: fc.constant('scan-values' as const),
-    keys: fc.array(key, few),
-    maxBytes: u32,
-    maxValueBytes: u32,
-  }),
-  'scan-values-reply': record({
-    type: fc.constant('scan-values-reply' as const),
-    records: fc.array(fc.option(record({ meta, value }), { nil: undefined }), few),
-  }),
 };
 const finite = fc.double({ noNaN: true, noDefaultInfinity: true });
 const changeMemory: Arbitrary<ChangeMemory> = fc.oneof(
@@ -284,7 +274,10 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
   ...activityMessages,
   ...atomicMessages,
   ...roomMessages,
+  ...scanValueMessages,
+  ...summaryMessages(digest, state),
   ...surveyMessages,
+  ...topologyDeltaMessages(ballot),
   ...watchMessages,
   hello: record({
     type: fc.constant('hello'),
@@ -315,14 +308,6 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
     digests: fc.array(digest, few),
     states: fc.array(state, few),
     suspects: fc.array(uuid, few),
-  }),
-  'gossip-summary': record({
-    ...{ type: fc.constant('gossip-summary'), clusterId: uuid, summary },
-    ...{ digests: fc.array(digest, few), suspects: fc.array(uuid, few) },
-  }),
-  'gossip-summary-ack': record({
-    ...{ type: fc.constant('gossip-summary-ack'), clusterId: uuid, wallMs: u48, summary },
-    ...{ digests: fc.array(digest, few), states: fc.array(state, few), suspects: fc.array(uuid, few) },
   }),
   'gossip-ack2': record({
     type: fc.constant('gossip-ack2'),
@@ -524,18 +509,6 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
       record({ type: fc.constant('outbid' as const), promised: ballot }),
     ),
   }),
-  'topology-delta-request': record({ type: fc.constant('topology-delta-request'), base: topologyDigest }),
-  'topology-delta': record({ type: fc.constant('topology-delta'), delta }),
-  'topology-delta-prepare': record({ type: fc.constant('topology-delta-prepare'), ballot, base: topologyDigest }),
-  'topology-delta-promise': record({
-    type: fc.constant('topology-delta-promise'),
-    reply: fc.oneof(
-      record({ type: fc.constant('promised' as const) }, { accepted: record({ ballot, value: delta }) }),
-      record({ type: fc.constant('outbid' as const), promised: ballot }),
-    ),
-  }),
-  'topology-delta-accept': record({ type: fc.constant('topology-delta-accept'), ballot, delta }),
-  'topology-delta-adopt': record({ type: fc.constant('topology-delta-adopt'), delta }),
   'copy-range': record(
     { type: fc.constant('copy-range'), partition: u16, since: safe, keys: fc.array(key, few), maxBytes: u32 },
     { after: key },

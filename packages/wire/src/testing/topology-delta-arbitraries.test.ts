@@ -1,0 +1,29 @@
+/** The messages that carry a topology as a delta, as fast-check arbitraries. */
+import type { Ballot } from '@kv/quorum';
+import fc, { type Arbitrary } from 'fast-check';
+import { bytes, hexOf, record, u32, value } from './field-arbitraries.test.ts';
+
+const topologyDigest = bytes(16, 16, 16).map(hexOf);
+const delta = record({ digest: topologyDigest, length: u32, edits: value }, { base: topologyDigest });
+
+export const topologyDeltaMessages = (ballot: Arbitrary<Ballot>) => ({
+  'topology-delta-request': record({ type: fc.constant('topology-delta-request' as const), base: topologyDigest }),
+  'topology-delta': record({ type: fc.constant('topology-delta' as const), delta }),
+  'topology-delta-prepare': record({
+    type: fc.constant('topology-delta-prepare' as const),
+    ballot,
+    base: topologyDigest,
+  }),
+  'topology-delta-promise': record({
+    type: fc.constant('topology-delta-promise' as const),
+    reply: fc.oneof(
+      record({
+        type: fc.constant('promised' as const),
+        accepted: fc.option(record({ ballot, value: delta }), { nil: undefined }),
+      }),
+      record({ type: fc.constant('outbid' as const), promised: ballot }),
+    ),
+  }),
+  'topology-delta-accept': record({ type: fc.constant('topology-delta-accept' as const), ballot, delta }),
+  'topology-delta-adopt': record({ type: fc.constant('topology-delta-adopt' as const), delta }),
+});
