@@ -1,12 +1,15 @@
 /** The messages that carry a topology as a delta, as fast-check arbitraries. */
 import type { Ballot } from '@kv/quorum';
 import fc, { type Arbitrary } from 'fast-check';
+import type { Message, MessageType } from '../messages/message.ts';
 import { bytes, hexOf, record, u32, value } from './field-arbitraries.test.ts';
 
 const topologyDigest = bytes(16, 16, 16).map(hexOf);
 const delta = record({ digest: topologyDigest, length: u32, edits: value }, { base: topologyDigest });
 
-export const topologyDeltaMessages = (ballot: Arbitrary<Ballot>) => ({
+type DeltaMessages = { [Type in MessageType & `topology-delta${string}`]: Arbitrary<Extract<Message, { type: Type }>> };
+
+export const topologyDeltaMessages = (ballot: Arbitrary<Ballot>): DeltaMessages => ({
   'topology-delta-request': record({ type: fc.constant('topology-delta-request' as const), base: topologyDigest }),
   'topology-delta': record({ type: fc.constant('topology-delta' as const), delta }),
   'topology-delta-prepare': record({
@@ -17,10 +20,7 @@ export const topologyDeltaMessages = (ballot: Arbitrary<Ballot>) => ({
   'topology-delta-promise': record({
     type: fc.constant('topology-delta-promise' as const),
     reply: fc.oneof(
-      record({
-        type: fc.constant('promised' as const),
-        accepted: fc.option(record({ ballot, value: delta }), { nil: undefined }),
-      }),
+      record({ type: fc.constant('promised' as const) }, { accepted: record({ ballot, value: delta }) }),
       record({ type: fc.constant('outbid' as const), promised: ballot }),
     ),
   }),
