@@ -53,7 +53,13 @@ describe('a keyspace that is created while servers join or leave', () => {
 
   it('is refused beyond 64 if a dead member could not be replaced, even before the first change of members', () => {
     const keyspaces = Array.from({ length: 64 }, (_, n) => keyspaceOf({ name: `space-${n}`, replicas: 1 }, n + 1, 1));
-    const state = { ...first, partitions: 1024, owners: new Array<number>(1024).fill(0), keyspaces, nextKeyspaceId: 65 };
+    const state = {
+      ...first,
+      partitions: 1024,
+      owners: new Array<number>(1024).fill(0),
+      keyspaces,
+      nextKeyspaceId: 65,
+    };
     expect(() => create(state)).toThrow('add members, or drop a keyspace first');
   });
 
