@@ -8,7 +8,7 @@ import type { Range, RecordKey } from '../../base/range.ts';
 import type { Service } from '../../cluster/service.ts';
 import type { SharedRanges } from '../../cluster/topology/shared-ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
-import { rangeBytes } from '../ranges/range-bytes.ts';
+import { rangeBytes } from './range-bytes.ts';
 import type { RangeTrees } from './range-trees.ts';
 
 /** An estimate for the whole keyspace, of which the member may hold only a part. */

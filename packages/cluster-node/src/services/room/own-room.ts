@@ -2,7 +2,7 @@
 import type { DiskRoom } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { Range } from '../../base/range.ts';
-import { rangeBytes, type RangeBytesParts } from '../../replica/ranges/range-bytes.ts';
+import { rangeBytes, type RangeBytesParts } from '../../replica/trees/range-bytes.ts';
 
 export interface OwnRoomParts extends RangeBytesParts, Uses<'clock' | 'failures'> {}
 

@@ -7,7 +7,7 @@ import type { Uses } from '../../base/basics.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { TopologyChanger, TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
 import type { Service } from '../../cluster/service.ts';
-import { rangeBytes, type RangeBytesParts } from '../../replica/ranges/range-bytes.ts';
+import { rangeBytes, type RangeBytesParts } from '../../replica/trees/range-bytes.ts';
 import { allKnowSplits, mostPartitions, withSplit } from './split.ts';
 
 interface SplitterParts extends RangeBytesParts, Uses<'clock' | 'failures' | 'log' | 'options' | 'ready'> {

@@ -4,8 +4,8 @@ import type { Uses } from '../../base/basics.ts';
 import { partitioningOf } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
-import type { RangeTrees } from '../trees/range-trees.ts';
-import { recordsIn } from './range-records.ts';
+import { recordsIn } from '../ranges/range-records.ts';
+import type { RangeTrees } from './range-trees.ts';
 
 export interface RangeBytesParts extends Uses<'engine' | 'self' | 'slices'> {
   readonly topology: () => PlacedTopology;
