@@ -16,7 +16,7 @@ import type { MemberState } from './messages/member-state.ts';
 /** On average. A larger group spreads the cost of its hash over more members, but costs more when it differs. */
 const membersInGroup = 64;
 
-/** What a peer's summary says, measured against this member's table. */
+/** The differences between a peer's summary and this member's table. */
 export interface Comparison {
   /** The peer's states that have a higher heartbeat. */
   readonly newer: readonly MemberState[];
@@ -27,7 +27,7 @@ export interface Comparison {
 interface Group {
   /** Sorted by id. */
   readonly members: { readonly state: MemberState }[];
-  /** Of everything in the members' states but the heartbeats. */
+  /** The hash of the members' states without their heartbeats. */
   readonly hash: Hash;
 }
 

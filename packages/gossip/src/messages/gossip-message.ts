@@ -21,7 +21,7 @@ interface MessageHead {
 
 /** The states of a group of members, for a reader that holds nearly the same ones. */
 export interface GroupSummary {
-  /** Of the whole states; an integer below 2^48. */
+  /** The hash of the members' whole states: an integer below 2^48. */
   readonly hash: number;
   /** Each member's heartbeat modulo 8, in the order of their ids. */
   readonly digits: readonly number[];

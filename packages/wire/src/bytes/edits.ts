@@ -133,7 +133,7 @@ class Places {
     this.#before = new Int32Array(bytes.length);
   }
 
-  /** Returns -1 if there is none. `at` must not fall from call to call. */
+  /** Returns the latest earlier position whose bytes hash like those at `at`, or -1. `at` must not fall between calls. */
   latestLike(at: number): number {
     if (at + hashedBytes > this.#bytes.length) return -1;
     for (let place = this.#known; place < at; place += 1) {

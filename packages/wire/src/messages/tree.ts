@@ -75,7 +75,7 @@ export interface RangeDigest extends KeyspaceDigest {
 
 export interface TreeSummary {
   readonly type: 'tree-summary';
-  /** Of all ranges that the sender and the recipient own. Absent if the sender cannot vouch for one of them. */
+  /** The digest of all ranges that both members own. Absent if one of these ranges has no digest at the sender. */
   readonly digest?: TreeDigest | undefined;
 }
 

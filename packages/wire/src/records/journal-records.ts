@@ -18,7 +18,7 @@ export const journalHeader: VersionedRecord<JournalHeader> = versionedRecord(
   struct<JournalHeader>({ id: u32, trimmed: u64 }),
 );
 
-/** What the member logs in this epoch or a later one has positions from this certain time on, in milliseconds since 1970. */
+/** Entries that the member logs from this epoch on have positions from this certain time on, in milliseconds since 1970. */
 export interface EpochMark {
   readonly epoch: number;
   readonly ms: number;

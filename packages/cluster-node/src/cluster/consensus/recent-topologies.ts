@@ -5,7 +5,7 @@ import type { TopologySource } from '../topology/topology.ts';
 
 /** A member that is further behind gets the whole topology. */
 const maxKept = 16;
-/** Of large topologies fewer are kept, but always the current one and the one before it. */
+/** A member keeps fewer topologies if they are large. It always keeps the current one and the one before it. */
 const maxKeptBytes = 2 * 1024 * 1024;
 
 interface Kept {

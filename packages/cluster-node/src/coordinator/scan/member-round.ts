@@ -28,7 +28,7 @@ export interface Task {
 /** `stale`: a member refused the epoch of the round, and this member has a later topology now. */
 export type RoundEnd = 'done' | 'expired' | 'stale';
 
-/** What the rounds of one page have learnt about the members. */
+/** Records how each member has answered in the earlier rounds of one page. */
 export class Standing {
   /** They are not asked again. */
   readonly failed: Map<string, { readonly answer: PeerFailure; readonly reason: string }> = new Map();

@@ -29,7 +29,7 @@ interface TrackedRange {
   isHandedOut: boolean;
 }
 
-/** What a reader sees of a range. It must not change the tree. */
+/** A read-only view of a range's hash tree. */
 export type TreeView = Readonly<Pick<RangeTree, 'complete' | 'keys' | 'tree'>>;
 
 /** The result of one piece of a sweep. */

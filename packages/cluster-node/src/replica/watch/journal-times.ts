@@ -1,5 +1,5 @@
 /**
- * What a member remembers about the times of all its journals. It lets a watcher read a journal in which it has no position of its own:
+ * Stores the times that apply to all journals of a member. With them a watcher can read a journal in which it has no position of its own:
  * from an epoch on, or from a position that stands for many members.
  */
 import { type BatchOperation, CorruptionError } from '@kv/lsm-storage/core';

@@ -10,7 +10,7 @@ import { positionsPerMs } from '../../replica/watch/journal.ts';
 /** Where the reading of a journal continues. */
 export type Place = Omit<TaggedPlace, 'tag'>;
 
-/** What a shared position would make the watcher read again. */
+/** The journal entries that the watcher has received. A shared position may make it read them again. */
 export interface Reported {
   /** By member: the position of the last entry that the watcher was told of. */
   readonly positions: Map<string, number>;
