@@ -38,4 +38,15 @@ export {
   type SplitRange,
 } from './records/range-key.ts';
 export type { BriefPlaces, SharedPosition, TaggedPlace } from './messages/changes-cursor.ts';
-export { type EpochMark, journalTimesRecord } from './records/journal-records.ts';
+export {
+  type JournalHeader,
+  type JournalTimesRecord,
+  journalTimesRecord,
+  type EpochMark,
+  type KeptJournalHeader,
+  keptJournalHeader,
+} from './records/journal-records.ts';
+export { encodeKeptJournalKey, keptJournalsRange, memberOfKeptJournal } from './records/storage-key.ts';
+export { journalEnd, type KeepJournal, type KeptJournalRead } from './messages/kept-journal.ts';
+export type { JournalKeeper } from './messages/member-parts.ts';
+export type { JournalsHandedOver } from './messages/rebalance.ts';

@@ -45,6 +45,7 @@ import { Scanner } from '../coordinator/scan/page-scan.ts';
 import { StrongCoordinator } from '../coordinator/strong/strong-coordinator.ts';
 import type { AcceptorStore } from '../replica/acceptor-store.ts';
 import type { Journals } from '../replica/watch/journals.ts';
+import { KeptJournals } from '../replica/watch/kept-journals.ts';
 import { KeySignals } from '../replica/watch/key-signals.ts';
 import { Deletions } from '../replica/ranges/deletions.ts';
 import type { IncomingRanges } from '../replica/ranges/incoming-ranges.ts';
@@ -83,6 +84,7 @@ import { Scaling } from '../services/scaling/scaling.ts';
 import { Scrubber } from '../services/scrub/scrubber.ts';
 import { Splitter } from '../services/split/splitter.ts';
 import { TransferThrottle } from '../services/throttle/transfer-throttle.ts';
+import { JournalHandover } from '../services/watch/journal-handover.ts';
 import type { Watches } from '../services/watch/service.ts';
 import { MemberServer } from './member-server.ts';
 import type { NodeParts } from './open-parts.ts';
@@ -172,6 +174,8 @@ export class Parts extends PartsBase implements Basics {
   readonly trees: RangeTrees = new RangeTrees(this, this.inputs.opened.savedTrees.splice(0));
   readonly sizes: KeyspaceSizes = new KeyspaceSizes(this);
   readonly journals: Journals = this.strategies.journals(this);
+  readonly keptJournals: KeptJournals = new KeptJournals(this);
+  readonly journalHandover: JournalHandover = new JournalHandover(this);
   readonly keySignals: KeySignals = new KeySignals(this);
   readonly replica: Replica = new Replica(this);
   readonly incarnations: Incarnations = new Incarnations(this);
@@ -222,6 +226,8 @@ export class Parts extends PartsBase implements Basics {
     new ExpirySweeper(this),
     this.keySignals,
     this.watches,
+    this.keptJournals,
+    this.journalHandover,
     this.healer,
     this.scrubber,
     this.room,

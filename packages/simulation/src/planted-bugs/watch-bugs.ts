@@ -1,10 +1,8 @@
 /** Bugs that show only to watchers. */
-import type { GetResult, Strategies } from '@kv/cluster-node';
+import type { GetResult } from '@kv/cluster-node';
 import { decodeChangesCursor, encodeChangesCursor, nameOfBytes } from '@kv/wire';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 import { type CreateWatches, withParts } from '../watches/watch-parts.ts';
-
-type CreateJournals = NonNullable<Strategies['journals']>;
 
 function withoutListing(cursor: Uint8Array): Uint8Array {
   const { listing: _, ...following } = decodeChangesCursor(cursor);
@@ -125,15 +123,10 @@ const withoutFormerMembers = withParts(({ topology }) => ({
   },
 }));
 
-/** The member does not wait for its watchers either, or few of them would miss anything. */
 export const forgetsDepartures: PlantedBug = {
   name: 'forgets-departures',
-  wrong: 'does not tell a watcher that a member has left with its journal',
-  strategies: (defaults) => ({
-    ...withoutFormerMembers(defaults),
-    journals: (parts) =>
-      Object.defineProperty((defaults.journals as CreateJournals)(parts), 'areAwaited', { value: false }),
-  }),
+  wrong: 'does not read the journal of a member that has left',
+  strategies: withoutFormerMembers,
 };
 
 /** The entry follows its record by a write of its own, so a crash or a read in between misses it. */

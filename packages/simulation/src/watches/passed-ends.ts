@@ -10,9 +10,9 @@ export interface JournalEnds {
   readonly lastFormer: string | undefined;
 }
 
-export function hasPassed({ brief, lastFormer, listing, positions }: ChangesCursor, ends: JournalEnds): boolean {
+export function hasPassed({ brief, epoch, lastFormer, listing, positions }: ChangesCursor, ends: JournalEnds): boolean {
   if (listing !== undefined || lastFormer !== ends.lastFormer) return false;
-  if (brief !== undefined && brief.known < ends.epoch) return false;
+  if (brief !== undefined && epoch < ends.epoch) return false;
   return [...ends.byMember].every(([member, end]) => {
     const own = brief
       ? brief.listed.find(({ tag }) => tag === tagOf(member))

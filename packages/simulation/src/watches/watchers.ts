@@ -164,8 +164,8 @@ export class Watchers {
     const byMember = witness.endsSince(id, firstAsk);
     const missing = members.filter((member) => !byMember.has(member)).length;
     if (cursor === undefined || missing > this.#mayBeMissing) return undefined;
-    const { brief, epoch: settled, lastFormer } = decodeChangesCursor(cursor);
-    const ends = { byMember, epoch: Math.max(epoch, brief?.known ?? settled), lastFormer };
+    const { epoch: known, lastFormer } = decodeChangesCursor(cursor);
+    const ends = { byMember, epoch: Math.max(epoch, known), lastFormer };
     return { since, ends, isPartial: missing > 0 };
   }
 

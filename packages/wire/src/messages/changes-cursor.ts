@@ -6,7 +6,7 @@ import { shortBytes } from '../layout/byte-strings.ts';
 import { list, optional, struct } from '../layout/composites.ts';
 import { uuid } from '../layout/fields.ts';
 import { decode, encode } from '../layout/layout.ts';
-import { u16, u32, u48, u64, u8 } from '../layout/scalars.ts';
+import { u16, u32, u48, u64 } from '../layout/scalars.ts';
 import { versionedRecord } from '../layout/versioned.ts';
 import type { JournalPosition } from './prefix-watch.ts';
 import { withChecksum, withoutChecksum } from './scan-cursor.ts';
@@ -18,14 +18,14 @@ export interface MemberPosition extends JournalPosition {
 /** A place in the journal of the member with this `tag`, a hash of its id. */
 export interface TaggedPlace extends JournalPosition {
   readonly tag: number;
-  /** If present, the place is where the member's later epochs begin, and the other two fields are 0. */
+  /** If present, the place is where the member's later epochs begin, or the position if that is earlier and not 0. */
   readonly afterEpoch?: number;
 }
 
 /** One position for many members. */
 export interface SharedPosition {
   readonly position: number;
-  /** It holds for this many members, the first ones in the cursor's `known` epoch. All others are read from their first entry. */
+  /** It holds for this many members, the first ones in the cursor's epoch. All others are read from their first entry. */
   readonly members: number;
   /** The tag of the last of them. */
   readonly lastTag: number;
@@ -38,12 +38,12 @@ export interface SharedPosition {
 export interface BriefPlaces {
   /** A checksum of the cluster's id and founding id. */
   readonly origin: number;
-  /** The epoch whose members the places refer to. */
-  readonly known: number;
-  /** The number of members that have left with unread entries, which the other owners' journals must still make up for. */
-  readonly unread: number;
+  /** How many members had left after the cursor's `lastFormer` when it was made. Their journals are not read to their ends yet. */
+  readonly formers: number;
+  /** For those of them that are not listed. */
+  readonly formerPlace?: Omit<TaggedPlace, 'tag'>;
   readonly listed: readonly TaggedPlace[];
-  /** For the members that are not listed. If it is absent, they have no entry for the watcher from the epochs up to `known`. */
+  /** For the members that are not listed. If it is absent, they have no entry for the watcher from the epochs up to the cursor's. */
   readonly shared?: SharedPosition;
 }
 
@@ -53,9 +53,9 @@ export interface ChangesCursor {
   readonly since: number;
   /** A checksum of the prefix. */
   readonly filter: number;
-  /** The unreported writes are from this epoch or later ones. At first, it is the epoch in which the listing began. */
+  /** The epoch whose members the places refer to. */
   readonly epoch: number;
-  /** The member that had left last when the cursor was made. If another one leaves, its journal is gone. */
+  /** The watcher needs nothing more from this former member, or from those that left before it. */
   readonly lastFormer?: string;
   /** A member that is not listed is read from its first entry. */
   readonly positions: readonly MemberPosition[];
@@ -79,6 +79,8 @@ const record = versionedRecord(
   }),
 );
 
+const place = { journal: u32, position: u64, afterEpoch: optional(u48) };
+
 /**
  * A brief cursor has the keyspace id 0, and these fields in the place of the listing. So a member of release 0.3.0 takes it for that of
  * another keyspace and answers with a `reset`. It would refuse a new layout, and that would end the watch.
@@ -87,9 +89,9 @@ const briefFields = struct<Pick<ChangesCursor, 'keyspaceId' | 'listing'> & { rea
   keyspaceId: u32,
   brief: struct<BriefPlaces>({
     origin: u32,
-    known: u64,
-    unread: u8,
-    listed: list(struct<TaggedPlace>({ tag: u48, journal: u32, position: u64, afterEpoch: optional(u48) }), 1024),
+    formers: u16,
+    formerPlace: optional(struct<Omit<TaggedPlace, 'tag'>>(place)),
+    listed: list(struct<TaggedPlace>({ tag: u48, ...place }), 1024),
     shared: optional(
       struct<SharedPosition>({ position: u64, members: u16, lastTag: u48, laggards: shortBytes(0, 128), lagging: u64 }),
     ),

@@ -2,6 +2,7 @@
 import type { MessageLayouts } from '../layout/composites.ts';
 import { type ActivityMessage, activityMessages } from './activity.ts';
 import { type AtomicStepMessage, atomicStepMessages } from './atomic.ts';
+import { type KeptJournalMessage, keptJournalMessages } from './kept-journal.ts';
 import { type JournalMessage, journalMessages } from './prefix-watch.ts';
 import { type GossipMessage, gossipMessages } from './gossip.ts';
 import { type HealingMessage, healingMessages } from './healing.ts';
@@ -24,6 +25,7 @@ export type MemberMessage =
   | HealingMessage
   | HealthReport
   | JournalMessage
+  | KeptJournalMessage
   | PurgeMessage
   | RebalanceMessage
   | RegisterMessage
@@ -42,6 +44,7 @@ export const memberMessages: MessageLayouts<MemberMessage> = {
   ...healingMessages,
   ...healthMessages,
   ...journalMessages,
+  ...keptJournalMessages,
   ...purgeMessages,
   ...rebalanceMessages,
   ...registerMessages,

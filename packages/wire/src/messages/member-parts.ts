@@ -1,5 +1,6 @@
 /** The parts of a topology that only members get. The bundle of the client has an empty table in place of this module. */
 import { list, struct } from '../layout/composites.ts';
+import { uuid } from '../layout/fields.ts';
 import type { Layout } from '../layout/layout.ts';
 import { u32, u48, u64, u8 } from '../layout/scalars.ts';
 import { accessEntries, type AccessEntry } from './access.ts';
@@ -24,6 +25,14 @@ export interface Splits {
   readonly times: number;
 }
 
+/** A member that has left in order, and the member that has its journals. */
+export interface JournalKeeper {
+  readonly former: string;
+  readonly keeper: string;
+  /** When it left, in milliseconds since 1970. */
+  readonly atMs: number;
+}
+
 type Tagged<Part> = readonly [tag: number, Layout<Part>];
 
 /** The other tags are in `topology-parts.ts`. */
@@ -33,10 +42,12 @@ export const memberParts: {
   readonly renames: Tagged<readonly KeyspaceRename[]>;
   readonly healing: Tagged<HealingPart>;
   readonly splits: Tagged<Splits>;
+  readonly keepers: Tagged<readonly JournalKeeper[]>;
 } = {
   access: [1, accessEntries],
   required: [4, struct<RequiredFeatures>({ features: u32 })],
   renames: [5, list(struct<KeyspaceRename>({ keyspaceId: u32, epoch: u64, atMs: u48 }), 1024)],
   healing: [6, healingPart],
   splits: [7, struct<Splits>({ times: u8 })],
+  keepers: [8, list(struct<JournalKeeper>({ former: uuid, keeper: uuid, atMs: u48 }), 1024)],
 };

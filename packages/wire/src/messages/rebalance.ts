@@ -5,8 +5,8 @@
  */
 import type { Stamp } from '@kv/quorum';
 import { longBytes } from '../layout/byte-strings.ts';
-import { list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
-import { key, type KeyRange, lostKeys, meta, stamp } from '../layout/fields.ts';
+import { list, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
+import { key, type KeyRange, lostKeys, meta, stamp, uuid } from '../layout/fields.ts';
 import { boolean, choice, u16, u32, u64 } from '../layout/scalars.ts';
 
 /** Asks the sender of a range for stored entries: the next ones in key order, or those of specific keys. */
@@ -70,8 +70,16 @@ export interface MovesTold {
   readonly type: 'moves-told';
   /** At most 65,536. */
   readonly reports: readonly MoveReport[];
-  /** Hints that the member still keeps for others, and one more while watchers read its journals. It leaves only at 0. */
+  /** Hints that the member still keeps for others, and one more until it has handed its journals over. It leaves only at 0. */
   readonly hintsLeft: number;
+  /** Only for a leader with the feature `release4`. */
+  readonly journals?: JournalsHandedOver;
+}
+
+/** The keeper has all journals that the sender must hand over in this epoch. */
+export interface JournalsHandedOver {
+  readonly keeper: string;
+  readonly epoch: number;
 }
 
 export interface MoveReport {
@@ -89,11 +97,12 @@ export type RebalanceMessage = CopyRange | CopiedRange | HandOver | HandedOver |
 const entry = struct<CopiedEntry>({ key, meta, value: optional(longBytes) });
 const done = choice<MoveReport['done']>({ nothing: 0, copied: 1, taken: 2 });
 const report = struct<MoveReport>({ partition: u16, keyspaceId: u32, since: u64, done, bytesLeft: u64 });
+const journals = trailing(struct<JournalsHandedOver>({ keeper: uuid, epoch: u64 }));
 
 export const rebalanceMessages: MessageLayouts<RebalanceMessage> = {
   'copy-range': [90, { partition: u16, since: u64, after: optional(key), keys: list(key, 1024), maxBytes: u32 }],
   'copied-range': [91, { entries: list(entry, 65536), isLast: boolean, busyForMs: u64 }],
   'hand-over': [92, { partition: u16, since: u64 }],
   'handed-over': [93, { watermark: stamp, sealed: stamp, hintsSealed: stamp, lost: lostKeys }],
-  'moves-told': [94, { reports: list(report, 65536), hintsLeft: u32 }],
+  'moves-told': [94, { reports: list(report, 65536), hintsLeft: u32, journals }],
 };

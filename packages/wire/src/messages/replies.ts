@@ -29,6 +29,8 @@ const replyTypes = {
   'purge-hints': 'purge-reply',
   'replica-watch': 'replica-watch-reply',
   'journal-read': 'journal-reply',
+  'kept-journal-read': 'journal-reply',
+  'keep-journal': 'journal-kept',
   'replica-read-many': 'replica-read-many-reply',
   'purge-seal': 'purge-reply',
   'purge-raise': 'purge-reply',

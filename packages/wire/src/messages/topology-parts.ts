@@ -13,7 +13,13 @@ import type { AccessEntry } from './access.ts';
 import { type KeyspaceJournal, keyspaceJournals } from './prefix-watch.ts';
 import { type Elastic, elastic } from './elastic.ts';
 import type { HealingPart } from './healing.ts';
-import { type KeyspaceRename, memberParts, type RequiredFeatures, type Splits } from './member-parts.ts';
+import {
+  type JournalKeeper,
+  type KeyspaceRename,
+  memberParts,
+  type RequiredFeatures,
+  type Splits,
+} from './member-parts.ts';
 
 export interface TopologyParts {
   /** Absent until the first token is created. At most 256. */
@@ -30,6 +36,8 @@ export interface TopologyParts {
   readonly renames?: readonly KeyspaceRename[] | undefined;
   /** Absent until the partitions split for the first time. */
   readonly splits?: Splits | undefined;
+  /** Absent while no member keeps the journals of a former one. */
+  readonly keepers?: readonly JournalKeeper[] | undefined;
 }
 
 type PartLayouts = {

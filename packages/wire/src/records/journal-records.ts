@@ -1,5 +1,6 @@
 /** The stored records of a member's journal of one keyspace. A persistent format: see docs/formats/journal.md. */
 import { list, optional, struct } from '../layout/composites.ts';
+import type { Layout } from '../layout/layout.ts';
 import { u32, u48, u64 } from '../layout/scalars.ts';
 import { type VersionedRecord, versionedRecord } from '../layout/versioned.ts';
 import { type KeySignal, keySignal } from '../messages/watch.ts';
@@ -32,13 +33,28 @@ export interface JournalTimesRecord {
   readonly marks: readonly EpochMark[];
 }
 
+const times = struct<JournalTimesRecord>({
+  wholeFromMs: optional(u48),
+  marks: list(struct<EpochMark>({ epoch: u48, ms: u48 }), 1024),
+});
+
 export const journalTimesRecord: VersionedRecord<JournalTimesRecord> = versionedRecord(
   'the times of the journals',
   1,
-  struct<JournalTimesRecord>({
-    wholeFromMs: optional(u48),
-    marks: list(struct<EpochMark>({ epoch: u48, ms: u48 }), 1024),
-  }),
+  times,
+);
+
+/** Stored at the position 0 of the copy of another member's journal, once that copy is complete. */
+export interface KeptJournalHeader extends JournalHeader {
+  readonly times: JournalTimesRecord;
+}
+
+export const keptJournalFields: Layout<KeptJournalHeader> = struct<KeptJournalHeader>({ id: u32, trimmed: u64, times });
+
+export const keptJournalHeader: VersionedRecord<KeptJournalHeader> = versionedRecord(
+  'the header of a kept journal',
+  1,
+  keptJournalFields,
 );
 
 /** Says that the member has stored a new record of a key. */

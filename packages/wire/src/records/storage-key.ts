@@ -180,12 +180,31 @@ export function encodeJournalKey(keyspaceId: number, position: number): Uint8Arr
 
 /** Returns the position. */
 export function decodeJournalKey(storageKey: Uint8Array): number {
-  return new ByteReader(storageKey, prefix.minSize).u64();
+  return new ByteReader(storageKey, storageKey.length - 8).u64();
 }
 
 /** The keys of a keyspace's journal, its header included. */
 export function journalRange(keyspaceId: number): KeyRange {
   return rangeOf(storageKinds.journal, 0, keyspaceId);
+}
+
+/** Like {@link encodeJournalKey}, for the copy of another member's journal. */
+export function encodeKeptJournalKey(keyspaceId: number, member: string, position: number): Uint8Array<ArrayBuffer> {
+  return written((writer) => {
+    prefix.write(writer, { kind: storageKinds.journal, partition: 1, keyspaceId });
+    uuid.write(writer, member);
+    writer.u64(position);
+  });
+}
+
+/** Returns the member whose journal has this key. */
+export function memberOfKeptJournal(storageKey: Uint8Array): string {
+  return uuid.read(new ByteReader(storageKey, prefix.minSize));
+}
+
+/** The keys of all copies of other members' journals of a keyspace. */
+export function keptJournalsRange(keyspaceId: number): KeyRange {
+  return rangeOf(storageKinds.journal, 1, keyspaceId);
 }
 
 /** The keys of all system records, which a node keeps for itself. */

@@ -527,20 +527,23 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
     hintsSealed: stamp,
     lost: fc.array(record({ gte: key, lt: key }), few),
   }),
-  'moves-told': record({
-    type: fc.constant('moves-told'),
-    reports: fc.array(
-      record({
-        partition: u16,
-        keyspaceId: u32,
-        since: safe,
-        done: fc.constantFrom('nothing' as const, 'copied' as const, 'taken' as const),
-        bytesLeft: safe,
-      }),
-      few,
-    ),
-    hintsLeft: u32,
-  }),
+  'moves-told': record(
+    {
+      type: fc.constant('moves-told'),
+      reports: fc.array(
+        record({
+          partition: u16,
+          keyspaceId: u32,
+          since: safe,
+          done: fc.constantFrom('nothing' as const, 'copied' as const, 'taken' as const),
+          bytesLeft: safe,
+        }),
+        few,
+      ),
+      hintsLeft: u32,
+    },
+    { journals: record({ keeper: uuid, epoch: safe }) },
+  ),
   ...scalingMessages,
   'absence-query': record({ type: fc.constant('absence-query'), members: fc.array(uuid, few) }),
   'absence-reply': record(

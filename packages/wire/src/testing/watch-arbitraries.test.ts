@@ -12,6 +12,7 @@ import {
   u16,
   u32,
   u48,
+  uuid,
   value,
   version,
 } from './field-arbitraries.test.ts';
@@ -24,6 +25,8 @@ const stateDetails = { version, context: bytes(1, 40, maxContextBytes) };
 const prefix = bytes(0, 20, 4096);
 const cursor = bytes(1, 200, 0xffff);
 const place = record({ journal: u32, position: safe });
+const entries = few(record({ position: safe, key, isExact: fc.boolean() }, { version }));
+const times = record({ marks: few(record({ epoch: u48, ms: u48 })) }, { wholeFromMs: u48 });
 const journalRead = { type: fc.constant('journal-read' as const), since: safe, prefix, waitMs: u16 };
 
 export const watchMessages = {
@@ -44,12 +47,15 @@ export const watchMessages = {
     record(journalRead, { after: place }),
     record({ ...journalRead, advances: fc.boolean() }, { after: place, afterEpoch: u48 }),
   ),
-  'journal-reply': record(
-    {
-      type: fc.constant('journal-reply' as const),
-      entries: few(record({ position: safe, key, isExact: fc.boolean() }, { version })),
-    },
-    { through: place },
+  'journal-reply': record({ type: fc.constant('journal-reply' as const), entries }, { through: place }),
+  'keep-journal': record(
+    { type: fc.constant('keep-journal' as const), member: uuid, since: safe, after: safe, entries },
+    { header: record({ id: u32, trimmed: safe, times }) },
+  ),
+  'journal-kept': fc.constant({ type: 'journal-kept' as const }),
+  'kept-journal-read': record(
+    { type: fc.constant('kept-journal-read' as const), member: uuid, since: safe, prefix, after: place },
+    { afterEpoch: u48 },
   ),
   'replica-read-many': record({
     type: fc.constant('replica-read-many' as const),

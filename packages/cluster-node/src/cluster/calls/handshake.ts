@@ -131,6 +131,15 @@ export class Handshake {
   }
 
   /**
+   * True if the topology requires the feature `release4`, or each member has named it.
+   * @param ifUnknown counts for a member that has not said hello yet
+   */
+  allHaveRelease4(state: TopologyState, ifUnknown: boolean): boolean {
+    const isRequired = (featuresToRead(state) & features.release4) !== 0;
+    return isRequired || this.membersWithout(state.members, features.release4, ifUnknown).length === 0;
+  }
+
+  /**
    * The handshake refuses members that cannot read the topology. So before the topology gains a part that only later
    * releases read, every remaining member must have announced that it reads this part.
    * @throws RequestError MEMBERS_TOO_OLD
@@ -171,6 +180,7 @@ function featuresToRead(state: TopologyState): number {
     (hasCentres ? features.centres : 0) |
     (state.healing === undefined ? 0 : features.release4) |
     (state.splits === undefined ? 0 : features.release4) |
+    (state.keepers === undefined ? 0 : features.release4) |
     (state.required?.features ?? 0)
   );
 }

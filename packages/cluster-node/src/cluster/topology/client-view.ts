@@ -18,6 +18,7 @@ export function clientView({
   healing: ____,
   renames: _renames,
   splits: _splits,
+  keepers: _keepers,
   ...state
 }: TopologyState): TopologyState {
   if (elastic === undefined || elastic.ringBefore.length === 0) return state;

@@ -12,7 +12,7 @@ import {
   type TopologyKeyspace,
   type TopologyState,
 } from '@kv/wire';
-import { topologyRecordOf } from '@kv/wire/internal';
+import { keptJournalsRange, topologyRecordOf } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { countBuckets } from '../../base/partitioning.ts';
 import { deleteRanges } from '../../base/range.ts';
@@ -73,7 +73,10 @@ export class TopologyStore {
     if (current.member(this.#parts.self) === undefined) return [];
     const dropped = before.state.keyspaces.filter(({ id }) => current.keyspaceById(id) === undefined);
     const ranges = dropped.flatMap(({ id }) => keyspaceRanges(countBuckets(current.state), id));
-    const journals = endedJournals(before.state, current.state).map(journalRange);
+    const journals = endedJournals(before.state, current.state).flatMap((id) => [
+      journalRange(id),
+      keptJournalsRange(id),
+    ]);
     return [...deleteRanges([...ranges, ...journals]), ...this.#parts.incomingRanges.between(before, current)];
   }
 
@@ -149,6 +152,7 @@ function withFixedShape(state: TopologyState): Required<TopologyState> {
     healing,
     renames: state.renames,
     splits: state.splits,
+    keepers: state.keepers,
   };
 }
 

@@ -3,8 +3,8 @@
  * from an epoch on, or from a position that stands for many members.
  */
 import { type BatchOperation, CorruptionError } from '@kv/lsm-storage/core';
-import { type KeyspaceJournal, systemKey } from '@kv/wire';
-import { type EpochMark, journalTimesRecord } from '@kv/wire/internal';
+import { type JournalPosition, type KeyspaceJournal, systemKey } from '@kv/wire';
+import { type EpochMark, type JournalTimesRecord, journalTimesRecord } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import { positionsPerMs } from './journal.ts';
@@ -44,16 +44,11 @@ export class JournalTimes {
     this.#parts.failures.trackWrite(this.#parts.engine.batch([lostTimes()]));
   }
 
-  /** False if the member may have lost entries after this position. */
-  isWholeAfter(position: number): boolean {
+  /** Call it only while the member is ready. */
+  get record(): JournalTimesRecord {
     this.tick();
-    return this.#wholeFromMs !== undefined && position >= this.#wholeFromMs * positionsPerMs - 1;
-  }
-
-  /** Returns a position before all entries that the member has logged in later epochs than this one. */
-  positionAfter(epoch: number): number {
-    const { ms = 0 } = this.#marks.findLast((mark) => mark.epoch <= epoch + 1) ?? {};
-    return Math.max(0, ms * positionsPerMs - 1);
+    const [wholeFromMs, marks] = [this.#wholeFromMs, this.#marks];
+    return wholeFromMs === undefined ? { marks } : { wholeFromMs, marks };
   }
 
   /** Call it before the member logs anything in this epoch or a later one. */
@@ -89,6 +84,25 @@ export class JournalTimes {
     const { clocks, engine, failures } = this.#parts;
     failures.trackWrite(engine.batch([...clocks.certain.ownRecords(), ...this.ownRecords()]));
   }
+}
+
+/**
+ * Returns the position after which a read continues, or undefined if the member may have lost later entries.
+ * @param afterEpoch see `TaggedPlace.afterEpoch`
+ */
+export function startOf(
+  { wholeFromMs = Number.POSITIVE_INFINITY, marks }: JournalTimesRecord,
+  after: JournalPosition,
+  afterEpoch: number | undefined,
+): number | undefined {
+  let { position } = after;
+  // The id of the journal tells whether the reader has followed an earlier one. Without the id, only the time does.
+  if (afterEpoch === undefined && (after.journal !== 0 || position === 0)) return position;
+  if (afterEpoch !== undefined) {
+    const { ms = 0 } = marks.findLast((mark) => mark.epoch <= afterEpoch + 1) ?? {};
+    position = Math.min(Math.max(0, ms * positionsPerMs - 1), position === 0 ? Number.POSITIVE_INFINITY : position);
+  }
+  return position >= wholeFromMs * positionsPerMs - 1 ? position : undefined;
 }
 
 /** The write that says: entries of any time up to the next start may be missing. */

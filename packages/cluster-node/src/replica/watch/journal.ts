@@ -18,6 +18,7 @@ import {
   type KeySignal,
   maxPollItems,
 } from '@kv/wire';
+import type { JournalHeader } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { JournalTail } from './journal-tail.ts';
 import { maxSignalBytes } from './key-signals.ts';
@@ -75,6 +76,10 @@ export class Journal {
   /** All entries up to this position can be read. */
   get end(): number {
     return this.#head;
+  }
+
+  get header(): JournalHeader {
+    return { id: this.#id, trimmed: this.#trimmed };
   }
 
   /**
@@ -244,16 +249,11 @@ export class Journal {
   }
 
   async #take(options: IteratorOptions, count: number): Promise<KeyedEntry[]> {
-    let iterator: ReturnType<StorageEngine['iterator']> | undefined;
     try {
-      iterator = this.#parts.engine.iterator(options);
-      return await iterator.takeMany(count, maxSignalBytes);
+      return await takeEntries(this.#parts, options, count);
     } catch (error) {
-      this.#parts.failures.readFailed(error);
       if (error instanceof CorruptionError) await this.lose();
       throw error;
-    } finally {
-      iterator?.close();
     }
   }
 
@@ -276,7 +276,25 @@ export class Journal {
   }
 }
 
-function entryOf({ key, value }: KeyedEntry): JournalEntry {
+/** Reads at most one reply's worth of stored entries. Fails with a StorageError. */
+export async function takeEntries(
+  { engine, failures }: Uses<'engine' | 'failures'>,
+  options: IteratorOptions,
+  count: number,
+): Promise<KeyedEntry[]> {
+  let iterator: ReturnType<StorageEngine['iterator']> | undefined;
+  try {
+    iterator = engine.iterator(options);
+    return await iterator.takeMany(count, maxSignalBytes);
+  } catch (error) {
+    failures.readFailed(error);
+    throw error;
+  } finally {
+    iterator?.close();
+  }
+}
+
+export function entryOf({ key, value }: KeyedEntry): JournalEntry {
   return entryAt(decodeJournalKey(key), journalEntry.decode(value as Uint8Array));
 }
 

@@ -13,32 +13,37 @@ import {
   journalRange,
   type JournalRead,
   type JournalReply,
+  type KeyRange,
   type KeyspaceJournal,
 } from '@kv/wire';
+import { type KeptJournalHeader, keptJournalsRange } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
-import type { Range } from '../../base/range.ts';
+import { deleteRanges, type Range } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
 import type { Handlers, Reply } from '../../cluster/calls/handler.ts';
 import { memberWaitMs } from '../../cluster/calls/long-polls.ts';
 import type { Service } from '../../cluster/service.ts';
 import { journalOf } from '../../cluster/topology/journal-settings.ts';
-import { isLeaving } from '../../cluster/topology/places.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { IncomingRanges } from '../ranges/incoming-ranges.ts';
-import { JournalTimes, type JournalTimesParts, lostTimes } from './journal-times.ts';
+import { JournalTimes, type JournalTimesParts, lostTimes, startOf } from './journal-times.ts';
 import { gap, Journal, type JournalParts } from './journal.ts';
-import { isAboutToLeave } from './journal-keepers.ts';
 
-export interface JournalsParts extends JournalParts, JournalTimesParts, Uses<'ready' | 'self' | 'timers'> {
+export interface JournalsParts extends JournalParts, JournalTimesParts, Uses<'ready' | 'timers'> {
   readonly clocks: JournalTimesParts['clocks'];
   readonly incomingRanges: Pick<IncomingRanges, 'isTaking'>;
   readonly topology: () => PlacedTopology;
 }
 
+/** A journal that is copied to a keeper. */
+export interface JournalOriginal {
+  readonly header: KeptJournalHeader;
+  /** Returns the next entries after a position, and none at the end. Fails with a StorageError. */
+  read(position: number): Promise<JournalReply>;
+}
+
 /** A watcher that follows a journal reads it again within this time. */
 const readAgainMs = memberWaitMs + 1000;
-/** A member that has handed over all its copies waits at most this long for watchers to finish its journals. */
-const maxLingerMs = 15_000;
 /** A read that does not wait for entries waits at most this long for the disk to store the time. */
 const maxStoreMs = 200;
 
@@ -55,12 +60,8 @@ export class Journals implements Service {
   /** The topology that the journals follow. */
   #followed: PlacedTopology;
   readonly #times: JournalTimes;
-  /** Until when watchers count as reading. This and the next two are in monotonic milliseconds. */
-  #readUntil = Number.NEGATIVE_INFINITY;
-  /** By keyspace id: until when the end of its journal follows the time. */
+  /** By keyspace id: until when the end of its journal follows the time, in monotonic milliseconds. */
   readonly #advancing = new Map<number, number>();
-  /** Since when this member leaves and holds nothing. */
-  #emptySince: number | undefined;
 
   /** Construct it before the first write. */
   constructor(parts: JournalsParts) {
@@ -70,15 +71,14 @@ export class Journals implements Service {
     for (const setting of this.#followed.state.journals ?? []) {
       if (!this.#open(setting).load(() => this.#holdsRecords(setting.keyspaceId))) this.#times.noteLoss();
     }
-    this.#noteEmptiness();
   }
 
-  /** True while this member must not leave yet, because watchers have not read its journals to their ends. */
-  get areAwaited(): boolean {
-    const { clock, self } = this.#parts;
-    const now = clock.monotonicMs();
-    const mayLinger = now < (this.#emptySince ?? now) + maxLingerMs;
-    return now < this.#readUntil && mayLinger && isLeaving(self, this.#followed.state);
+  /** Returns this member's journal of the keyspace for a copy, or undefined if it has none. */
+  toCopy(keyspaceId: number): JournalOriginal | undefined {
+    const journal = this.#journals.get(keyspaceId);
+    if (journal === undefined) return undefined;
+    const header = { ...journal.header, times: this.#times.record };
+    return { header, read: (position) => journal.read({ journal: header.id, position }, new Uint8Array(0), 0) };
   }
 
   /**
@@ -92,17 +92,13 @@ export class Journals implements Service {
 
   /** Returns the journals with keys in these ranges of the storage engine. */
   within(ranges: readonly EngineRange[]): Journal[] {
-    return [...this.#journals.values()].filter(({ keyspaceId }) => {
-      const { gte, lt } = journalRange(keyspaceId);
-      return ranges.some(({ from, to }) => compareKeys(from, lt) < 0 && (to === undefined || compareKeys(gte, to) < 0));
-    });
+    return [...this.#journals.values()].filter(({ keyspaceId }) => overlaps(ranges, journalRange(keyspaceId)));
   }
 
   onTopology(current: PlacedTopology): void {
     const { state } = current;
     const before = this.#followed;
     this.#followed = current;
-    this.#noteEmptiness();
     if (state.journals !== undefined) this.#times.mark(before.epoch + 1, state.journals);
     for (const [keyspaceId, journal] of this.#journals) {
       if (journalOf(state, keyspaceId)?.since === journal.since) continue;
@@ -129,12 +125,6 @@ export class Journals implements Service {
 
   ownRecords(): BatchOperation[] {
     return this.#times.ownRecords();
-  }
-
-  #noteEmptiness(): void {
-    const { clock, self } = this.#parts;
-    const isEmpty = isAboutToLeave(self, this.#followed.state);
-    this.#emptySince = isEmpty ? (this.#emptySince ?? clock.monotonicMs()) : undefined;
   }
 
   #open({ keyspaceId, since }: KeyspaceJournal): Journal {
@@ -168,18 +158,14 @@ export class Journals implements Service {
 
   /** Fails with a StorageError. */
   async #read(journal: Journal, { after, afterEpoch, advances, prefix, waitMs }: JournalRead): Promise<JournalReply> {
-    const until = this.#parts.clock.monotonicMs() + readAgainMs;
-    const marked = afterEpoch === undefined ? undefined : this.#times.positionAfter(afterEpoch);
-    if (after !== undefined) this.#readUntil = until;
-    // Without the id of the journal, only the time tells whether the reader has followed an earlier one.
-    const byTime = marked ?? (after?.journal === 0 && after.position > 0 ? after.position : undefined);
-    if (byTime !== undefined && !this.#times.isWholeAfter(byTime)) return gap;
+    const position = after && startOf(this.#times.record, after, afterEpoch);
+    if (after !== undefined && position === undefined) return gap;
     if (advances === true) {
-      this.#advancing.set(journal.keyspaceId, until);
+      this.#advancing.set(journal.keyspaceId, this.#parts.clock.monotonicMs() + readAgainMs);
       if (waitMs === 0) await this.#storeTime();
       journal.advance();
     }
-    const start = marked === undefined ? after : { journal: 0, position: Math.min(marked, journal.end) };
+    const start = afterEpoch === undefined ? after : { journal: 0, position: Math.min(position ?? 0, journal.end) };
     return journal.read(start, prefix, Math.min(waitMs, memberWaitMs));
   }
 
@@ -193,10 +179,18 @@ export class Journals implements Service {
   }
 }
 
-const noJournal = refusal('NOT_READY', 'this member does not keep this journal now');
+export function overlaps(ranges: readonly EngineRange[], { gte, lt }: KeyRange): boolean {
+  return ranges.some(({ from, to }) => compareKeys(from, lt) < 0 && (to === undefined || compareKeys(gte, to) < 0));
+}
 
-/** Gives each journal a new id. After a folder is restored, cursors may name positions that it has lost. */
+export const noJournal: ReturnType<typeof refusal> = refusal('NOT_READY', 'this member does not keep this journal now');
+
+/**
+ * Gives each journal a new id, and erases the journals of other members. After a folder is restored, cursors may name positions that it
+ * has lost.
+ */
 export async function forgetJournalIds(engine: StorageEngine, journals: readonly KeyspaceJournal[]): Promise<void> {
   const keys = journals.map(({ keyspaceId }) => encodeJournalKey(keyspaceId, 0));
-  await engine.batch([lostTimes(), ...keys.map((key) => ({ type: 'delete', key }) as const)]);
+  const kept = deleteRanges(journals.map(({ keyspaceId }) => keptJournalsRange(keyspaceId)));
+  await engine.batch([lostTimes(), ...kept, ...keys.map((key) => ({ type: 'delete', key }) as const)]);
 }

@@ -37,6 +37,7 @@ import { type Losses, lostRecordsIn } from '../../replica/ranges/losses.ts';
 import type { RangeOwnership } from '../../replica/ranges/range-ownership.ts';
 import type { Watermarks } from '../../replica/ranges/watermarks.ts';
 import type { RangeTrees } from '../../replica/trees/range-trees.ts';
+import type { KeptJournals } from '../../replica/watch/kept-journals.ts';
 import type { Repairer } from '../anti-entropy/repairer.ts';
 import type { HintStore } from '../handoff/hint-store.ts';
 import type { Rebalancer } from '../rebalance/rebalancer.ts';
@@ -46,6 +47,7 @@ export interface HealerParts
   readonly ceiling: BallotCeiling;
   readonly hints: HintStore;
   readonly journals: Journals;
+  readonly keptJournals: Pick<KeptJournals, 'lose'>;
   readonly losses: Losses;
   readonly membership: Membership;
   readonly rebalancer: Rebalancer;
@@ -184,6 +186,7 @@ export class Healer implements Service {
     await losses.add(records, lost.own ? this.#parts.ownRecords() : []);
     // After the cut a reader could not tell that entries are missing.
     for (const journal of this.#parts.journals.within(loss.ranges)) await journal.lose();
+    await this.#parts.keptJournals.lose(loss.ranges);
     for (const range of ranges) {
       if (!this.#isStrong(range)) continue;
       // The seal must be durable before damaged promises are removed.

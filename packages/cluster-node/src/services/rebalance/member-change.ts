@@ -9,6 +9,7 @@ import type { StateOf } from '../../base/member-state.ts';
 import { atOnce, type Steps } from '../../base/time-slices.ts';
 import { centresOf } from '../../cluster/topology/data-centres.ts';
 import { memberOf } from '../../cluster/topology/first-topology.ts';
+import { withKeepers } from '../../cluster/topology/journal-keepers.ts';
 import { checkClocks, neighbourOf, newMachineProblem } from '../../cluster/topology/machines.ts';
 import { checkMoveCount, checkUp, mustCountMoves } from '../../cluster/topology/move-checks.ts';
 import { emptyElastic, growRing, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
@@ -259,14 +260,17 @@ function* weighed(
   return withRing(state, { owners: ring, members: after });
 }
 
+/** What the leader knows of the members that own nothing. */
+export interface Departures extends Readonly<Record<'isDrained' | 'isMissing', (member: string) => boolean>> {
+  /** Absent if the members cannot keep journals. `nowMs` is in milliseconds since 1970. */
+  readonly journals?: { readonly keeperOf: (member: string) => string | undefined; readonly nowMs: number } | undefined;
+}
+
 /**
  * Removes members that own nothing and are either leaving or never started. Returns the same state if there are none.
  * No member is removed during a rebalance, because it may still be the source of a copy.
  */
-export function withoutIdle(
-  state: TopologyState,
-  { isDrained, isMissing }: Readonly<Record<'isDrained' | 'isMissing', (member: string) => boolean>>,
-): TopologyState {
+export function withoutIdle(state: TopologyState, { isDrained, isMissing, journals }: Departures): TopologyState {
   const { members, owners, elastic, voters } = state;
   if (elastic === undefined || elastic.moving.length > 0) return state;
   const ringMembers = new Set(owners);
@@ -275,6 +279,13 @@ export function withoutIdle(
     const isOver = elastic.leaving.includes(index) ? isDrained(id) : weight > 0 && isMissing(id);
     return isOver && !ringMembers.has(index) && !voters.includes(id);
   };
-  if (!members.some((_, index) => isGone(index))) return state;
-  return withoutMembers({ ...state, epoch: state.epoch + 1 }, isGone);
+  const gone = members.filter((_, index) => isGone(index));
+  if (gone.length === 0) return state;
+  const heirs = new Map<string, string>();
+  for (const { id } of gone) {
+    const keeper = journals?.keeperOf(id);
+    if (keeper !== undefined) heirs.set(id, keeper);
+  }
+  const kept = journals === undefined ? state : withKeepers(state, heirs, journals.nowMs);
+  return withoutMembers({ ...kept, epoch: state.epoch + 1 }, isGone);
 }

@@ -3,6 +3,7 @@
  * once do no harm, nor does a leader that stops, because each epoch follows from the topology and the reports.
  */
 import { features, type MoveReport, type MovesTold, type TopologyMember, type TopologyState } from '@kv/wire';
+import type { JournalsHandedOver } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import { numberOfRange } from '../../base/range.ts';
@@ -19,15 +20,15 @@ import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { withVotersFor } from '../../cluster/topology/voters.ts';
 import type { Room } from '../room/room.ts';
-import { allKnowSplits, partitionsForBalance, withSplit } from '../split/split.ts';
+import { partitionsForBalance, withSplit } from '../split/split.ts';
 import { advance, type MoveFacts } from './advance.ts';
-import { withoutIdle } from './member-change.ts';
+import { type Departures, withoutIdle } from './member-change.ts';
 import { isOver } from './next-places.ts';
 import { evenRing, growRingPast, isEven, type RingChange } from './partial-ring.ts';
 
 type Next = (current: TopologyState) => TopologyState;
 
-export interface MoveLeaderParts extends Uses<'clock' | 'log' | 'options' | 'ready' | 'self' | 'slices'> {
+export interface MoveLeaderParts extends Uses<'clock' | 'corrected' | 'log' | 'options' | 'ready' | 'self' | 'slices'> {
   readonly agree: TopologyChanger['agree'];
   readonly handshake: Handshake;
   readonly leader: () => string | undefined;
@@ -59,8 +60,8 @@ export class MoveLeader {
   readonly #parts: MoveLeaderParts;
   /** The latest reports of each receiver, by range number. */
   readonly #reports = new Map<string, ReadonlyMap<number, MoveReport>>();
-  /** Leaving members that have reported that they store no hints. They accept no new ones. */
-  readonly #drained = new Set<string>();
+  /** Leaving members that have reported that they store no hints, and where their journals are. They accept no new hints. */
+  readonly #drained = new Map<string, JournalsHandedOver | undefined>();
   readonly #silentSince = new Map<string, number>();
   /** True while the next epoch is being computed or agreed on. */
   #isBusy = false;
@@ -89,8 +90,8 @@ export class MoveLeader {
   }
 
   /** Records a member's progress report. */
-  onReport(from: string, { reports, hintsLeft }: MovesTold): void {
-    if (hintsLeft === 0) this.#drained.add(from);
+  onReport(from: string, { reports, hintsLeft, journals }: MovesTold): void {
+    if (hintsLeft === 0) this.#drained.set(from, journals);
     else this.#drained.delete(from);
     this.#reports.set(from, new Map(reports.map((report) => [numberOfRange(report), report])));
   }
@@ -109,7 +110,7 @@ export class MoveLeader {
     }
     const current = topology();
     const { state } = current;
-    for (const id of this.#drained) if (!isLeaving(id, state)) this.#drained.delete(id);
+    for (const id of this.#drained.keys()) if (!isLeaving(id, state)) this.#drained.delete(id);
     if (this.#isBusy || now < this.#scanAt || (now < this.#nextAt && !this.#isHalfOver(state))) return;
     this.#trackSilence(state, now);
     if (state.elastic === undefined) return this.#correctFirstLayout(current, now);
@@ -195,7 +196,7 @@ export class MoveLeader {
     const isUp = ({ id }: TopologyMember): boolean => stateOf(id) === 'alive';
     const isNew = (member: TopologyMember, index: number): boolean =>
       !ringMembers.has(index) && !leaving.includes(index) && member.weight > 0 && isUp(member);
-    const maySplit = state.members.some(isNew) && allKnowSplits(state, handshake, false);
+    const maySplit = state.members.some(isNew) && handshake.allHaveRelease4(state, false);
     const partitions = maySplit ? partitionsForBalance(state, options.splitBelowCopies) : state.partitions;
     const isDue = partitions > state.partitions;
     // Moves that wait for a member that is down may never end, and must not keep the new members empty.
@@ -277,7 +278,7 @@ export class MoveLeader {
 
   /** The functions that compute the next epoch. The first one that changes anything is used: moves go before voters and members. */
   #steps(topology: PlacedTopology, now: number): Next[] {
-    const { incarnations, stateOf } = this.#parts;
+    const { stateOf } = this.#parts;
     const isUp = (member: string): boolean => stateOf(member) === 'alive';
     const silentMs = (member: string): number => now - (this.#silentSince.get(member) ?? now);
     const facts: MoveFacts = {
@@ -287,18 +288,27 @@ export class MoveLeader {
       lacksRoom: (member) => this.#parts.room.isLacking(member),
       mayHoldRequests: this.#growsPastDown(topology.state),
     };
-    const departures = {
-      // A member that never started keeps no hints, and cannot say so. A member that is down may have met only other members, and may still
-      // keep hints.
-      isDrained: (member: string) =>
-        this.#drained.has(member) || (stateOf(member) === 'unheard' && !incarnations.knows(member)),
-      isMissing: (member: string) => silentMs(member) >= missingMs,
-    };
     return [
       (current) => advance(current === topology.state ? topology : new RingTopology(current, topology), facts),
       (current) => withVotersFor(current, isUp),
-      (current) => withoutIdle(current, departures),
+      (current) => withoutIdle(current, this.#departures(current, silentMs)),
     ];
+  }
+
+  #departures(state: TopologyState, silentMs: (member: string) => number): Departures {
+    const { corrected, handshake, incarnations, stateOf } = this.#parts;
+    const keeperOf = (member: string): string | undefined => this.#drained.get(member)?.keeper;
+    // In another epoch the member may have more journals to hand over, or their keeper may be leaving too.
+    const hasReported = (member: string): boolean =>
+      this.#drained.has(member) && (this.#drained.get(member)?.epoch ?? state.epoch) === state.epoch;
+    const keepsJournals = state.journals !== undefined && handshake.allHaveRelease4(state, false);
+    return {
+      // A member that never started keeps no hints, and cannot say so. A member that is down may have met only other members, and may still
+      // keep hints.
+      isDrained: (member) => hasReported(member) || (stateOf(member) === 'unheard' && !incarnations.knows(member)),
+      isMissing: (member) => silentMs(member) >= missingMs,
+      journals: keepsJournals ? { keeperOf, nowMs: Math.floor(corrected.wallMs()) } : undefined,
+    };
   }
 }
 

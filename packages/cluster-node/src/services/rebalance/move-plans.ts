@@ -11,7 +11,7 @@ import { copiesWanted, hasWholeCopy } from '../../cluster/topology/places.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { RoomCheck } from '../room/room.ts';
-import { allKnowSplits, partitionsForBalance, withSplit } from '../split/split.ts';
+import { partitionsForBalance, withSplit } from '../split/split.ts';
 import type { MemberChange } from './member-change.ts';
 import { needsRoom, proposeMembers, type ProposeMembersParts, topologyAfter } from './propose-members.ts';
 import type { Rebalancer } from './rebalancer.ts';
@@ -135,7 +135,7 @@ export class MovePlans {
     const next = await topologyAfter(this.#parts, state, change);
     handshake.checkReaders(state, next);
     const isNew = change.kind === 'join' && change.instead === undefined && next.elastic?.moving.length === 0;
-    const maySplit = isNew && allKnowSplits(state, handshake, false);
+    const maySplit = isNew && handshake.allHaveRelease4(state, false);
     const parted = maySplit ? withSplit(next, partitionsForBalance(next, options.splitBelowCopies)) : next;
     const split = parted !== next && { split: { from: next.partitions, to: parted.partitions } };
     const grown = withRing(parted, await slices.run(growRing(parted)));

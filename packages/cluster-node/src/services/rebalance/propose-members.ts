@@ -9,7 +9,6 @@ import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import { growRing, withRing } from '../../cluster/topology/next-ring.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Room } from '../room/room.ts';
-import { allKnowSplits } from '../split/split.ts';
 import { changeMembers, changeMembersInSteps, type MemberChange } from './member-change.ts';
 
 export interface ProposeMembersParts extends Uses<'clock' | 'ready' | 'slices'> {
@@ -34,7 +33,7 @@ export function proposeMembers(
   const next = (current: TopologyState): TopologyState => {
     // A new server may take an address that a member has left, and must learn where the members are now.
     const present = addresses.applyTo(current);
-    const changed = changeMembers(present, change, stateOf, allKnowSplits(current, handshake, true));
+    const changed = changeMembers(present, change, stateOf, handshake.allHaveRelease4(current, true));
     return changed === present ? current : changed;
   };
   const decide = (): void => {
@@ -68,6 +67,6 @@ export function topologyAfter(
 ): Promise<TopologyState> {
   if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
   return slices.run(
-    changeMembersInSteps(addresses.applyTo(state), change, stateOf, allKnowSplits(state, handshake, true)),
+    changeMembersInSteps(addresses.applyTo(state), change, stateOf, handshake.allHaveRelease4(state, true)),
   );
 }

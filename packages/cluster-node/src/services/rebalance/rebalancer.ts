@@ -4,7 +4,8 @@
  * member leads.
  */
 import { StorageError } from '@kv/lsm-storage/core';
-import type { MoveReport, MovesTold } from '@kv/wire';
+import { features, type MoveReport, type MovesTold } from '@kv/wire';
+import type { JournalsHandedOver } from '@kv/wire/internal';
 import type { Factory, Uses } from '../../base/basics.ts';
 import { numberOfRange, type Range } from '../../base/range.ts';
 import { isLeaving, isVacant } from '../../cluster/topology/places.ts';
@@ -21,7 +22,7 @@ import { stalledAfterMs } from './stall.ts';
 export interface RebalancerParts extends RangeSenderParts, MoveLeaderParts, RangeReceiverDependencies, Uses<'faults'> {
   readonly deletions: Deletions;
   readonly hints: HintStore;
-  readonly journals: { readonly areAwaited: boolean };
+  readonly journalHandover: { readonly progress: JournalsHandedOver | 'unfinished' | undefined };
   readonly room: Room;
   readonly strategies: { readonly rangeReceiver: Factory<typeof RangeReceiver> };
 }
@@ -161,17 +162,22 @@ export class Rebalancer {
   };
 
   #report(): void {
-    const { self, clock, peers, leader, hints, journals } = this.#parts;
+    const { self, clock, peers, leader, hints, journalHandover, handshake } = this.#parts;
     this.#reportAt = clock.monotonicMs() + reportEveryMs;
     const reports = Array.from(this.#receivers.values(), ({ job, state = 'copying' }): MoveReport => {
       return { ...job.range, since: job.since, done: state === 'copying' ? 'nothing' : state, bytesLeft: 0 };
     });
-    // Journals that watchers still read keep a leaving member in the cluster, as its hints do.
-    const hintsLeft = hints.ledger.totals().reduce((sum, { count }) => sum + count, Number(journals.areAwaited));
-    const message = { type: 'moves-told', reports, hintsLeft } as const;
+    const { progress } = journalHandover;
+    // Journals that are not handed over keep a leaving member in the cluster, as its hints do.
+    const hintsLeft = hints.ledger.totals().reduce((sum, { count }) => sum + count, Number(progress === 'unfinished'));
     const leaderId = leader();
+    if (leaderId === undefined) return;
+    const journals = typeof progress === 'object' && { journals: progress };
+    // A leader that has not said hello may be unable to read this.
+    if (journals && !handshake.knowsFeature(leaderId, features.release4, false)) return;
+    const message = { type: 'moves-told', reports, hintsLeft, ...journals } as const;
     if (leaderId === self) this.onProgress(self, message);
-    else if (leaderId !== undefined) peers.send(leaderId, message);
+    else peers.send(leaderId, message);
   }
 
   /** Passes a member's progress report to the leader's logic. */

@@ -8,6 +8,7 @@ import { type MoveStep, type MovingRange, type TopologyMember, type TopologyStat
 import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import type { Steps } from '../../base/time-slices.ts';
+import { withoutLostJournals } from '../../cluster/topology/journal-keepers.ts';
 import { emptyElastic, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
 import { epochsAhead, votersFor, votersOf } from '../../cluster/topology/voters.ts';
 import { type Places, withoutMember } from './next-places.ts';
@@ -193,7 +194,7 @@ export function withoutMembers(state: TopologyState, isGone: (member: number) =>
   });
   const { moving, leaving, former, ringBefore } = elastic;
   const gone = members.filter((_, member) => isGone(member)).map(({ id }) => id);
-  return {
+  return withoutLostJournals({
     ...state,
     members: left,
     owners: owners.map(renumbered),
@@ -207,5 +208,5 @@ export function withoutMembers(state: TopologyState, isGone: (member: number) =>
       // If the moves are called off, a removed member's partitions stay with their present owner.
       ringBefore: ringBefore.map((owner, partition) => renumbered(isGone(owner) ? (owners[partition] ?? 0) : owner)),
     },
-  };
+  });
 }

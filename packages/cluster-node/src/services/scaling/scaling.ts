@@ -17,7 +17,6 @@ import type { Service } from '../../cluster/service.ts';
 import { emptyElastic } from '../../cluster/topology/next-ring.ts';
 import { countVacancies } from '../../cluster/topology/places.ts';
 import type { LostMembers } from '../lost-members/lost-members.ts';
-import { allKnowSplits } from '../split/split.ts';
 import { hottestOf } from './hot-spot.ts';
 import { LoadMeter, type LoadMeterParts } from './load-meter.ts';
 import { downMembers, reasonToWait } from './reason-to-wait.ts';
@@ -156,7 +155,7 @@ export class Scaling implements Service {
     const waitingFor = maintained ?? reasonToWait(topology(), stateOf) ?? silent;
     const hotSpot = hottestOf(loads);
     const hot = hotSpot && { hotSpot: { name: this.#nameOf(hotSpot), share: hotSpot.share } };
-    const vacancies = countVacancies(state, allKnowSplits(state, this.#parts.handshake, true));
+    const vacancies = countVacancies(state, this.#parts.handshake.allHaveRelease4(state, true));
     const decision = policy.decide({ nowMs: now, loads, down: down.length, copies, vacancies, waitingFor, ...hot });
     const members = countStaying(state);
     const { wanted } = state.elastic ?? emptyElastic;

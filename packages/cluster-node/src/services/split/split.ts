@@ -2,10 +2,9 @@
  * Computes the epoch in which partitions split. All parts of a partition keep its place on the ring, so every key keeps
  * its owners, and no record moves (see `Partitioning`). Later rings move the parts one by one.
  */
-import { features, type TopologyState } from '@kv/wire';
+import type { TopologyState } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import { maxPartitions } from '../../base/range.ts';
-import type { Handshake } from '../../cluster/calls/handshake.ts';
 import { countSharing } from '../../cluster/topology/places.ts';
 import { maxRangesOfMember, roomForRanges } from '../../cluster/topology/range-limit.ts';
 
@@ -66,13 +65,4 @@ export function partitionsForBalance(state: TopologyState, minCopies: number): n
   return needed <= state.partitions
     ? state.partitions
     : Math.min(2 ** Math.ceil(Math.log2(needed)), mostPartitions(state));
-}
-
-/**
- * True if all members can read a topology with splits.
- * @param ifUnknown counts for a member that has not said hello yet
- */
-export function allKnowSplits(state: TopologyState, handshake: Handshake, ifUnknown: boolean): boolean {
-  const isRequired = state.splits !== undefined || ((state.required?.features ?? 0) & features.release4) !== 0;
-  return isRequired || handshake.membersWithout(state.members, features.release4, ifUnknown).length === 0;
 }

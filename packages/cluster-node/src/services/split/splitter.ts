@@ -8,7 +8,7 @@ import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { TopologyChanger, TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
 import type { Service } from '../../cluster/service.ts';
 import { rangeBytes, type RangeBytesParts } from '../../replica/trees/range-bytes.ts';
-import { allKnowSplits, mostPartitions, withSplit } from './split.ts';
+import { mostPartitions, withSplit } from './split.ts';
 
 interface SplitterParts extends RangeBytesParts, Uses<'clock' | 'failures' | 'log' | 'options' | 'ready'> {
   readonly agree: TopologyChanger['agree'];
@@ -57,7 +57,7 @@ export class Splitter implements Service {
     const { state } = topology();
     const { runBytes, valueBytes } = engine.stats();
     if (runBytes + valueBytes <= options.splitAboveBytes || (state.elastic?.moving.length ?? 0) > 0) return;
-    if (!allKnowSplits(state, handshake, false) || mostPartitions(state) === state.partitions) return;
+    if (!handshake.allHaveRelease4(state, false) || mostPartitions(state) === state.partitions) return;
     for (const keyspace of state.keyspaces) {
       const bytes = await this.#medianBytes(keyspace);
       if (!ready() || topology().epoch !== state.epoch) return;

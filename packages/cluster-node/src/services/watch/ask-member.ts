@@ -15,14 +15,16 @@ export const askAgainMs = 500;
 const answerWithinMs = 2000;
 
 /**
- * Sends a long poll to a member. Resolves to undefined if it fails, or if the member is down or does not know watches.
- * @param onFailure gets the code of the failure, if the poll was sent
+ * Sends a request to a member. Resolves to undefined if it fails, or if the member is down or does not know watches.
+ * @param waitMs how long the member may hold the request
+ * @param onFailure gets the code of the failure, if the request was sent
  */
-export function askMember<Asking extends Question & { readonly waitMs: number }>(
+export function askMember<Asking extends Question>(
   { clock, handshake, peers, ready, stateOf }: AskMemberParts,
   to: string,
   keyspaceId: number,
   message: Asking,
+  waitMs: number,
   onFailure?: (code: string) => void,
 ): Promise<AnswerTo<Asking> | undefined> {
   return new Promise((answered) => {
@@ -32,7 +34,7 @@ export function askMember<Asking extends Question & { readonly waitMs: number }>
       to,
       keyspaceId,
       message,
-      deadline: clock.monotonicMs() + message.waitMs + answerWithinMs,
+      deadline: clock.monotonicMs() + waitMs + answerWithinMs,
       answered,
       failed(_, code) {
         onFailure?.(code);
@@ -53,5 +55,5 @@ export function askJournal(
   const { advances, afterEpoch, ...plain } = message;
   const isPlain =
     (!advances && afterEpoch === undefined) || !parts.handshake.knowsFeature(to, features.release4, false);
-  return askMember<JournalRead>(parts, to, keyspaceId, isPlain ? plain : message, onFailure);
+  return askMember<JournalRead>(parts, to, keyspaceId, isPlain ? plain : message, message.waitMs, onFailure);
 }

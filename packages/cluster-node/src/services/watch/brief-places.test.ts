@@ -29,7 +29,7 @@ function placesOf(agesMs: readonly number[]): Map<string, Place> {
 
 function bytesOf(places: ReadonlyMap<string, Place>, positions = new Map<string, number>()): Uint8Array {
   const parts = partsOf([...places.keys()]);
-  const progress = { places, isNarrow: false, known: 5000, lastFormer: firstFormer, settled: 9, unread: 0 };
+  const progress = { places, isNarrow: false, known: 5000, lastFormer: firstFormer };
   const origin = { keyspaceId: 1, since: 2, filter: 3 };
   return encodeChangesCursor(
     cursorOf(parts, parts.topology().state, origin, progress, { positions, from: 0 }) as ChangesCursor,
@@ -45,7 +45,7 @@ describe('the cursor of 1,000 members', () => {
   it('has less than 200 characters, whether they are idle or busy', () => {
     const places = placesOf(upToDate);
     const busy = new Map(Array.from(places, ([id, { position }]) => [id, position]));
-    expect([characters(bytesOf(places)), characters(bytesOf(places, busy))]).toEqual([136, 136]);
+    expect([characters(bytesOf(places)), characters(bytesOf(places, busy))]).toEqual([128, 128]);
   });
 
   it('repeats the changes of three seconds at most, and none after a single one', () => {
@@ -73,6 +73,17 @@ describe('the cursor of 1,000 members', () => {
     expect(characters(bytes)).toBeLessThan(4000);
   });
 
+  it('stays below 4,000 characters after 600 have left unread, and gives none of them a later place', () => {
+    const places = placesOf(upToDate.map((age, index) => (index % 3 === 0 ? hourMs + age : age)));
+    const parts = partsOf(thousand.slice(600), thousand.slice(0, 600));
+    const progress = { places, isNarrow: false, known: 5000, lastFormer: firstFormer };
+    const cursor = cursorOf(parts, parts.topology().state, { keyspaceId: 1, since: 2, filter: 3 }, progress)!;
+    const resumed = read(encodeChangesCursor(cursor), parts)!.places;
+    expect(thousand.filter((id) => resumed.get(id)!.position > places.get(id)!.position)).toEqual([]);
+    expect(thousand.filter((id) => resumed.get(id)!.position < (nowMs - hourMs - 3000) * 1024)).toEqual([]);
+    expect(characters(encodeChangesCursor(cursor))).toBeLessThan(4000);
+  });
+
   it('is of no use in another founding of the cluster', () => {
     expect(read(bytesOf(placesOf(upToDate)), partsOf(thousand, [], randomUUID()))).toBeUndefined();
   });
@@ -94,8 +105,11 @@ it('never gives a member a later position than it had, whoever has joined or lef
     const bytes = bytesOf(places);
     const members = all.filter((id) => !former.includes(id));
     const resumed = read(bytes, partsOf(members, former))!.places;
-    expect(members.filter((id) => resumed.get(id)!.position > (places.get(id)?.position ?? 0))).toEqual([]);
     expect(characters(bytes)).toBeLessThan(4000);
+    // A member that has joined later is read from the mark of its first epoch.
+    const isSafe = (id: string, { position, afterEpoch }: Place) =>
+      places.has(id) ? position <= places.get(id)!.position : position === 0 || afterEpoch === 5000;
+    expect(all.filter((id) => !isSafe(id, resumed.get(id)!))).toEqual([]);
   });
   fc.assert(property, { numRuns: 40 });
 });

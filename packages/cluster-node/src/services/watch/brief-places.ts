@@ -3,7 +3,7 @@
  * members. Only those that are far from it are listed. No member is ever given a later position than it has: what a cursor leaves out makes
  * a change come twice, and never hides one.
  */
-import { crc32, type JournalPosition, type TopologyMember } from '@kv/wire';
+import { crc32, type TopologyMember } from '@kv/wire';
 import type { BriefPlaces, SharedPosition, TaggedPlace } from '@kv/wire/internal';
 import { positionsPerMs } from '../../replica/watch/journal.ts';
 
@@ -27,7 +27,7 @@ export const maxListed = 140;
 const maxRecent = 3;
 /** The positions of members that are up differ by less than this: their polls wait two seconds, and they store the time once a second. */
 const maxSpreadMs = 5000;
-export const journalStart: JournalPosition = { journal: 0, position: 0 };
+export const journalStart: Place = { journal: 0, position: 0 };
 
 const tags = new WeakMap<readonly TopologyMember[], readonly number[]>();
 
@@ -43,18 +43,23 @@ export function tagsOf(members: readonly TopologyMember[]): readonly number[] {
   return known;
 }
 
-/** @param places none has `afterEpoch`, and a member without one is at the start of its journal */
+/**
+ * @param places a member without a place is at the start of its journal
+ * @param room how many places may be listed
+ */
 export function sharePosition(
   members: readonly TopologyMember[],
   places: ReadonlyMap<string, Place>,
   keptMs: number,
   reported: Reported | undefined,
+  room: number,
 ): Required<Pick<BriefPlaces, 'listed' | 'shared'>> {
   const memberTags = tagsOf(members);
   const all = members
     .map(({ id }, index) => {
-      const { journal, position } = places.get(id) ?? journalStart;
-      return { id, index, journal, position };
+      const place = places.get(id) ?? journalStart;
+      // No shared position can stand for the mark of an epoch.
+      return { id, index, place, position: place.afterEpoch === undefined ? place.position : 0 };
     })
     .sort((a, b) => a.position - b.position);
   // A position that is older than the entries are kept would cause a reset.
@@ -66,38 +71,53 @@ export function sharePosition(
   const ahead = all.slice(behind.length + near.length).reverse();
   const recent = near.filter(({ id }) => (reported?.positions.get(id) ?? 0) > position);
   const listsRecent = recent.length <= maxRecent || position <= (reported?.from ?? 0);
-  const listed = [...behind, ...ahead, ...(listsRecent ? recent : [])].slice(0, maxListed);
-  const unlisted = behind.slice(maxListed);
+  const listed = [...behind, ...ahead, ...(listsRecent ? recent : [])].slice(0, room);
+  const unlisted = behind.slice(room);
   const laggards = new Uint8Array(unlisted.length === 0 ? 0 : Math.ceil(members.length / 8));
   for (const { index } of unlisted) laggards[index >> 3] = (laggards[index >> 3] ?? 0) | (1 << (index & 7));
   const lagging = unlisted[0]?.position ?? 0;
   return {
-    listed: listed.map((each) => ({
-      tag: memberTags[each.index] ?? 0,
-      journal: each.journal,
-      position: each.position,
-    })),
+    listed: listed.map(({ index, place }) => ({ tag: memberTags[index] ?? 0, ...place })),
     shared: { position, members: members.length, lastTag: memberTags.at(-1) ?? 0, laggards, lagging },
   };
 }
 
 /**
- * Returns the position of each present member, in their order. New members are added at the end, and the others keep their order.
- * @param departures the number of members that have left since the position was shared
+ * Returns the place of each present member, in their order. New members are added at the end, and the others keep their order.
+ * @param epoch the epoch in which the position was shared
+ * @param departures the number of members that have left since
  */
-export function sharedPositions(
+export function sharedPlaces(
   shared: SharedPosition,
+  epoch: number,
   members: readonly TopologyMember[],
   departures: number,
-): number[] {
+): Place[] {
   const { laggards, lagging, position } = shared;
   const last = tagsOf(members).indexOf(shared.lastTag);
   const covered = last >= 0 ? last + 1 : shared.members - departures;
   const lags = (index: number): boolean => ((laggards[index >> 3] ?? 0) & (1 << (index & 7))) !== 0;
   return members.map((_, index) => {
-    if (index >= covered) return 0;
+    if (index >= covered) return last < 0 && index < shared.members ? placeOfAnybody(shared, epoch) : journalStart;
     // Each departure may have moved the member forward by one.
-    for (let earlier = index; earlier <= index + departures; earlier += 1) if (lags(earlier)) return lagging;
-    return position;
+    for (let earlier = index; earlier <= index + departures; earlier += 1) {
+      if (lags(earlier)) return { journal: 0, position: lagging };
+    }
+    return { journal: 0, position };
   });
+}
+
+/** Returns the place of a member whose index in that epoch is not known. It may have been a laggard, or may have joined only later. */
+export function placeOfAnybody({ laggards, lagging, position: usual }: SharedPosition, epoch: number): Place {
+  const position = laggards.length > 0 ? lagging : usual;
+  return position === 0 ? journalStart : { journal: 0, position, afterEpoch: epoch };
+}
+
+/** Returns a place that fits any journal, and is not later than one of these. */
+export function earliestOf(places: readonly Place[]): Place {
+  if (places.some(({ position, afterEpoch }) => position === 0 && afterEpoch === undefined)) return journalStart;
+  const positions = places.map(({ position }) => position).filter((position) => position > 0);
+  const epochs = places.flatMap(({ afterEpoch }) => afterEpoch ?? []);
+  const position = positions.length === 0 ? 0 : Math.min(...positions);
+  return { journal: 0, position, ...(epochs.length > 0 && { afterEpoch: Math.min(...epochs) }) };
 }

@@ -15,11 +15,12 @@ import {
 } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import { memberWaitMs, type Watcher } from '../../cluster/calls/long-polls.ts';
-import { hasPrefix } from '../../replica/watch/journal.ts';
-import { askAgainMs, askJournal, type AskMemberParts } from './ask-member.ts';
+import { keeperOf } from '../../cluster/topology/journal-keepers.ts';
+import { gap, hasPrefix } from '../../replica/watch/journal.ts';
+import { askAgainMs, askJournal, askMember, type AskMemberParts } from './ask-member.ts';
 import type { Place, Reported } from './brief-places.ts';
 import { cursorOf, type FeedCursorParts, sharesPosition } from './feed-cursor.ts';
-import { type FeedSources, isAtGoal, isFinished, type Source } from './feed-sources.ts';
+import { type FeedSources, isFinished, type Source } from './feed-sources.ts';
 import type { QuietFeeds, QuietWait } from './quiet-feeds.ts';
 import { readAgain, StateReader, type StateReaderParts, type WatchContext } from './state-reader.ts';
 
@@ -52,8 +53,8 @@ const feedBytes = 8192;
  */
 const busy = { msPerEntry: 5, burstMs: 80, pauseMs: 25 } as const;
 /**
- * A feed whose members share a position holds its first reply back for this long, until all have answered and their keys are read.
- * Otherwise a client that takes one reply from each feed would get the same position again, and with it the same changes.
+ * A feed holds its first reply back for this long, until its keys are read and all members that share a position have answered.
+ * Otherwise a client that takes one reply from each feed could get the same position again, and with it the same changes.
  */
 const firstRoundMs = 500;
 
@@ -94,7 +95,7 @@ export class ChangeFeed implements Watcher {
       if (fetched.journal !== 0) this.#reported.positions.set(member, fetched.position);
     }
     const until = parts.clock.monotonicMs() + firstRoundMs;
-    this.#firstRound = this.#advances ? { unheard: new Set(sources.all.keys()), until } : undefined;
+    this.#firstRound = { unheard: new Set(this.#advances ? sources.all.keys() : []), until };
     this.#reader = new StateReader(parts, context);
     this.#reader.onRead = () => {
       if (this.#reader.open.size === maxOpenKeys / 2) this.#fetchAll();
@@ -114,7 +115,9 @@ export class ChangeFeed implements Watcher {
 
   /** True if a key cannot be read, or if so many journals fail that a change could be hidden. */
   get isStalled(): boolean {
-    return this.#reader.isFailing || this.#mayHideChange(({ isFailing }) => isFailing);
+    const replicas = this.#parts.topology().keyspaceById(this.#context.keyspaceId)?.replicas ?? 1;
+    const failing = [...this.#polls.values()].filter(({ isFailing, source }) => isFailing && !isFinished(source));
+    return this.#reader.isFailing || failing.length >= majority(replicas);
   }
 
   /** Reads a key again, whose value should have expired. */
@@ -135,11 +138,8 @@ export class ChangeFeed implements Watcher {
   }
 
   tick(): void {
-    const { stateOf } = this.#parts;
     this.#reader.tick();
     if (this.#sharing !== this.#sources.all.size) this.#fetchAll();
-    // The only other entry of a write may be at a member that stays down.
-    if (this.#sources.unread > 0 && this.#mayHideChange(({ member }) => stateOf(member) === 'down')) this.#noteGap();
     this.#endFirstRound();
   }
 
@@ -156,18 +156,12 @@ export class ChangeFeed implements Watcher {
     this.#context.memory.give(feedBytes);
   }
 
-  /** True if a majority of some key's owners may be among the journals that are gone or missing. */
-  #mayHideChange(isMissing: (poll: JournalPoll) => boolean): boolean {
-    const replicas = this.#parts.topology().keyspaceById(this.#context.keyspaceId)?.replicas ?? 1;
-    const missing = [...this.#polls.values()].filter((poll) => isMissing(poll) && !isFinished(poll.source));
-    return missing.length + this.#sources.unread >= majority(replicas);
-  }
-
   /** Lets the first reply go, if it is due. */
   #endFirstRound(): void {
     if (this.#firstRound === undefined) return;
     const { unheard, until } = this.#firstRound;
-    if (unheard.size + this.#reader.open.size > 0 && this.#parts.clock.monotonicMs() < until) return;
+    const isComplete = this.#reader.hasStates && unheard.size + this.#reader.open.size === 0;
+    if (!isComplete && this.#parts.clock.monotonicMs() < until) return;
     this.#firstRound = undefined;
     this.#context.wake();
   }
@@ -191,7 +185,7 @@ export class ChangeFeed implements Watcher {
     }
     const progress = this.#sources.confirm(places);
     const { state } = this.#parts.topology();
-    this.#cursor = (progress && cursorOf(this.#parts, state, this.#cursor, progress, this.#reported)) ?? this.#cursor;
+    this.#cursor = cursorOf(this.#parts, state, this.#cursor, progress, this.#reported) ?? this.#cursor;
     this.#dropPolls();
   }
 
@@ -200,7 +194,7 @@ export class ChangeFeed implements Watcher {
     for (const [member, poll] of this.#polls) {
       const source = this.#sources.all.get(member);
       const isGone = source !== poll.source;
-      if (poll.shared !== undefined && (isGone || (source.goal !== undefined && !isAtGoal(source)))) {
+      if (poll.shared !== undefined && (isGone || source.isRetired)) {
         poll.shared.cancel();
         this.#endSharing(poll, poll.shared.position());
       }
@@ -229,20 +223,15 @@ export class ChangeFeed implements Watcher {
 
   async #ask(poll: JournalPoll): Promise<void> {
     const { member, source } = poll;
-    const { goal } = source;
-    const { afterEpoch, ...after } = source.fetched;
-    const needsEnd = goal !== undefined && goal.at === undefined;
-    const isUrgent = this.#firstRound?.unheard.has(member) === true || (goal !== undefined && !isAtGoal(source));
-    const message = {
-      type: 'journal-read',
-      since: this.#cursor.since,
-      prefix: this.prefix,
-      waitMs: isUrgent ? 0 : memberWaitMs,
-      advances: this.#advances,
-      ...(!needsEnd && { after, ...(afterEpoch !== undefined && { afterEpoch }) }),
-    } as const;
+    const { isRetired, fetched } = source;
+    const isFormer = this.#parts.topology().member(member) === undefined;
+    const needsEnd = isRetired && !isFormer && source.end === undefined;
+    const isUrgent = isRetired || this.#firstRound?.unheard.has(member) === true;
+    const { epoch } = this.#parts.topology();
     poll.state = 'asked';
-    const reply = await askJournal(this.#parts, member, this.#context.keyspaceId, message);
+    const reply = await (isFormer
+      ? this.#askKeeper(member, fetched)
+      : this.#askMember(member, needsEnd ? undefined : fetched, isUrgent));
     if (this.#mustPause(poll, reply?.entries.length ?? 0)) {
       await new Promise<void>((resume) => this.#parts.timers.set(busy.pauseMs, resume));
     }
@@ -250,15 +239,34 @@ export class ChangeFeed implements Watcher {
     if (!needsEnd || reply === undefined) this.#firstRound?.unheard.delete(member);
     poll.isFailing = reply === undefined;
     if (reply === undefined) return this.#rest(poll);
-    if (needsEnd) goal.at = reply.through;
+    // In a later epoch the member may have held the range again.
+    if (needsEnd) source.end = epoch === this.#parts.topology().epoch ? reply.through : undefined;
     else if (!this.#accept(poll, reply)) return this.#rest(poll);
     // The end of a journal that had advanced may be lower after a restart.
-    else if (goal !== undefined && source.fetched.position === after.position && !isAtGoal(source)) goal.at = undefined;
+    else if (source.fetched.position === fetched.position && !isFinished(source)) source.end = undefined;
     this.#endFirstRound();
-    const isQuiet = reply.entries.length === 0 && !isUrgent && source.goal === goal && !source.isRetired;
+    const isQuiet = reply.entries.length === 0 && !isUrgent && !source.isRetired;
     if (isQuiet && !this.hasGap && this.#share(poll)) return;
     poll.state = 'idle';
     this.#fetch(poll);
+  }
+
+  /** @param place undefined asks only for the end of the journal */
+  #askMember(member: string, place: Place | undefined, isUrgent: boolean): Promise<JournalReply | undefined> {
+    return askJournal(this.#parts, member, this.#context.keyspaceId, {
+      type: 'journal-read',
+      ...{ since: this.#cursor.since, prefix: this.prefix, waitMs: isUrgent ? 0 : memberWaitMs },
+      advances: this.#advances,
+      ...(place && fieldsOf(place)),
+    });
+  }
+
+  #askKeeper(member: string, place: Place): Promise<JournalReply | undefined> {
+    const { since } = this.#cursor;
+    const keeper = keeperOf(this.#parts.topology().state, member);
+    if (keeper === undefined) return Promise.resolve(gap);
+    const message = { type: 'kept-journal-read', member, since, prefix: this.prefix, ...fieldsOf(place) } as const;
+    return askMember(this.#parts, keeper, this.#context.keyspaceId, message, 0);
   }
 
   get #advances(): boolean {
@@ -320,6 +328,10 @@ export class ChangeFeed implements Watcher {
     source.fetched = through;
     return true;
   }
+}
+
+function fieldsOf({ afterEpoch, ...after }: Place): { readonly after: JournalPosition; readonly afterEpoch?: number } {
+  return afterEpoch === undefined ? { after } : { after, afterEpoch };
 }
 
 function idlePoll(member: string, source: Source): JournalPoll {

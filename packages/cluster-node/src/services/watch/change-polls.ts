@@ -29,7 +29,6 @@ import { journalOf } from '../../cluster/topology/journal-settings.ts';
 import { knownKeyspace } from '../../coordinator/request/request-plan.ts';
 import type { Scanner } from '../../coordinator/scan/page-scan.ts';
 import type { ScanEntry, ScanResult } from '../../coordinator/scan/scan-request.ts';
-import { hasAllCopies } from '../../replica/watch/journal-keepers.ts';
 import { askAgainMs, askJournal } from './ask-member.ts';
 import { journalStart } from './brief-places.ts';
 import { ChangeFeed, type ChangeFeedParts } from './change-feed.ts';
@@ -118,17 +117,16 @@ export class ChangePolls {
   }
 
   /** True if the cursor names an epoch or a member that this member does not know. */
-  #mayBeAhead({ brief, epoch, lastFormer, positions }: ChangesCursor): boolean {
+  #mayBeAhead({ epoch, lastFormer, positions }: ChangesCursor): boolean {
     const topology = this.#parts.topology();
-    if ((brief?.known ?? epoch) > topology.epoch || formerAfter(topology.state, lastFormer) === undefined) return true;
+    if (epoch > topology.epoch || formerAfter(topology.state, lastFormer) === undefined) return true;
     return positions.some(({ member }) => topology.member(member) === undefined);
   }
 
   /** @param outdated the cursor that the client had, if any */
   async #start(keyspaceId: number, prefix: Uint8Array, outdated: ChangesCursor | undefined): Promise<Step> {
     const { stateOf, topology } = this.#parts;
-    const keyspace = knownKeyspace(topology(), keyspaceId);
-    const { name, replicas } = keyspace;
+    const { name, replicas } = knownKeyspace(topology(), keyspaceId);
     const { state } = topology();
     const since = journalOf(state, keyspaceId)?.since;
     if (since === undefined) {
@@ -158,8 +156,7 @@ export class ChangePolls {
     const answered = isNarrow ? ends : ends.filter(({ end }) => end !== undefined);
     const progress = {
       places: new Map(answered.map(({ id, end = journalStart }) => [id, end])),
-      ...{ isNarrow, known: state.epoch, lastFormer: state.elastic?.former.at(-1), unread: 0 },
-      settled: hasAllCopies(state, keyspace) ? state.epoch : 0,
+      ...{ isNarrow, known: state.epoch, lastFormer: state.elastic?.former.at(-1) },
     };
     const cursor = cursorOf(this.#parts, state, { keyspaceId, since, filter: scanFilter({ prefix }) }, progress);
     if (cursor === undefined) return this.#stall(outdated);

@@ -308,19 +308,6 @@ describe('a watcher of a prefix gets reset and a new listing', () => {
     await expectReset(away, ['k=2']);
   });
 
-  it('if a member came, took writes and went', async () => {
-    await start({ keyspaces: [], defaultKeyspace: { replicas: 1 } });
-    const mirror = await mirrorAt(a);
-    const joined = await cluster.addMember({ name: 'guest' });
-    const keyOfGuest = () => names(20).find((key) => cluster.placesOf(key).owners[0] === joined);
-    await cluster.elapseUntil(() => keyOfGuest() !== undefined && a.node?.topology.state.elastic?.moving.length === 0);
-    const key = keyOfGuest() as string;
-    await cluster.put(a, key, '1');
-    await cluster.changeMembers(a, { kind: 'leave', name: 'guest' });
-    await cluster.elapseUntil(() => a.node?.topology.member(joined.id) === undefined);
-    await expectReset(mirror, [`${key}=1`]);
-  });
-
   it('if the journals were off for a while', async () => {
     await start();
     const mirror = await mirrorAt(a);

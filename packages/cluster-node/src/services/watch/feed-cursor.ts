@@ -1,15 +1,17 @@
 /** Converts between a cursor and the progress of a watcher, and chooses the form of the cursor. See docs/formats/journal.md. */
 import { type ChangesCursor, crc32, defaultFounding, features, type TopologyState } from '@kv/wire';
-import type { BriefPlaces } from '@kv/wire/internal';
+import type { BriefPlaces, TaggedPlace } from '@kv/wire/internal';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import { journalOf } from '../../cluster/topology/journal-settings.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import {
+  earliestOf,
   journalStart,
   maxListed,
   type Place,
+  placeOfAnybody,
   type Reported,
-  sharedPositions,
+  sharedPlaces,
   sharePosition,
   tagOf,
   tagsOf,
@@ -24,7 +26,7 @@ export interface FeedCursorParts {
 
 /** How far a watcher has come. */
 export interface Progress {
-  /** By member. It may name members that have left after `lastFormer`. */
+  /** By member, also for those that have left after `lastFormer`. */
   readonly places: ReadonlyMap<string, Place>;
   /**
    * True if the members without a place have no entry for the watcher from the epochs up to `known`. Otherwise they are read from their
@@ -33,15 +35,15 @@ export interface Progress {
   readonly isNarrow: boolean;
   /** The epoch whose members the places refer to. */
   readonly known: number;
+  /** See `ChangesCursor.lastFormer`. */
   readonly lastFormer: string | undefined;
-  /** See `ChangesCursor.epoch`. */
-  readonly settled: number;
-  /** See `BriefPlaces.unread`. */
-  readonly unread: number;
 }
 
 /** The fields that all cursors of one watcher have in common. */
 export type CursorOrigin = Pick<ChangesCursor, 'keyspaceId' | 'since' | 'filter'>;
+
+/** A cursor lists the places of this many former members. The others share the earliest of theirs. */
+const maxListedFormers = 64;
 
 /** True if the members must move the ends of their journals with the time, so that they can share a position. */
 export function sharesPosition({ exactMembers = 16, topology }: FeedCursorParts): boolean {
@@ -68,8 +70,7 @@ export function formerAfter({ elastic }: TopologyState, lastFormer: string | und
 export function progressOf(parts: FeedCursorParts, keyspaceId: number, cursor: ChangesCursor): Progress | undefined {
   const topology = parts.topology();
   const { state } = topology;
-  const { brief, epoch: settled, lastFormer, positions } = cursor;
-  const { known = settled, unread = 0 } = brief ?? {};
+  const { brief, epoch: known, lastFormer, positions } = cursor;
   const departed = formerAfter(state, lastFormer);
   const isSameJournal = cursor.keyspaceId === keyspaceId && cursor.since === journalOf(state, keyspaceId)?.since;
   if (!isSameJournal || known > state.epoch || departed === undefined) return undefined;
@@ -77,9 +78,9 @@ export function progressOf(parts: FeedCursorParts, keyspaceId: number, cursor: C
   if (positions.some(({ member }) => topology.member(member) === undefined && !departed.includes(member)))
     return undefined;
   const places = brief
-    ? placesIn(brief, state, departed)
+    ? placesIn(brief, known, state, departed)
     : new Map(positions.map(({ member, ...its }) => [member, its]));
-  return places && { places, isNarrow: brief !== undefined && !brief.shared, known, lastFormer, settled, unread };
+  return places && { places, isNarrow: brief !== undefined && !brief.shared, known, lastFormer };
 }
 
 /**
@@ -90,22 +91,30 @@ export function cursorOf(
   parts: FeedCursorParts,
   state: TopologyState,
   { keyspaceId, since, filter }: CursorOrigin,
-  { places, isNarrow, known, lastFormer, settled, unread }: Progress,
+  { places, isNarrow, known, lastFormer }: Progress,
   reported?: Reported,
 ): ChangesCursor | undefined {
-  const common = { keyspaceId, since, filter, epoch: settled, ...(lastFormer && { lastFormer }) };
+  const common = { keyspaceId, since, filter, epoch: known, ...(lastFormer && { lastFormer }) };
   const isShared = !isNarrow && sharesPosition(parts);
-  if (!isNarrow && unread === 0 && (!isShared || hasEarlierRelease(parts))) {
+  const departed = formerAfter(state, lastFormer) ?? [];
+  const hasMarks = [...places.values()].some(({ afterEpoch }) => afterEpoch !== undefined);
+  if (!isNarrow && !hasMarks && departed.length === 0 && (!isShared || hasEarlierRelease(parts))) {
     return { ...common, positions: Array.from(places, ([member, place]) => ({ member, ...place })) };
   }
-  if (!isShared && places.size > maxListed) return undefined;
-  const form = isShared
-    ? sharePosition(state.members, places, journalOf(state, keyspaceId)?.keptMs ?? 0, reported)
+  const tagged = (member: string): TaggedPlace => ({ tag: tagOf(member), ...(places.get(member) ?? journalStart) });
+  const formers = departed.slice(0, maxListedFormers).map(tagged);
+  const unlisted = departed.slice(maxListedFormers).map(tagged);
+  const room = maxListed - formers.length;
+  const { listed, ...shared } = isShared
+    ? sharePosition(state.members, places, journalOf(state, keyspaceId)?.keptMs ?? 0, reported, room)
     : {
-        listed: Array.from(places, ([member, place]) => ({ tag: tagOf(member), ...place })),
+        listed: state.members.flatMap(({ id }) => (places.has(id) ? tagged(id) : [])),
         ...(!isNarrow && { shared: forNobody }),
       };
-  return { ...common, positions: [], brief: { origin: originOf(parts), known, unread, ...form } };
+  if (listed.length > room) return undefined;
+  const former = { formers: departed.length, ...(unlisted.length > 0 && { formerPlace: earliestOf(unlisted) }) };
+  const brief = { origin: originOf(parts), ...former, listed: [...formers, ...listed], ...shared };
+  return { ...common, positions: [], brief };
 }
 
 const forNobody = { position: 0, members: 0, lastTag: 0, laggards: new Uint8Array(0), lagging: 0 };
@@ -116,16 +125,18 @@ function originOf({ handshake, topology }: FeedCursorParts): number {
 
 /** Returns undefined if a listed member is unknown. */
 function placesIn(
-  { listed, shared }: BriefPlaces,
+  { formers, formerPlace = journalStart, listed, shared }: BriefPlaces,
+  known: number,
   { members }: TopologyState,
   departed: readonly string[],
 ): Map<string, Place> | undefined {
   const ids = [...members.map(({ id }) => id), ...departed];
   const tags = [...tagsOf(members), ...departed.map(tagOf)];
-  const positions = shared === undefined ? [] : sharedPositions(shared, members, departed.length);
-  const places = new Map<string, Place>(
-    positions.map((position, at) => [ids[at] ?? '', { ...journalStart, position }]),
-  );
+  const usual = shared === undefined ? [] : sharedPlaces(shared, known, members, departed.length - formers);
+  const places = new Map(usual.map((place, at) => [ids[at] ?? '', place]));
+  for (const member of departed.slice(0, formers)) places.set(member, formerPlace);
+  if (shared !== undefined)
+    for (const member of departed.slice(formers)) places.set(member, placeOfAnybody(shared, known));
   for (const { tag, ...place } of listed) {
     const member = ids[tags.indexOf(tag)];
     if (member === undefined) return undefined;

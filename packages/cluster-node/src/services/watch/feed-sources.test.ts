@@ -1,6 +1,8 @@
 /** Watchers of a prefix in a cluster that is large, or whose members and ranges change. */
 import { setImmediate } from 'node:timers/promises';
-import { decodeChangesCursor, decodeFrame, features } from '@kv/wire';
+import type { StorageEngine } from '@kv/lsm-storage/core';
+import { decodeChangesCursor, decodeFrame, features, maxPollItems } from '@kv/wire';
+import { keptJournalsRange } from '@kv/wire/internal';
 import { afterEach, describe, expect, it } from 'vitest';
 import { memberWaitMs } from '../../cluster/calls/long-polls.ts';
 import { defaultStrategies } from '../../node/strategies.ts';
@@ -36,6 +38,12 @@ const keys = Array.from({ length: 20 }, (_, index) => `k${index}`);
 const putAll = (text: string) => Promise.all(keys.map((key) => cluster.put(a, key, text)));
 const allWith = (text: string) => keys.map((key) => `${key}=${text}`).sort();
 const nameOf = ({ id }: TestMember) => a.node!.topology.member(id)!.name;
+const isStill = () => a.node!.topology.state.elastic?.moving.length === 0;
+
+function keeperOf({ id }: TestMember): TestMember {
+  const { keeper } = a.node!.topology.state.keepers!.find(({ former }) => former === id)!;
+  return cluster.members.find((member) => member.id === keeper)!;
+}
 
 /** Lets the feeds of clients that are away end. */
 const stayAway = () => cluster.elapse(14_000);
@@ -46,6 +54,10 @@ async function leave(members: readonly TestMember[], mirror?: TestMirror) {
   const haveLeft = () => members.every(({ id }) => a.node!.topology.member(id) === undefined);
   while (mirror !== undefined && !haveLeft()) await mirror.poll(a);
   await cluster.elapseUntil(haveLeft);
+  for (const member of members) await cluster.kill(member);
+  await cluster.elapseUntil(() =>
+    cluster.members.every(({ node }) => (node ?? a.node!).topology.epoch === a.node!.topology.epoch),
+  );
 }
 
 async function restart(member: TestMember, restored = false) {
@@ -66,9 +78,9 @@ function noteAsked(): Set<string> {
   return asked;
 }
 
-function pretendEarlierRelease(member: TestMember) {
+function pretendEarlierRelease(member: TestMember, at = a) {
   const hello = member.node!.hello('node');
-  a.node!.checkHello({ ...hello, features: hello.features & ~features.release4 });
+  if (at !== member) at.node!.checkHello({ ...hello, features: hello.features & ~features.release4 });
 }
 
 describe('a cursor with one position for all members', () => {
@@ -195,6 +207,19 @@ describe('a watcher of a hash tag', () => {
     expect(briefOf(mirror)!.listed).toHaveLength(1);
   });
 
+  it('finds the writes of an owner that has left while it was away', async () => {
+    await start({ members: 4, defaultKeyspace: { replicas: 1 } });
+    if (ownersOfTag().includes(a)) await moveTag();
+    const mirror = await mirrorAt(a, prefix);
+    await stayAway();
+    await moveTag();
+    if (ownersOfTag().includes(a)) await moveTag();
+    await cluster.put(a, `${prefix}k`, '1');
+    await leave(ownersOfTag());
+    expect((await mirror.catchUp(a)).seen).toEqual(['synced', `${prefix}k=1`]);
+    expect(briefOf(mirror)).toMatchObject({ formers: 0, listed: { length: 1 } });
+  });
+
   it('asks all members while one runs an earlier release', async () => {
     await start({ members: 5 });
     pretendEarlierRelease(c);
@@ -215,45 +240,163 @@ describe.each([
     expect([eventsOf(await mirror.catchUp(b)), mirror.contents]).toEqual([['synced'], allWith('1')]);
   });
 
-  it('cause no reset for a watcher that is away, if it returns between them', async () => {
-    await start({ ...settings, members: 5 });
-    const mirror = await mirrorAt(a);
-    for (const member of cluster.members.slice(3)) {
-      await stayAway();
-      await putAll(member.id);
-      await leave([member]);
-      expect([eventsOf(await mirror.catchUp(b)), mirror.contents]).toEqual([['synced'], allWith(member.id)]);
-    }
-  });
-
-  it('cause a reset if two of three owners may have gone unread', async () => {
-    await start({ ...settings, members: 5 });
+  it('cause no reset for a watcher that is away, even if their keepers leave too', async () => {
+    await start({ ...settings, members: 5, defaultKeyspace: { replicas: 1 } });
     const mirror = await mirrorAt(a);
     await stayAway();
+    await putAll('1');
+    for (let last = cluster.members[4]!; last !== a; last = keeperOf(last)) await leave([last]);
+    await leave(cluster.members.filter((member) => member !== a && a.node!.topology.member(member.id)));
+    await restart(a);
+    expect([eventsOf(await mirror.catchUp(a)), mirror.contents]).toEqual([['synced'], allWith('1')]);
+    expect(briefOf(mirror)?.formers ?? 0).toBe(0);
+  });
+
+  it('cause no reset if they had joined after the cursor was made, and the partitions have split', async () => {
+    await start({ ...settings, defaultKeyspace: { replicas: 1, changesKeptMs: 60_000 } });
+    await putAll('old');
+    await cluster.elapse(80_000);
+    const mirror = await mirrorAt(a);
+    await stayAway();
+    const newcomer = await cluster.addMember();
+    await cluster.elapseUntil(() => keys.some((key) => cluster.placesOf(key).owners[0] === newcomer) && isStill());
+    await cluster.split(a, 16);
+    await putAll('1');
+    await leave([newcomer, c]);
+    expect([eventsOf(await mirror.catchUp(b)), mirror.contents]).toEqual([['synced'], allWith('1')]);
+  });
+
+  it('bring a client forward that takes one reply from each feed, and repeat no earlier change', async () => {
+    await start({ ...settings, members: 4, defaultKeyspace: { replicas: 1 } });
+    await putAll('old');
+    await cluster.elapse(5000);
+    const mirror = await mirrorAt(a);
+    await stayAway();
+    const many = Array.from({ length: 5000 }, (_, index) => `many${index}`);
+    const theirs = many.filter((key) => cluster.placesOf(key).owners[0] === cluster.members[3]!).slice(0, 1100);
+    for (const key of theirs) await cluster.put(a, key, '1');
     await leave(cluster.members.slice(3));
-    expect(eventsOf(await mirror.catchUp(b))).toEqual(['synced', 'reset', 'synced']);
+    for (let poll = 0; poll < 12; poll += 1) await mirror.poll(poll % 2 === 0 ? b : c);
+    expect(new Set(mirror.seen.slice(keys.length))).toEqual(new Set(['synced', ...theirs.map((key) => `${key}=1`)]));
+    expect(theirs.length).toBeGreaterThan(maxPollItems);
+  });
+
+  it('stall a watcher while their keeper is down, and lose nothing', async () => {
+    await start({ ...settings, members: 5, defaultKeyspace: { replicas: 1 } });
+    const mirror = await mirrorAt(a);
+    await stayAway();
+    await putAll('1');
+    await leave(cluster.members.slice(4));
+    const keeper = keeperOf(cluster.members[4]!);
+    const at = keeper === a ? b : a;
+    await cluster.kill(keeper);
+    await mirror.poll(at);
+    await cluster.elapse(5000);
+    expect([(await mirror.poll(at)).stalled, briefOf(mirror)?.formers ?? 1]).toEqual([true, 1]);
+    await cluster.restart(keeper);
+    await cluster.elapse(3000);
+    expect([eventsOf(await mirror.catchUp(c)), mirror.contents]).toEqual([['synced'], allWith('1')]);
   });
 });
 
-describe('a member that has left unread causes a reset', () => {
-  it('if the keyspace had fewer copies meanwhile', async () => {
+describe('the journal of a member that has left', () => {
+  /** In the order in which they were opened. */
+  let engines: StorageEngine[];
+
+  async function leaveUnread(defaultKeyspace = {}) {
+    const engine = (opened: StorageEngine) => (engines.push(opened), opened);
+    engines = [];
+    await start({ members: 4, defaultKeyspace, strategies: { ...defaultStrategies, engine } });
+    const mirror = await mirrorAt(a);
+    await stayAway();
+    await putAll('1');
+    await leave(cluster.members.slice(3));
+    return { mirror, keeper: keeperOf(cluster.members[3]!) };
+  }
+  const keptAt = (member: TestMember, engine = engines[cluster.members.indexOf(member)]!) =>
+    [...engine.scanMeta(keptJournalsRange(1))].length;
+  const expectReset = async (mirror: TestMirror, at = b) =>
+    expect([eventsOf(await mirror.catchUp(at)), mirror.contents]).toEqual([
+      ['synced', 'reset', 'synced'],
+      allWith('1'),
+    ]);
+
+  it('is erased when its entries have expired, and a watcher that had not read them gets a reset', async () => {
+    const { mirror, keeper } = await leaveUnread({ changesKeptMs: 30_000 });
+    expect(keptAt(keeper)).toBeGreaterThan(1);
+    await cluster.elapse(61_000);
+    expect(keptAt(keeper)).toBe(1);
+    await expectReset(mirror);
+  });
+
+  it('is erased when the keyspace stops keeping changes', async () => {
+    const { keeper } = await leaveUnread();
+    await cluster.changeKeyspace(a, { kind: 'alter', name: 'default', settings: { changesKeptMs: 0 } });
+    await cluster.elapse(1000);
+    expect(keptAt(keeper)).toBe(0);
+  });
+
+  it('is erased when the folder of its keeper is restored', async () => {
+    const { keeper } = await leaveUnread();
+    await restart(keeper, true);
+    expect(keptAt(keeper, engines.at(-1))).toBe(0);
+  });
+
+  it('is gone with a keeper that is removed', async () => {
+    const { mirror, keeper } = await leaveUnread({ replicas: 2, writeLevel: 'all' });
+    const at = keeper === a ? b : a;
+    const name = nameOf(keeper);
+    await cluster.kill(keeper);
+    await cluster.elapseUntil(() => at.node!.status().members.some(({ state }) => state === 'down'));
+    await cluster.changeMembers(at, { kind: 'remove', name });
+    await cluster.elapseUntil(() => at.node!.topology.state.elastic?.moving.length === 0);
+    expect(at.node!.topology.state.keepers).toBeUndefined();
+    await expectReset(mirror, at);
+  });
+
+  it('is sent again from its start if the keeper restarts between two pages', async () => {
     await start({ members: 4, defaultKeyspace: { replicas: 1 } });
     const mirror = await mirrorAt(a);
     await stayAway();
     await putAll('1');
-    await cluster.changeKeyspace(a, { kind: 'alter', name: 'default', replicas: 3, settings: {} });
-    await cluster.elapseUntil(() => a.node!.topology.state.elastic?.moving.length === 0);
-    await leave(cluster.members.slice(3));
-    expect([eventsOf(await mirror.catchUp(b)), mirror.contents]).toEqual([['synced', 'reset', 'synced'], allWith('1')]);
+    let [keeper, starts]: [TestMember | undefined, number] = [undefined, 0];
+    for (const member of [a, b, c]) {
+      member.intercept = (frame, from) => {
+        const { message } = decodeFrame(frame);
+        if (message.type === 'keep-journal' && message.after === 0) starts += 1;
+        if (message.type === 'keep-journal' && message.after > 0 && keeper === undefined) keeper = member;
+        else member.node?.receive(from, frame);
+      };
+    }
+    await cluster.changeMembers(a, { kind: 'leave', name: nameOf(cluster.members[3]!) });
+    await cluster.elapseUntil(() => keeper !== undefined);
+    await restart(keeper!);
+    await cluster.elapseUntil(() => a.node!.topology.state.members.length === 3);
+    expect([starts, eventsOf(await mirror.catchUp(b)), mirror.contents]).toEqual([2, ['synced'], allWith('1')]);
   });
 
-  it('if another member is down, which may have the only other entry', async () => {
+  it('goes to another keeper if the first one does not store it', async () => {
+    await start({ members: 4 });
+    let first: TestMember | undefined;
+    for (const member of [a, b, c]) {
+      member.intercept = (frame, from) => {
+        const isPage = decodeFrame(frame).message.type === 'keep-journal';
+        if (!isPage || (first ??= member) !== member) member.node?.receive(from, frame);
+      };
+    }
+    await leave(cluster.members.slice(3));
+    expect([a, b, c].filter((member) => member !== first)).toContain(keeperOf(cluster.members[3]!));
+    expect(cluster.members[3]!.warned).toContain('journal-handover-failed');
+  });
+
+  it('is not kept while a member runs release 0.3.0, which could not read the topology', async () => {
     await start({ members: 4 });
     const mirror = await mirrorAt(a);
     await stayAway();
+    await putAll('1');
+    for (const member of cluster.members) pretendEarlierRelease(c, member);
     await leave(cluster.members.slice(3));
-    await cluster.kill(c);
-    await cluster.elapseUntil(() => b.node!.status().members.some(({ state }) => state === 'down'));
-    expect(eventsOf(await mirror.catchUp(b))).toEqual(['synced', 'reset', 'synced']);
+    expect(a.node!.topology.state.keepers).toBeUndefined();
+    await expectReset(mirror);
   });
 });

@@ -93,7 +93,13 @@ export class OwnerSubscriptions {
     const subscription: Subscription<ReplicaWatchReply> = new Subscription({
       waitMs: memberWaitMs,
       ask: async (poll) => {
-        const reply = await askMember(this.#parts, owner, this.#keyspaceId, { type: 'replica-watch', ...poll });
+        const reply = await askMember(
+          this.#parts,
+          owner,
+          this.#keyspaceId,
+          { type: 'replica-watch', ...poll },
+          poll.waitMs,
+        );
         return reply ?? Promise.reject(new Error('no answer'));
       },
       answered: ({ signals }) => {

@@ -1,0 +1,237 @@
+/**
+ * The journals of former members that this member keeps. It stores the pages that a leaving member sends, serves them to watchers, and
+ * erases them when they have expired or another member keeps them.
+ *
+ * The header is written last and erased first, so a copy with a header is complete. A reader of any other copy finds a gap.
+ */
+import { type BatchOperation, CorruptionError, type KeyRange as EngineRange, StorageError } from '@kv/lsm-storage/core';
+import {
+  decodeJournalKey,
+  journalEntry,
+  type JournalReply,
+  type KeyRange,
+  type KeyspaceJournal,
+  maxPollItems,
+  type Message,
+} from '@kv/wire';
+import {
+  encodeKeptJournalKey,
+  journalEnd,
+  type KeepJournal,
+  type KeptJournalHeader,
+  keptJournalHeader,
+  type KeptJournalRead,
+  keptJournalsRange,
+  memberOfKeptJournal,
+} from '@kv/wire/internal';
+import type { Uses } from '../../base/basics.ts';
+import { deleteRanges } from '../../base/range.ts';
+import { refusal } from '../../base/refusals.ts';
+import type { Handlers, Reply } from '../../cluster/calls/handler.ts';
+import type { Service } from '../../cluster/service.ts';
+import { keeperOf, keptBy } from '../../cluster/topology/journal-keepers.ts';
+import { journalOf } from '../../cluster/topology/journal-settings.ts';
+import { isLeaving } from '../../cluster/topology/places.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import { startOf } from './journal-times.ts';
+import { entryOf, gap, hasPrefix, positionsPerMs, takeEntries } from './journal.ts';
+import { type JournalOriginal, noJournal, overlaps } from './journals.ts';
+
+export interface KeptJournalsParts extends Uses<'clock' | 'engine' | 'failures' | 'ready' | 'self'> {
+  readonly clocks: { certainMs(): number };
+  readonly topology: () => PlacedTopology;
+}
+
+/** One member's journal of one keyspace. */
+interface Copy {
+  readonly keyspaceId: number;
+  readonly member: string;
+}
+
+const sweepEveryMs = 60_000;
+const notTheNextPage = refusal('NOT_READY', 'this member does not have the earlier pages of the journal');
+
+export class KeptJournals implements Service {
+  readonly handlers: Handlers = {
+    'keep-journal': {
+      serve: (page, { keyspaceId }, reply, { from }) => this.#answer(this.#keep(keyspaceId, page, from), reply),
+    },
+    'kept-journal-read': {
+      returnsValues: true,
+      serve: (read, { keyspaceId }, reply) => this.#answer(this.#serve(keyspaceId, read), reply),
+    },
+  };
+  readonly #parts: KeptJournalsParts;
+  /** By {@link nameOf}: the position of the last entry of each copy that is being received. */
+  readonly #receiving = new Map<string, number>();
+  /** In monotonic milliseconds. It is infinite during a sweep, and while this member has no copies. */
+  #sweepAt = 0;
+
+  constructor(parts: KeptJournalsParts) {
+    this.#parts = parts;
+  }
+
+  /** Resolves to undefined if the copy is incomplete or damaged. Fails with a StorageError. */
+  async toCopy(keyspaceId: number, member: string): Promise<JournalOriginal | undefined> {
+    const copy = { keyspaceId, member };
+    const header = await this.#header(copy);
+    return header && { header, read: (position) => this.#read(copy, position, new Uint8Array(0)) };
+  }
+
+  /** Erases the copies with keys in these ranges of the storage engine, which are damaged. Fails with a StorageError. */
+  async lose(ranges: readonly EngineRange[]): Promise<void> {
+    const { state } = this.#parts.topology();
+    const members = [...state.members.map(({ id }) => id), ...(state.keepers ?? []).map(({ former }) => former)];
+    const copies = (state.journals ?? [])
+      .filter(({ keyspaceId }) => overlaps(ranges, keptJournalsRange(keyspaceId)))
+      .flatMap(({ keyspaceId }) => members.map((member) => ({ keyspaceId, member })))
+      .filter((copy) => this.#isWanted(copy.member) && overlaps(ranges, keysOf(copy)));
+    if (copies.length > 0) await this.#write(copies.flatMap((copy) => this.#erase(copy)));
+  }
+
+  tick(): void {
+    const { clock, topology } = this.#parts;
+    const now = clock.monotonicMs();
+    if (now < this.#sweepAt) return;
+    this.#sweepAt = Number.POSITIVE_INFINITY;
+    const again = (): void => void (this.#sweepAt = now + sweepEveryMs);
+    this.#sweep(topology().state.journals ?? []).then(
+      (hasCopies) => hasCopies && again(),
+      (error: unknown) => {
+        if (!(error instanceof StorageError)) throw error;
+        again();
+      },
+    );
+  }
+
+  /** True if this member keeps the journals of that one, or may be receiving them. */
+  #isWanted(member: string): boolean {
+    const { self, topology } = this.#parts;
+    const { state } = topology();
+    const holder = keeperOf(state, member) ?? member;
+    return holder === self || isLeaving(holder, state);
+  }
+
+  async #keep(keyspaceId: number, page: KeepJournal, from: string | undefined): Promise<Message> {
+    const { clock, topology } = this.#parts;
+    const { state } = topology();
+    const { member, after, entries, header } = page;
+    const [copy, name] = [{ keyspaceId, member }, nameOf({ keyspaceId, member })];
+    const isHolder = from !== undefined && (member === from || keptBy(state, from).includes(member));
+    if (!isHolder || !isLeaving(from, state) || journalOf(state, keyspaceId)?.since !== page.since) return noJournal;
+    if (after !== 0 && this.#receiving.get(name) !== after) return notTheNextPage;
+    const writes = after === 0 ? this.#erase(copy) : [];
+    for (const entry of entries) {
+      writes.push({ type: 'put', key: keyAt(copy, entry.position), value: journalEntry.encode(entry) });
+    }
+    if (header === undefined) this.#receiving.set(name, entries.at(-1)?.position ?? after);
+    else {
+      this.#receiving.delete(name);
+      writes.push({ type: 'put', key: keyAt(copy, 0), value: keptJournalHeader.encode(header) });
+    }
+    this.#sweepAt = Math.min(this.#sweepAt, clock.monotonicMs() + sweepEveryMs);
+    await this.#write(writes);
+    return { type: 'journal-kept' };
+  }
+
+  async #serve(keyspaceId: number, { member, since, prefix, after, afterEpoch }: KeptJournalRead): Promise<Message> {
+    const { self, topology } = this.#parts;
+    const copy = { keyspaceId, member };
+    const isKept = (): boolean =>
+      keeperOf(topology().state, member) === self && journalOf(topology().state, keyspaceId)?.since === since;
+    if (!isKept()) return noJournal;
+    const header = await this.#header(copy);
+    const isSame = header !== undefined && (after.journal === 0 || after.journal === header.id);
+    const position = isSame ? startOf(header.times, after, afterEpoch) : undefined;
+    const reply = position === undefined ? gap : await this.#read(copy, position, prefix);
+    return isKept() ? reply : noJournal;
+  }
+
+  async #read(copy: Copy, position: number, prefix: Uint8Array): Promise<JournalReply> {
+    const all = (await unlessDamaged(takeEntries(this.#parts, keysOf(copy, position + 1), maxPollItems)))?.map(entryOf);
+    // The header is read last, because the entries may have been erased meanwhile.
+    const header = await this.#header(copy);
+    if (all === undefined || header === undefined || position < header.trimmed) return gap;
+    const through = { journal: header.id, position: all.at(-1)?.position ?? journalEnd };
+    return { type: 'journal-reply', entries: all.filter(({ key }) => hasPrefix(key, prefix)), through };
+  }
+
+  async #header(copy: Copy): Promise<KeptJournalHeader | undefined> {
+    const keys = { gte: keyAt(copy, 0), lt: keyAt(copy, 1) };
+    const [stored] = (await unlessDamaged(takeEntries(this.#parts, keys, 1))) ?? [];
+    return stored && keptJournalHeader.decode(stored.value as Uint8Array);
+  }
+
+  /** Erases what is no longer needed. Resolves to true if there were any copies. */
+  async #sweep(journals: readonly KeyspaceJournal[]): Promise<boolean> {
+    let hasCopies = false;
+    for (const { keyspaceId, keptMs } of journals) {
+      // Going backwards, the first key of each copy is its newest entry.
+      for (let keys = keptJournalsRange(keyspaceId); this.#parts.ready(); hasCopies = true) {
+        const [newest] = await takeEntries(this.#parts, { ...keys, reverse: true }, 1);
+        if (newest === undefined) break;
+        const copy = { keyspaceId, member: memberOfKeptJournal(newest.key) };
+        if (this.#isWanted(copy.member)) await this.#expire(copy, decodeJournalKey(newest.key), keptMs);
+        else await this.#write(this.#erase(copy));
+        keys = { ...keys, lt: keyAt(copy, 0) };
+      }
+    }
+    return hasCopies;
+  }
+
+  /** Erases all entries once the newest has expired. The header stays, so that a reader who has seen them all finds no gap. */
+  async #expire(copy: Copy, newest: number, keptMs: number): Promise<void> {
+    const { clocks, self, topology } = this.#parts;
+    const isFinal = (): boolean => keeperOf(topology().state, copy.member) === self;
+    if (newest === 0 || newest > (clocks.certainMs() - keptMs) * positionsPerMs || !isFinal()) return;
+    const header = await this.#header(copy);
+    if (header === undefined || !isFinal()) return;
+    // The newest entry may have been read from an earlier copy, while this one was still being received.
+    const expired = { gte: keyAt(copy, 1), lt: keyAt(copy, newest + 1) };
+    const value = keptJournalHeader.encode({ ...header, trimmed: Math.max(header.trimmed, newest) });
+    await this.#write([{ type: 'put', key: keyAt(copy, 0), value, makesRoom: true }, ...deleteRanges([expired])]);
+  }
+
+  #erase(copy: Copy): BatchOperation[] {
+    this.#receiving.delete(nameOf(copy));
+    return deleteRanges([keysOf(copy)]);
+  }
+
+  async #write(operations: BatchOperation[]): Promise<void> {
+    try {
+      await this.#parts.engine.batch(operations);
+    } catch (error) {
+      this.#parts.failures.writeFailed(error);
+      throw error;
+    }
+  }
+
+  #answer(answer: Promise<Message>, reply: Reply): void {
+    answer.then(reply, (error: unknown) => {
+      if (!(error instanceof StorageError)) throw error;
+      if (this.#parts.ready()) reply(refusal('NOT_READY', `this member cannot keep a journal: ${error.code}`));
+    });
+  }
+}
+
+function nameOf({ keyspaceId, member }: Copy): string {
+  return `${keyspaceId}/${member}`;
+}
+
+function keyAt({ keyspaceId, member }: Copy, position: number): Uint8Array {
+  return encodeKeptJournalKey(keyspaceId, member, position);
+}
+
+/** The storage keys of a copy from a position on. */
+function keysOf(copy: Copy, position = 0): KeyRange {
+  return { gte: keyAt(copy, Math.min(position, journalEnd)), lt: keyAt(copy, journalEnd) };
+}
+
+async function unlessDamaged<Result>(read: Promise<Result>): Promise<Result | undefined> {
+  try {
+    return await read;
+  } catch (error) {
+    if (error instanceof CorruptionError) return undefined;
+    throw error;
+  }
+}
