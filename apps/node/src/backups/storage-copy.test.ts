@@ -1,4 +1,4 @@
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
@@ -6,12 +6,16 @@ import { StorageCopy } from './storage-copy.ts';
 
 let data: string;
 let copy: StorageCopy;
+/** The storage finishes a copy only after this. */
+let flushed: Promise<unknown>;
 beforeEach(async () => {
   data = await mkdtemp(join(tmpdir(), 'kv-storage-copy-'));
+  flushed = Promise.resolve();
   const make = async (name: string): Promise<number> => {
     await mkdir(join(data, 'checkpoints'), { recursive: true });
     // As the engine: a second copy of the same name is refused.
     await mkdir(join(data, 'checkpoints', name));
+    await flushed;
     await writeFile(join(data, 'checkpoints', name, 'run'), 'abc');
     return 7;
   };
@@ -36,6 +40,22 @@ it('makes one copy for a backup, however often it is asked', async () => {
   expect(await copy.list('one')).toEqual(first);
   await copy.remove();
   await expect(copy.list('one')).rejects.toThrow('no copy for backup one');
+});
+
+it('removes a copy that is still being made when it is complete, and leaves the next one alone', async () => {
+  const folders = () => readdir(join(data, 'checkpoints'));
+  let flush = () => {};
+  flushed = new Promise<void>((resolve) => (flush = resolve));
+  await copy.hold('one');
+  await copy.make('one');
+  await vi.waitFor(async () => expect(await folders()).toEqual(['kv-backup-one']));
+  await copy.remove();
+  expect(await folders()).toEqual(['kv-backup-one']);
+  await copy.hold('two');
+  await copy.make('two');
+  flush();
+  await vi.waitFor(async () => expect(await folders()).toEqual(['kv-backup-two']));
+  expect(await copy.list('two')).toMatchObject({ files: [{ name: 'run' }] });
 });
 
 it('keeps the copy as long as somebody asks for it, and refuses another backup until then', async () => {

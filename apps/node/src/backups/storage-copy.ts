@@ -52,6 +52,8 @@ export class StorageCopy {
   readonly #folder: string;
   readonly #copies: () => BackupBarrier;
   #current: Copy | undefined;
+  /** The folders that the storage still writes to. */
+  readonly #unfinished = new Set<string>();
 
   /** @param data folder of the storage @param copies throws a RequestError while there is no member */
   constructor(data: string, copies: () => BackupBarrier) {
@@ -84,8 +86,21 @@ export class StorageCopy {
    */
   make(id: string): Promise<number> {
     const copy = this.#copyOf(id);
-    copy.made ??= this.#copies().make(prefix + id);
+    copy.made ??= this.#begin(copy);
     return copy.made.decided;
+  }
+
+  #begin(copy: Copy): CopyUnderWay {
+    const name = prefix + copy.id;
+    const made = this.#copies().make(name);
+    this.#unfinished.add(name);
+    const ended = (): void => {
+      this.#unfinished.delete(name);
+      // If this fails, the next removal finds the files, or the next start of the node.
+      if (this.#current !== copy) this.#removeFolders().catch(() => undefined);
+    };
+    made.complete.then(ended, ended);
+    return made;
   }
 
   /** Waits until the copy is complete, and lists its files. @throws Problem UNKNOWN_BACKUP, NOT_FOUND */
@@ -121,12 +136,20 @@ export class StorageCopy {
     return readWithDigest(join(this.#pathOf(id), file.name), file.bytes);
   }
 
-  async remove(): Promise<void> {
+  /** A copy that is still being made is removed as soon as it is complete. */
+  remove(): Promise<void> {
     clearTimeout(this.#current?.expiry);
     this.#current = undefined;
+    return this.#removeFolders();
+  }
+
+  async #removeFolders(): Promise<void> {
+    const isInUse = (name: string): boolean =>
+      [...this.#unfinished].some((each) => name.startsWith(each)) || name === prefix + this.#current?.id;
     const names = await readdir(this.#folder).catch(() => []);
     for (const name of names) {
-      if (name.startsWith(prefix)) await rm(join(this.#folder, name), { recursive: true, force: true });
+      if (name.startsWith(prefix) && !isInUse(name))
+        await rm(join(this.#folder, name), { recursive: true, force: true });
     }
     // It stays if there is something else in it.
     await rmdir(this.#folder).catch(() => undefined);
