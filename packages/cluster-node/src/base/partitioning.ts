@@ -5,6 +5,9 @@
  *
  * Work that began before a split may still hold a partition of the old numbering. So wherever a key is known, its
  * token decides, and the partition beside it is ignored.
+ *
+ * Requests take the same path before and after the first split. A branch that only a split takes would make V8 discard the optimised code of
+ * all requests at that moment.
  */
 import { equalPartitionOf, tokenOf } from '@kv/hash-ring';
 import type { TopologyState } from '@kv/wire';
@@ -22,7 +25,7 @@ export const maxSkipped = 16_384;
 export class Partitioning {
   /** How often the partitions have doubled since the founding. */
   readonly splits: number;
-  /** Not read before the first split. */
+  /** 0 while the topology is not known. The partition beside a key then counts. */
   readonly #partitions: number;
 
   constructor(partitions: number, splits: number) {
@@ -30,16 +33,20 @@ export class Partitioning {
     this.splits = splits;
   }
 
-  /** Returns the argument with the partition that its key has now. */
-  renumbered<Place extends RangeOrKey>(place: Place): Place {
-    if (this.splits === 0 || place.key === undefined) return place;
-    const partition = equalPartitionOf(tokenOf(place.key), this.#partitions);
-    return partition === place.partition ? place : { ...place, partition };
+  /** Returns the range or key with the partition that it has now. */
+  renumbered<Place extends RangeOrKey>(place: Place): Pick<Place, keyof RangeOrKey & keyof Place> {
+    const { keyspaceId, key } = place;
+    return { partition: this.#partitionOf(place), keyspaceId, key } as Place;
   }
 
-  /** Returns the argument with its bucket in place of its partition. */
-  inBucket<Place extends RangeOrKey>(place: Place): Place {
-    return this.splits === 0 ? place : { ...place, partition: this.renumbered(place).partition >>> this.splits };
+  /** Returns the range or key with its bucket in place of its partition. */
+  inBucket<Place extends RangeOrKey>(place: Place): Pick<Place, keyof RangeOrKey & keyof Place> {
+    const { keyspaceId, key } = place;
+    return { partition: this.#partitionOf(place) >>> this.splits, keyspaceId, key } as Place;
+  }
+
+  #partitionOf({ partition, key }: RangeOrKey): number {
+    return key === undefined || this.#partitions === 0 ? partition : equalPartitionOf(tokenOf(key), this.#partitions);
   }
 
   /**
@@ -85,15 +92,14 @@ export class RangeFilter {
   }
 }
 
-const unsplit = new Partitioning(0, 0);
 const known = new Map<number, Partitioning>();
 
 /** All epochs between two splits get the same object, so `!==` tells that there was a split. */
 export function partitioningOf({ partitions, splits }: Pick<TopologyState, 'partitions' | 'splits'>): Partitioning {
-  if (splits === undefined) return unsplit;
-  const name = partitions * 32 + splits.times;
+  const { times = 0 } = splits ?? {};
+  const name = partitions * 32 + times;
   let partitioning = known.get(name);
-  if (partitioning === undefined) known.set(name, (partitioning = new Partitioning(partitions, splits.times)));
+  if (partitioning === undefined) known.set(name, (partitioning = new Partitioning(partitions, times)));
   return partitioning;
 }
 

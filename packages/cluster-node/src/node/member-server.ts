@@ -80,9 +80,10 @@ export class MemberServer {
   #renumbered(request: InboundRequest): InboundRequest {
     const topology = this.#parts.topology();
     const { message } = request;
-    if (topology.state.splits === undefined || !('key' in message && 'partition' in message)) return request;
+    if (!('key' in message && 'partition' in message)) return request;
     const partition = topology.partitionOf(message.key);
-    return partition === message.partition ? request : { ...request, message: { ...message, partition } };
+    const isKept = partition === message.partition || topology.state.splits === undefined;
+    return isKept ? request : { ...request, message: { ...message, partition } };
   }
 
   /**

@@ -3,7 +3,6 @@ import { compareKeys } from '@kv/anti-entropy';
 import type { ApplyOptions, Decide, Offered, StorageEngine } from '@kv/lsm-storage/core';
 import type { Refusal } from '@kv/wire';
 import type { Uses } from '../base/basics.ts';
-import { partitioningOf } from '../base/partitioning.ts';
 import type { RecordKey } from '../base/range.ts';
 import type { WriteFailure } from '../base/storage-failures.ts';
 import type { PlacedTopology } from '../cluster/topology/topology.ts';
@@ -66,7 +65,7 @@ export function writeRecord(
   requested: RecordKey,
   { offer, decide, read, written, failed, declined }: RecordWrite,
 ): void {
-  const partitioning = partitioningOf(topology().state);
+  const { partitioning } = topology();
   const recordKey = partitioning.renumbered(requested);
   const tree = trees.of(recordKey);
   let change: VersionChange | undefined;

@@ -1,4 +1,7 @@
 /** The partitions of three nodes split while clients read and write. */
+import { once } from 'node:events';
+import { type IncomingMessage, request } from 'node:http';
+import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { connect } from '@kv/client-sdk';
 import { LocalCluster } from '@kv/local-cluster';
@@ -40,6 +43,10 @@ export async function runSplit(options: SplitOptions): Promise<Split> {
     return load.endPhase();
   };
 
+  const url = `http://${cluster.node(1).address}/v1/cluster`;
+  const { partitions } = JSON.parse(await call('GET', `${url}/plan`, signal)) as { partitions: number };
+  const doubled = JSON.stringify({ partitions: 2 * partitions });
+
   say(`writing ${options.values} values`);
   await load.fill();
   say('waiting for compactions');
@@ -48,7 +55,10 @@ export async function runSplit(options: SplitOptions): Promise<Split> {
   try {
     await phase('warming up');
     const before = await phase('before the split');
-    const [splitting] = await Promise.all([phase('the partitions split'), double(cluster.node(1).address, signal)]);
+    const [splitting] = await Promise.all([
+      phase('the partitions split'),
+      call('PUT', `${url}/partitions`, signal, doubled),
+    ]);
     const after = await phase('after the split');
     await load.stop();
     say('reading everything back');
@@ -59,10 +69,11 @@ export async function runSplit(options: SplitOptions): Promise<Split> {
   }
 }
 
-async function double(address: string, signal: AbortSignal): Promise<void> {
-  const url = `http://${address}/v1/cluster`;
-  const { partitions } = (await (await fetch(`${url}/plan`, { signal })).json()) as { partitions: number };
-  const body = JSON.stringify({ partitions: 2 * partitions });
-  const answer = await fetch(`${url}/partitions`, { method: 'PUT', body, signal });
-  if (!answer.ok) throw new Error(`the partitions did not split: ${await answer.text()}`);
+/** It does not use `fetch`, whose first call loads and compiles so much that it would delay the measured calls of this process. */
+async function call(method: string, url: string, signal: AbortSignal, body?: string): Promise<string> {
+  const sent = request(url, { method, signal, agent: false }).end(body);
+  const [answer] = (await once(sent, 'response')) as [IncomingMessage];
+  const content = await text(answer);
+  if (answer.statusCode !== 200) throw new Error(`${method} ${url} failed: ${content}`);
+  return content;
 }

@@ -12,8 +12,6 @@ export class Placement {
   readonly owners: readonly (readonly string[])[];
   readonly #ring: Ring;
   readonly #copies: Copies;
-  /** By partition, computed on first use. */
-  readonly #fallbacks: (readonly string[] | undefined)[] = [];
   #shares: ReadonlyMap<string, Share> | undefined;
   readonly #differences = new WeakMap<Placement, readonly number[]>();
 
@@ -24,9 +22,8 @@ export class Placement {
     this.owners = Array.from({ length: ring.partitions }, (_, partition) => lists.of(partition).map(({ id }) => id));
   }
 
-  fallbacks(partition: number): readonly string[] {
-    const lists = this.#ring.preferenceLists(this.#copies);
-    return (this.#fallbacks[partition] ??= Array.from(lists.fallbacks(partition), ({ id }) => id));
+  *fallbacks(partition: number): Iterable<string> {
+    for (const { id } of this.#ring.preferenceLists(this.#copies).fallbacks(partition)) yield id;
   }
 
   shareOf(member: string): Share | undefined {

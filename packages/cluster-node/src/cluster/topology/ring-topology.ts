@@ -1,6 +1,7 @@
 /** Implements one epoch of the topology on the ring of its owner table. */
 import { tokenOf } from '@kv/hash-ring';
 import type { TopologyKeyspace, TopologyMember, TopologyState } from '@kv/wire';
+import { type Partitioning, partitioningOf } from '../../base/partitioning.ts';
 import { numberOfRange, type Range } from '../../base/range.ts';
 import { centresOf, copiesOf, countCopies } from './data-centres.ts';
 import { type Placement, Placements } from './placements.ts';
@@ -10,6 +11,7 @@ import type { PlacedRange, PlacedTopology } from './topology.ts';
 export class RingTopology implements PlacedTopology {
   readonly state: TopologyState;
   readonly epoch: number;
+  readonly partitioning: Partitioning;
   readonly #members: ReadonlyMap<string, TopologyMember>;
   readonly #keyspaces: ReadonlyMap<string, TopologyKeyspace>;
   readonly #keyspacesById: ReadonlyMap<number, TopologyKeyspace>;
@@ -26,6 +28,7 @@ export class RingTopology implements PlacedTopology {
     const { members, keyspaces } = state;
     this.state = state;
     this.epoch = state.epoch;
+    this.partitioning = partitioningOf(state);
     this.#placements = Placements.of(state, before instanceof RingTopology ? before.#placements : undefined);
     this.#members = new Map(members.map((member) => [member.id, member]));
     this.#keyspaces = new Map(keyspaces.map((keyspace) => [keyspace.name, keyspace]));
@@ -96,12 +99,15 @@ export class RingTopology implements PlacedTopology {
   }
 
   fallbacks(keyspace: TopologyKeyspace, partition: number): readonly string[] {
-    const placement = this.#targets.get(keyspace.id);
-    if (placement === undefined) return [];
-    const fallbacks = placement.fallbacks(partition);
-    if (this.moveOf({ partition, keyspaceId: keyspace.id }) === undefined) return fallbacks;
-    const others = [...this.targetOwners(keyspace, partition), ...fallbacks];
-    return others.filter((member) => !this.holds(member, keyspace, partition));
+    return [...this.walkFallbacks(keyspace, partition)];
+  }
+
+  *walkFallbacks(keyspace: TopologyKeyspace, partition: number): Iterable<string> {
+    const fallbacks = this.#targets.get(keyspace.id)?.fallbacks(partition) ?? [];
+    if (this.moveOf({ partition, keyspaceId: keyspace.id }) === undefined) return yield* fallbacks;
+    for (const others of [this.targetOwners(keyspace, partition), fallbacks]) {
+      for (const member of others) if (!this.holds(member, keyspace, partition)) yield member;
+    }
   }
 
   shareOf(id: string, keyspace: TopologyKeyspace): { readonly share: number; readonly copies: number } {

@@ -196,17 +196,24 @@ export class PartitionPlans {
     // Members of version 0.1.0 do not relay writes. A cluster whose topology has the field `elastic` has no such
     // members.
     const remoteGroups = topology.state.elastic && groupByRemoteCentre(this.home, topology, replicas);
-    const others = topology.fallbacks(keyspace, partition).filter(isInCentre);
-    const inState = (...states: string[]): string[] =>
-      others.filter((member) => states.includes(membership.stateOf(member)));
     const maxFallbacks = Math.min(fallbacksPerReplica * replicas.length, maxAnswers - 2 * replicas.length);
     // Only owners assign dots. An owner that missed a sibling write gets it by anti-entropy, not by a hint.
     const hasHints = kindOf(keyspace) !== 'siblings';
-    // Members that are believed alive come before those that are suspect or not yet heard from.
-    const fallbacks = hasHints
-      ? [...inState('alive'), ...inState('unheard', 'suspect')].slice(0, maxFallbacks)
-      : undefined;
+    const others = topology.walkFallbacks(keyspace, partition);
+    const fallbacks = hasHints ? this.#firstFallbacks(others, maxFallbacks, isInCentre) : undefined;
     return { replicas, epoch, receiver, down, remoteGroups, fallbacks, coordinator: hasHints ? self : undefined };
+  }
+
+  /** Members that are believed alive come before those that are suspect or not yet heard from. */
+  #firstFallbacks(members: Iterable<string>, count: number, isAllowed: (member: string) => boolean): string[] {
+    const [alive, doubtful]: [string[], string[]] = [[], []];
+    for (const member of members) {
+      if (alive.length >= count) break;
+      const state = isAllowed(member) ? this.#parts.membership.stateOf(member) : undefined;
+      if (state === 'alive') alive.push(member);
+      else if (state === 'unheard' || state === 'suspect') doubtful.push(member);
+    }
+    return [...alive, ...doubtful].slice(0, count);
   }
 }
 

@@ -7,7 +7,7 @@ import { type GroupScan, maxGroupPartitions } from '@kv/wire';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { recordsIn } from '../../replica/ranges/range-records.ts';
 import { nearestFirst } from '../request/request-plan.ts';
-import type { Errand, Standing, Task } from './member-round.ts';
+import type { Errand, EarlierAnswers, Task } from './member-round.ts';
 import { earliest, endOf } from './merge-answers.ts';
 import { type ListedGroup, type ListedKey, type Listing, mergeListings, type MergeRules } from './merge-listings.ts';
 import type { Page } from './page.ts';
@@ -43,7 +43,7 @@ export class KeyListings implements Task {
   readonly #page: Page;
   readonly #reader: StretchReader;
   readonly #rules: MergeRules;
-  readonly #standing: Standing;
+  readonly #earlier: EarlierAnswers;
   readonly #groups: readonly ListedGroup[];
   /** By partition. */
   readonly #groupOf: ListedGroup[];
@@ -55,13 +55,19 @@ export class KeyListings implements Task {
   /** A group that has too few owners left. */
   #short: ListedGroup | undefined;
 
-  constructor(parts: StretchReaderParts, page: Page, reader: StretchReader, rules: MergeRules, standing: Standing) {
+  constructor(
+    parts: StretchReaderParts,
+    page: Page,
+    reader: StretchReader,
+    rules: MergeRules,
+    earlier: EarlierAnswers,
+  ) {
     this.topology = parts.topology();
     this.#parts = parts;
     this.#page = page;
     this.#reader = reader;
     this.#rules = rules;
-    this.#standing = standing;
+    this.#earlier = earlier;
     this.#position = { after: page.after };
     this.#groups = reader.allGroups().map((partitions) => {
       const plan = reader.planOf(partitions[0] as number);
@@ -105,7 +111,7 @@ export class KeyListings implements Task {
     const ledger = new RequestLedger(plan, this.#page.request.startedAt);
     for (const owner of plan.replicas) {
       const listing = listings.find(({ member }) => member === owner);
-      const answer = listing?.entries === undefined ? this.#standing.failed.get(owner) : ({ answer: 'held' } as const);
+      const answer = listing?.entries === undefined ? this.#earlier.failed.get(owner) : ({ answer: 'held' } as const);
       if (answer !== undefined) ledger.answered(primary(owner), answer, now);
       else if (listing !== undefined) ledger.asked(primary(owner));
     }
@@ -135,11 +141,11 @@ export class KeyListings implements Task {
 
   #ownersToAsk(group: ListedGroup): readonly string[] {
     const { plan, listings } = group;
-    const standing = this.#standing;
-    const missing = plan.needed - listings.filter((each) => isAnswered(each) || standing.isPrompt(each.member)).length;
+    const earlier = this.#earlier;
+    const missing = plan.needed - listings.filter((each) => isAnswered(each) || earlier.isPrompt(each.member)).length;
     if (missing <= 0) return [];
-    const unasked = standing.usable(plan.replicas).filter((owner) => !listings.some(({ member }) => member === owner));
-    const mayCount = listings.filter((each) => isAnswered(each) || !standing.failed.has(each.member));
+    const unasked = earlier.usable(plan.replicas).filter((owner) => !listings.some(({ member }) => member === owner));
+    const mayCount = listings.filter((each) => isAnswered(each) || !earlier.failed.has(each.member));
     if (Math.min(mayCount.length + unasked.length, reachableServers(plan)) < plan.needed) this.#short ??= group;
     return unasked.slice(0, missing);
   }

@@ -29,7 +29,7 @@ export interface Task {
 export type RoundEnd = 'done' | 'expired' | 'stale';
 
 /** Records how each member has answered in the earlier rounds of one page. */
-export class Standing {
+export class EarlierAnswers {
   /** They are not asked again. */
   readonly failed: Map<string, { readonly answer: PeerFailure; readonly reason: string }> = new Map();
   /** They are asked only if nobody else is left. */
@@ -57,11 +57,11 @@ export class MemberRound extends ReadDriver<Effect, RoundEnd, PartitionScanDepen
     dependencies: PartitionScanDependencies,
     requestContext: RequestContext<ReplicaPlan>,
     task: Task,
-    standing: Standing,
+    earlier: EarlierAnswers,
     done: (end: RoundEnd) => void,
   ) {
     super(dependencies, requestContext, done);
-    this.machine = new RoundState(task, standing);
+    this.machine = new RoundState(task, earlier);
   }
 
   protected begin(): readonly Effect[] {
@@ -91,13 +91,13 @@ export class MemberRound extends ReadDriver<Effect, RoundEnd, PartitionScanDepen
 class RoundState {
   answered = false;
   readonly #task: Task;
-  readonly #standing: Standing;
+  readonly #earlier: EarlierAnswers;
   /** The errands that have no answer yet, by their message. */
   readonly #open = new Map<ReplicaCall['message'], Errand>();
 
-  constructor(task: Task, standing: Standing) {
+  constructor(task: Task, earlier: EarlierAnswers) {
     this.#task = task;
-    this.#standing = standing;
+    this.#earlier = earlier;
   }
 
   askMore(): readonly Effect[] {
@@ -114,12 +114,12 @@ class RoundState {
 
   fail({ to, message }: ReplicaCall, answer: PeerFailure, reason: string): readonly Effect[] {
     this.#open.delete(message);
-    this.#standing.failed.set(to, { answer, reason });
+    this.#earlier.failed.set(to, { answer, reason });
     return this.askMore();
   }
 
   hedge(): readonly Effect[] {
-    for (const { to } of this.#open.values()) this.#standing.late.add(to);
+    for (const { to } of this.#open.values()) this.#earlier.late.add(to);
     return this.askMore();
   }
 

@@ -7,7 +7,7 @@ import { features, maxGroupPartitions } from '@kv/wire';
 import { valueBytesIn } from '../../base/record.ts';
 import { recordsIn } from '../../replica/ranges/range-records.ts';
 import { type Decided, KeyListings } from './key-listings.ts';
-import { MemberRound, type RoundEnd, Standing, type Task } from './member-round.ts';
+import { MemberRound, type RoundEnd, EarlierAnswers, type Task } from './member-round.ts';
 import { keyOrders } from './merge-answers.ts';
 import { type ListedKey, mergeRules, type MergeRules } from './merge-listings.ts';
 import { isRefusedForRange, OrderedWalk } from './ordered-walk.ts';
@@ -30,7 +30,7 @@ export class MemberWalk implements Walk {
   readonly #page: Page;
   readonly #reader: StretchReader;
   readonly #rules: MergeRules;
-  #standing = new Standing();
+  #earlier = new EarlierAnswers();
   #listings: KeyListings | undefined;
   /** The keys that the page has yet to take. */
   #decided: Decided | undefined;
@@ -77,8 +77,8 @@ export class MemberWalk implements Walk {
 
   async #list(): Promise<ScanFailure | undefined> {
     if (this.#listings?.topology !== this.#parts.topology()) {
-      this.#standing = new Standing();
-      this.#listings = new KeyListings(this.#parts, this.#page, this.#reader, this.#rules, this.#standing);
+      this.#earlier = new EarlierAnswers();
+      this.#listings = new KeyListings(this.#parts, this.#page, this.#reader, this.#rules, this.#earlier);
     }
     const listings = this.#listings;
     if ((await this.#round(listings)) === 'stale') return undefined;
@@ -127,7 +127,7 @@ export class MemberWalk implements Walk {
     if (keys.length === 0) return;
     const { bytesLeft, request } = this.#page;
     const wanted = keys.map((listed) => ({ listed, bytes: this.#expectedBytes(listed) + bytesLeft / keys.length }));
-    const fetch = new ValueFetch(wanted, this.#parts.self, recordsIn(request.keyspace), this.#standing);
+    const fetch = new ValueFetch(wanted, this.#parts.self, recordsIn(request.keyspace), this.#earlier);
     if ((await this.#round(fetch)) === 'expired') fetch.giveUp();
     const sizes = keys.flatMap(({ entry }) => entry.value?.length ?? []);
     if (sizes.length > 0) this.#usualBytes = sizes.reduce((sum, size) => sum + size) / sizes.length;
@@ -136,6 +136,6 @@ export class MemberWalk implements Walk {
   #round(task: Task): Promise<RoundEnd> {
     const plan = () => ({ replicas: [], needed: 0, epoch: this.#parts.topology().epoch });
     const requestContext = this.#reader.contextOf(plan(), plan);
-    return new Promise((done) => new MemberRound(this.#parts, requestContext, task, this.#standing, done).start());
+    return new Promise((done) => new MemberRound(this.#parts, requestContext, task, this.#earlier, done).start());
   }
 }

@@ -6,7 +6,7 @@ import type { HeldKey } from '@kv/wire';
 import type { ScanValues } from '@kv/wire/internal';
 import type { RangeRecords } from '../../replica/ranges/range-records.ts';
 import { maxScannedValueBytes } from '../../replica/scan/replica-scanner.ts';
-import type { Errand, Standing, Task } from './member-round.ts';
+import type { Errand, EarlierAnswers, Task } from './member-round.ts';
 import type { ListedKey } from './merge-listings.ts';
 import { shareOfMemory } from './stretch-reader.ts';
 
@@ -19,16 +19,16 @@ export interface WantedValue {
 export class ValueFetch implements Task {
   readonly #self: string;
   readonly #records: RangeRecords;
-  readonly #standing: Standing;
+  readonly #earlier: EarlierAnswers;
   /** The keys that wait for an answer, in the order of the scan, with the members that were asked for each. */
   readonly #open: Map<WantedValue, string[]>;
 
   /** A reply may end early, but the first of the keys is always fetched. */
-  constructor(wanted: readonly WantedValue[], self: string, records: RangeRecords, standing: Standing) {
+  constructor(wanted: readonly WantedValue[], self: string, records: RangeRecords, earlier: EarlierAnswers) {
     this.#open = new Map(wanted.map((each) => [each, []]));
     this.#self = self;
     this.#records = records;
-    this.#standing = standing;
+    this.#earlier = earlier;
   }
 
   get isDone(): boolean {
@@ -36,16 +36,16 @@ export class ValueFetch implements Task {
   }
 
   errands(): readonly Errand[] {
-    const standing = this.#standing;
+    const earlier = this.#earlier;
     const requests = new Map<string, WantedValue[]>();
     for (const [wanted, asked] of this.#open) {
-      if (asked.some((member) => standing.isPrompt(member))) continue;
+      if (asked.some((member) => earlier.isPrompt(member))) continue;
       const member = this.#choose(wanted.listed, asked, requests);
       if (member !== undefined) {
         asked.push(member);
         if (!requests.has(member)) requests.set(member, []);
         requests.get(member)?.push(wanted);
-      } else if (asked.every((each) => standing.failed.has(each))) this.#settle(wanted, undefined);
+      } else if (asked.every((each) => earlier.failed.has(each))) this.#settle(wanted, undefined);
     }
     return [...requests].map(([member, wanted]) => this.#errand(member, wanted, requests.size));
   }
@@ -57,9 +57,9 @@ export class ValueFetch implements Task {
 
   /** An owner that did not list the key nearly always has the same record. */
   #choose({ holders, owners }: ListedKey, asked: string[], chosen: ReadonlyMap<string, unknown>): string | undefined {
-    const left = this.#standing.usable([...holders, ...owners]).filter((member) => !asked.includes(member));
+    const left = this.#earlier.usable([...holders, ...owners]).filter((member) => !asked.includes(member));
     const isFree = (member: string): boolean => member === this.#self || chosen.has(member);
-    return left.find((each) => isFree(each) && holders.includes(each) && this.#standing.isPrompt(each)) ?? left[0];
+    return left.find((each) => isFree(each) && holders.includes(each) && this.#earlier.isPrompt(each)) ?? left[0];
   }
 
   #errand(to: string, wanted: readonly WantedValue[], requests: number): Errand {

@@ -12,7 +12,6 @@ import {
   incomingRangeRecords,
 } from '@kv/wire';
 import { decodeRangeKey, encodeRangeKey } from '@kv/wire/internal';
-import { partitioningOf } from '../../base/partitioning.ts';
 import { deleteRanges, numberOfRange, type Range, rangeNumbered } from '../../base/range.ts';
 import { rangesIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
@@ -63,7 +62,7 @@ export class IncomingRanges {
 
   /** Returns the operations to include in the write that stores the epoch `after`. */
   between(before: PlacedTopology, after: PlacedTopology): BatchOperation[] {
-    if (partitioningOf(before.state) !== partitioningOf(after.state)) return this.#acrossSplit(before, after);
+    if (before.partitioning !== after.partitioning) return this.#acrossSplit(before, after);
     const moving = [before, after].flatMap(({ state }) => state.elastic?.moving ?? []);
     const ranges = new Map(moving.map((move) => [numberOfRange(move), move]));
     return [...ranges].flatMap(([number, { partition, keyspaceId }]) => {
@@ -88,6 +87,8 @@ export class IncomingRanges {
    */
   #acrossSplit(before: PlacedTopology, after: PlacedTopology): BatchOperation[] {
     const factor = after.state.partitions / before.state.partitions;
+    // A range tombstone slows all reads of the memtable down.
+    const erased = this.#records.size + this.#noting.size === 0 ? [] : deleteRanges([incomingRangeRecords]);
     this.#records.clear();
     const changed = rangesIn(after, (keyspace, partition) => {
       if (after.moveOf({ partition, keyspaceId: keyspace.id })?.step?.to === this.#self) return true;
@@ -100,7 +101,7 @@ export class IncomingRanges {
       const { step } = after.moveOf(range) ?? {};
       return step?.to === this.#self ? this.begin(range, step.since) : this.#erase(range);
     });
-    return [...deleteRanges([incomingRangeRecords]), ...operations];
+    return [...erased, ...operations];
   }
 
   /** Returns the writes that erase this member's copy: at once if no other range of its bucket stays, or else later. */
@@ -111,7 +112,7 @@ export class IncomingRanges {
     if (topology?.state.splits === undefined || keyspace === undefined) {
       return deleteRanges(copyRanges(partition, keyspaceId));
     }
-    const partitioning = partitioningOf(topology.state);
+    const { partitioning } = topology;
     const bucket = partitioning.inBucket(range);
     const stays = (other: Range): boolean =>
       other.partition !== partition && topology.holds(this.#self, keyspace, other.partition);

@@ -54,6 +54,11 @@ const aloneMs = 60_000;
 
 /** While this member serves requests, it builds hash trees for at most this long in each tick. */
 const busyBuildMs = 20;
+/**
+ * After a split, a member that serves requests begins to build at a random time in this span. Right after it, members and clients plan
+ * their requests anew. And if all owners began at once, no quorum could avoid them.
+ */
+const afterSplitMs = { from: 3000, to: 15_000 } as const;
 
 /** Surveys wait at most this long for the hash trees after a start. Each range without a tree would become a single. */
 const firstBuildMs = 5000;
@@ -73,6 +78,8 @@ export class Repairer {
   #startedAt: number | undefined;
   #caughtUp = false;
   #isBuilding = false;
+  /** A busy member builds no tree before this monotonic time. */
+  #busyBuildFrom = 0;
   /**
    * All writes before this time are known to be at all other owners, in milliseconds since 1970. Undefined before any
    * comparison.
@@ -96,7 +103,7 @@ export class Repairer {
 
   /** Updates the plan. @param changed the numbers of the ranges whose owners may have changed */
   follow(topology: PlacedTopology, changed: ReadonlySet<number>): void {
-    const { clock, corrected, sharedRanges } = this.#parts;
+    const { clock, corrected, random, sharedRanges } = this.#parts;
     const now = clock.monotonicMs();
     const wallMs = corrected.wallMs();
     // The debt survives a restart. A peer that arrives while this member runs starts without debt.
@@ -104,7 +111,10 @@ export class Repairer {
     const isRenumbered = topology.state.partitions !== this.#followed.state.partitions;
     const mustRequestAgain = isRenumbered && this.#plan.requested(() => true).size > 0;
     this.#followed = topology;
-    if (isRenumbered) this.#plan.forgetRanges(now);
+    if (isRenumbered) {
+      this.#plan.forgetRanges(now);
+      this.#busyBuildFrom = now + afterSplitMs.from + random.next() * (afterSplitMs.to - afterSplitMs.from);
+    }
     this.#plan.setPeers(sharedRanges.peersIn(topology), now, now - debtMs);
     this.#plan.retain((number, peer) => !changed.has(number) || this.#isShared(rangeNumbered(number), peer));
     if (mustRequestAgain) this.request();
@@ -126,7 +136,7 @@ export class Repairer {
       this.#rereadAt = now + rereadMs;
       trees.retryUnreadable();
     }
-    if (!this.#isBuilding) void this.#buildTrees(now + busyBuildMs);
+    if (!this.#isBuilding) void this.#buildTrees(now < this.#busyBuildFrom ? 0 : now + busyBuildMs);
     if (!trees.hasUnbuilt || now >= (this.#startedAt ?? 0) + firstBuildMs) this.#beginSurveys();
     this.#beginExchange();
     this.#noteConfirmed();
@@ -135,7 +145,8 @@ export class Repairer {
   /** An idle member builds until all trees are complete, a busy one until the monotonic time `busyUntil`. */
   async #buildTrees(busyUntil: number): Promise<void> {
     const { clock, throttle, ready, trees } = this.#parts;
-    const hasTime = (): boolean => clock.monotonicMs() < busyUntil || throttle.busyForMs() === 0;
+    // The throttle is asked first, and so in every tick: it measures the load from one call to the next.
+    const hasTime = (): boolean => throttle.busyForMs() === 0 || clock.monotonicMs() < busyUntil;
     this.#isBuilding = true;
     while (ready() && hasTime() && (await trees.buildNext()));
     this.#isBuilding = false;
