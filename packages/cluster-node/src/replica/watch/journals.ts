@@ -24,12 +24,13 @@ import type { Handlers, Reply } from '../../cluster/calls/handler.ts';
 import { memberWaitMs } from '../../cluster/calls/long-polls.ts';
 import type { Service } from '../../cluster/service.ts';
 import { journalOf } from '../../cluster/topology/journal-settings.ts';
+import { isLeaving } from '../../cluster/topology/places.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { IncomingRanges } from '../ranges/incoming-ranges.ts';
 import { JournalTimes, type JournalTimesParts, lostTimes, startOf } from './journal-times.ts';
 import { gap, Journal, type JournalParts } from './journal.ts';
 
-export interface JournalsParts extends JournalParts, JournalTimesParts, Uses<'ready' | 'timers'> {
+export interface JournalsParts extends JournalParts, JournalTimesParts, Uses<'ready' | 'self' | 'timers'> {
   readonly clocks: JournalTimesParts['clocks'];
   readonly incomingRanges: Pick<IncomingRanges, 'isTaking'>;
   readonly topology: () => PlacedTopology;
@@ -113,14 +114,18 @@ export class Journals implements Service {
   }
 
   tick(): void {
-    const { clock, clocks, topology } = this.#parts;
+    const { clock, clocks, self, topology } = this.#parts;
     this.#times.tick();
     if (this.#advancing.size > 0) clocks.certain.persistIfDue();
     for (const [keyspaceId, until] of this.#advancing) {
       this.#journals.get(keyspaceId)?.advance();
       if (until < clock.monotonicMs()) this.#advancing.delete(keyspaceId);
     }
-    for (const { keyspaceId, keptMs } of topology().state.journals ?? []) this.#journals.get(keyspaceId)?.tick(keptMs);
+    const { state } = topology();
+    for (const { keyspaceId, keptMs } of state.journals ?? []) {
+      // A trim would overtake the copying to a keeper, which begins with the oldest entry.
+      this.#journals.get(keyspaceId)?.tick(isLeaving(self, state) ? Number.POSITIVE_INFINITY : keptMs);
+    }
   }
 
   ownRecords(): BatchOperation[] {

@@ -4,7 +4,13 @@
  *
  * The header is written last and erased first, so a copy with a header is complete. A reader of any other copy finds a gap.
  */
-import { type BatchOperation, CorruptionError, type KeyRange as EngineRange, StorageError } from '@kv/lsm-storage/core';
+import {
+  type BatchOperation,
+  CorruptionError,
+  isShortage,
+  type KeyRange as EngineRange,
+  StorageError,
+} from '@kv/lsm-storage/core';
 import {
   decodeJournalKey,
   journalEntry,
@@ -39,6 +45,7 @@ import { type JournalOriginal, noJournal, overlaps } from './journals.ts';
 
 export interface KeptJournalsParts extends Uses<'clock' | 'engine' | 'failures' | 'ready' | 'self'> {
   readonly clocks: { certainMs(): number };
+  readonly room: { readonly shortage: string | undefined };
   readonly topology: () => PlacedTopology;
 }
 
@@ -113,13 +120,18 @@ export class KeptJournals implements Service {
   }
 
   async #keep(keyspaceId: number, page: KeepJournal, from: string | undefined): Promise<Message> {
-    const { clock, topology } = this.#parts;
+    const { clock, room, topology } = this.#parts;
     const { state } = topology();
     const { member, after, entries, header } = page;
     const [copy, name] = [{ keyspaceId, member }, nameOf({ keyspaceId, member })];
     const isHolder = from !== undefined && (member === from || keptBy(state, from).includes(member));
     if (!isHolder || !isLeaving(from, state) || journalOf(state, keyspaceId)?.since !== page.since) return noJournal;
     if (after !== 0 && this.#receiving.get(name) !== after) return notTheNextPage;
+    const { shortage } = room;
+    if (shortage !== undefined) {
+      await this.#write(this.#erase(copy));
+      return refusal('DISK_FULL', shortage);
+    }
     const writes = after === 0 ? this.#erase(copy) : [];
     for (const entry of entries) {
       writes.push({ type: 'put', key: keyAt(copy, entry.position), value: journalEntry.encode(entry) });
@@ -130,7 +142,13 @@ export class KeptJournals implements Service {
       writes.push({ type: 'put', key: keyAt(copy, 0), value: keptJournalHeader.encode(header) });
     }
     this.#sweepAt = Math.min(this.#sweepAt, clock.monotonicMs() + sweepEveryMs);
-    await this.#write(writes);
+    try {
+      await this.#write(writes);
+    } catch (error) {
+      // A full disk accepts a batch that only erases.
+      await this.#write(this.#erase(copy));
+      throw error;
+    }
     return { type: 'journal-kept' };
   }
 
@@ -209,7 +227,8 @@ export class KeptJournals implements Service {
   #answer(answer: Promise<Message>, reply: Reply): void {
     answer.then(reply, (error: unknown) => {
       if (!(error instanceof StorageError)) throw error;
-      if (this.#parts.ready()) reply(refusal('NOT_READY', `this member cannot keep a journal: ${error.code}`));
+      const code = isShortage(error) ? 'DISK_FULL' : 'NOT_READY';
+      if (this.#parts.ready()) reply(refusal(code, `this member cannot keep a journal: ${error.code}`));
     });
   }
 }

@@ -1,7 +1,7 @@
 /**
  * Computes the next topology when a member joins, leaves, is removed or changes its weight. A joining server is a
  * member at once. It gets its share of the ring when the leader sees it alive, or inherits the share of the member that
- * it replaces. A leaving server stays a member until it owns no range and stores no hints.
+ * it replaces. A leaving server stays a member until it has handed over its ranges, hints and journals.
  */
 import type { TopologyMember, TopologyState } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';

@@ -298,10 +298,14 @@ export class MoveLeader {
   #departures(state: TopologyState, silentMs: (member: string) => number): Departures {
     const { corrected, handshake, incarnations, stateOf } = this.#parts;
     const keeperOf = (member: string): string | undefined => this.#drained.get(member)?.keeper;
-    // In another epoch the member may have more journals to hand over, or their keeper may be leaving too.
-    const hasReported = (member: string): boolean =>
-      this.#drained.has(member) && (this.#drained.get(member)?.epoch ?? state.epoch) === state.epoch;
     const keepsJournals = state.journals !== undefined && handshake.allHaveRelease4(state, false);
+    // A keeper can be noted only after every member has said which release it runs.
+    const awaitsHello = state.journals !== undefined && !keepsJournals && handshake.allHaveRelease4(state, true);
+    const hasReported = (member: string): boolean => {
+      const journals = this.#drained.get(member);
+      // In another epoch the member may have more journals to hand over, or their keeper may be leaving too.
+      return journals === undefined ? this.#drained.has(member) : journals.epoch === state.epoch && !awaitsHello;
+    };
     return {
       // A member that never started keeps no hints, and cannot say so. A member that is down may have met only other members, and may still
       // keep hints.

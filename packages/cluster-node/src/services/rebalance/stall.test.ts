@@ -27,6 +27,7 @@ it.each<[RegExp, TopologyState, number[], string[]]>([
   [/^m4 may still keep hints .* start or remove it$/, emptied, [4], []],
   [/^m4 is a voter/, { ...emptied, voters: [1, 2, 4].map(idOf) }, [3], []],
   [/^m4 is still handing over the hints/, emptied, [], []],
+  [/or its journals: .* journal-handover-failed$/, { ...emptied, journals: [] }, [], []],
 ])('explains a stall as %s', (sentence, state, down, waitingFor) => {
   const isUp = (member: string): boolean => !down.map(idOf).includes(member);
   expect(explainStall(new RingTopology(state), { isUp, waitingFor, failureOf: () => undefined })).toMatch(sentence);

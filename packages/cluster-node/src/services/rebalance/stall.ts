@@ -39,7 +39,14 @@ export function explainStall(topology: PlacedTopology, facts: StallFacts): strin
   }
   if (!isUp(id)) return `${name} may still keep hints for other members, and does not answer: start or remove it`;
   if (state.voters.includes(id)) return `${name} is a voter, and too few other members answer to take its vote`;
-  return `${name} is still handing over the hints that it keeps for other members`;
+  const hints = `${name} is still handing over the hints that it keeps for other members`;
+  if (state.journals === undefined) return hints;
+  const silent = members.filter((member) => !isUp(member.id)).map((member) => member.name);
+  const cause =
+    silent.length > 0
+      ? `there is no answer from ${silent.join(', ')}`
+      : 'if this fails, it logs journal-handover-failed';
+  return `${hints}, or its journals: ${cause}`;
 }
 
 function explainSteps(topology: PlacedTopology, { isUp, failureOf }: StallFacts): string {

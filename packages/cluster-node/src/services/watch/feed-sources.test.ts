@@ -389,6 +389,32 @@ describe('the journal of a member that has left', () => {
     expect(cluster.members[3]!.warned).toContain('journal-handover-failed');
   });
 
+  it.each([
+    [2, ['synced']],
+    [3, ['synced', 'reset', 'synced']],
+  ])('takes no room at %i of 3 members whose disks are nearly full, and the leave ends', async (full, events) => {
+    const engine = (opened: StorageEngine) => (engines.push(opened), opened);
+    engines = [];
+    const short = new Set<TestMember>();
+    const diskSpace = (member: TestMember) => ({ free: short.has(member) ? 1 : 2 ** 39, total: 2 ** 40 });
+    await start({ members: 4, diskSpace, strategies: { ...defaultStrategies, engine } });
+    const mirror = await mirrorAt(a);
+    await stayAway();
+    await putAll('1');
+    // The disks fill up after the first page.
+    for (const member of [a, b, c].slice(0, full)) {
+      member.intercept = (frame, from) => {
+        const { message } = decodeFrame(frame);
+        if (message.type === 'keep-journal' && message.after > 0) short.add(member);
+        member.node?.receive(from, frame);
+      };
+    }
+    await leave(cluster.members.slice(3));
+    expect([...short].map((member) => keptAt(member))).toEqual(Array(full).fill(0));
+    expect([eventsOf(await mirror.catchUp(b)), mirror.contents]).toEqual([events, allWith('1')]);
+    expect(cluster.members[3]!.warned.includes('journals-given-up')).toBe(full === 3);
+  });
+
   it('is not kept while a member runs release 0.3.0, which could not read the topology', async () => {
     await start({ members: 4 });
     const mirror = await mirrorAt(a);

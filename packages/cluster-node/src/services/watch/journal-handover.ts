@@ -1,10 +1,12 @@
 /**
  * Copies the journals of a member that leaves in order to one that stays, their _keeper_, so that watchers can still read them. It also
  * passes on the journals of former members that this one keeps. It begins when the member holds no range, and so logs no more entries.
+ *
+ * If no keeper has room, or this member cannot read its journals, it leaves without them. Watchers then get a `reset`.
  */
 import { StorageError } from '@kv/lsm-storage/core';
 import { features, type KeyspaceJournal, type TopologyState } from '@kv/wire';
-import type { JournalsHandedOver } from '@kv/wire/internal';
+import type { JournalsHandedOver, KeepJournal } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { Service } from '../../cluster/service.ts';
 import { keptBy } from '../../cluster/topology/journal-keepers.ts';
@@ -14,7 +16,7 @@ import type { Journals } from '../../replica/watch/journals.ts';
 import type { KeptJournals } from '../../replica/watch/kept-journals.ts';
 import { askAgainMs, askMember, type AskMemberParts } from './ask-member.ts';
 
-export interface JournalHandoverParts extends AskMemberParts, Uses<'engine' | 'faults' | 'self'> {
+export interface JournalHandoverParts extends AskMemberParts, Uses<'engine' | 'faults' | 'log' | 'self'> {
   readonly journals: Pick<Journals, 'toCopy'>;
   readonly keptJournals: Pick<KeptJournals, 'toCopy'>;
   readonly topology: () => PlacedTopology;
@@ -34,8 +36,16 @@ interface Attempt {
   failures: number;
 }
 
+interface Failure {
+  readonly reason: string;
+  /** True if a disk is the cause. Waiting helps only with other causes. */
+  readonly isLasting: boolean;
+}
+
 /** After this many failures in a row, the next keeper is tried. */
 const maxFailures = 3;
+/** The journals are given up after this many keepers, or all, have had no room. */
+const maxKeepers = 8;
 /** The keeper may take this long to store a page, beyond the usual time for an answer. */
 const storeMs = 8000;
 
@@ -44,6 +54,9 @@ export class JournalHandover implements Service {
   #attempt: Attempt | undefined;
   /** The number of keepers that have failed. */
   #turn = 0;
+  /** The number of keepers with which the copying has failed for a lasting reason. */
+  #lastingFailures = 0;
+  #hasGivenUp = false;
   /** When the next copying may begin, in monotonic milliseconds. It is infinite while one runs. */
   #copyAt = 0;
   /** True if this member leaves and holds no range. */
@@ -54,7 +67,7 @@ export class JournalHandover implements Service {
     this.onTopology(parts.topology());
   }
 
-  /** Undefined if there is nothing to hand over, or if a member runs a release that cannot read it. */
+  /** Undefined if this member may leave without a keeper. */
   get progress(): JournalsHandedOver | 'unfinished' | undefined {
     const { state } = this.#parts.topology();
     if (!this.#isNeeded(state)) return undefined;
@@ -66,6 +79,7 @@ export class JournalHandover implements Service {
   onTopology({ state }: PlacedTopology): void {
     const { self } = this.#parts;
     this.#isEmpty = isLeaving(self, state) && !holdsRanges(self, state);
+    if (!this.#isEmpty) [this.#lastingFailures, this.#hasGivenUp] = [0, false];
     const { keeper = '' } = this.#attempt ?? {};
     if (!this.#isEmpty || !staying(state).includes(keeper)) this.#attempt = undefined;
   }
@@ -84,28 +98,39 @@ export class JournalHandover implements Service {
 
   #isNeeded(state: TopologyState): boolean {
     const { handshake, self } = this.#parts;
-    return state.journals !== undefined && isLeaving(self, state) && handshake.allHaveRelease4(state, true);
+    const hasJournals = state.journals !== undefined && !this.#hasGivenUp;
+    return hasJournals && isLeaving(self, state) && handshake.allHaveRelease4(state, true);
   }
 
-  /** Prefers the member that keeps the fewest journals. Members that leave together take different ones. */
+  /** Prefers this data centre, and then members that keep few journals. Members that leave together take different keepers. */
   #chooseKeeper(): Attempt | undefined {
     const { handshake, self, stateOf, topology } = this.#parts;
-    const { state } = topology();
-    const candidates = staying(state)
+    const current = topology();
+    const { state } = current;
+    const isNear = (id: string): boolean => current.member(id)?.dataCentre === current.member(self)?.dataCentre;
+    const able = staying(state)
       .filter((id) => stateOf(id) === 'alive' && handshake.knowsFeature(id, features.release4, false))
       .map((id) => ({ id, load: keptBy(state, id).length }))
-      .sort((a, b) => a.load - b.load);
+      .sort((a, b) => a.load - b.load)
+      .map(({ id }) => id);
     const place = state.elastic?.leaving.findIndex((index) => state.members[index]?.id === self) ?? 0;
-    const keeper = candidates[(place + this.#turn) % candidates.length]?.id;
+    const near = able.filter(isNear);
+    const first = place % Math.max(1, near.length);
+    const order = [...near.slice(first), ...near.slice(0, first), ...able.filter((id) => !isNear(id))];
+    const keeper = order[this.#turn % order.length];
     return keeper === undefined ? undefined : { keeper, copied: new Set(), failures: 0 };
   }
 
-  #failed(attempt: Attempt, reason: string): void {
+  #failed(attempt: Attempt, { reason, isLasting }: Failure): void {
+    const { faults, log, ready, topology } = this.#parts;
     attempt.failures += 1;
-    if (attempt !== this.#attempt || attempt.failures < maxFailures || !this.#parts.ready()) return;
-    this.#parts.faults.report('journal-handover-failed', { reason }, { to: attempt.keeper });
+    if (attempt !== this.#attempt || attempt.failures < maxFailures || !ready()) return;
+    faults.report('journal-handover-failed', { reason }, { to: attempt.keeper });
     this.#attempt = undefined;
     this.#turn += 1;
+    if (isLasting) this.#lastingFailures += 1;
+    this.#hasGivenUp = this.#lastingFailures >= Math.min(maxKeepers, staying(topology().state).length);
+    if (this.#hasGivenUp) log.warn('journals-given-up', { reason });
   }
 
   #next({ copied }: Attempt): DueJournal | undefined {
@@ -117,8 +142,7 @@ export class JournalHandover implements Service {
     return all.find((journal) => !copied.has(nameOf(journal)));
   }
 
-  /** Resolves to the reason if it fails. */
-  async #copyAll(attempt: Attempt): Promise<string | undefined> {
+  async #copyAll(attempt: Attempt): Promise<Failure | undefined> {
     try {
       for (let due = this.#next(attempt); due !== undefined; due = this.#next(attempt)) {
         const failure = await this.#copy(attempt, due);
@@ -129,37 +153,40 @@ export class JournalHandover implements Service {
       return undefined;
     } catch (error) {
       if (!(error instanceof StorageError)) throw error;
-      return error.code;
+      return { reason: error.code, isLasting: true };
     }
   }
 
-  /** Resolves to the reason if it fails. A kept journal that is damaged is left out, so that its readers find a gap. */
-  async #copy(attempt: Attempt, { keyspaceId, since, member }: DueJournal): Promise<string | undefined> {
+  async #copy(attempt: Attempt, due: DueJournal): Promise<Failure | undefined> {
     const { engine, journals, keptJournals, self } = this.#parts;
+    const { keyspaceId, member } = due;
     // An empty batch finishes after all earlier writes, whose entries can then be read.
     await engine.batch([]);
     const original = member === self ? journals.toCopy(keyspaceId) : await keptJournals.toCopy(keyspaceId, member);
-    if (original === undefined) return undefined;
+    // A journal that is lost gets no header, so that its readers find a gap. The page erases any older copy at the keeper.
+    if (original === undefined) return this.#send(attempt, due, { after: 0, entries: [] });
     const { header } = original;
     for (let after = 0; attempt === this.#attempt; ) {
       const { entries, through } = await original.read(Math.max(after, header.trimmed));
-      if (through === undefined) return member === self ? 'the journal was trimmed meanwhile' : undefined;
+      if (through === undefined && member !== self) return this.#send(attempt, due, { after: 0, entries: [] });
+      if (through === undefined) return { reason: 'the journal was trimmed meanwhile', isLasting: false };
       const last = entries.at(-1);
-      const page = {
-        type: 'keep-journal',
-        member,
-        since,
-        after,
-        entries,
-        ...(last === undefined && { header }),
-      } as const;
-      let code = 'the keeper is down';
-      const reply = await askMember(this.#parts, attempt.keeper, keyspaceId, page, storeMs, (its) => (code = its));
-      if (reply === undefined) return code;
-      if (last === undefined) return undefined;
+      const failure = await this.#send(attempt, due, { after, entries, ...(last === undefined && { header }) });
+      if (failure !== undefined || last === undefined) return failure;
       after = last.position;
     }
-    return 'the keeper has changed';
+    return { reason: 'the keeper has changed', isLasting: false };
+  }
+
+  async #send(
+    { keeper }: Attempt,
+    { keyspaceId, member, since }: DueJournal,
+    page: Pick<KeepJournal, 'after' | 'entries' | 'header'>,
+  ): Promise<Failure | undefined> {
+    const message = { type: 'keep-journal', member, since, ...page } as const;
+    let reason = 'the keeper is down';
+    const reply = await askMember(this.#parts, keeper, keyspaceId, message, storeMs, (code) => (reason = code));
+    return reply === undefined ? { reason, isLasting: reason === 'DISK_FULL' } : undefined;
   }
 }
 
