@@ -6,7 +6,7 @@
  * Work that began before a split may still hold a partition of the old numbering. So wherever a key is known, its
  * token decides, and the partition beside it is ignored.
  *
- * Requests take the same path before and after the first split. A branch that only a split takes would make V8 discard the optimised code of
+ * Requests run the same operations before and after the first split. One that only a split runs would make V8 discard the optimised code of
  * all requests at that moment.
  */
 import { equalPartitionOf, tokenOf } from '@kv/hash-ring';
@@ -25,7 +25,7 @@ export const maxSkipped = 16_384;
 export class Partitioning {
   /** How often the partitions have doubled since the founding. */
   readonly splits: number;
-  /** 0 while the topology is not known. The partition beside a key then counts. */
+  /** It has no effect before the first split. */
   readonly #partitions: number;
 
   constructor(partitions: number, splits: number) {
@@ -46,7 +46,8 @@ export class Partitioning {
   }
 
   #partitionOf({ partition, key }: RangeOrKey): number {
-    return key === undefined || this.#partitions === 0 ? partition : equalPartitionOf(tokenOf(key), this.#partitions);
+    const present = key === undefined ? partition : equalPartitionOf(tokenOf(key), this.#partitions);
+    return this.splits === 0 ? partition : present;
   }
 
   /**
@@ -92,11 +93,12 @@ export class RangeFilter {
   }
 }
 
+const noSplits = { times: 0 };
 const known = new Map<number, Partitioning>();
 
 /** All epochs between two splits get the same object, so `!==` tells that there was a split. */
 export function partitioningOf({ partitions, splits }: Pick<TopologyState, 'partitions' | 'splits'>): Partitioning {
-  const { times = 0 } = splits ?? {};
+  const { times } = splits ?? noSplits;
   const name = partitions * 32 + times;
   let partitioning = known.get(name);
   if (partitioning === undefined) known.set(name, (partitioning = new Partitioning(partitions, times)));

@@ -2,6 +2,7 @@
 import { type AnswerTo, type Message, type Question, replyTypeOf } from '@kv/wire';
 import type { Uses } from '../base/basics.ts';
 import type { StateOf } from '../base/member-state.ts';
+import { partitioningOf } from '../base/partitioning.ts';
 import type { Range, RecordKey, RequestedKey } from '../base/range.ts';
 import { flowOf } from '../base/tenants.ts';
 import { failureIn, type Handler, type InboundRequest, type Reply } from '../cluster/calls/handler.ts';
@@ -78,12 +79,11 @@ export class MemberServer {
 
   /** A message that was made before a split names its key's partition in the old numbering. */
   #renumbered(request: InboundRequest): InboundRequest {
-    const topology = this.#parts.topology();
-    const { message } = request;
+    const { message, keyspaceId } = request;
     if (!('key' in message && 'partition' in message)) return request;
-    const partition = topology.partitionOf(message.key);
-    const isKept = partition === message.partition || topology.state.splits === undefined;
-    return isKept ? request : { ...request, message: { ...message, partition } };
+    const place = { partition: message.partition, keyspaceId, key: message.key };
+    const { partition } = partitioningOf(this.#parts.topology().state).renumbered(place);
+    return partition === message.partition ? request : { ...request, message: { ...message, partition } };
   }
 
   /**

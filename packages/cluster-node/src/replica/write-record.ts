@@ -3,6 +3,7 @@ import { compareKeys } from '@kv/anti-entropy';
 import type { ApplyOptions, Decide, Offered, StorageEngine } from '@kv/lsm-storage/core';
 import type { Refusal } from '@kv/wire';
 import type { Uses } from '../base/basics.ts';
+import { partitioningOf } from '../base/partitioning.ts';
 import type { RecordKey } from '../base/range.ts';
 import type { WriteFailure } from '../base/storage-failures.ts';
 import type { PlacedTopology } from '../cluster/topology/topology.ts';
@@ -65,7 +66,7 @@ export function writeRecord(
   requested: RecordKey,
   { offer, decide, read, written, failed, declined }: RecordWrite,
 ): void {
-  const { partitioning } = topology();
+  const partitioning = partitioningOf(topology().state);
   const recordKey = partitioning.renumbered(requested);
   const tree = trees.of(recordKey);
   let change: VersionChange | undefined;

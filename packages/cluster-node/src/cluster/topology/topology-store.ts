@@ -151,7 +151,7 @@ function withFixedShape(state: TopologyState): Required<TopologyState> {
     required,
     healing,
     renames: state.renames,
-    splits: state.splits,
+    splits: state.splits && { times: state.splits.times },
     keepers: state.keepers,
   };
 }

@@ -10,6 +10,7 @@ import { countPage } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
 import { kindOf } from '../../base/keyspace-kind.ts';
 import { maxTimeoutMs } from '../../base/options.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import { refuseQuorum } from '../request/request-checks.ts';
 import { PartitionPlans } from '../request/request-plan.ts';
@@ -147,7 +148,7 @@ export class Scanner {
 
   /** A split renumbers the partitions of a page. The page then ends where it is, even if it is empty. */
   #hasSplit({ request }: Page): boolean {
-    return this.#parts.topology().partitioning !== request.partitioning;
+    return partitioningOf(this.#parts.topology().state) !== request.partitioning;
   }
 }
 

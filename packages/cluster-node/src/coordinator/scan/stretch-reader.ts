@@ -2,6 +2,7 @@
 import type { ReplicaPlan } from '@kv/quorum';
 import { type GroupScan, maxScanEntries, narrowBounds, type ReplicaScan, type TopologyKeyspace } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { maxScannedValueBytes } from '../../replica/scan/replica-scanner.ts';
 import type { RequestContext } from '../request/request-driver.ts';
@@ -121,7 +122,8 @@ export class StretchReader {
 
   get #keyspace(): TopologyKeyspace {
     const topology = this.#parts.topology();
-    if (topology.partitioning === this.#page.partitioning) return knownKeyspace(topology, this.#page.keyspace.id);
+    if (partitioningOf(topology.state) === this.#page.partitioning)
+      return knownKeyspace(topology, this.#page.keyspace.id);
     throw new RequestError('NOT_READY', 'the partitions have split since the page began');
   }
 

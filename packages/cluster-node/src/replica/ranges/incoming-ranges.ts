@@ -12,6 +12,7 @@ import {
   incomingRangeRecords,
 } from '@kv/wire';
 import { decodeRangeKey, encodeRangeKey } from '@kv/wire/internal';
+import { partitioningOf } from '../../base/partitioning.ts';
 import { deleteRanges, numberOfRange, type Range, rangeNumbered } from '../../base/range.ts';
 import { rangesIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
@@ -62,7 +63,7 @@ export class IncomingRanges {
 
   /** Returns the operations to include in the write that stores the epoch `after`. */
   between(before: PlacedTopology, after: PlacedTopology): BatchOperation[] {
-    if (before.partitioning !== after.partitioning) return this.#acrossSplit(before, after);
+    if (partitioningOf(before.state) !== partitioningOf(after.state)) return this.#acrossSplit(before, after);
     const moving = [before, after].flatMap(({ state }) => state.elastic?.moving ?? []);
     const ranges = new Map(moving.map((move) => [numberOfRange(move), move]));
     return [...ranges].flatMap(([number, { partition, keyspaceId }]) => {
@@ -112,7 +113,7 @@ export class IncomingRanges {
     if (topology?.state.splits === undefined || keyspace === undefined) {
       return deleteRanges(copyRanges(partition, keyspaceId));
     }
-    const { partitioning } = topology;
+    const partitioning = partitioningOf(topology.state);
     const bucket = partitioning.inBucket(range);
     const stays = (other: Range): boolean =>
       other.partition !== partition && topology.holds(this.#self, keyspace, other.partition);

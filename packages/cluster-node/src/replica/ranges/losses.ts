@@ -51,7 +51,7 @@ export class Losses {
   readonly #engine: StorageEngine;
   readonly #ranges = new Map<string, readonly KeyRange[]>();
   /** The numbering of `#ranges`. They are buckets until the first call of `follow`. */
-  #partitioning: Partitioning = partitioningOf({ partitions: 0 });
+  #partitioning: Partitioning = partitioningOf({ partitions: 1 });
 
   /** Loads the stored losses. Construct it before the member serves. */
   constructor(engine: StorageEngine) {
@@ -160,7 +160,7 @@ interface LostData {
 export function lostRecordsIn(lost: readonly EngineRange[], self: string, topology: PlacedTopology): LostData {
   const lostOf = (stored: KeyRange): KeyRange[] => lost.flatMap((each) => intersection(each, stored) ?? []);
   const records = rangesIn(topology, (...copy) => topology.holds(self, ...copy)).flatMap((range) => {
-    const { partition, keyspaceId } = topology.partitioning.inBucket(range);
+    const { partition, keyspaceId } = partitioningOf(topology.state).inBucket(range);
     const keys = [...lostOf(dataRange(partition, keyspaceId)), ...lostOf(acceptorRange(partition, keyspaceId))];
     return keys.map((each) => ({ range, keys: each }));
   });

@@ -17,6 +17,7 @@ import { compareStamps, maxStampCounter, type Stamp, zeroStamp } from '@kv/quoru
 import { decodePurgeRecord, encodePurgeRecord, type PurgeRecord, purgeRecords, type Refusal } from '@kv/wire';
 import { decodeRangeKey, encodeRangeKey, type SplitRange } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import { numberOfRange, type Range } from '../../base/range.ts';
 import type { PlacedTopology, Topology } from '../../cluster/topology/topology.ts';
 
@@ -176,13 +177,13 @@ export class Watermarks {
     await engine.put(keyOf(marks), recordToStore(marks), { makesRoom });
     failures.freeSpace.checkRecovery();
     marks.durable = highest(marks.durable, next);
-    return marks.range.splits === topology().partitioning.splits;
+    return marks.range.splits === partitioningOf(topology().state).splits;
   }
 
   /** Returns the marks of the range, or else those of its nearest ancestor. */
   #find(place: Range): Marks | undefined {
     if (this.#ranges.size === 0) return undefined;
-    const { partitioning } = this.#dependencies.topology();
+    const partitioning = partitioningOf(this.#dependencies.topology().state);
     const { partition, keyspaceId } = partitioning.renumbered(place);
     for (let back = 0; back <= partitioning.splits; back += 1) {
       const ancestor = { partition: partition >>> back, keyspaceId, splits: partitioning.splits - back };
@@ -199,7 +200,7 @@ export class Watermarks {
   #marksOf(place: Range): Marks | undefined {
     const { store, topology } = this.#dependencies;
     if (topology().keyspaceById(place.keyspaceId) === undefined || store?.hasStoredSplits === false) return undefined;
-    const { partitioning } = topology();
+    const partitioning = partitioningOf(topology().state);
     const { partition, keyspaceId } = partitioning.renumbered(place);
     const inherited = this.#find(place);
     if (inherited?.range.splits === partitioning.splits) return inherited;

@@ -4,6 +4,7 @@
  */
 import { HintWindow } from '@kv/quorum';
 import type { Uses } from '../../base/basics.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import { type Range, rangeNamed } from '../../base/range.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
@@ -80,11 +81,11 @@ export class HintReplayer {
       topology().moveOf(range)?.step?.to !== owner && ownersIn(topology(), range).includes(owner);
     for (const name of hints.ledger.rangesOf(owner)) {
       const bucket = { ...rangeNamed(name), intendedOwner: owner };
-      if (!topology().partitioning.partsOf(bucket).some(isServed)) continue;
+      if (!partitioningOf(topology().state).partsOf(bucket).some(isServed)) continue;
       let page: readonly Hint[] = [];
       do {
         page = await hints.reader.page(bucket, page.at(-1)?.key, readAtOnce);
-        yield* page.filter((hint) => isServed(topology().partitioning.renumbered(hint)));
+        yield* page.filter((hint) => isServed(partitioningOf(topology().state).renumbered(hint)));
       } while (page.length === readAtOnce);
     }
   }

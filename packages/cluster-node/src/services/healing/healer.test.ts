@@ -97,6 +97,7 @@ function partsWithDamage(replicas: number, more: object): Parts {
     hints: { lost: () => undefined },
     losses: { add: async () => undefined },
     journals: { within: () => [] },
+    keptJournals: { lose: async () => {} },
     rebalancer: { restartCopies: async () => new Set() },
     incomingRanges: { isTaking: () => false },
     trees: { peek: () => ({}), rebuild: async () => undefined, retryUnreadable: () => undefined },

@@ -9,7 +9,7 @@ import { VirtualTime } from '../../testing/virtual-time.ts';
 import { advance } from './advance.ts';
 import { MoveLeader, type MoveLeaderParts } from './move-leader.ts';
 
-const withoutSplits = { handshake: { membersWithout: () => [] }, options: { splitBelowCopies: 0 } };
+const withoutSplits = { handshake: { allHaveRelease4: () => true }, options: { splitBelowCopies: 0 } };
 const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
 const memberOf = (n: number) => ({ id: idOf(n), name: `m${n}`, address: `m:${n}`, weight: 1 });
 const clusterOf = (members: readonly number[], partitions = 8): TopologyState =>
