@@ -38,14 +38,8 @@ export {
   type SplitRange,
 } from './records/range-key.ts';
 export type { BriefPlaces, SharedPosition, TaggedPlace } from './messages/changes-cursor.ts';
-export {
-  type JournalHeader,
-  type JournalTimesRecord,
-  journalTimesRecord,
-  type EpochMark,
-  type KeptJournalHeader,
-  keptJournalHeader,
-} from './records/journal-records.ts';
+export type { EpochMark, JournalHeader, JournalTimesRecord, KeptJournalHeader } from './messages/journal-header.ts';
+export { journalTimesRecord, keptJournalHeader } from './records/journal-records.ts';
 export { encodeKeptJournalKey, keptJournalsRange, memberOfKeptJournal } from './records/storage-key.ts';
 export { journalEnd, type KeepJournal, type KeptJournalRead } from './messages/kept-journal.ts';
 export type { JournalKeeper } from './messages/member-parts.ts';

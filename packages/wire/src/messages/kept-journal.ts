@@ -7,7 +7,7 @@ import { list, optional, struct } from '../layout/composites.ts';
 import type { MessageLayouts } from '../layout/composites.ts';
 import { maxKeyBytes, uuid } from '../layout/fields.ts';
 import { u32, u48, u64 } from '../layout/scalars.ts';
-import { type KeptJournalHeader, keptJournalFields } from '../records/journal-records.ts';
+import { type KeptJournalHeader, keptJournalFields } from './journal-header.ts';
 import type { JournalEntry, JournalPosition } from './prefix-watch.ts';
 import { keySignal, maxPollItems } from './watch.ts';
 

@@ -101,7 +101,7 @@ export class RingTopology implements PlacedTopology {
 
   *walkFallbacks(keyspace: TopologyKeyspace, partition: number): Iterable<string> {
     const fallbacks = this.#targets.get(keyspace.id)?.fallbacks(partition) ?? [];
-    if (this.moveOf({ partition, keyspaceId: keyspace.id }) === undefined) return yield* fallbacks;
+    // A target owner is a fallback while it has no copy yet.
     for (const others of [this.targetOwners(keyspace, partition), fallbacks]) {
       for (const member of others) if (!this.holds(member, keyspace, partition)) yield member;
     }

@@ -1,0 +1,42 @@
+/** What a member knows about a journal besides its entries. It stores this, and sends it to a keeper. See docs/formats/journal.md. */
+import { list, optional, struct } from '../layout/composites.ts';
+import type { Layout } from '../layout/layout.ts';
+import { u32, u48, u64 } from '../layout/scalars.ts';
+
+/** Stored at the position 0. */
+export interface JournalHeader {
+  /** Random, and never 0. */
+  readonly id: number;
+  /** The entries up to this position are gone. */
+  readonly trimmed: number;
+}
+
+/** Entries that the member logs from this epoch on have positions from this certain time on, in milliseconds since 1970. */
+export interface EpochMark {
+  readonly epoch: number;
+  readonly ms: number;
+}
+
+/** The system record `journal-times`, which holds for all journals of a member. */
+export interface JournalTimesRecord {
+  /** The member may have lost entries from before this certain time. Absent if it has lost some, and does not know the time yet. */
+  readonly wholeFromMs?: number;
+  /** In the order of their epochs. */
+  readonly marks: readonly EpochMark[];
+}
+
+/** Stored at the position 0 of the copy of another member's journal, once that copy is complete. */
+export interface KeptJournalHeader extends JournalHeader {
+  readonly times: JournalTimesRecord;
+}
+
+export const journalTimesFields: Layout<JournalTimesRecord> = struct<JournalTimesRecord>({
+  wholeFromMs: optional(u48),
+  marks: list(struct<EpochMark>({ epoch: u48, ms: u48 }), 1024),
+});
+
+export const keptJournalFields: Layout<KeptJournalHeader> = struct<KeptJournalHeader>({
+  id: u32,
+  trimmed: u64,
+  times: journalTimesFields,
+});
