@@ -21,6 +21,12 @@ function hear(offsets: ClockOffsets, member: string, aheadMs: number, roundTripM
   offsets.heard({ member, sentAt, receivedAt: time.monotonicMs(), wallMs });
 }
 
+it('reports no correction of a clock that ticks between two readings', () => {
+  let wallMs = time.wallMs();
+  const clock = { monotonicMs: () => time.monotonicMs(), wallMs: () => (wallMs += 1) };
+  expect(new ClockOffsets(clock, () => []).correctionMs).toBe(0);
+});
+
 describe('an offset', () => {
   it('is known to within half the round trip and a millisecond', () => {
     const offsets = offsetsAmong('a', 'b');

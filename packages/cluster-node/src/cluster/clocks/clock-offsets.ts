@@ -157,7 +157,9 @@ export class ClockOffsets {
 
   /** How far the corrected clock is ahead of this member's wall clock; negative if it is behind. */
   get correctionMs(): number {
-    return this.correctedMs() - this.#clock.wallMs();
+    // A second reading of the wall clock could be a millisecond later.
+    const wallMs = this.#clock.wallMs();
+    return Math.max(this.#median(wallMs), this.#certain.nowMs()) - wallMs;
   }
 
   /** The latest time that a majority of the members' clocks has surely reached; `-Infinity` while too few members were heard. */
@@ -196,9 +198,9 @@ export class ClockOffsets {
     });
   }
 
-  #median(): number {
+  #median(wallMs = this.#clock.wallMs()): number {
     const now = this.#refreshedNow();
-    return Math.min(Math.max(this.#clock.wallMs(), this.#low + now), this.#high + now);
+    return Math.min(Math.max(wallMs, this.#low + now), this.#high + now);
   }
 
   /**
