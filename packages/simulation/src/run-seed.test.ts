@@ -91,7 +91,7 @@ const knownSeeds: Record<string, readonly [seed: number, check: string]> = {
   'removes-rack': [108, 'rack-stays'],
   'renumbers-no-cursor': [4221, 'whole-scans'],
   'repairs-backwards': [26, 'repaired-unread'],
-  'restarts-without-whole': [774, 'watermark-memory'],
+  'restarts-without-whole': [3434, 'acceptor-memory'],
   'serves-earlier-names': [24, 'present-names'],
   'serves-old-partitions': [26, 'present-partitions'],
   'skips-purged-deletions': [707, 'watch-complete'],
