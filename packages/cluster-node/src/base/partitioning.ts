@@ -6,8 +6,8 @@
  * Work that began before a split may still hold a partition of the old numbering. So wherever a key is known, its
  * token decides, and the partition beside it is ignored.
  *
- * Requests run the same operations before and after the first split. One that only a split runs would make V8 discard the optimised code of
- * all requests at that moment.
+ * Requests run the same operations before and after the first split. If a split caused a new operation, V8 would discard the optimised
+ * code of all requests at that moment.
  */
 import { equalPartitionOf, tokenOf } from '@kv/hash-ring';
 import type { TopologyState } from '@kv/wire';

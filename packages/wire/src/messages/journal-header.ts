@@ -1,4 +1,4 @@
-/** What a member knows about a journal besides its entries. It stores this, and sends it to a keeper. See docs/formats/journal.md. */
+/** The header and the times of a journal. A member stores them, and sends them to a keeper. See docs/formats/journal.md. */
 import { list, optional, struct } from '../layout/composites.ts';
 import type { Layout } from '../layout/layout.ts';
 import { u32, u48, u64 } from '../layout/scalars.ts';

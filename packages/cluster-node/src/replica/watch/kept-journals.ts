@@ -35,7 +35,7 @@ import { deleteRanges } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
 import type { Handlers, Reply } from '../../cluster/calls/handler.ts';
 import type { Service } from '../../cluster/service.ts';
-import { keeperOf, keptBy } from '../../cluster/topology/journal-keepers.ts';
+import { keeperOf } from '../../cluster/topology/journal-keepers.ts';
 import { journalOf } from '../../cluster/topology/journal-settings.ts';
 import { isLeaving } from '../../cluster/topology/places.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
@@ -111,7 +111,7 @@ export class KeptJournals implements Service {
     );
   }
 
-  /** True if this member keeps the journals of that one, or may be receiving them. */
+  /** True if this member is the keeper of `member`, or may be receiving its journals. */
   #isWanted(member: string): boolean {
     const { self, topology } = this.#parts;
     const { state } = topology();
@@ -124,7 +124,7 @@ export class KeptJournals implements Service {
     const { state } = topology();
     const { member, after, entries, header } = page;
     const [copy, name] = [{ keyspaceId, member }, nameOf({ keyspaceId, member })];
-    const isHolder = from !== undefined && (member === from || keptBy(state, from).includes(member));
+    const isHolder = from !== undefined && (member === from || keeperOf(state, member) === from);
     if (!isHolder || !isLeaving(from, state) || journalOf(state, keyspaceId)?.since !== page.since) return noJournal;
     if (after !== 0 && this.#receiving.get(name) !== after) return notTheNextPage;
     const { shortage } = room;

@@ -260,7 +260,7 @@ function* weighed(
   return withRing(state, { owners: ring, members: after });
 }
 
-/** What the leader knows of the members that own nothing. */
+/** The facts from which the leader decides whether a member without ranges may be removed. */
 export interface Departures extends Readonly<Record<'isDrained' | 'isMissing', (member: string) => boolean>> {
   /** Absent if the members cannot keep journals. `nowMs` is in milliseconds since 1970. */
   readonly journals?: { readonly keeperOf: (member: string) => string | undefined; readonly nowMs: number } | undefined;

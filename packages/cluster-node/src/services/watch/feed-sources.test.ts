@@ -7,7 +7,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { memberWaitMs } from '../../cluster/calls/long-polls.ts';
 import { defaultStrategies } from '../../node/strategies.ts';
 import { TestCluster, type TestClusterSettings } from '../../testing/test-cluster.ts';
-import type { TestMember } from '../../testing/test-member.ts';
+import { newMember, type TestMember } from '../../testing/test-member.ts';
 import { TestMirror } from '../../testing/test-mirror.ts';
 
 let cluster: TestCluster;
@@ -413,6 +413,19 @@ describe('the journal of a member that has left', () => {
     expect([...short].map((member) => keptAt(member))).toEqual(Array(full).fill(0));
     expect([eventsOf(await mirror.catchUp(b)), mirror.contents]).toEqual([events, allWith('1')]);
     expect(cluster.members[3]!.warned.includes('journals-given-up')).toBe(full === 3);
+  });
+
+  it('is not given up because a member has not said which release it runs: the leave waits', async () => {
+    await start({ members: 4 });
+    const silent = { id: newMember(9).id, name: 'silent', address: 'memory:9', weight: 1 };
+    await cluster.changeMembers(a, { kind: 'join', member: silent });
+    const leaver = cluster.members[3]!;
+    const sent = new Set<string>();
+    cluster.tap(({ type }) => sent.add(type));
+    await cluster.changeMembers(a, { kind: 'leave', name: nameOf(leaver) });
+    await cluster.elapseUntil(() => sent.has('journal-kept'));
+    await cluster.elapse(10_000);
+    expect(a.node!.topology.member(leaver.id)).toBeDefined();
   });
 
   it('is not kept while a member runs release 0.3.0, which could not read the topology', async () => {

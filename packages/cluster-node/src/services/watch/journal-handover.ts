@@ -38,7 +38,7 @@ interface Attempt {
 
 interface Failure {
   readonly reason: string;
-  /** True if a disk is the cause. Waiting helps only with other causes. */
+  /** True if a disk is the cause. Such failures count towards giving the journals up. */
   readonly isLasting: boolean;
 }
 
