@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { connect, type KvClient } from '@kv/client-sdk';
 import { askNode, LocalCluster, type LocalNode } from '@kv/local-cluster';
+import { parseVersion } from '@kv/quorum';
 import { expect, it } from 'vitest';
 import { kvScript, workspace } from '../bundled-command.ts';
 import { nameWhenCopied } from '../stored-data/write-backup-sample.ts';
@@ -61,8 +62,8 @@ it('a folder of openKv grows to five nodes and splits twice, and its backup rest
   await kv('split');
   await cluster.node(3).start();
   await cluster.waitReady();
-  const moments = [await mark(present, 'first split')];
-  await nameWhenCopied(backups, new Date());
+  const first = await mark(present, 'first split');
+  await nameWhenCopied(backups, first.at);
 
   // A node dies while the halves move apart.
   for (const scan of scans) await scan.readPage();
@@ -80,7 +81,7 @@ it('a folder of openKv grows to five nodes and splits twice, and its backup rest
   await Promise.all([1, 4].map((number) => cluster.node(number).start()));
   await cluster.waitReady();
   expect(await planOf(cluster)).toMatchObject({ partitions: 1024, members: { length: 5 } });
-  moments.push(await mark(present, 'second split'));
+  const second = await mark(present, 'second split');
   for (const scan of scans) expect(await scan.readRest()).toEqual(stored);
   await load.stop();
   await load.readBack();
@@ -91,8 +92,8 @@ it('a folder of openKv grows to five nodes and splits twice, and its backup rest
   await load.readBack();
   expect(load.complaints).toEqual([]);
   for (const name of storedIn) expect(await new PausedScan(present, name).readRest()).toEqual(stored);
-  for (const { at, text } of moments) {
-    await kv('restore', '--from', backups, '--keyspace', 'strong', '--at', at);
+  for (const { at, text } of [first, second]) {
+    await kv('restore', '--from', backups, '--keyspace', 'strong', '--at', at.toISOString());
     expect(await present.keyspace('strong').get('mark')).toBe(text);
     expect(await new PausedScan(present, 'strong').readRest()).toEqual(stored);
   }
@@ -122,14 +123,18 @@ async function untilStill(cluster: LocalCluster): Promise<void> {
   await cluster.waitReady();
 }
 
-/** Returns a moment at which the key `mark` had this text. It has another one afterwards. */
-async function mark(client: KvClient, text: string): Promise<{ readonly at: string; readonly text: string }> {
-  const strong = client.keyspace('strong');
-  await strong.set('mark', text);
-  const atMs = Date.now() + 1;
-  await expect.poll(Date.now, patiently).toBeGreaterThan(atMs);
-  await strong.set('mark', 'later');
-  return { at: new Date(atMs).toISOString(), text };
+/**
+ * Returns a moment at which the key `mark` had this text. It has another one afterwards. The moment comes from the
+ * write's stamp, as a restore goes by stamps, and these differ from this process's clock by some milliseconds.
+ */
+async function mark(client: KvClient, text: string): Promise<{ readonly at: Date; readonly text: string }> {
+  const write = async (value: string): Promise<number> =>
+    parseVersion((await client.keyspace('strong').set('mark', value)).version).ms;
+  const atMs = await write(text);
+  // A moment includes all writes of its millisecond.
+  await expect.poll(() => write(text), patiently).toBeGreaterThan(atMs);
+  await write('later');
+  return { at: new Date(atMs), text };
 }
 
 /** Resolves when `kv backup --follow` has made its first backup. `stop` returns its exit code. */
