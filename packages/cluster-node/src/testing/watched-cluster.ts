@@ -1,0 +1,68 @@
+/** A cluster in virtual time that keeps its changes, for tests of watchers. `start` replaces the cluster. */
+import { setImmediate } from 'node:timers/promises';
+import { decodeChangesCursor, features } from '@kv/wire';
+import type { ClusterNode } from '../node/cluster-node.ts';
+import { defaultStrategies } from '../node/strategies.ts';
+import { TestCluster, type TestClusterSettings } from './test-cluster.ts';
+import type { TestMember } from './test-member.ts';
+import { TestMirror } from './test-mirror.ts';
+
+export let cluster: TestCluster;
+export let a: TestMember;
+export let b: TestMember;
+export let c: TestMember;
+
+export async function start({ defaultKeyspace, ...settings }: Partial<TestClusterSettings> = {}) {
+  cluster = await TestCluster.start({
+    ...{ turn: () => setImmediate(), partitions: 8, ...settings },
+    defaultKeyspace: { changesKeptMs: 3_600_000, sloppy: false, ...defaultKeyspace },
+    // Repair would hide a missed entry.
+    options: { repairIntervalMs: 3_600_000 },
+  });
+  [a, b, c] = cluster.members as [TestMember, TestMember, TestMember];
+  await cluster.elapse(1000);
+}
+
+/** Makes cursors as in a large cluster. */
+export const asIfLarge: Partial<TestClusterSettings> = {
+  strategies: { ...defaultStrategies, watches: (parts) => defaultStrategies.watches({ ...parts, exactMembers: 0 }) },
+};
+const nodeOf = ({ node }: TestMember) => node as ClusterNode;
+export const mirrorAt = (at: TestMember, prefix = '') => new TestMirror(cluster, 'default', prefix).catchUp(at);
+export const eventsOf = ({ seen }: TestMirror) => seen.filter((text) => !text.includes('='));
+export const briefOf = ({ cursor }: TestMirror) => decodeChangesCursor(cursor as Uint8Array).brief;
+export const keys = Array.from({ length: 20 }, (_, index) => `k${index}`);
+export const putAll = (text: string) => Promise.all(keys.map((key) => cluster.put(a, key, text)));
+export const allWith = (text: string) => keys.map((key) => `${key}=${text}`).sort();
+export const nameOf = ({ id }: TestMember) => nodeOf(a).topology.member(id)?.name as string;
+
+export function keeperOf({ id }: TestMember): TestMember {
+  const kept = nodeOf(a).topology.state.keepers?.find(({ former }) => former === id);
+  return cluster.members.find((member) => member.id === kept?.keeper) as TestMember;
+}
+
+/** Lets the feeds of clients that are away end. */
+export const stayAway = () => cluster.elapse(14_000);
+
+/** @param mirror polls meanwhile */
+export async function leave(members: readonly TestMember[], mirror?: TestMirror) {
+  for (const member of members) await cluster.changeMembers(a, { kind: 'leave', name: nameOf(member) });
+  const haveLeft = () => members.every(({ id }) => nodeOf(a).topology.member(id) === undefined);
+  while (mirror !== undefined && !haveLeft()) await mirror.poll(a);
+  await cluster.elapseUntil(haveLeft);
+  for (const member of members) await cluster.kill(member);
+  await cluster.elapseUntil(() =>
+    cluster.members.every(({ node }) => (node ?? nodeOf(a)).topology.epoch === nodeOf(a).topology.epoch),
+  );
+}
+
+export async function restart(member: TestMember, restored = false) {
+  await cluster.kill(member);
+  await cluster.restart(member, { restored });
+  await cluster.elapseUntil(() => member.node?.ready === true);
+}
+
+export function pretendEarlierRelease(member: TestMember, at = a) {
+  const hello = nodeOf(member).hello('node');
+  if (at !== member) nodeOf(at).checkHello({ ...hello, features: hello.features & ~features.release4 });
+}
