@@ -18,7 +18,9 @@ export interface KeepJournal {
   readonly member: string;
   /** See `KeyspaceJournal.since`. */
   readonly since: number;
-  /** The position of the last entry of the page before. 0 begins a new copy. */
+  /** The id of the journal, or 0 if the sender has lost it. */
+  readonly journal: number;
+  /** The position of the last entry of the page before, or 0 for the first page. */
   readonly after: number;
   readonly entries: readonly JournalEntry[];
   /** Comes with the last page, and completes the copy. */
@@ -50,7 +52,10 @@ const entries = list(struct<JournalEntry>({ position: u64, ...keySignal }), maxP
 const place = struct<JournalPosition>({ journal: u32, position: u64 });
 
 export const keptJournalMessages: MessageLayouts<KeptJournalMessage> = {
-  'keep-journal': [151, { member: uuid, since: u64, after: u64, entries, header: optional(keptJournalFields) }],
+  'keep-journal': [
+    151,
+    { member: uuid, since: u64, journal: u32, after: u64, entries, header: optional(keptJournalFields) },
+  ],
   'journal-kept': [152, {}],
   'kept-journal-read': [
     153,

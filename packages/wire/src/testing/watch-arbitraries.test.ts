@@ -49,7 +49,7 @@ export const watchMessages = {
   ),
   'journal-reply': record({ type: fc.constant('journal-reply' as const), entries }, { through: place }),
   'keep-journal': record(
-    { type: fc.constant('keep-journal' as const), member: uuid, since: safe, after: safe, entries },
+    { type: fc.constant('keep-journal' as const), member: uuid, since: safe, journal: u32, after: safe, entries },
     { header: record({ id: u32, trimmed: safe, times }) },
   ),
   'journal-kept': fc.constant({ type: 'journal-kept' as const }),

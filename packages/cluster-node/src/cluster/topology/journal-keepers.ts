@@ -1,6 +1,14 @@
 /** The part of the topology that says which members have the journals of former ones. */
 import type { TopologyState } from '@kv/wire';
 import type { JournalKeeper } from '@kv/wire/internal';
+import { isLeaving } from './places.ts';
+
+/** True if the member leaves, and only has to copy its journals first: it holds no range, and no move delays its removal. */
+export function isHandingOver(member: string, state: TopologyState): boolean {
+  const { elastic, members, owners } = state;
+  if (!isLeaving(member, state) || elastic?.moving.length !== 0) return false;
+  return !owners.includes(members.findIndex(({ id }) => id === member));
+}
 
 /** Returns undefined if the journals of the former member are gone. */
 export function keeperOf({ keepers }: TopologyState, former: string): string | undefined {

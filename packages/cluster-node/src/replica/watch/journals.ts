@@ -23,8 +23,8 @@ import { refusal } from '../../base/refusals.ts';
 import type { Handlers, Reply } from '../../cluster/calls/handler.ts';
 import { memberWaitMs } from '../../cluster/calls/long-polls.ts';
 import type { Service } from '../../cluster/service.ts';
+import { isHandingOver } from '../../cluster/topology/journal-keepers.ts';
 import { journalOf } from '../../cluster/topology/journal-settings.ts';
-import { isLeaving } from '../../cluster/topology/places.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { IncomingRanges } from '../ranges/incoming-ranges.ts';
 import { JournalTimes, type JournalTimesParts, lostTimes, startOf } from './journal-times.ts';
@@ -124,7 +124,7 @@ export class Journals implements Service {
     const { state } = topology();
     for (const { keyspaceId, keptMs } of state.journals ?? []) {
       // A trim would overtake the copying to a keeper, which begins with the oldest entry.
-      this.#journals.get(keyspaceId)?.tick(isLeaving(self, state) ? Number.POSITIVE_INFINITY : keptMs);
+      this.#journals.get(keyspaceId)?.tick(isHandingOver(self, state) ? Number.POSITIVE_INFINITY : keptMs);
     }
   }
 

@@ -2,7 +2,7 @@
  * The journals of former members that this member keeps. It stores the pages that a leaving member sends, serves them to watchers, and
  * erases them when they have expired or another member keeps them.
  *
- * The header is written last and erased first, so a copy with a header is complete. A reader of any other copy finds a gap.
+ * The header is written last and erased first. A reader of a copy without a header finds a gap.
  */
 import {
   type BatchOperation,
@@ -35,7 +35,7 @@ import { deleteRanges } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
 import type { Handlers, Reply } from '../../cluster/calls/handler.ts';
 import type { Service } from '../../cluster/service.ts';
-import { keeperOf } from '../../cluster/topology/journal-keepers.ts';
+import { isHandingOver, keeperOf } from '../../cluster/topology/journal-keepers.ts';
 import { journalOf } from '../../cluster/topology/journal-settings.ts';
 import { isLeaving } from '../../cluster/topology/places.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
@@ -111,19 +111,23 @@ export class KeptJournals implements Service {
     );
   }
 
-  /** True if this member is the keeper of `member`, or may be receiving its journals. */
+  /** True if this member is the keeper of `member`, or may become it. */
   #isWanted(member: string): boolean {
-    const { self, topology } = this.#parts;
+    const { room, self, topology } = this.#parts;
     const { state } = topology();
     const holder = keeperOf(state, member) ?? member;
-    return holder === self || isLeaving(holder, state);
+    // The holder cannot leave before the moves end, and they may be waiting for the room that its copies take.
+    const isInTheWay = room.shortage !== undefined && !isHandingOver(holder, state);
+    return holder === self || (isLeaving(holder, state) && !isInTheWay);
   }
 
   async #keep(keyspaceId: number, page: KeepJournal, from: string | undefined): Promise<Message> {
     const { clock, room, topology } = this.#parts;
-    const { state } = topology();
     const { member, after, entries, header } = page;
     const [copy, name] = [{ keyspaceId, member }, nameOf({ keyspaceId, member })];
+    // A complete copy of the same journal stays. Its sender may have reported it before a restart, and can be removed at any time.
+    const beginsAnew = after === 0 && (await this.#header(copy))?.id !== page.journal;
+    const { state } = topology();
     const isHolder = from !== undefined && (member === from || keeperOf(state, member) === from);
     if (!isHolder || !isLeaving(from, state) || journalOf(state, keyspaceId)?.since !== page.since) return noJournal;
     if (after !== 0 && this.#receiving.get(name) !== after) return notTheNextPage;
@@ -132,7 +136,7 @@ export class KeptJournals implements Service {
       await this.#write(this.#erase(copy));
       return refusal('DISK_FULL', shortage);
     }
-    const writes = after === 0 ? this.#erase(copy) : [];
+    const writes = beginsAnew ? this.#erase(copy) : [];
     for (const entry of entries) {
       writes.push({ type: 'put', key: keyAt(copy, entry.position), value: journalEntry.encode(entry) });
     }
@@ -203,7 +207,8 @@ export class KeptJournals implements Service {
     const isFinal = (): boolean => keeperOf(topology().state, copy.member) === self;
     if (newest === 0 || newest > (clocks.certainMs() - keptMs) * positionsPerMs || !isFinal()) return;
     const header = await this.#header(copy);
-    if (header === undefined || !isFinal()) return;
+    if (!isFinal()) return;
+    if (header === undefined) return this.#write(this.#erase(copy));
     // The newest entry may have been read from an earlier copy, while this one was still being received.
     const expired = { gte: keyAt(copy, 1), lt: keyAt(copy, newest + 1) };
     const value = keptJournalHeader.encode({ ...header, trimmed: Math.max(header.trimmed, newest) });

@@ -1,8 +1,9 @@
 /** Watchers of a prefix while members leave, and the journals that these members hand over. */
 import type { StorageEngine } from '@kv/lsm-storage/core';
-import { decodeFrame, maxPollItems } from '@kv/wire';
-import { type KeepJournal, keptJournalsRange, memberOfKeptJournal } from '@kv/wire/internal';
+import { decodeFrame, journalRange, maxPollItems, type Message } from '@kv/wire';
+import { encodeKeptJournalKey, keptJournalsRange, memberOfKeptJournal } from '@kv/wire/internal';
 import { afterEach, describe, expect, it } from 'vitest';
+import { deleteRanges } from '../../base/range.ts';
 import { defaultStrategies } from '../../node/strategies.ts';
 import { newMember, type TestMember } from '../../testing/test-member.ts';
 import type { TestMirror } from '../../testing/test-mirror.ts';
@@ -121,17 +122,24 @@ describe('the journal of a member that has left', () => {
     return { mirror, keeper: keeperOf(cluster.members[3]!) };
   }
 
-  /** Drops these pages on their way to a keeper, until the result is called. */
-  function dropPages(isDropped: (page: KeepJournal) => boolean) {
+  /** For each message of the last `drop`, a function that delivers it after all. */
+  let dropped: (() => void)[];
+
+  /** Drops these messages until the result is called. */
+  function drop(isDropped: (message: Message) => boolean) {
+    dropped = [];
     for (const member of cluster.members) {
       member.intercept = (frame, from) => {
-        const { message } = decodeFrame(frame);
-        if (message.type !== 'keep-journal' || !isDropped(message)) member.node?.receive(from, frame);
+        const deliver = () => member.node?.receive(from, frame);
+        if (isDropped(decodeFrame(frame).message)) dropped.push(deliver);
+        else deliver();
       };
     }
     return () => void (isDropped = () => false);
   }
 
+  const isReportOfKeeper = (message: Message) => message.type === 'moves-told' && message.journals !== undefined;
+  const space = (isShort: boolean) => ({ free: isShort ? 1 : 2 ** 39, total: 2 ** 40 });
   const keptAt = (member: TestMember, engine = engines[cluster.members.indexOf(member)]!) =>
     [...engine.scanMeta(keptJournalsRange(1))].length;
   const expectReset = async (mirror: TestMirror, at = b) =>
@@ -213,7 +221,7 @@ describe('the journal of a member that has left', () => {
     [3, ['synced', 'reset', 'synced']],
   ])('takes no room at %i of 3 members whose disks are nearly full, and the leave ends', async (full, events) => {
     const short = new Set<TestMember>();
-    const diskSpace = (member: TestMember) => ({ free: short.has(member) ? 1 : 2 ** 39, total: 2 ** 40 });
+    const diskSpace = (member: TestMember) => space(short.has(member));
     await start({ members: 4, diskSpace, strategies: notingEngines() });
     const mirror = await mirrorAt(a);
     await stayAway();
@@ -232,14 +240,114 @@ describe('the journal of a member that has left', () => {
     expect(cluster.members[3]!.warned.includes('journals-given-up')).toBe(full === 3);
   });
 
-  it('is not trimmed during the leave, so that the copying can finish', async () => {
+  it('is trimmed while the member still takes writes', async () => {
+    await start({ members: 4, defaultKeyspace: { changesKeptMs: 8000 }, strategies: notingEngines() });
+    const leaver = cluster.members[3]!;
+    drop(({ type }) => type === 'copy-range');
+    await cluster.changeMembers(a, { kind: 'leave', name: nameOf(leaver) });
+    await putAll('1');
+    const stored = () => [...engines[3]!.scanMeta(journalRange(1))].length;
+    expect(stored()).toBeGreaterThan(1);
+    await cluster.elapse(20_000);
+    expect([stored(), isStill()]).toEqual([1, false]);
+  });
+
+  it('makes room for the moves of another leave, and is copied again after them', async () => {
+    // A complete copy uses up the room of its keeper, once.
+    const filled = new Set<TestMember>();
+    const diskSpace = (member: TestMember) => space(filled.has(member) && keptAt(member) > 0);
+    const settings = { members: 5, partitions: 64, weights: [1, 1, 1, 0.5, 3], defaultKeyspace: { replicas: 1 } };
+    await start({ ...settings, diskSpace, strategies: notingEngines() });
+    const [first, second] = cluster.members.slice(3) as [TestMember, TestMember];
+    const mirror = await mirrorAt(a);
+    await stayAway();
+    await putAll('1');
+    const resume = drop(isReportOfKeeper);
+    await cluster.changeMembers(a, { kind: 'leave', name: nameOf(first) });
+    await cluster.elapseUntil(() => dropped.length > 0);
+    const keeper = cluster.members.find((member) => keptAt(member) > 0)!;
+    filled.add(keeper);
+    await cluster.elapse(2000);
+    await cluster.changeMembers(a, { kind: 'leave', name: nameOf(second), ignoreRoom: true });
+    resume();
+    await cluster.elapse(5000);
+    expect(keeper.warned).toContain('move-paused');
+    await cluster.elapseUntil(() => keptAt(keeper) === 0);
+    filled.clear();
+    await cluster.elapseUntil(() => a.node!.topology.state.members.length === 3);
+    expect([eventsOf(await mirror.catchUp(b)), mirror.contents]).toEqual([['synced'], allWith('1')]);
+  });
+
+  it('is not given up while the only member with room is down', async () => {
+    let isShort = false;
+    await start({ members: 5, diskSpace: (member) => space(isShort && [a, b, c].includes(member)) });
+    const [roomy, leaver] = cluster.members.slice(3) as [TestMember, TestMember];
+    const resume = drop(({ type }) => type === 'keep-journal');
+    await cluster.changeMembers(a, { kind: 'leave', name: nameOf(leaver) });
+    await cluster.elapseUntil(() => dropped.length > 0);
+    isShort = true;
+    await cluster.kill(roomy);
+    await cluster.elapse(2000);
+    resume();
+    await cluster.elapse(40_000);
+    await cluster.restart(roomy);
+    await cluster.elapseUntil(() => a.node!.topology.member(leaver.id) === undefined);
+    expect(a.node!.topology.state.keepers).toMatchObject([{ keeper: roomy.id }]);
+  });
+
+  it('stays complete if its member restarts, and is removed for a report from before', async () => {
+    await start({ members: 4 });
+    const leaver = cluster.members[3]!;
+    const mirror = await mirrorAt(a);
+    await stayAway();
+    await putAll('1');
+    drop(isReportOfKeeper);
+    await cluster.changeMembers(a, { kind: 'leave', name: nameOf(leaver) });
+    await cluster.elapseUntil(() => dropped.length > 0);
+    const [deliverReport] = dropped;
+    await cluster.kill(leaver);
+    drop((message) => message.type === 'moves-told' || (message.type === 'keep-journal' && message.after > 0));
+    const sent = new Set<string>();
+    cluster.tap(({ type }) => sent.add(type));
+    await cluster.restart(leaver);
+    await cluster.elapseUntil(() => sent.has('journal-kept'));
+    deliverReport!();
+    await cluster.elapseUntil(() => a.node!.topology.member(leaver.id) === undefined);
+    expect([eventsOf(await mirror.catchUp(b)), mirror.contents]).toEqual([['synced'], allWith('1')]);
+  });
+
+  it('goes to another keeper if the first one dies before the leave ends', async () => {
+    await start({ members: 6, strategies: notingEngines() });
+    const leaver = cluster.members[5]!;
+    const resume = drop(isReportOfKeeper);
+    await cluster.changeMembers(a, { kind: 'leave', name: nameOf(leaver) });
+    await cluster.elapseUntil(() => dropped.length > 0);
+    const first = cluster.members.find((member) => keptAt(member) > 0)!;
+    await cluster.kill(first);
+    await cluster.elapse(30_000);
+    resume();
+    const topology = () => (first === a ? b : a).node!.topology;
+    await cluster.elapseUntil(() => topology().member(leaver.id) === undefined);
+    expect(topology().state.keepers!.map(({ keeper }) => keeper === first.id)).toEqual([false]);
+  });
+
+  it('is erased when it has expired, even if its header is lost', async () => {
+    const { keeper } = await leaveUnread({ changesKeptMs: 30_000 });
+    const engine = engines[cluster.members.indexOf(keeper)]!;
+    const header = encodeKeptJournalKey(1, cluster.members[3]!.id, 0);
+    await engine.batch(deleteRanges([{ gte: header, lt: Uint8Array.of(...header, 0) }]));
+    await cluster.elapse(61_000);
+    expect(keptAt(keeper)).toBe(0);
+  });
+
+  it('is not trimmed while it is being copied', async () => {
     await start({ members: 4, defaultKeyspace: { replicas: 1, changesKeptMs: 30_000 } });
     const leaver = cluster.members[3]!;
     const key = keys.find((each) => cluster.placesOf(each).owners[0] === leaver)!;
     const mirror = await mirrorAt(a);
     await stayAway();
     await cluster.put(a, key, '1');
-    const resume = dropPages(() => true);
+    const resume = drop(({ type }) => type === 'keep-journal');
     await cluster.changeMembers(a, { kind: 'leave', name: nameOf(leaver) });
     await cluster.elapse(45_000);
     resume();
@@ -258,7 +366,7 @@ describe('the journal of a member that has left', () => {
       others
         .flatMap((member) => [...engines[cluster.members.indexOf(member)]!.scanMeta(keptJournalsRange(1))])
         .filter(({ key }) => memberOfKeptJournal(key) === former.id).length;
-    const resume = dropPages(({ member, after }) => member === former.id && after > 0);
+    const resume = drop((page) => page.type === 'keep-journal' && page.member === former.id && page.after > 0);
     await cluster.changeMembers(keeper, { kind: 'leave', name: nameOf(keeper) });
     await cluster.elapseUntil(() => copies() > 0);
     await cluster.kill(keeper);

@@ -1,6 +1,7 @@
 /**
  * Copies the journals of a member that leaves in order to one that stays, their _keeper_, so that watchers can still read them. It also
  * passes on the journals of former members that this one keeps. It begins when the member holds no range, and so logs no more entries.
+ * If ranges move meanwhile, it begins again after them: the keeper may have erased the copies to make room.
  *
  * If no keeper has room, or this member cannot read its journals, it leaves without them. Watchers then get a `reset`.
  */
@@ -9,7 +10,7 @@ import { features, type KeyspaceJournal, type TopologyState } from '@kv/wire';
 import type { JournalsHandedOver, KeepJournal } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { Service } from '../../cluster/service.ts';
-import { keptBy } from '../../cluster/topology/journal-keepers.ts';
+import { isHandingOver, keptBy } from '../../cluster/topology/journal-keepers.ts';
 import { isLeaving } from '../../cluster/topology/places.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Journals } from '../../replica/watch/journals.ts';
@@ -36,6 +37,8 @@ interface Attempt {
   failures: number;
 }
 
+type Page = Pick<KeepJournal, 'after' | 'entries' | 'header' | 'journal'>;
+
 interface Failure {
   readonly reason: string;
   /** True if a disk is the cause. Such failures count towards giving the journals up. */
@@ -48,19 +51,20 @@ const maxFailures = 3;
 const maxKeepers = 8;
 /** The keeper may take this long to store a page, beyond the usual time for an answer. */
 const storeMs = 8000;
+/** Erases any older copy at the keeper. It has no header, so that readers find a gap. */
+const lostJournal: Page = { journal: 0, after: 0, entries: [] };
 
 export class JournalHandover implements Service {
   readonly #parts: JournalHandoverParts;
   #attempt: Attempt | undefined;
   /** The number of keepers that have failed. */
   #turn = 0;
-  /** The number of keepers with which the copying has failed for a lasting reason. */
-  #lastingFailures = 0;
+  /** The keepers with which the copying has failed for a lasting reason. */
+  readonly #unable = new Set<string>();
   #hasGivenUp = false;
   /** When the next copying may begin, in monotonic milliseconds. It is infinite while one runs. */
   #copyAt = 0;
-  /** True if this member leaves and holds no range. */
-  #isEmpty = false;
+  #isHandingOver = false;
 
   constructor(parts: JournalHandoverParts) {
     this.#parts = parts;
@@ -77,16 +81,19 @@ export class JournalHandover implements Service {
   }
 
   onTopology({ state }: PlacedTopology): void {
-    const { self } = this.#parts;
-    this.#isEmpty = isLeaving(self, state) && !holdsRanges(self, state);
-    if (!this.#isEmpty) [this.#lastingFailures, this.#hasGivenUp] = [0, false];
+    this.#isHandingOver = isHandingOver(this.#parts.self, state);
+    if (!this.#isHandingOver) {
+      this.#unable.clear();
+      this.#hasGivenUp = false;
+    }
     const { keeper = '' } = this.#attempt ?? {};
-    if (!this.#isEmpty || !staying(state).includes(keeper)) this.#attempt = undefined;
+    if (!this.#isHandingOver || !staying(state).includes(keeper)) this.#attempt = undefined;
   }
 
   tick(): void {
-    const { clock, topology } = this.#parts;
-    if (!this.#isEmpty || clock.monotonicMs() < this.#copyAt || !this.#isNeeded(topology().state)) return;
+    const { clock, stateOf, topology } = this.#parts;
+    if (this.#attempt !== undefined && stateOf(this.#attempt.keeper) === 'down') this.#attempt = undefined;
+    if (!this.#isHandingOver || clock.monotonicMs() < this.#copyAt || !this.#isNeeded(topology().state)) return;
     const attempt = (this.#attempt ??= this.#chooseKeeper());
     if (attempt === undefined) return;
     this.#copyAt = Number.POSITIVE_INFINITY;
@@ -128,8 +135,8 @@ export class JournalHandover implements Service {
     faults.report('journal-handover-failed', { reason }, { to: attempt.keeper });
     this.#attempt = undefined;
     this.#turn += 1;
-    if (isLasting) this.#lastingFailures += 1;
-    this.#hasGivenUp = this.#lastingFailures >= Math.min(maxKeepers, staying(topology().state).length);
+    if (isLasting) this.#unable.add(attempt.keeper);
+    this.#hasGivenUp = this.#unable.size >= maxKeepers || staying(topology().state).every((id) => this.#unable.has(id));
     if (this.#hasGivenUp) log.warn('journals-given-up', { reason });
   }
 
@@ -163,15 +170,15 @@ export class JournalHandover implements Service {
     // An empty batch finishes after all earlier writes, whose entries can then be read.
     await engine.batch([]);
     const original = member === self ? journals.toCopy(keyspaceId) : await keptJournals.toCopy(keyspaceId, member);
-    // A journal that is lost gets no header, so that its readers find a gap. The page erases any older copy at the keeper.
-    if (original === undefined) return this.#send(attempt, due, { after: 0, entries: [] });
+    if (original === undefined) return this.#send(attempt, due, lostJournal);
     const { header } = original;
     for (let after = 0; attempt === this.#attempt; ) {
       const { entries, through } = await original.read(Math.max(after, header.trimmed));
-      if (through === undefined && member !== self) return this.#send(attempt, due, { after: 0, entries: [] });
+      if (through === undefined && member !== self) return this.#send(attempt, due, lostJournal);
       if (through === undefined) return { reason: 'the journal was trimmed meanwhile', isLasting: false };
       const last = entries.at(-1);
-      const failure = await this.#send(attempt, due, { after, entries, ...(last === undefined && { header }) });
+      const page = { journal: header.id, after, entries, ...(last === undefined && { header }) };
+      const failure = await this.#send(attempt, due, page);
       if (failure !== undefined || last === undefined) return failure;
       after = last.position;
     }
@@ -181,7 +188,7 @@ export class JournalHandover implements Service {
   async #send(
     { keeper }: Attempt,
     { keyspaceId, member, since }: DueJournal,
-    page: Pick<KeepJournal, 'after' | 'entries' | 'header'>,
+    page: Page,
   ): Promise<Failure | undefined> {
     const message = { type: 'keep-journal', member, since, ...page } as const;
     let reason = 'the keeper is down';
@@ -196,10 +203,4 @@ function nameOf({ keyspaceId, since, member }: DueJournal): string {
 
 function staying({ members, elastic }: TopologyState): string[] {
   return members.filter((_, index) => elastic?.leaving.includes(index) !== true).map(({ id }) => id);
-}
-
-function holdsRanges(member: string, { elastic, members, owners }: TopologyState): boolean {
-  const index = members.findIndex(({ id }) => id === member);
-  const isMoving = elastic?.moving.some(({ owners: its, step }) => [...its, step?.from, step?.to].includes(index));
-  return owners.includes(index) || isMoving === true;
 }
