@@ -3,7 +3,7 @@ import type { TopologyState } from '@kv/wire';
 import type { JournalKeeper } from '@kv/wire/internal';
 import { isLeaving } from './places.ts';
 
-/** True if the member leaves, and only has to copy its journals first: it holds no range, and no move delays its removal. */
+/** True if the member leaves and holds no range, and no range moves. It copies its journals only then. */
 export function isHandingOver(member: string, state: TopologyState): boolean {
   const { elastic, members, owners } = state;
   if (!isLeaving(member, state) || elastic?.moving.length !== 0) return false;

@@ -1,6 +1,6 @@
 /**
  * The journals of former members that this member keeps. It stores the pages that a leaving member sends, serves them to watchers, and
- * erases them when they have expired or another member keeps them.
+ * erases them when they have expired, another member keeps them, or moves need their room before the leave has ended.
  *
  * The header is written last and erased first. A reader of a copy without a header finds a gap.
  */
@@ -111,32 +111,38 @@ export class KeptJournals implements Service {
     );
   }
 
-  /** True if this member is the keeper of `member`, or may become it. */
+  /** True if this member is the keeper of `member`, or may be receiving its journals. */
   #isWanted(member: string): boolean {
-    const { room, self, topology } = this.#parts;
+    const { self, topology } = this.#parts;
     const { state } = topology();
     const holder = keeperOf(state, member) ?? member;
-    // The holder cannot leave before the moves end, and they may be waiting for the room that its copies take.
-    const isInTheWay = room.shortage !== undefined && !isHandingOver(holder, state);
-    return holder === self || (isLeaving(holder, state) && !isInTheWay);
+    return holder === self || isLeaving(holder, state);
+  }
+
+  /** True if moves may be waiting for the room of this member's copies of `member`, while their sender waits for the moves. */
+  #mayBlockMoves(member: string): boolean {
+    const { room, self, topology } = this.#parts;
+    const { state } = topology();
+    const sender = keeperOf(state, member) ?? member;
+    return room.shortage !== undefined && sender !== self && !isHandingOver(sender, state);
   }
 
   async #keep(keyspaceId: number, page: KeepJournal, from: string | undefined): Promise<Message> {
     const { clock, room, topology } = this.#parts;
     const { member, after, entries, header } = page;
     const [copy, name] = [{ keyspaceId, member }, nameOf({ keyspaceId, member })];
-    // A complete copy of the same journal stays. Its sender may have reported it before a restart, and can be removed at any time.
-    const beginsAnew = after === 0 && (await this.#header(copy))?.id !== page.journal;
+    // A complete copy stays while it is sent again. Its sender may have reported it before a restart, and the leader may still act on that.
+    const complete = await this.#header(copy);
     const { state } = topology();
     const isHolder = from !== undefined && (member === from || keeperOf(state, member) === from);
     if (!isHolder || !isLeaving(from, state) || journalOf(state, keyspaceId)?.since !== page.since) return noJournal;
     if (after !== 0 && this.#receiving.get(name) !== after) return notTheNextPage;
     const { shortage } = room;
     if (shortage !== undefined) {
-      await this.#write(this.#erase(copy));
+      if (complete === undefined) await this.#write(this.#erase(copy));
       return refusal('DISK_FULL', shortage);
     }
-    const writes = beginsAnew ? this.#erase(copy) : [];
+    const writes = after === 0 && complete?.id !== page.journal ? this.#erase(copy) : [];
     for (const entry of entries) {
       writes.push({ type: 'put', key: keyAt(copy, entry.position), value: journalEntry.encode(entry) });
     }
@@ -150,7 +156,7 @@ export class KeptJournals implements Service {
       await this.#write(writes);
     } catch (error) {
       // A full disk accepts a batch that only erases.
-      await this.#write(this.#erase(copy));
+      if (complete === undefined) await this.#write(this.#erase(copy));
       throw error;
     }
     return { type: 'journal-kept' };
@@ -193,7 +199,8 @@ export class KeptJournals implements Service {
         const [newest] = await takeEntries(this.#parts, { ...keys, reverse: true }, 1);
         if (newest === undefined) break;
         const copy = { keyspaceId, member: memberOfKeptJournal(newest.key) };
-        if (this.#isWanted(copy.member)) await this.#expire(copy, decodeJournalKey(newest.key), keptMs);
+        const stays = this.#isWanted(copy.member) && !this.#mayBlockMoves(copy.member);
+        if (stays) await this.#expire(copy, decodeJournalKey(newest.key), keptMs);
         else await this.#write(this.#erase(copy));
         keys = { ...keys, lt: keyAt(copy, 0) };
       }

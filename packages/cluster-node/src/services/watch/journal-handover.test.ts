@@ -1,10 +1,11 @@
 /** Watchers of a prefix while members leave, and the journals that these members hand over. */
-import type { StorageEngine } from '@kv/lsm-storage/core';
+import { type StorageEngine, StorageError } from '@kv/lsm-storage/core';
 import { decodeFrame, journalRange, maxPollItems, type Message } from '@kv/wire';
 import { encodeKeptJournalKey, keptJournalsRange, memberOfKeptJournal } from '@kv/wire/internal';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { deleteRanges } from '../../base/range.ts';
 import { defaultStrategies } from '../../node/strategies.ts';
+import { Journal } from '../../replica/watch/journal.ts';
 import { newMember, type TestMember } from '../../testing/test-member.ts';
 import type { TestMirror } from '../../testing/test-mirror.ts';
 import {
@@ -126,12 +127,12 @@ describe('the journal of a member that has left', () => {
   let dropped: (() => void)[];
 
   /** Drops these messages until the result is called. */
-  function drop(isDropped: (message: Message) => boolean) {
+  function drop(isDropped: (message: Message, ends: readonly string[]) => boolean) {
     dropped = [];
     for (const member of cluster.members) {
       member.intercept = (frame, from) => {
         const deliver = () => member.node?.receive(from, frame);
-        if (isDropped(decodeFrame(frame).message)) dropped.push(deliver);
+        if (isDropped(decodeFrame(frame).message, [from, member.id])) dropped.push(deliver);
         else deliver();
       };
     }
@@ -252,7 +253,7 @@ describe('the journal of a member that has left', () => {
     expect([stored(), isStill()]).toEqual([1, false]);
   });
 
-  it('makes room for the moves of another leave, and is copied again after them', async () => {
+  it.each(['sees', 'misses'])('makes room for moves that its member %s, and is copied again', async (how) => {
     // A complete copy uses up the room of its keeper, once.
     const filled = new Set<TestMember>();
     const diskSpace = (member: TestMember) => space(filled.has(member) && keptAt(member) > 0);
@@ -262,18 +263,21 @@ describe('the journal of a member that has left', () => {
     const mirror = await mirrorAt(a);
     await stayAway();
     await putAll('1');
-    const resume = drop(isReportOfKeeper);
+    drop(isReportOfKeeper);
     await cluster.changeMembers(a, { kind: 'leave', name: nameOf(first) });
     await cluster.elapseUntil(() => dropped.length > 0);
     const keeper = cluster.members.find((member) => keptAt(member) > 0)!;
     filled.add(keeper);
-    await cluster.elapse(2000);
+    // The keeper's next sweep is near, so the leaving member is not cut off for long enough to take the keeper for dead.
+    await cluster.elapse(55_000);
+    const resume = drop((message, ends) => (how === 'misses' ? ends.includes(first.id) : isReportOfKeeper(message)));
+    await cluster.elapse(1200);
     await cluster.changeMembers(a, { kind: 'leave', name: nameOf(second), ignoreRoom: true });
-    resume();
-    await cluster.elapse(5000);
-    expect(keeper.warned).toContain('move-paused');
     await cluster.elapseUntil(() => keptAt(keeper) === 0);
+    expect(keeper.warned).toContain('move-paused');
     filled.clear();
+    await cluster.elapseUntil(isStill);
+    resume();
     await cluster.elapseUntil(() => a.node!.topology.state.members.length === 3);
     expect([eventsOf(await mirror.catchUp(b)), mirror.contents]).toEqual([['synced'], allWith('1')]);
   });
@@ -295,8 +299,12 @@ describe('the journal of a member that has left', () => {
     expect(a.node!.topology.state.keepers).toMatchObject([{ keeper: roomy.id }]);
   });
 
-  it('stays complete if its member restarts, and is removed for a report from before', async () => {
-    await start({ members: 4 });
+  it.each([
+    ['has room', false],
+    ['has no more room', true],
+  ])('stays complete at a keeper that %s if its member restarts after its report', async (_, fillsUp) => {
+    let isShort = false;
+    await start({ members: 4, diskSpace: (member) => space(isShort && [a, b, c].includes(member)) });
     const leaver = cluster.members[3]!;
     const mirror = await mirrorAt(a);
     await stayAway();
@@ -306,14 +314,30 @@ describe('the journal of a member that has left', () => {
     await cluster.elapseUntil(() => dropped.length > 0);
     const [deliverReport] = dropped;
     await cluster.kill(leaver);
+    isShort = fillsUp;
+    await cluster.elapse(1500);
     drop((message) => message.type === 'moves-told' || (message.type === 'keep-journal' && message.after > 0));
     const sent = new Set<string>();
     cluster.tap(({ type }) => sent.add(type));
     await cluster.restart(leaver);
-    await cluster.elapseUntil(() => sent.has('journal-kept'));
+    await cluster.elapseUntil(() => sent.has('keep-journal'));
+    await cluster.elapse(200);
     deliverReport!();
     await cluster.elapseUntil(() => a.node!.topology.member(leaver.id) === undefined);
     expect([eventsOf(await mirror.catchUp(b)), mirror.contents]).toEqual([['synced'], allWith('1')]);
+  });
+
+  it('is given up if its member cannot read it, even while another member is down', async () => {
+    await start({ members: 6 });
+    const leaver = cluster.members[5]!;
+    const resume = drop(({ type }) => type === 'keep-journal');
+    await cluster.changeMembers(a, { kind: 'leave', name: nameOf(leaver) });
+    await cluster.elapseUntil(() => dropped.length > 0);
+    await cluster.kill(cluster.members[4]!);
+    using _ = vi.spyOn(Journal.prototype, 'read').mockRejectedValue(new StorageError('IO_ERROR', 'the disk fails'));
+    resume();
+    await cluster.elapseUntil(() => a.node!.topology.member(leaver.id) === undefined);
+    expect(leaver.warned).toContain('journals-given-up');
   });
 
   it('goes to another keeper if the first one dies before the leave ends', async () => {

@@ -1,7 +1,7 @@
 /**
  * Copies the journals of a member that leaves in order to one that stays, their _keeper_, so that watchers can still read them. It also
- * passes on the journals of former members that this one keeps. It begins when the member holds no range, and so logs no more entries.
- * If ranges move meanwhile, it begins again after them: the keeper may have erased the copies to make room.
+ * passes on the journals of former members that this one keeps. It begins when no range moves and this member holds none, so that
+ * it logs no more entries. After any later moves it begins again: the keeper may have erased the copies to make room for them.
  *
  * If no keeper has room, or this member cannot read its journals, it leaves without them. Watchers then get a `reset`.
  */
@@ -41,17 +41,19 @@ type Page = Pick<KeepJournal, 'after' | 'entries' | 'header' | 'journal'>;
 
 interface Failure {
   readonly reason: string;
-  /** True if a disk is the cause. Such failures count towards giving the journals up. */
-  readonly isLasting: boolean;
+  /** Whose disk is the cause, if any. Only such failures count towards giving the journals up. */
+  readonly disk?: 'keeper' | 'own' | undefined;
 }
 
 /** After this many failures in a row, the next keeper is tried. */
 const maxFailures = 3;
 /** The journals are given up after this many keepers, or all, have had no room. */
 const maxKeepers = 8;
+/** They are also given up after this member has failed to read them in this many attempts. */
+const maxUnreadAttempts = 8;
 /** The keeper may take this long to store a page, beyond the usual time for an answer. */
 const storeMs = 8000;
-/** Erases any older copy at the keeper. It has no header, so that readers find a gap. */
+/** Erases any older copy at the keeper. This page has no header, so that readers find a gap. */
 const lostJournal: Page = { journal: 0, after: 0, entries: [] };
 
 export class JournalHandover implements Service {
@@ -59,12 +61,13 @@ export class JournalHandover implements Service {
   #attempt: Attempt | undefined;
   /** The number of keepers that have failed. */
   #turn = 0;
-  /** The keepers with which the copying has failed for a lasting reason. */
-  readonly #unable = new Set<string>();
+  readonly #fullKeepers = new Set<string>();
+  #unreadAttempts = 0;
   #hasGivenUp = false;
   /** When the next copying may begin, in monotonic milliseconds. It is infinite while one runs. */
   #copyAt = 0;
   #isHandingOver = false;
+  #epoch = 0;
 
   constructor(parts: JournalHandoverParts) {
     this.#parts = parts;
@@ -83,11 +86,15 @@ export class JournalHandover implements Service {
   onTopology({ state }: PlacedTopology): void {
     this.#isHandingOver = isHandingOver(this.#parts.self, state);
     if (!this.#isHandingOver) {
-      this.#unable.clear();
+      this.#fullKeepers.clear();
+      this.#unreadAttempts = 0;
       this.#hasGivenUp = false;
     }
+    // Ranges may have moved in the epochs that this member has missed.
+    const mayHaveMoved = !this.#isHandingOver || state.epoch > this.#epoch + 1;
+    this.#epoch = state.epoch;
     const { keeper = '' } = this.#attempt ?? {};
-    if (!this.#isHandingOver || !staying(state).includes(keeper)) this.#attempt = undefined;
+    if (mayHaveMoved || !staying(state).includes(keeper)) this.#attempt = undefined;
   }
 
   tick(): void {
@@ -128,15 +135,18 @@ export class JournalHandover implements Service {
     return keeper === undefined ? undefined : { keeper, copied: new Set(), failures: 0 };
   }
 
-  #failed(attempt: Attempt, { reason, isLasting }: Failure): void {
+  #failed(attempt: Attempt, { reason, disk }: Failure): void {
     const { faults, log, ready, topology } = this.#parts;
     attempt.failures += 1;
     if (attempt !== this.#attempt || attempt.failures < maxFailures || !ready()) return;
     faults.report('journal-handover-failed', { reason }, { to: attempt.keeper });
     this.#attempt = undefined;
     this.#turn += 1;
-    if (isLasting) this.#unable.add(attempt.keeper);
-    this.#hasGivenUp = this.#unable.size >= maxKeepers || staying(topology().state).every((id) => this.#unable.has(id));
+    const full = this.#fullKeepers;
+    if (disk === 'keeper') full.add(attempt.keeper);
+    if (disk === 'own') this.#unreadAttempts += 1;
+    const isNoRoom = full.size >= maxKeepers || staying(topology().state).every((id) => full.has(id));
+    this.#hasGivenUp = isNoRoom || this.#unreadAttempts >= maxUnreadAttempts;
     if (this.#hasGivenUp) log.warn('journals-given-up', { reason });
   }
 
@@ -160,7 +170,7 @@ export class JournalHandover implements Service {
       return undefined;
     } catch (error) {
       if (!(error instanceof StorageError)) throw error;
-      return { reason: error.code, isLasting: true };
+      return { reason: error.code, disk: 'own' };
     }
   }
 
@@ -175,14 +185,14 @@ export class JournalHandover implements Service {
     for (let after = 0; attempt === this.#attempt; ) {
       const { entries, through } = await original.read(Math.max(after, header.trimmed));
       if (through === undefined && member !== self) return this.#send(attempt, due, lostJournal);
-      if (through === undefined) return { reason: 'the journal was trimmed meanwhile', isLasting: false };
+      if (through === undefined) return { reason: 'the journal was trimmed meanwhile' };
       const last = entries.at(-1);
       const page = { journal: header.id, after, entries, ...(last === undefined && { header }) };
       const failure = await this.#send(attempt, due, page);
       if (failure !== undefined || last === undefined) return failure;
       after = last.position;
     }
-    return { reason: 'the keeper has changed', isLasting: false };
+    return { reason: 'the keeper has changed' };
   }
 
   async #send(
@@ -193,7 +203,7 @@ export class JournalHandover implements Service {
     const message = { type: 'keep-journal', member, since, ...page } as const;
     let reason = 'the keeper is down';
     const reply = await askMember(this.#parts, keeper, keyspaceId, message, storeMs, (code) => (reason = code));
-    return reply === undefined ? { reason, isLasting: reason === 'DISK_FULL' } : undefined;
+    return reply === undefined ? { reason, disk: reason === 'DISK_FULL' ? 'keeper' : undefined } : undefined;
   }
 }
 
