@@ -1,6 +1,9 @@
 /** A cluster in virtual time that keeps its changes, for tests of watchers. `start` replaces the cluster. */
 import { setImmediate } from 'node:timers/promises';
+import type { StorageEngine } from '@kv/lsm-storage/core';
 import { decodeChangesCursor, features } from '@kv/wire';
+import { keptJournalsRange } from '@kv/wire/internal';
+import { expect } from 'vitest';
 import type { ClusterNode } from '../node/cluster-node.ts';
 import { defaultStrategies } from '../node/strategies.ts';
 import { TestCluster, type TestClusterSettings } from './test-cluster.ts';
@@ -11,11 +14,20 @@ export let cluster: TestCluster;
 export let a: TestMember;
 export let b: TestMember;
 export let c: TestMember;
+/** In the order in which they were opened. */
+export let engines: StorageEngine[];
 
-export async function start({ defaultKeyspace, ...settings }: Partial<TestClusterSettings> = {}) {
+export async function start({
+  defaultKeyspace,
+  strategies = defaultStrategies,
+  ...settings
+}: Partial<TestClusterSettings> = {}) {
+  engines = [];
+  const engine = (opened: StorageEngine) => (engines.push(opened), opened);
   cluster = await TestCluster.start({
     ...{ turn: () => setImmediate(), partitions: 8, ...settings },
     defaultKeyspace: { changesKeptMs: 3_600_000, sloppy: false, ...defaultKeyspace },
+    strategies: { ...strategies, engine },
     // Repair would hide a missed entry.
     options: { repairIntervalMs: 3_600_000 },
   });
@@ -35,6 +47,14 @@ export const keys = Array.from({ length: 20 }, (_, index) => `k${index}`);
 export const putAll = (text: string) => Promise.all(keys.map((key) => cluster.put(a, key, text)));
 export const allWith = (text: string) => keys.map((key) => `${key}=${text}`).sort();
 export const nameOf = ({ id }: TestMember) => nodeOf(a).topology.member(id)?.name as string;
+export const isStill = () => nodeOf(a).topology.state.elastic?.moving.length === 0;
+/** The engine with which a founding member first started. */
+export const engineOf = (member: TestMember) => engines[cluster.members.indexOf(member)] as StorageEngine;
+/** Counts the records of other members' journals. */
+export const keptAt = (member: TestMember, engine = engineOf(member)) =>
+  [...engine.scanMeta(keptJournalsRange(1))].length;
+export const expectReset = async (mirror: TestMirror, at = b) =>
+  expect([eventsOf(await mirror.catchUp(at)), mirror.contents]).toEqual([['synced', 'reset', 'synced'], allWith('1')]);
 
 export function keeperOf({ id }: TestMember): TestMember {
   const kept = nodeOf(a).topology.state.keepers?.find(({ former }) => former === id);

@@ -122,9 +122,10 @@ export class Journals implements Service {
       if (until < clock.monotonicMs()) this.#advancing.delete(keyspaceId);
     }
     const { state } = topology();
+    // A trim would overtake the copying to a keeper, which begins with the oldest entry.
+    const isCopying = isHandingOver(self, state);
     for (const { keyspaceId, keptMs } of state.journals ?? []) {
-      // A trim would overtake the copying to a keeper, which begins with the oldest entry.
-      this.#journals.get(keyspaceId)?.tick(isHandingOver(self, state) ? Number.POSITIVE_INFINITY : keptMs);
+      this.#journals.get(keyspaceId)?.tick(isCopying ? Number.POSITIVE_INFINITY : keptMs);
     }
   }
 

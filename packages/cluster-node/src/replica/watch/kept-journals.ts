@@ -19,6 +19,7 @@ import {
   type KeyspaceJournal,
   maxPollItems,
   type Message,
+  type TopologyState,
 } from '@kv/wire';
 import {
   encodeKeptJournalKey,
@@ -115,27 +116,28 @@ export class KeptJournals implements Service {
   #isWanted(member: string): boolean {
     const { self, topology } = this.#parts;
     const { state } = topology();
-    const holder = keeperOf(state, member) ?? member;
+    const holder = holderOf(state, member);
     return holder === self || isLeaving(holder, state);
   }
 
-  /** True if moves may be waiting for the room of this member's copies of `member`, while their sender waits for the moves. */
+  /** True if the copies of `member` could cause a deadlock: moves wait for their room, and the leave of the holder waits for the moves. */
   #mayBlockMoves(member: string): boolean {
     const { room, self, topology } = this.#parts;
     const { state } = topology();
-    const sender = keeperOf(state, member) ?? member;
-    return room.shortage !== undefined && sender !== self && !isHandingOver(sender, state);
+    const holder = holderOf(state, member);
+    return room.shortage !== undefined && holder !== self && !isHandingOver(holder, state);
   }
 
   async #keep(keyspaceId: number, page: KeepJournal, from: string | undefined): Promise<Message> {
     const { clock, room, topology } = this.#parts;
     const { member, after, entries, header } = page;
     const [copy, name] = [{ keyspaceId, member }, nameOf({ keyspaceId, member })];
-    // A complete copy stays while it is sent again. Its sender may have reported it before a restart, and the leader may still act on that.
+    // A complete copy stays while it is sent again. The holder may have reported it before a restart, and the leader may use that report.
     const complete = await this.#header(copy);
     const { state } = topology();
-    const isHolder = from !== undefined && (member === from || keeperOf(state, member) === from);
-    if (!isHolder || !isLeaving(from, state) || journalOf(state, keyspaceId)?.since !== page.since) return noJournal;
+    const holder = holderOf(state, member);
+    if (from !== holder || !isLeaving(holder, state) || journalOf(state, keyspaceId)?.since !== page.since)
+      return noJournal;
     if (after !== 0 && this.#receiving.get(name) !== after) return notTheNextPage;
     const { shortage } = room;
     if (shortage !== undefined) {
@@ -243,6 +245,11 @@ export class KeptJournals implements Service {
       if (this.#parts.ready()) reply(refusal(code, `this member cannot keep a journal: ${error.code}`));
     });
   }
+}
+
+/** The member that has the original journals of `member`: its keeper once it has left, and until then itself. */
+function holderOf(state: TopologyState, member: string): string {
+  return keeperOf(state, member) ?? member;
 }
 
 function nameOf({ keyspaceId, member }: Copy): string {

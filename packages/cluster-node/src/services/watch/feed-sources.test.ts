@@ -1,5 +1,5 @@
-/** Watchers of a prefix in a cluster that is large, or whose ranges move. */
-import { decodeChangesCursor, decodeFrame } from '@kv/wire';
+/** Watchers of a prefix in a cluster that is large, or whose members and ranges change. */
+import { decodeChangesCursor, decodeFrame, maxPollItems } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
 import { memberWaitMs } from '../../cluster/calls/long-polls.ts';
 import type { TestMember } from '../../testing/test-member.ts';
@@ -12,6 +12,8 @@ import {
   c,
   cluster,
   eventsOf,
+  isStill,
+  keeperOf,
   keys,
   leave,
   mirrorAt,
@@ -178,5 +180,77 @@ describe('a watcher of a hash tag', () => {
     await start({ members: 5 });
     pretendEarlierRelease(c);
     expect(decodeChangesCursor((await mirrorAt(a, prefix)).cursor!).positions).toHaveLength(5);
+  });
+});
+
+describe.each([
+  ['exact positions', {}],
+  ['a shared position', asIfLarge],
+])('members that leave in order, with %s,', (_, settings) => {
+  it('cause no reset for a watcher that is there, even if they had the only copies', async () => {
+    await start({ ...settings, members: 5, defaultKeyspace: { replicas: 1 } });
+    const mirror = await mirrorAt(a);
+    await putAll('1');
+    await leave(cluster.members.slice(2), mirror);
+    await mirror.catchUp(a);
+    expect([eventsOf(await mirror.catchUp(b)), mirror.contents]).toEqual([['synced'], allWith('1')]);
+  });
+
+  it('cause no reset for a watcher that is away, even if their keepers leave too', async () => {
+    await start({ ...settings, members: 5, defaultKeyspace: { replicas: 1 } });
+    const mirror = await mirrorAt(a);
+    await stayAway();
+    await putAll('1');
+    for (let last = cluster.members[4]!; last !== a; last = keeperOf(last)) await leave([last]);
+    await leave(cluster.members.filter((member) => member !== a && a.node!.topology.member(member.id)));
+    await restart(a);
+    expect([eventsOf(await mirror.catchUp(a)), mirror.contents]).toEqual([['synced'], allWith('1')]);
+    expect(briefOf(mirror)?.formers ?? 0).toBe(0);
+  });
+
+  it('cause no reset if they had joined after the cursor was made, and the partitions have split', async () => {
+    await start({ ...settings, defaultKeyspace: { replicas: 1, changesKeptMs: 60_000 } });
+    await putAll('old');
+    await cluster.elapse(80_000);
+    const mirror = await mirrorAt(a);
+    await stayAway();
+    const newcomer = await cluster.addMember();
+    await cluster.elapseUntil(() => keys.some((key) => cluster.placesOf(key).owners[0] === newcomer) && isStill());
+    await cluster.split(a, 16);
+    await putAll('1');
+    await leave([newcomer, c]);
+    expect([eventsOf(await mirror.catchUp(b)), mirror.contents]).toEqual([['synced'], allWith('1')]);
+  });
+
+  it('bring a client forward that takes one reply from each feed, and repeat no earlier change', async () => {
+    await start({ ...settings, members: 4, defaultKeyspace: { replicas: 1 } });
+    await putAll('old');
+    await cluster.elapse(5000);
+    const mirror = await mirrorAt(a);
+    await stayAway();
+    const many = Array.from({ length: 5000 }, (_, index) => `many${index}`);
+    const theirs = many.filter((key) => cluster.placesOf(key).owners[0] === cluster.members[3]!).slice(0, 1100);
+    for (const key of theirs) await cluster.put(a, key, '1');
+    await leave(cluster.members.slice(3));
+    for (let poll = 0; poll < 12; poll += 1) await mirror.poll(poll % 2 === 0 ? b : c);
+    expect(new Set(mirror.seen.slice(keys.length))).toEqual(new Set(['synced', ...theirs.map((key) => `${key}=1`)]));
+    expect(theirs.length).toBeGreaterThan(maxPollItems);
+  });
+
+  it('stall a watcher while their keeper is down, and lose nothing', async () => {
+    await start({ ...settings, members: 5, defaultKeyspace: { replicas: 1 } });
+    const mirror = await mirrorAt(a);
+    await stayAway();
+    await putAll('1');
+    await leave(cluster.members.slice(4));
+    const keeper = keeperOf(cluster.members[4]!);
+    const at = keeper === a ? b : a;
+    await cluster.kill(keeper);
+    await mirror.poll(at);
+    await cluster.elapse(5000);
+    expect([(await mirror.poll(at)).stalled, briefOf(mirror)?.formers ?? 1]).toEqual([true, 1]);
+    await cluster.restart(keeper);
+    await cluster.elapse(3000);
+    expect([eventsOf(await mirror.catchUp(c)), mirror.contents]).toEqual([['synced'], allWith('1')]);
   });
 });

@@ -41,7 +41,7 @@ type Page = Pick<KeepJournal, 'after' | 'entries' | 'header' | 'journal'>;
 
 interface Failure {
   readonly reason: string;
-  /** Whose disk is the cause, if any. Only such failures count towards giving the journals up. */
+  /** Set if the keeper's disk is full, or this member's own disk fails. Other failures never make it give the journals up. */
   readonly disk?: 'keeper' | 'own' | undefined;
 }
 
@@ -49,7 +49,7 @@ interface Failure {
 const maxFailures = 3;
 /** The journals are given up after this many keepers, or all, have had no room. */
 const maxKeepers = 8;
-/** They are also given up after this member has failed to read them in this many attempts. */
+/** The journals are also given up after this many attempts have failed on this member's own disk. */
 const maxUnreadAttempts = 8;
 /** The keeper may take this long to store a page, beyond the usual time for an answer. */
 const storeMs = 8000;
@@ -67,6 +67,7 @@ export class JournalHandover implements Service {
   /** When the next copying may begin, in monotonic milliseconds. It is infinite while one runs. */
   #copyAt = 0;
   #isHandingOver = false;
+  /** The epoch of the last topology that this member has seen. */
   #epoch = 0;
 
   constructor(parts: JournalHandoverParts) {
