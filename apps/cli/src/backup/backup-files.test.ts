@@ -40,7 +40,7 @@ describe('of a running node', () => {
     expect(await backUp('--name', 'third', '--keep', '2')).toContain('backup first is removed');
     expect(filesIn().filter((file) => ofFirst.includes(file) && file.includes('.log-'))).toEqual([]);
     expect(await restoreFrom('--name', 'second', '--keyspace', 'default')).toContain('200 values');
-    expect(existsSync(join(source.cluster.folder, 'node-1/checkpoints'))).toBe(false);
+    expect(readdirSync(join(source.cluster.folder, 'node-1/checkpoints'))).toEqual([]);
   });
 
   it('only older backups of the same cluster and kind are removed, and no file that another one has', {

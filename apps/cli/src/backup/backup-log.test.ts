@@ -133,7 +133,7 @@ it('is kept by the members for one backup at a time, and no longer than it is wa
   await expect(fetchNow(second)).rejects.toMatchObject({ code: 'UNKNOWN_BACKUP' });
   rmSync(join(folder, 'second.json'));
   await expect(fetchNow(second)).rejects.toThrow('backup second is not in');
-  expect(readdirSync(join(source.cluster.folder, 'node-1')).filter((name) => name === 'checkpoints')).toEqual([]);
+  expect(readdirSync(join(source.cluster.folder, 'node-1/checkpoints'))).toEqual([]);
 });
 
 it('is fetched also while the files of the next backup are copied, for both of them', {

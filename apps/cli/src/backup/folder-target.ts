@@ -1,6 +1,6 @@
 /** Backups in a folder of this machine. */
 import { randomUUID } from 'node:crypto';
-import { mkdir, open, readdir, readFile, rename, rm, rmdir, stat, symlink } from 'node:fs/promises';
+import { mkdir, open, readdir, readFile, rename, rm, stat, symlink } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { StorageError } from '@kv/lsm-storage';
 import { digestOfFile } from './digest.ts';
@@ -75,7 +75,10 @@ export class FolderTarget implements Target {
     await rm(join(this.#path, name), { force: true });
   }
 
-  /** Also removes the unfinished files of commands that were killed. */
+  /**
+   * Also removes the unfinished files of commands that were killed. Leaves `unfinished/` itself, even if it is empty: another command may
+   * be about to make its folder there.
+   */
   async close(): Promise<void> {
     if (!this.#isWritten) return;
     await rm(this.#unfinished, { recursive: true, force: true });
@@ -84,8 +87,6 @@ export class FolderTarget implements Target {
       const { mtimeMs } = await stat(join(all, name)).catch(() => ({ mtimeMs: Infinity }));
       if (Date.now() - mtimeMs > leftAfterMs) await rm(join(all, name), { recursive: true, force: true });
     }
-    // The folder above stays while other commands write in it.
-    await rmdir(all).catch(() => undefined);
   }
 }
 

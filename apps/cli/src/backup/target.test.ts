@@ -90,7 +90,7 @@ describe('a folder', () => {
     const target = await openTarget(path);
     await keep(target, 'whole', '');
     await target.close();
-    expect(readdirSync(path)).toEqual(['whole']);
+    expect(readdirSync(path, { recursive: true })).toEqual(['unfinished', 'whole']);
   });
 });
 

@@ -6,13 +6,17 @@ import { StorageCopy } from './storage-copy.ts';
 
 let data: string;
 let copy: StorageCopy;
+/** The storage makes the folder of a copy only after this. */
+let begun: Promise<unknown>;
 /** The storage finishes a copy only after this. */
 let flushed: Promise<unknown>;
 beforeEach(async () => {
   data = await mkdtemp(join(tmpdir(), 'kv-storage-copy-'));
+  begun = Promise.resolve();
   flushed = Promise.resolve();
   const make = async (name: string): Promise<number> => {
     await mkdir(join(data, 'checkpoints'), { recursive: true });
+    await begun;
     // As the engine: a second copy of the same name is refused.
     await mkdir(join(data, 'checkpoints', name));
     await flushed;
@@ -56,6 +60,18 @@ it('removes a copy that is still being made when it is complete, and leaves the 
   flush();
   await vi.waitFor(async () => expect(await folders()).toEqual(['kv-backup-two']));
   expect(await copy.list('two')).toMatchObject({ files: [{ name: 'run' }] });
+});
+
+it('does not disturb a copy that the storage begins during a removal', async () => {
+  let begin = () => {};
+  begun = new Promise<void>((resolve) => (begin = resolve));
+  await copy.hold('one');
+  await copy.make('one');
+  await vi.waitFor(async () => expect(await readdir(data)).toEqual(['checkpoints']));
+  // A second instance removes, so that the first one still has its copy to list.
+  await new StorageCopy(data, () => undefined as never).remove();
+  begin();
+  expect(await copy.list('one')).toMatchObject({ files: [{ name: 'run' }] });
 });
 
 it('keeps the copy as long as somebody asks for it, and refuses another backup until then', async () => {

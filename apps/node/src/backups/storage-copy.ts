@@ -5,7 +5,7 @@
  */
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { readdir, rm, rmdir, stat } from 'node:fs/promises';
+import { readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { BackupBarrier, CopyUnderWay } from '@kv/cluster-node';
@@ -143,6 +143,7 @@ export class StorageCopy {
     return this.#removeFolders();
   }
 
+  /** Leaves `checkpoints/` itself, even if it is empty: the storage may be about to make a checkpoint in it. */
   async #removeFolders(): Promise<void> {
     const isInUse = (name: string): boolean =>
       [...this.#unfinished].some((each) => name.startsWith(each)) || name === prefix + this.#current?.id;
@@ -151,8 +152,6 @@ export class StorageCopy {
       if (name.startsWith(prefix) && !isInUse(name))
         await rm(join(this.#folder, name), { recursive: true, force: true });
     }
-    // It stays if there is something else in it.
-    await rmdir(this.#folder).catch(() => undefined);
   }
 
   async #filesOf(id: string): Promise<readonly CopiedFile[]> {
