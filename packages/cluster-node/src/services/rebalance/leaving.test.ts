@@ -1,4 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
+import { StorageError } from '@kv/lsm-storage/core';
 import { zeroStamp } from '@kv/quorum';
 import { decodeFrame, encodeFrame } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -87,6 +88,27 @@ describe('a member that leaves', () => {
     unaware.intercept = undefined;
     const found = await cluster.get(unaware, key, { ...beside, r: 3 });
     expect(found).toMatchObject({ outcome: 'found', value: bytesOf('after') });
+  });
+
+  it.each(['has space', 'is removed'])('waits and says why if its disk takes no write, until it %s', async (end) => {
+    const fourth = await started();
+    fourth.disk.observe(({ operation }) => {
+      if (operation === 'write' || operation === 'create') throw new StorageError('DISK_FULL', 'no space');
+    });
+    await leave('node-4');
+    await until(() => first.node?.plans.current().stalled !== undefined);
+    expect(first.node?.plans.current().stalled?.because).toMatch(/from node-4 .*: hand-over failed: DISK_FULL/);
+    for (const key of keys) expect((await cluster.put(first, key, 'later')).outcome).toBe('applied');
+    fourth.disk.observe(undefined);
+    if (end === 'is removed') {
+      // No time has passed, so the member has handed nothing over.
+      await cluster.kill(fourth);
+      await cluster.elapse(20_000);
+      expect((await change({ kind: 'remove', name: 'node-4' })).outcome).toBe('changed');
+    }
+    await until(() => first.node?.topology.member(fourth.id) === undefined);
+    await until(() => first.node?.plans.current().state === 'still');
+    for (const key of keys) expect(await cluster.get(first, key, { r: 3 })).toMatchObject({ value: bytesOf('later') });
   });
 
   it('is removed at once if it never started', async () => {
