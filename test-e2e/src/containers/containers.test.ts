@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { chmod, chown, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { parse } from 'yaml';
 import { bundleCommand, workspace } from '../bundled-command.ts';
 import { NetworkHosts, whyNoNetworkHosts } from '../network-hosts/network-hosts.ts';
@@ -58,8 +58,10 @@ describe.skipIf(whyNot !== undefined)(`containers${whyNot ? ` (${whyNot})` : ''}
     image = readImage(await readFile(join(workspace, 'deploy/Dockerfile'), 'utf8'));
   }, 120_000);
 
+  // Also after a failure: the next test needs the same ports.
+  afterEach(() => Promise.all([...running].map(stop)));
+
   afterAll(async () => {
-    await Promise.all([...running].map(stop));
     await hosts[Symbol.asyncDispose]();
     await folder[Symbol.asyncDispose]();
   });
@@ -122,7 +124,6 @@ describe.skipIf(whyNot !== undefined)(`containers${whyNot ? ` (${whyNot})` : ''}
     await expect(run(container, status)).rejects.toThrow('no node answered at 127.0.0.1:7400');
     await start(container);
     await expect(run(container, ['touch', '/opt/file'])).rejects.toThrow('Read-only file system');
-    await Promise.all([...running].map(stop));
   }
 
   it('of deploy/compose.yaml are a cluster', { timeout: 90_000 }, async () => {
@@ -146,31 +147,29 @@ describe.skipIf(whyNot !== undefined)(`containers${whyNot ? ` (${whyNot})` : ''}
     await expectCluster(await Promise.all(names.map(containerOf)));
   });
 
-  /** The pod of deploy/kubernetes/backup copies what the nodes have, and can restore it. @param mounts beside its volume */
-  async function expectBackups(mounts: readonly Mount[]): Promise<void> {
-    const file = await readFile(join(workspace, 'deploy/kubernetes/backup/deployment.yaml'), 'utf8');
-    const { args, env } = (parse(file) as Deployment).spec.template.spec.containers[0]!;
-    const kv = ['env', ...env.map(({ name, value }) => `${name}=${value}`), ...image.entrypoint];
-    const data = { from: await volume('backups'), to: '/data', isWritable: true };
-    const pod = { address: addresses[3]!, mounts: [...mounts, data], command: [...kv, ...args] };
-    const following = await start({ ...pod, told: 'until you stop this command' });
-    const restored = await run(pod, [...kv, 'restore', '--from', 'backups', '--keyspace', 'default']);
-    expect(restored).toContain('keyspace default is restored: 0 values');
-    await stop(following);
-    expect(following.exitCode).toBe(0);
-  }
-
-  it('of deploy/kubernetes are a cluster', { timeout: 150_000 }, async () => {
-    const file = await readFile(join(workspace, 'deploy/kubernetes/node/stateful-set.yaml'), 'utf8');
-    const { metadata, spec } = parse(file) as StatefulSet;
-    const domain = `${spec.serviceName}.default.svc`;
-    const pods = addresses.map((_, index) => `${metadata.name}-${index}`);
-    const names = pods.map((pod) => `${pod}.${domain}`);
-    // A service that leads to any node, here to the first one.
+  describe('of deploy/kubernetes', () => {
+    /** A service that leads to any node, here to the first one. */
     const service = 'kv-any.default.svc';
-    const hostsFile = await namesOf([`${names[0]} ${service}`, ...names.slice(1)]);
-    const own = { address: addresses[0]!, mounts: [{ from: await volume('own'), to: '/data', isWritable: true }] };
-    const podWith = async (invitationOf: string, pod: string, data = `data-${pod}`): Promise<Container> => {
+    let domain: string;
+    let pods: string[];
+    let hostsFile: Mount;
+    /** Where the operator runs `kv init`. */
+    let own: Omit<Container, 'command'>;
+    let founders: Container[];
+
+    beforeAll(async () => {
+      const file = await readFile(join(workspace, 'deploy/kubernetes/node/stateful-set.yaml'), 'utf8');
+      const { metadata, spec } = parse(file) as StatefulSet;
+      domain = `${spec.serviceName}.default.svc`;
+      pods = addresses.map((_, index) => `${metadata.name}-${index}`);
+      const names = pods.map((pod) => `${pod}.${domain}`);
+      hostsFile = await namesOf([`${names[0]} ${service}`, ...names.slice(1)]);
+      own = { address: addresses[0]!, mounts: [{ from: await volume('own'), to: '/data', isWritable: true }] };
+      await run({ ...own, command: ['kv', 'init', ...names.slice(0, spec.replicas), '--also-named', service] });
+      founders = await Promise.all(pods.slice(0, spec.replicas).map((pod) => podWith(pod, pod)));
+    });
+
+    async function podWith(invitationOf: string, pod: string, data = `data-${pod}`): Promise<Container> {
       const invitation = join(folder.path, `own/kv-cluster/${invitationOf}.invitation`);
       // As a secret is mounted.
       await chown(invitation, 0, Number(image.user.split(':')[1]));
@@ -179,26 +178,38 @@ describe.skipIf(whyNot !== undefined)(`containers${whyNot ? ` (${whyNot})` : ''}
       const mounts = [hostsFile, ...volumes, { from: invitation, to: '/invitation' }];
       const command = [...image.entrypoint, ...image.command];
       return { address: addresses[pods.indexOf(pod)] ?? '', mounts, hostname: pod, command };
-    };
-    const founders = pods.slice(0, spec.replicas);
-    await run({ ...own, command: ['kv', 'init', ...names.slice(0, spec.replicas), '--also-named', service] });
-    const containers = await Promise.all(founders.map((pod) => podWith(pod, pod)));
-    await expectCluster(containers);
+    }
 
-    await Promise.all(containers.map(start));
-    await run({ ...own, command: ['kv', 'certificate', 'backup'] });
-    await expectBackups([hostsFile, { from: join(folder.path, 'own/kv-cluster'), to: '/certificates' }]);
+    it('are a cluster', { timeout: 90_000 }, () => expectCluster(founders));
 
-    // More pods share an invitation. One that has left never joins again, but another one of its name does.
-    await run({ ...own, command: ['kv', 'invite', '--new', `*.${domain}`] });
-    const [more = ''] = pods.slice(spec.replicas);
-    const newcomer = await podWith('any', more);
-    const node = await start(newcomer);
-    const left = once(node, 'close');
-    await run(containers[0]!, ['kv', 'leave', more]);
-    expect(await left).toEqual([0, null]);
-    expect(await run(newcomer).catch(({ message }: Error) => message)).toContain('has left the cluster');
-    await start(await podWith('any', more, 'empty'));
-    expect((await run(containers[0]!, status)).match(/ alive /g)).toHaveLength(4);
+    it('are backed up and restored by the pod of deploy/kubernetes/backup', { timeout: 90_000 }, async () => {
+      await Promise.all(founders.map(start));
+      await run({ ...own, command: ['kv', 'certificate', 'backup'] });
+      const file = await readFile(join(workspace, 'deploy/kubernetes/backup/deployment.yaml'), 'utf8');
+      const { args, env } = (parse(file) as Deployment).spec.template.spec.containers[0]!;
+      const kv = ['env', ...env.map(({ name, value }) => `${name}=${value}`), ...image.entrypoint];
+      const certificates = { from: join(folder.path, 'own/kv-cluster'), to: '/certificates' };
+      const data = { from: await volume('backups'), to: '/data', isWritable: true };
+      const pod = { address: addresses[3]!, mounts: [hostsFile, certificates, data], command: [...kv, ...args] };
+      const following = await start({ ...pod, told: 'until you stop this command' });
+      const restored = await run(pod, [...kv, 'restore', '--from', 'backups', '--keyspace', 'default']);
+      expect(restored).toContain('keyspace default is restored: 0 values');
+      await stop(following);
+      expect(following.exitCode).toBe(0);
+    });
+
+    it('share an invitation, and one that has left joins only with an empty volume', { timeout: 90_000 }, async () => {
+      await Promise.all(founders.map(start));
+      await run({ ...own, command: ['kv', 'invite', '--new', `*.${domain}`] });
+      const [more = ''] = pods.slice(founders.length);
+      const newcomer = await podWith('any', more);
+      const node = await start(newcomer);
+      const left = once(node, 'close');
+      await run(founders[0]!, ['kv', 'leave', more]);
+      expect(await left).toEqual([0, null]);
+      expect(await run(newcomer).catch(({ message }: Error) => message)).toContain('has left the cluster');
+      await start(await podWith('any', more, 'empty'));
+      expect((await run(founders[0]!, status)).match(/ alive /g)).toHaveLength(4);
+    });
   });
 });
