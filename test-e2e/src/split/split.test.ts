@@ -1,7 +1,6 @@
 /** A folder that `openKv` of release 0.3.0 wrote grows to five nodes and splits twice, under load and kills. */
 // @module-tag thorough
-import { execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { execFile } from 'node:child_process';
 import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -9,8 +8,8 @@ import { connect, type KvClient } from '@kv/client-sdk';
 import { askNode, LocalCluster, type LocalNode } from '@kv/local-cluster';
 import { parseVersion } from '@kv/quorum';
 import { expect, it } from 'vitest';
+import { followBackup } from '../backup-follower.ts';
 import { kvScript, workspace } from '../bundled-command.ts';
-import { nameWhenCopied } from '../stored-data/write-backup-sample.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { kinds, Load } from '../upgrade/load.ts';
 import { unpackRelease } from '../upgrade/release.ts';
@@ -53,7 +52,7 @@ it('a folder of openKv grows to five nodes and splits twice, and its backup rest
   }
   await using load = new Load([{ name: 'earlier', client: earlier, givesUpSiblings: true }]);
   await load.start(storedIn);
-  await using follower = await follow(backups, env);
+  await using follower = await followBackup(kvScript, backups, env);
   const scans = storedIn.map((name) => new PausedScan(earlier, name));
 
   // A node is down during the first split.
@@ -63,7 +62,7 @@ it('a folder of openKv grows to five nodes and splits twice, and its backup rest
   await cluster.node(3).start();
   await cluster.waitReady();
   const first = await mark(present, 'first split');
-  await nameWhenCopied(backups, first.at);
+  await follower.copiedUntil(first.at);
 
   // A node dies while the halves move apart.
   for (const scan of scans) await scan.readPage();
@@ -73,7 +72,7 @@ it('a folder of openKv grows to five nodes and splits twice, and its backup rest
   await cluster.node(2).start();
   await untilStill(cluster);
   // The join has begun another backup, and its log must span the second split.
-  await nameWhenCopied(backups, new Date());
+  await follower.copiedUntil(new Date());
 
   // Two nodes die right after the second split.
   await kv('split');
@@ -135,21 +134,6 @@ async function mark(client: KvClient, text: string): Promise<{ readonly at: Date
   await expect.poll(() => write(text), patiently).toBeGreaterThan(atMs);
   await write('later');
   return { at: new Date(atMs), text };
-}
-
-/** Resolves when `kv backup --follow` has made its first backup. `stop` returns its exit code. */
-async function follow(target: string, env: NodeJS.ProcessEnv) {
-  const words = [kvScript, 'backup', '--to', target, '--follow'];
-  const follower = spawn(process.execPath, words, { env, stdio: ['ignore', 'pipe', 'inherit'] });
-  const closed = once(follower, 'close');
-  const stop = async (): Promise<number | null> => {
-    follower.kill();
-    await closed;
-    return follower.exitCode;
-  };
-  await Promise.race([once(follower.stdout, 'data'), closed]);
-  expect(follower.exitCode).toBeNull();
-  return { stop, [Symbol.asyncDispose]: async () => void (await stop()) };
 }
 
 /** A scan of the sample's keys that keeps its cursor between calls. */

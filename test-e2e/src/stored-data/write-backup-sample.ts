@@ -1,11 +1,10 @@
 /** Has a given release back up all kinds of data, and keeps the backups with what the cluster answered when they were made. */
-import { execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { execFile } from 'node:child_process';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { LocalCluster } from '@kv/local-cluster';
+import { followBackup } from '../backup-follower.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { type KeptAnswer, readAnswers, sampleFile } from './kept-answers.ts';
 import { ask, writeEverything } from './write-sample.ts';
@@ -28,35 +27,18 @@ export async function writeBackupSample(program: string, command: string, folder
   const { address } = cluster.node(1);
   const keyspaces = `http://${address}/v1/keyspaces`;
   const target = join(folder, backupsFolder);
-  const backup = [command, 'backup', '--to', target];
   const env = { ...process.env, KV_URL: `kv://${address}` };
 
   await writeEverything(keyspaces);
-  await promisify(execFile)(process.execPath, [...backup, '--name', 'plain'], { env });
+  await promisify(execFile)(process.execPath, [command, 'backup', '--to', target, '--name', 'plain'], { env });
   const plain = await readAnswers(keyspaces);
 
-  const follower = spawn(process.execPath, [...backup, '--follow'], { env, stdio: ['ignore', 'pipe', 'inherit'] });
-  try {
-    await once(follower.stdout, 'data');
-    await ask('PUT', `${keyspaces}/default/keys/replaced`, 'in the log');
-    await ask('PUT', `${keyspaces}/strong/keys/replaced`, 'in the log');
-    await ask('PUT', `${keyspaces}/siblings/keys/two`, 'a third, in the log');
-    for (const name of ['default', 'strong']) await ask('DELETE', `${keyspaces}/${name}/keys/deleted-behind`);
-    const answers = { plain, [await nameWhenCopied(target, new Date())]: await readAnswers(keyspaces) };
-    await writeFile(join(folder, sampleFile), `${JSON.stringify(answers, undefined, 2)}\n`);
-    return answers;
-  } finally {
-    follower.kill();
-    await once(follower, 'close');
-  }
-}
-
-/** Waits until the log of the newest followed backup reaches this moment. @returns the name of that backup */
-export async function nameWhenCopied(target: string, moment: Date): Promise<string> {
-  for (;;) {
-    await sleep(200);
-    const name = (await readdir(join(target, 'logs')).catch(() => [])).sort().at(-1) ?? '';
-    const index = await readFile(join(target, 'logs', name, 'until'), 'utf8').catch(() => '{}');
-    if (new Date((JSON.parse(index) as { until?: string }).until ?? 0) > moment) return name;
-  }
+  await using follower = await followBackup(command, target, env);
+  await ask('PUT', `${keyspaces}/default/keys/replaced`, 'in the log');
+  await ask('PUT', `${keyspaces}/strong/keys/replaced`, 'in the log');
+  await ask('PUT', `${keyspaces}/siblings/keys/two`, 'a third, in the log');
+  for (const name of ['default', 'strong']) await ask('DELETE', `${keyspaces}/${name}/keys/deleted-behind`);
+  const answers = { plain, [await follower.copiedUntil(new Date())]: await readAnswers(keyspaces) };
+  await writeFile(join(folder, sampleFile), `${JSON.stringify(answers, undefined, 2)}\n`);
+  return answers;
 }

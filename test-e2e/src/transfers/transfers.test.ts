@@ -1,15 +1,14 @@
 /** Transfers between accounts keep their sum on real processes. With `KV_SOAK` every node fails several times. */
-import { execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { connect } from '@kv/client-sdk';
 import { LocalCluster } from '@kv/local-cluster';
 import { expect, it } from 'vitest';
+import { followBackup } from '../backup-follower.ts';
 import { kvScript } from '../bundled-command.ts';
 import { FaultyNetwork } from '../faults/network/faulty-network.ts';
 import { isSoak } from '../soak.ts';
-import { nameWhenCopied } from '../stored-data/write-backup-sample.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { readTotals, Tellers } from './tellers.ts';
 
@@ -35,10 +34,7 @@ it('keeps the sum through kills, a partition and a join, and in backups', {
   await tellers.progress();
 
   const [followed, plain] = [join(folder.path, 'followed'), join(folder.path, 'plain')];
-  const follower = spawn(process.execPath, [kvScript, 'backup', '--to', followed, '--follow'], { env });
-  const closed = once(follower, 'close');
-  using _ = { [Symbol.dispose]: () => void follower.kill() };
-  await once(follower.stdout, 'data');
+  await using follower = await followBackup(kvScript, followed, env);
   /** For each restore: its options, and how many transfers it must have at least. */
   const restores: { readonly from: readonly string[]; readonly least: number }[] = [];
 
@@ -62,9 +58,8 @@ it('keeps the sum through kills, a partition and a join, and in backups', {
     network.links.mend();
     await cluster.waitReady();
   }
-  await nameWhenCopied(followed, new Date());
-  follower.kill();
-  await closed;
+  await follower.copiedUntil(new Date());
+  await follower.stop();
 
   await cluster.join();
   await cluster.waitReady();

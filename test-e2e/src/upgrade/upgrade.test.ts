@@ -1,15 +1,14 @@
 /** Nodes of an earlier release become nodes of this one, one after the other, while clients of both releases work. */
 // @module-tag thorough
-import { execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { execFile } from 'node:child_process';
 import { rename, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { connect, type KvClient } from '@kv/client-sdk';
 import { LocalCluster } from '@kv/local-cluster';
 import { expect, it } from 'vitest';
+import { followBackup } from '../backup-follower.ts';
 import { kvScript, workspace } from '../bundled-command.ts';
-import { nameWhenCopied } from '../stored-data/write-backup-sample.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { kinds, Load } from './load.ts';
 import { unpackRelease } from './release.ts';
@@ -92,23 +91,17 @@ it.for(upgrades)(
 /** Runs `kv backup --follow` until `restore` replaces all keyspaces by what it has copied. */
 async function follow(command: string, url: string, target: string) {
   const env = { ...process.env, KV_URL: url };
-  const follower = spawn(process.execPath, [command, 'backup', '--to', target, '--follow'], { env });
-  const closed = once(follower, 'close');
-  const stop = async (): Promise<void> => {
-    follower.kill();
-    await closed;
-  };
-  await once(follower.stdout, 'data');
+  const follower = await followBackup(command, target, env);
   const restore = async (): Promise<void> => {
     // The command of 0.2.0 makes no last copy when it stops.
-    await nameWhenCopied(target, new Date());
-    await stop();
+    await follower.copiedUntil(new Date());
+    await follower.stop();
     for (const keyspace of kinds) {
       const args = [present.command, 'restore', '--from', target, '--keyspace', keyspace];
       await promisify(execFile)(process.execPath, args, { env });
     }
   };
-  return { restore, [Symbol.asyncDispose]: stop };
+  return { ...follower, restore };
 }
 
 /** Maintenance is stored in a part of the topology that release 0.3.0 does not know. */
