@@ -204,7 +204,7 @@ describe.skipIf(!isServerThere)(`storage that speaks the protocol of S3${how}`, 
     await target.fetch('large', join(folder, 'large'));
     expect(readFileSync(join(folder, 'large')).equals(large)).toBe(true);
     await target.close();
-  }, 60_000);
+  });
 
   it('is not asked without being told by whom, and where', async () => {
     vi.stubEnv('AWS_SECRET_ACCESS_KEY', '');
