@@ -104,7 +104,7 @@ describe.skipIf(whyNot !== undefined)(`containers${whyNot ? ` (${whyNot})` : ''}
 
   async function stop(node: ChildProcess): Promise<void> {
     running.delete(node);
-    if (node.exitCode !== null) return;
+    if (node.exitCode !== null || node.signalCode !== null) return;
     node.kill('SIGTERM');
     await once(node, 'close');
   }

@@ -120,7 +120,7 @@ export class KeptJournals implements Service {
     return holder === self || isLeaving(holder, state);
   }
 
-  /** True if the copies of `member` could cause a deadlock: moves wait for their room, and the leave of the holder waits for the moves. */
+  /** True if the copies of `member` could cause a deadlock: moves need the room that they take, and the holder's leave waits for the moves. */
   #mayBlockMoves(member: string): boolean {
     const { room, self, topology } = this.#parts;
     const { state } = topology();
@@ -140,11 +140,13 @@ export class KeptJournals implements Service {
       return noJournal;
     if (after !== 0 && this.#receiving.get(name) !== after) return notTheNextPage;
     const { shortage } = room;
-    if (shortage !== undefined) {
+    // The pages of a copy that is here already replace what is stored, so they need no room.
+    const isSentAgain = complete?.id === page.journal;
+    if (shortage !== undefined && !isSentAgain) {
       if (complete === undefined) await this.#write(this.#erase(copy));
       return refusal('DISK_FULL', shortage);
     }
-    const writes = after === 0 && complete?.id !== page.journal ? this.#erase(copy) : [];
+    const writes = after === 0 && !isSentAgain ? this.#erase(copy) : [];
     for (const entry of entries) {
       writes.push({ type: 'put', key: keyAt(copy, entry.position), value: journalEntry.encode(entry) });
     }

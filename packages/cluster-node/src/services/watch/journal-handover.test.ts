@@ -1,6 +1,6 @@
 /** How a leaving member copies its journals to a keeper. */
 import { StorageError } from '@kv/lsm-storage/core';
-import { decodeFrame, journalRange, type Message } from '@kv/wire';
+import { decodeFrame, journalRange, maxPollItems, type Message } from '@kv/wire';
 import { keptJournalsRange, memberOfKeptJournal } from '@kv/wire/internal';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { Journal } from '../../replica/watch/journal.ts';
@@ -200,6 +200,23 @@ describe('the journal of a leaving member', () => {
     expect([eventsOf(await mirror.catchUp(b)), mirror.contents]).toEqual([['synced'], allWith('1')]);
   });
 
+  it('is not given up for lack of room if a keeper has it already', async () => {
+    let isShort = false;
+    await start({ members: 4, diskSpace: (member) => space(isShort && [a, b, c].includes(member)) });
+    const leaver = cluster.members[3]!;
+    const mirror = await mirrorAt(a);
+    await stayAway();
+    await putAll('1');
+    const resume = await leaveUntil(leaver, isReportOfKeeper);
+    isShort = true;
+    await cluster.kill(leaver);
+    await cluster.elapse(1500);
+    resume();
+    await cluster.restart(leaver);
+    await cluster.elapseUntil(() => a.node!.topology.member(leaver.id) === undefined);
+    expect([eventsOf(await mirror.catchUp(b)), mirror.contents]).toEqual([['synced'], allWith('1')]);
+  });
+
   it('is given up if the leaving member cannot read it, even while another member is down', async () => {
     await start({ members: 6 });
     const leaver = cluster.members[5]!;
@@ -240,7 +257,7 @@ describe('the journal of a leaving member', () => {
   });
 
   it.each(['partial', 'complete'])(
-    'loses its %s copy at the next keeper if the leaving keeper loses it',
+    'is erased at the next keeper (%s copy) if a leaving keeper loses the original',
     async (copy) => {
       await start({ members: 5 });
       await putAll('1');
@@ -262,6 +279,29 @@ describe('the journal of a leaving member', () => {
       expect(copies()).toBe(0);
     },
   );
+
+  it('causes no reset if it expires while a leaving keeper passes it on', { tags: 'thorough' }, async () => {
+    await start({ members: 5, defaultKeyspace: { replicas: 1, changesKeptMs: 200_000 } });
+    const former = cluster.members[4]!;
+    const key = keys.find((each) => cluster.placesOf(each).owners[0] === former)!;
+    for (let count = 0; count <= maxPollItems; count += 1) await cluster.put(a, key, '1');
+    await cluster.elapse(100_000);
+    const mirror = await mirrorAt(a);
+    await stayAway();
+    await leave([former]);
+    const keeper = keeperOf(former);
+    const stays = cluster.members.find((member) => member !== former && member !== keeper)!;
+    // The keeper's next sweep will find the newest entry expired.
+    await cluster.elapse(80_000);
+    const stored = keptAt(keeper);
+    expect(stored, 'more than the header and one page').toBeGreaterThan(1 + maxPollItems);
+    const resume = await leaveUntil(keeper, (page) => page.type === 'keep-journal' && page.member === former.id);
+    await cluster.elapseUntil(() => keptAt(keeper) < stored);
+    resume();
+    dropped.at(-1)!();
+    await cluster.elapseUntil(() => stays.node!.topology.member(keeper.id) === undefined);
+    expect(eventsOf(await mirror.catchUp(stays))).toEqual(['synced']);
+  });
 
   it('is not given up because a member has not said which release it runs: the leave waits', async () => {
     await start({ members: 4 });

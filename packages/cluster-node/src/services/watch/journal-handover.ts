@@ -41,7 +41,7 @@ type Page = Pick<KeepJournal, 'after' | 'entries' | 'header' | 'journal'>;
 
 interface Failure {
   readonly reason: string;
-  /** Set if the keeper's disk is full, or this member's own disk fails. Other failures never make it give the journals up. */
+  /** Set if the keeper's disk is full, or this member's own disk fails. Only these failures count towards giving up. */
   readonly disk?: 'keeper' | 'own' | undefined;
 }
 
@@ -185,8 +185,12 @@ export class JournalHandover implements Service {
     const { header } = original;
     for (let after = 0; attempt === this.#attempt; ) {
       const { entries, through } = await original.read(Math.max(after, header.trimmed));
-      if (through === undefined && member !== self) return this.#send(attempt, due, lostJournal);
-      if (through === undefined) return { reason: 'the journal was trimmed meanwhile' };
+      if (through === undefined) {
+        // A kept journal has a gap if it has expired meanwhile, or is damaged.
+        const isTrimmed =
+          member === self || ((await keptJournals.toCopy(keyspaceId, member))?.header.trimmed ?? 0) > header.trimmed;
+        return isTrimmed ? { reason: 'the journal was trimmed meanwhile' } : this.#send(attempt, due, lostJournal);
+      }
       const last = entries.at(-1);
       const page = { journal: header.id, after, entries, ...(last === undefined && { header }) };
       const failure = await this.#send(attempt, due, page);
