@@ -14,6 +14,7 @@ import { partitioningOf } from '../../base/partitioning.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import { refuseQuorum } from '../request/request-checks.ts';
 import { PartitionPlans } from '../request/request-plan.ts';
+import { GroupSpan } from './group-span.ts';
 import { MemberWalk } from './member-walk.ts';
 import { Page, type PageParts, type Walk } from './page.ts';
 import { PartitionWalk } from './partition-walk.ts';
@@ -35,6 +36,7 @@ export type PageResult = ScanResult<PageEntry>;
 export class Scanner {
   readonly #parts: ScannerParts;
   readonly #readerParts: StretchReaderParts;
+  readonly #groupSpan = new GroupSpan();
 
   constructor(parts: ScannerParts) {
     const { alarm, clock, counters, follower, handshake, hedges, membership, options, peers, self, topology } = parts;
@@ -110,7 +112,8 @@ export class Scanner {
     if (order === undefined) {
       // An answer may arrive after a split, and its keys must still be sorted into the partitions of the page.
       const begun = topology();
-      return new PartitionWalk(page, reader, older.length > 0 ? undefined : (key) => begun.partitionOf(key));
+      const partitionOf = older.length > 0 ? undefined : (key: Uint8Array): number => begun.partitionOf(key);
+      return new PartitionWalk(page, reader, this.#groupSpan, partitionOf);
     }
     if (older.length === 0) return new MemberWalk(this.#readerParts, page, reader);
     const names = older.map(({ name }) => name).join(', ');
@@ -124,7 +127,7 @@ export class Scanner {
     try {
       while (!walk.isOver && !page.isFull) {
         const now = clock.monotonicMs();
-        if (now >= page.request.until && page.hasProgressed) break;
+        if (now >= page.request.until && page.hasProgressed && walk.hasStretch !== true) break;
         if (now - yieldedAt >= yieldAfterMs) {
           await new Promise<void>((resume) => void timers.set(0, resume));
           yieldedAt = clock.monotonicMs();

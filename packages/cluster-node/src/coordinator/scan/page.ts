@@ -30,6 +30,8 @@ export interface PageParts extends Uses<'clock' | 'options'> {
 export interface Walk {
   /** True once no key remains. */
   readonly isOver: boolean;
+  /** True if the next step has its stretch already. The page takes it even after `until`, or the next page would read it again. */
+  readonly hasStretch?: boolean;
   /** Reads some stretches, or takes entries. @throws RequestError if the topology no longer allows the scan */
   step(): Promise<ScanFailure | undefined>;
 }

@@ -3,12 +3,13 @@
  * page: a few of them each by itself, and many nearly empty ones in groups.
  */
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import type { GroupSpan } from './group-span.ts';
 import type { MergedEntry } from './merge-answers.ts';
 import type { Page, Walk } from './page.ts';
 import type { Group } from './partition-groups.ts';
 import type { PartitionScanResult } from './partition-scan.ts';
 import type { ScanFailure } from './scan-request.ts';
-import { maxFullStretches, maxGroupsAtOnce, type StretchReader } from './stretch-reader.ts';
+import { maxFullStretches, type StretchReader } from './stretch-reader.ts';
 import { minEntries, startAfter, type StretchStart } from './stretch-start.ts';
 
 /** With more entries in each partition, merging them and sorting them out again costs more than a request for each. */
@@ -17,6 +18,7 @@ const maxSparseEntries = 4;
 export class PartitionWalk implements Walk {
   readonly #page: Page;
   readonly #reader: StretchReader;
+  readonly #span: GroupSpan;
   /** Undefined if a member cannot read groups. */
   readonly #partitionOf: PlacedTopology['partitionOf'] | undefined;
   #start: StretchStart;
@@ -24,20 +26,32 @@ export class PartitionWalk implements Walk {
   readonly #alone = new Map<number, Promise<PartitionScanResult>>();
   /** Whole later partitions. A partition leaves this map if the stretch of its group does not cover it. */
   readonly #grouped = new Map<number, Promise<ReadonlyMap<number, readonly MergedEntry[]> | undefined>>();
+  /** The partitions whose group has been read whole. */
+  readonly #arrived = new Set<number>();
   /** The groups of all partitions before this one have been asked. */
   #groupedTo = 0;
   /** True once the stretch of a group has ended after only a few entries. */
   #hasLargeValues = false;
 
-  constructor(page: Page, reader: StretchReader, partitionOf: PlacedTopology['partitionOf'] | undefined) {
+  constructor(
+    page: Page,
+    reader: StretchReader,
+    span: GroupSpan,
+    partitionOf: PlacedTopology['partitionOf'] | undefined,
+  ) {
     this.#page = page;
     this.#reader = reader;
+    this.#span = span;
     this.#partitionOf = partitionOf;
     this.#start = { after: page.after };
   }
 
   get isOver(): boolean {
     return this.#page.partition >= this.#page.request.end;
+  }
+
+  get hasStretch(): boolean {
+    return this.#arrived.has(this.#page.partition);
   }
 
   async step(): Promise<ScanFailure | undefined> {
@@ -48,6 +62,7 @@ export class PartitionWalk implements Walk {
     if (taken.outcome !== 'all') return taken.outcome === 'full' ? undefined : taken;
     this.#start = startAfter(this.#start, stretch, taken.isMostlyDead);
     this.#alone.delete(page.partition);
+    this.#arrived.delete(page.partition);
     page.after = this.#start.after;
     if (!stretch.differ && stretch.through === undefined) page.partition += 1;
     return undefined;
@@ -78,12 +93,14 @@ export class PartitionWalk implements Walk {
   #readGroups(first: number, end: number): void {
     const partitionOf = this.#partitionOf;
     if (partitionOf === undefined) return;
-    this.#groupedTo = Math.min(end, first + maxGroupsAtOnce);
+    const partitions = Math.min(end - first, this.#span.limit);
+    this.#groupedTo = first + partitions;
     const groups = this.#reader.groups(first, this.#groupedTo);
     for (const group of groups) {
-      const limit = minEntries + Math.ceil((2 * this.#page.room * group.length) / (this.#groupedTo - first));
+      const limit = minEntries + Math.ceil((2 * this.#page.room * group.length) / partitions);
       const reading = this.#reader.ofGroup(group, {}, limit, groups.length);
       const whole = reading.then((stretch) => {
+        this.#span.note(partitions, stretch);
         const isCut = stretch.outcome === 'scanned' && stretch.through !== undefined;
         if (isCut && stretch.entries.length < minEntries) this.#hasLargeValues = true;
         return this.#byPartition(group, stretch, partitionOf);
@@ -102,6 +119,7 @@ export class PartitionWalk implements Walk {
       for (const partition of group) this.#grouped.delete(partition);
       return undefined;
     }
+    for (const partition of group) this.#arrived.add(partition);
     const partitions = new Map<number, MergedEntry[]>();
     for (const entry of stretch.entries) {
       const partition = partitionOf(entry.key);

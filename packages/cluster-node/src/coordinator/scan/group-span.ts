@@ -1,0 +1,26 @@
+/**
+ * Limits how many partitions a scan without an order reads ahead in groups. An owner seeks in every partition of a group before it
+ * answers. On a slow disk a large group therefore misses the deadline, and the page gains nothing from it. All pages of a coordinator share
+ * the limit, so that the next page does not repeat that request.
+ */
+import type { PartitionScanResult } from './partition-scan.ts';
+import { maxGroupsAtOnce } from './stretch-reader.ts';
+
+const growth = 1.25;
+
+export class GroupSpan {
+  #limit = maxGroupsAtOnce;
+
+  /** In partitions; at least 1. */
+  get limit(): number {
+    return this.#limit;
+  }
+
+  /** Notes the outcome of a group that was one of those for this many partitions. */
+  note(partitions: number, { outcome }: PartitionScanResult): void {
+    if (outcome === 'timed-out') this.#limit = Math.min(this.#limit, Math.ceil(partitions / 2));
+    else if (outcome === 'scanned' && partitions === this.#limit) {
+      this.#limit = Math.min(maxGroupsAtOnce, Math.ceil(partitions * growth));
+    }
+  }
+}
