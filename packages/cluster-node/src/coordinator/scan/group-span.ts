@@ -6,6 +6,7 @@
 import type { PartitionScanResult } from './partition-scan.ts';
 import { maxGroupsAtOnce } from './stretch-reader.ts';
 
+/** The limit halves after a timeout. It grows more slowly, so that few pages waste a request. */
 const growth = 1.25;
 
 export class GroupSpan {
@@ -16,7 +17,7 @@ export class GroupSpan {
     return this.#limit;
   }
 
-  /** Notes the outcome of a group that was one of those for this many partitions. */
+  /** Notes the result of one group. @param partitions the number of partitions in all groups that were asked together */
   note(partitions: number, { outcome }: PartitionScanResult): void {
     if (outcome === 'timed-out') this.#limit = Math.min(this.#limit, Math.ceil(partitions / 2));
     else if (outcome === 'scanned' && partitions === this.#limit) {

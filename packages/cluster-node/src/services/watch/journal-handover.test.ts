@@ -58,6 +58,22 @@ describe('the journal of a leaving member', () => {
   const isReportOfKeeper = (message: Message) => message.type === 'moves-told' && message.journals !== undefined;
   const space = (isShort: boolean) => ({ free: isShort ? 1 : 2 ** 39, total: 2 ** 40 });
 
+  /** The leaving member dies when a keeper has its journal, and the leader lacks its report. @param fillsUp the others then lack room */
+  async function killLeaverAfterReport({ fillsUp }: { fillsUp: boolean }) {
+    let isShort = false;
+    await start({ members: 4, diskSpace: (member) => space(isShort && [a, b, c].includes(member)) });
+    const leaver = cluster.members[3]!;
+    const mirror = await mirrorAt(a);
+    await stayAway();
+    await putAll('1');
+    const resume = await leaveUntil(leaver, isReportOfKeeper);
+    const deliverReport = dropped[0]!;
+    await cluster.kill(leaver);
+    isShort = fillsUp;
+    await cluster.elapse(1500);
+    return { leaver, mirror, resume, deliverReport };
+  }
+
   it('is sent again from its start if the keeper restarts between two pages', async () => {
     await start({ members: 4, defaultKeyspace: { replicas: 1 } });
     const mirror = await mirrorAt(a);
@@ -178,39 +194,20 @@ describe('the journal of a leaving member', () => {
     ['has room', false],
     ['has no more room', true],
   ])('stays complete at a keeper that %s if the leaving member restarts after its report', async (_, fillsUp) => {
-    let isShort = false;
-    await start({ members: 4, diskSpace: (member) => space(isShort && [a, b, c].includes(member)) });
-    const leaver = cluster.members[3]!;
-    const mirror = await mirrorAt(a);
-    await stayAway();
-    await putAll('1');
-    await leaveUntil(leaver, isReportOfKeeper);
-    const [deliverReport] = dropped;
-    await cluster.kill(leaver);
-    isShort = fillsUp;
-    await cluster.elapse(1500);
+    const { leaver, mirror, deliverReport } = await killLeaverAfterReport({ fillsUp });
     drop((message) => message.type === 'moves-told' || (message.type === 'keep-journal' && message.after > 0));
     const sent = new Set<string>();
     cluster.tap(({ type }) => sent.add(type));
     await cluster.restart(leaver);
     await cluster.elapseUntil(() => sent.has('keep-journal'));
     await cluster.elapse(200);
-    deliverReport!();
+    deliverReport();
     await cluster.elapseUntil(() => a.node!.topology.member(leaver.id) === undefined);
     expect([eventsOf(await mirror.catchUp(b)), mirror.contents]).toEqual([['synced'], allWith('1')]);
   });
 
   it('is not given up for lack of room if a keeper has it already', async () => {
-    let isShort = false;
-    await start({ members: 4, diskSpace: (member) => space(isShort && [a, b, c].includes(member)) });
-    const leaver = cluster.members[3]!;
-    const mirror = await mirrorAt(a);
-    await stayAway();
-    await putAll('1');
-    const resume = await leaveUntil(leaver, isReportOfKeeper);
-    isShort = true;
-    await cluster.kill(leaver);
-    await cluster.elapse(1500);
+    const { leaver, mirror, resume } = await killLeaverAfterReport({ fillsUp: true });
     resume();
     await cluster.restart(leaver);
     await cluster.elapseUntil(() => a.node!.topology.member(leaver.id) === undefined);
