@@ -1,5 +1,6 @@
 import { availableParallelism } from 'node:os';
 import { describe, expect, it } from 'vitest';
+import { plantedBugs } from '../planted-bugs/all-planted-bugs.ts';
 import { parseArguments, usage, UsageError } from './arguments.ts';
 
 describe('parseArguments', () => {
@@ -13,7 +14,7 @@ describe('parseArguments', () => {
       bugSearch: true,
       without: [],
     };
-    expect(parseArguments([])).toEqual({ ...defaults, bug: undefined, trace: undefined, members: [] });
+    expect(parseArguments([])).toEqual({ ...defaults, bug: undefined, trace: undefined, members: [], renewSeeds: [] });
     expect(new Set([1, 2, 3].map(() => parseArguments([])?.seed)).size).toBeGreaterThan(1);
   });
 
@@ -26,6 +27,12 @@ describe('parseArguments', () => {
     expect(parseArguments(['--no-bug-search'])?.bugSearch).toBe(false);
   });
 
+  it('renews the seeds of the named bugs, or checks those of all', () => {
+    const renewed = (list: string) => parseArguments(['--renew-seeds', list])?.renewSeeds;
+    expect(renewed('removes-rack,erases-early')).toEqual(['erases-early', 'removes-rack']);
+    expect(renewed('stale')).toHaveLength(plantedBugs.length);
+  });
+
   it.each([
     [
       '--scenario wild',
@@ -35,6 +42,7 @@ describe('parseArguments', () => {
     ['--seed x', '--seed must be an integer'],
     ['--jobs 1', '--jobs must be an integer from 2 to 256, got 1'],
     ['--bug nothing', '--bug must be one of accepts-anything'],
+    ['--renew-seeds nothing', '--renew-seeds must be one of stale, accepts-anything'],
     ['--members 10,many', '--members must be an integer from 1 to 1024, got many'],
     ['--without rain', '--without must be one of loss'],
     ['--trace file', '--trace writes down one seed: add --count 1'],

@@ -24,6 +24,8 @@ export interface SimulateArguments {
   readonly trace: string | undefined;
   /** Cluster sizes to measure while idle. If any are given, no seeds run. */
   readonly members: readonly number[];
+  /** Planted bugs whose known seeds are checked, and replaced if they are stale. If any are given, no campaign runs. */
+  readonly renewSeeds: readonly string[];
 }
 
 const maxJobs = 256;
@@ -40,6 +42,7 @@ export const usage: string = `npm run simulate -- [options]
   --bug NAME        run with this bug planted: ${plantedBugs.map(({ name }) => name).join(', ')}
   --trace FILE      write down everything that happens in a single seed
   --members N,N     run no seeds, but grow a cluster and measure it at these sizes, for example 12,50,200
+  --renew-seeds B,B replace the seeds with which the tests find these bugs, if they no longer work; stale checks all bugs
   --help
 `;
 
@@ -79,7 +82,15 @@ export function parseArguments(args: readonly string[]): SimulateArguments | und
       .split(',')
       .filter(Boolean)
       .map((size) => integer('--members', size, 1, 1024)),
+    renewSeeds: bugsToRenew(values['renew-seeds']),
   };
+}
+
+function bugsToRenew(list: string | undefined): readonly string[] {
+  if (list === undefined) return [];
+  const all = plantedBugs.map(({ name }) => name);
+  const names = list.split(',').map((name) => oneOf('--renew-seeds', name, ['stale', ...all]));
+  return all.filter((name) => names.includes(name) || names.includes('stale'));
 }
 
 function parse(args: readonly string[]) {
@@ -87,7 +98,14 @@ function parse(args: readonly string[]) {
   const boolean = { type: 'boolean' } as const;
   const numbers = { seed: string, count: string, jobs: string };
   const names = { scenario: string, without: string, bug: string, trace: string, members: string };
-  const options = { ...numbers, ...names, json: boolean, 'no-bug-search': boolean, help: boolean };
+  const options = {
+    ...numbers,
+    ...names,
+    'renew-seeds': string,
+    json: boolean,
+    'no-bug-search': boolean,
+    help: boolean,
+  };
   try {
     return parseArgs({ args: [...args], options, strict: true, allowPositionals: false }).values;
   } catch (error) {

@@ -24,6 +24,7 @@ const args: SimulateArguments = {
   bug: undefined,
   trace: undefined,
   members: [],
+  renewSeeds: [],
 };
 const silent = { seedDone: () => undefined, bugRunDone: () => undefined };
 

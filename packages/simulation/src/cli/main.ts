@@ -10,6 +10,7 @@ import { runCampaign } from './campaign.ts';
 import { printReport } from './print-report.ts';
 import { sizeRow, sizesHead } from './print-sizes.ts';
 import { Progress } from './progress.ts';
+import { renewSeeds } from './renew-seeds.ts';
 import { Worker } from './worker-pool.ts';
 
 async function main(): Promise<number> {
@@ -19,6 +20,7 @@ async function main(): Promise<number> {
     return 0;
   }
   if (args.members.length > 0) return printSizes(args);
+  if (args.renewSeeds.length > 0) return renew(args);
   // Before the run, so that the seed is known if the campaign is interrupted.
   if (!args.json) console.log(`${args.scenario}: the first seed is ${args.seed}`);
   if (args.trace !== undefined) await writeTrace(args, args.trace);
@@ -31,6 +33,15 @@ async function main(): Promise<number> {
     if (args.json) console.log(JSON.stringify(report));
     else printReport(report, (line) => console.log(line));
     return isClean(report) ? 0 : 1;
+  } finally {
+    for (const worker of workers) worker.stop();
+  }
+}
+
+async function renew({ renewSeeds: names, jobs }: SimulateArguments): Promise<number> {
+  const workers = Array.from({ length: Math.min(jobs, names.length) }, () => new Worker());
+  try {
+    return (await renewSeeds(names, workers, (line) => console.log(line))) ? 0 : 1;
   } finally {
     for (const worker of workers) worker.stop();
   }

@@ -8,6 +8,8 @@ export interface SeedTask {
   readonly without: readonly PlannedKind[];
   /** Name of a bug to plant. */
   readonly bug?: string;
+  /** True if the run gets the settings of `bug`, and the nodes stay correct. */
+  readonly isHarmless?: boolean;
   /** See `SeedSettings`. */
   readonly stopsEarly?: boolean;
 }

@@ -3,6 +3,7 @@ import { setImmediate } from 'node:timers/promises';
 import type { Violation } from '../history/history.ts';
 import { plantedBug } from '../planted-bugs/all-planted-bugs.ts';
 import { runSeed, type SeedResult } from '../run-seed.ts';
+import { harmless } from '../scenario/planted-bug.ts';
 import type { SeedTask } from './seed-task.ts';
 
 /** Unhandled rejections, including those of the code under test. In production each would end the process. */
@@ -21,9 +22,11 @@ process.on('message', (task: SeedTask) => {
   });
 });
 
-async function run({ scenario, seed, without, bug, stopsEarly }: SeedTask): Promise<void> {
+async function run({ scenario, seed, without, bug: name, isHarmless, stopsEarly }: SeedTask): Promise<void> {
   unhandled.length = 0;
-  const result = await runSeed({ scenario, seed, without: new Set(without), bug: plantedBug(bug), stopsEarly });
+  const planted = plantedBug(name);
+  const bug = planted !== undefined && isHarmless === true ? harmless(planted) : planted;
+  const result = await runSeed({ scenario, seed, without: new Set(without), bug, stopsEarly });
   // Node reports the last unhandled rejections of the run only when its promise jobs are over.
   await setImmediate();
   const all: SeedResult = { ...result, violations: [...result.violations, ...unhandled] };

@@ -26,6 +26,16 @@ export interface PlantedBug extends Replacements {
   readonly needsSplits?: boolean;
 }
 
+/** The scenario in which the tests search for a bug. */
+export function scenarioOf(bug: PlantedBug): ScenarioName {
+  return bug.within ?? 'eventual';
+}
+
+/** Replaces nothing in the nodes, but gives a run the same settings as `bug` does. */
+export function harmless({ within, needsSplits = false }: PlantedBug): PlantedBug {
+  return { name: 'none', wrong: 'does nothing wrong', ...(within && { within }), needsSplits };
+}
+
 /** A run with another planted bug has no bank, which would only make the search for that bug slower. */
 export function bankShareOf(scenario: ScenarioName, bug: PlantedBug | undefined): number {
   return bug === undefined || bug.within === 'atomic' ? (scenarios[scenario].bank ?? 0) : 0;
