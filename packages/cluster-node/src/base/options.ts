@@ -137,7 +137,7 @@ export class ClusterNodeOptions {
    */
   readonly removeDownAfterMs: number = Number.POSITIVE_INFINITY;
   /**
-   * The partitions split if a join would leave the members fewer copies of partitions than this, on average. Higher:
+   * The partitions split if the members hold fewer copies of partitions than this, on average. Higher:
    * more even shares; with 20 the fullest member holds at most a tenth too much. Lower: fewer ranges.
    * With 0 they split only if a member would hold nothing.
    */

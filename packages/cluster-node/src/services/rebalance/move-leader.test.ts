@@ -27,6 +27,7 @@ it('a member that leads again ignores the reports from when it led before', () =
   const agreed: TopologyState[] = [];
   let [now, isFirstUp] = [0, false];
   const moveLeader = new MoveLeader({
+    ...withoutSplits,
     self: idOf(2),
     clock: { monotonicMs: () => now, wallMs: () => now },
     topology: () => new RingTopology(state),
@@ -121,6 +122,7 @@ it('a member that leaves does not go because it kept no hints earlier', () => {
   let [now, state]: [number, TopologyState] = [0, first];
   const agreed: TopologyState[] = [];
   const moveLeader = new MoveLeader({
+    ...withoutSplits,
     self: idOf(1),
     clock: { monotonicMs: () => now, wallMs: () => now },
     topology: () => new RingTopology(state),
@@ -153,6 +155,7 @@ it.each([
   const state = { ...first, owners: first.owners.map((__, n) => n % 3), elastic: { ...emptyElastic, leaving: [3] } };
   const agreed: TopologyState[] = [];
   new MoveLeader({
+    ...withoutSplits,
     self: idOf(1),
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
     topology: () => new RingTopology(state),
@@ -179,6 +182,7 @@ it('a member that leads again forgets which members were silent when it led befo
   const topology = new RingTopology(begunToJoin());
   let [now, isFirstUp, epochs] = [0, false, 0];
   const moveLeader = new MoveLeader({
+    ...withoutSplits,
     room: { isLacking: () => false },
     self: idOf(2),
     clock: { monotonicMs: () => now, wallMs: () => now },
@@ -235,6 +239,7 @@ function leaderFrom(first: TopologyState) {
   const time = { now: 0 };
   let [epochs, state] = [0, first];
   const moveLeader = new MoveLeader({
+    ...withoutSplits,
     room: { isLacking: () => false },
     self: idOf(1),
     clock: { monotonicMs: () => time.now, wallMs: () => time.now },
@@ -282,6 +287,7 @@ it('an idle leader scans for due steps four times a second, however often member
   const topology = new RingTopology(begunToJoin());
   let [now, looks] = [0, 0];
   const moveLeader = new MoveLeader({
+    ...withoutSplits,
     room: { isLacking: () => false },
     self: idOf(1),
     clock: { monotonicMs: () => now, wallMs: () => now },

@@ -75,8 +75,12 @@ export class MoveLeader {
   #isRingDeferred = false;
   /** True while new members need a split before they get their share. */
   #awaitsSplit = false;
+  /** True since a split that was due has left the shares uneven. Every member tracks this too. */
+  #isCoarse = false;
   /** The number of members on the ring of the last topology. */
   #ringSize = Number.POSITIVE_INFINITY;
+  /** The partitions of the last topology, if they were too few. */
+  #tooFew = Number.POSITIVE_INFINITY;
 
   constructor(parts: MoveLeaderParts) {
     this.#parts = parts;
@@ -86,7 +90,9 @@ export class MoveLeader {
   follow({ state }: PlacedTopology): void {
     const { size } = new Set(state.owners);
     this.#isPartial = (this.#isPartial || size > this.#ringSize) && !isEven(state);
+    this.#isCoarse = (this.#isCoarse || state.partitions > this.#tooFew) && !isEven(state);
     this.#ringSize = size;
+    this.#tooFew = this.#partitionsDue(state) > state.partitions ? state.partitions : Number.POSITIVE_INFINITY;
   }
 
   /** Records a member's progress report. */
@@ -185,22 +191,31 @@ export class MoveLeader {
     for (const id of silent) if (!this.#silentSince.has(id)) this.#silentSince.set(id, now);
   }
 
+  /** A cluster keeps the number that its founders chose, until its members or copies change for the first time. */
+  #partitionsDue(state: TopologyState): number {
+    const { splitBelowCopies } = this.#parts.options;
+    return state.elastic === undefined ? state.partitions : partitionsForBalance(state, splitBelowCopies);
+  }
+
   /**
-   * Splits the partitions if there are too few for the members that have joined.
+   * Splits the partitions if there are too few for the members: before new members get their share if possible, or else
+   * as soon as the cluster is at rest.
    * @returns true if the next epoch is for that split
    */
   #splitFirst(state: TopologyState): boolean {
-    const { handshake, options, stateOf } = this.#parts;
+    const { handshake, stateOf } = this.#parts;
     const { moving, leaving } = state.elastic ?? emptyElastic;
     const ringMembers = new Set(state.owners);
     const isUp = ({ id }: TopologyMember): boolean => stateOf(id) === 'alive';
     const isNew = (member: TopologyMember, index: number): boolean =>
       !ringMembers.has(index) && !leaving.includes(index) && member.weight > 0 && isUp(member);
-    const maySplit = state.members.some(isNew) && handshake.allHaveRelease4(state, false);
-    const partitions = maySplit ? partitionsForBalance(state, options.splitBelowCopies) : state.partitions;
-    const isDue = partitions > state.partitions;
+    const hasNew = state.members.some(isNew);
+    const isAtRest = leaving.length === 0 && state.members.every(isUp);
+    const partitions = this.#partitionsDue(state);
+    const isDue = partitions > state.partitions && (hasNew || isAtRest) && handshake.allHaveRelease4(state, false);
     // Moves that wait for a member that is down may never end, and must not keep the new members empty.
-    this.#awaitsSplit = isDue && state.members.every((member, index) => isUp(member) || !ringMembers.has(index));
+    this.#awaitsSplit =
+      isDue && hasNew && state.members.every((member, index) => isUp(member) || !ringMembers.has(index));
     if (!isDue || moving.length > 0) return false;
     this.#agree((current) => (current.epoch === state.epoch ? withSplit(current, partitions) : current));
     return true;
@@ -240,14 +255,16 @@ export class MoveLeader {
   }
 
   /**
-   * Gives the members that joined while others were down the rest of their share, once all are back.
+   * Evens the shares of members that joined while others were down, or before the partitions could split, once all are up.
    * @returns true if the next epoch is for that ring
    */
   #completeShares(state: TopologyState): boolean {
-    if (!this.#isPartial || !this.#growsPastDown(state) || state.elastic?.moving.length !== 0) return false;
+    const { moving, leaving } = state.elastic ?? emptyElastic;
+    const isUneven = this.#isCoarse || (this.#isPartial && this.#growsPastDown(state));
+    if (!isUneven || moving.length > 0 || leaving.length > 0) return false;
     if (state.members.some(({ id }) => this.#parts.stateOf(id) !== 'alive')) return false;
     // One attempt is enough, and an operator may cancel its moves.
-    this.#agreeOnRing(state, evenRing(state), () => (this.#isPartial = false));
+    this.#agreeOnRing(state, evenRing(state), () => (this.#isPartial = this.#isCoarse = false));
     return true;
   }
 

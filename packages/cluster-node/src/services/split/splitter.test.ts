@@ -196,6 +196,30 @@ describe('partitions split by themselves', () => {
     expect(await strayRecords(cluster, turn)).toEqual([]);
   });
 
+  it('after a join during which they could not, and then the shares become even', async () => {
+    await start({ members: 4, options: { splitBelowCopies: 12 } });
+    // Nobody knows the release of a member that has not started, so the next one gets its share of 8 partitions.
+    const member = { id: crypto.randomUUID(), name: 'late', address: 'memory:9' };
+    await cluster.changeMembers(first, { kind: 'join', member });
+    const joined = await cluster.addMember();
+    await cluster.elapseUntil(() => new Set(state().owners).size === 5 && state().elastic?.moving.length === 0);
+    expect(state().partitions).toBe(8);
+    await cluster.changeMembers(first, { kind: 'remove', name: 'late' });
+    await cluster.elapseUntil(() => state().partitions === 32);
+    await cluster.elapse(2000);
+    await settled();
+    for (const { copies } of first.node!.status().members) expect(Math.abs(copies - 19)).toBeLessThanOrEqual(1);
+    for (const key of keys) expect(await valueOf(joined, key, { level: 'all' })).toBe('old');
+  });
+
+  it('when fewer copies make the shares uneven, but not in a cluster that is as it was founded', async () => {
+    await start({ members: 5, keyspaces: [], options: { splitBelowCopies: 5 } });
+    await cluster.elapse(5000);
+    expect(state()).toMatchObject({ epoch: 1, partitions: 8 });
+    await cluster.changeKeyspace(first, { kind: 'alter', name: 'default', replicas: 1, settings: {} });
+    await cluster.elapseUntil(() => state().partitions === 32);
+  });
+
   it('when there are more members than partitions', async () => {
     await start({ members: 8 });
     await cluster.addMember();

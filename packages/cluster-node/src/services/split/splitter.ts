@@ -1,6 +1,6 @@
 /**
  * Splits the partitions on request, and at the leader when most ranges of a keyspace have grown too large. The
- * rebalance asks for a split by itself when new members need one (move-leader.ts).
+ * rebalance asks for a split by itself when the members need one (move-leader.ts).
  */
 import type { TopologyKeyspace } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
