@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { ClusterFolder } from '../certificates/cluster-folder.ts';
 import { readInvitation } from '../certificates/invitation.ts';
 import { init, scale } from '../testing/commands.ts';
@@ -225,4 +225,70 @@ it('stops a removed server only when its copies are restored', async () => {
   expect(existsSync(join(root, 'stopped'))).toBe(false);
   await poll(2);
   expect(await written('stopped')).toBe(name);
+});
+
+describe('the address of a removed server', () => {
+  const sameAddress = starts.replace('$SERVER_NAME.test', 'reused.test');
+  const noteAddress = 'echo "[$SERVER_ADDRESS]" >> new-stop; mv new-stop stopped';
+
+  /** Returns the name of a server that has joined and is removed. The cluster wants no other one yet. */
+  async function removed(stop: string): Promise<string> {
+    open(sameAddress, stop);
+    await poll();
+    const [name = ''] = names();
+    await joins(name);
+    await poll();
+    goes(name);
+    wanted = 3;
+    return name;
+  }
+
+  async function invitesHeir(): Promise<string> {
+    wanted = 4;
+    await poll();
+    const heir = names().at(-1)!;
+    await written(`${heir}.invitation`);
+    return heir;
+  }
+
+  it('goes to the stop command while no other server has it', async () => {
+    await removed(noteAddress);
+    await poll(2);
+    expect(await written('stopped')).toBe('[reused.test:7400]');
+  });
+
+  it.each([
+    ['a server that is invited', invitesHeir],
+    ['a server that has joined', async () => joins(await invitesHeir())],
+    [
+      'a member that was added by hand, even if that has left again',
+      async () => {
+        members.push({ id: 'id', name: 'by-hand', address: 'reused.test:7400', state: 'alive' });
+        wanted = 4;
+        await poll();
+        goes('by-hand');
+        wanted = 3;
+      },
+    ],
+  ])('is kept from a repeated stop command after it went to %s', async (_, reuse) => {
+    const name = await removed(`[ -e failed ] || { touch failed; exit 2; }; ${noteAddress}`);
+    await poll(2);
+    await saying('will run again');
+    await reuse();
+    now += 10_000;
+    await poll(2);
+    await saying(`${name} is stopped`);
+    expect(await written('stopped')).toBe('[]');
+  });
+
+  it('ends a running stop command before the next server with that address gets its invitation', async () => {
+    const name = await removed(`[ -e child ] || { echo $$ > shell; ${hangs}; }; ${noteAddress}`);
+    await poll(2);
+    await written('child');
+    await invitesHeir();
+    expect(isRunning(await written('shell'))).toBe(false);
+    await poll(2);
+    await saying(`${name} is stopped`);
+    expect(await written('stopped')).toBe('[]');
+  });
 });

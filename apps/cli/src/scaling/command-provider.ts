@@ -1,6 +1,6 @@
 /**
  * Starts and stops servers with two commands of the operator. One rule keeps data safe: a server is stopped only while
- * it is no member. Commands run in the background, so one that hangs holds up nothing else.
+ * it is no member, and never by an address that another server has. Commands run in the background, so one that hangs holds up nothing else.
  */
 import { randomBytes } from 'node:crypto';
 import { ClusterFolder } from '../certificates/cluster-folder.ts';
@@ -27,6 +27,13 @@ export interface CommandProviderOptions {
 
 type Location = Pick<Member, 'rack' | 'dataCentre'>;
 
+interface RunningStop {
+  /** As the command was told. */
+  readonly server: Server;
+  readonly command: OperatorCommand;
+  readonly deadline: number;
+}
+
 /** The pause after a failed command doubles from the first value to the second. */
 const [minPauseMs, maxPauseMs] = [10_000, 600_000];
 
@@ -34,7 +41,7 @@ export class CommandProvider implements Provider, AsyncDisposable {
   readonly #options: CommandProviderOptions;
   /** The commands that are running, by the name of their server. */
   readonly #starting = new Map<string, OperatorCommand>();
-  readonly #stopping = new Map<string, { readonly command: OperatorCommand; readonly deadline: number }>();
+  readonly #stopping = new Map<string, RunningStop>();
   /** The servers that were due to be stopped at the last poll. */
   #due: readonly string[] = [];
   #members: readonly Member[] = [];
@@ -50,6 +57,7 @@ export class CommandProvider implements Provider, AsyncDisposable {
     const { servers, now } = this.#options;
     this.#members = size.members;
     for (const server of servers.all) await this.#observe(server, size);
+    await this.#forgetReusedAddresses();
     await this.#stopSpare(size);
     const { wanted, members } = size.scaling;
     // A failed server may cost money until it is stopped, so failures must not pile up.
@@ -88,10 +96,12 @@ export class CommandProvider implements Provider, AsyncDisposable {
     );
   }
 
-  async #observe({ name, startedAt, joinedIn, failure }: Server, { epoch }: ClusterSize): Promise<void> {
+  async #observe({ name, address, startedAt, joinedIn, failure }: Server, { epoch }: ClusterSize): Promise<void> {
     const { servers, say, now, timeoutMs } = this.#options;
+    const member = this.#members.find((each) => each.name === name);
+    if (member !== undefined && member.address !== address) servers.update(name, { address: member.address });
     if (joinedIn !== undefined) return;
-    if (this.#isMember(name)) {
+    if (member !== undefined) {
       servers.update(name, { joinedIn: epoch, failure: undefined });
       this.#startPause.reset();
       say(`${name} has joined`);
@@ -135,7 +145,27 @@ export class CommandProvider implements Provider, AsyncDisposable {
     const invitation = await ClusterFolder.open(this.#options.folder).inviteNew(member);
     if (this.#find(name)?.failure !== undefined || !this.#starting.has(name)) return;
     this.#options.servers.update(name, { address: member.address });
+    // Without its invitation the server holds no data, so an earlier stop command can cost only this start.
+    await this.#forgetReusedAddresses();
     command.give(`${invitation}\n`);
+  }
+
+  /** A provider gives the address of a dead server to the next one. Resolves when no stop command has such an address. */
+  async #forgetReusedAddresses(): Promise<void> {
+    const { servers, say } = this.#options;
+    const inUse = [...this.#members, ...this.#pending()];
+    for (const { name, address } of servers.all) {
+      if (address === undefined || inUse.some((each) => each.name === name)) continue;
+      const heir = inUse.find((each) => each.address === address);
+      if (heir === undefined) continue;
+      servers.update(name, { address: undefined });
+      say(`${heir.name} has the address ${address} now, so the stop command for ${name} gets an empty SERVER_ADDRESS`);
+    }
+    for (const { server, command } of this.#stopping.values()) if (this.#isOutdated(server)) await command.kill();
+  }
+
+  #isOutdated({ name, address }: Server): boolean {
+    return this.#find(name)?.address !== address;
   }
 
   /** Does nothing for a server that has joined: the cluster needs it, whatever its command says. */
@@ -168,10 +198,11 @@ export class CommandProvider implements Provider, AsyncDisposable {
     const { name } = server;
     const command = new OperatorCommand(stop, variablesOf(server));
     command.give();
-    this.#stopping.set(name, { command, deadline: now() + timeoutMs });
+    this.#stopping.set(name, { server, command, deadline: now() + timeoutMs });
     const failure = await command.ended;
     this.#stopping.delete(name);
     if (failure !== undefined) {
+      if (this.#isOutdated(server)) return;
       this.#stopPause.extend(now());
       if (!this.#isClosed) say(`the stop command for ${name} ${failure}, and will run again`);
       return;
