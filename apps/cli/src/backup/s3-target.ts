@@ -15,7 +15,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { StorageError } from '@kv/lsm-storage';
 import type * as S3 from '@aws-sdk/client-s3';
 import { CommandError } from '../terminal/command-error.ts';
-import { digestOf } from './digest.ts';
+import { digestOf, digestOfFile } from './digest.ts';
 import type { Target } from './target.ts';
 import { makeTemporaryFolder, type TemporaryFolder } from './temporary-folder.ts';
 
@@ -102,21 +102,27 @@ export class S3Target implements Target {
   async list(folder: string): Promise<readonly string[]> {
     const prefix = this.#prefix + (folder === '' ? '' : `${folder}/`);
     const asked = { Bucket: this.#bucket, Prefix: prefix, Delimiter: '/' };
-    return this.#withRetries(async () => {
-      const names: string[] = [];
-      for await (const { Contents = [] } of this.#library.paginateListObjectsV2({ client: this.#client }, asked)) {
-        names.push(...Contents.map(({ Key = '' }) => Key.slice(prefix.length)));
-      }
-      return names;
-    });
+    const names: string[] = [];
+    // The client's paginator cannot repeat one page, and writes its position into its input.
+    for (let ContinuationToken: string | undefined; ; ) {
+      const next = { ...asked, ContinuationToken };
+      const page = await this.#withRetries(() => this.#client.send(new this.#library.ListObjectsV2Command(next)));
+      names.push(...(page.Contents ?? []).map(({ Key = '' }) => Key.slice(prefix.length)));
+      ContinuationToken = page.NextContinuationToken;
+      if (ContinuationToken) continue;
+      if (page.IsTruncated !== true) return names;
+      throw new CommandError(
+        `${this.name} lists only a part of its files: it must support ListObjectsV2`,
+        'S3_NOT_SET_UP',
+      );
+    }
   }
 
   async keep(file: string, name: string): Promise<void> {
     const { size } = await stat(file);
-    const object = this.#object(name);
-    if (size > partBytes) await this.#keepInParts(file, size, object);
+    if (size > partBytes) await this.#keepInParts(file, size, name);
     else {
-      const put = { ...object, ...bodyOf(await readFile(file)) };
+      const put = { ...this.#object(name), ...bodyOf(await readFile(file)) };
       await this.#withRetries(() => this.#client.send(new this.#library.PutObjectCommand(put)));
     }
     await rm(file);
@@ -184,7 +190,8 @@ export class S3Target implements Target {
   }
 
   /** Uploads a large file in parts. The object exists only after the last request. */
-  async #keepInParts(path: string, size: number, object: { Bucket: string; Key: string }): Promise<void> {
+  async #keepInParts(path: string, size: number, name: string): Promise<void> {
+    const object = this.#object(name);
     const {
       CreateMultipartUploadCommand,
       UploadPartCommand,
@@ -207,6 +214,9 @@ export class S3Target implements Target {
       const complete = { ...upload, MultipartUpload: { Parts } };
       await this.#withRetries(() => this.#client.send(new CompleteMultipartUploadCommand(complete)));
     } catch (error) {
+      // If the answer to the last request was lost, its repetition finds the upload gone and the object there.
+      const stored = (error as Error).name === 'NoSuchUpload' ? await this.digest(name) : undefined;
+      if (stored !== undefined && stored === (await digestOfFile(path))) return;
       await this.#client.send(new AbortMultipartUploadCommand(upload)).catch(() => undefined);
       throw error;
     } finally {
