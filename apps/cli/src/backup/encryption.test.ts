@@ -7,6 +7,7 @@ import { expect, it } from 'vitest';
 import { findEndpoint } from '../admin/endpoint.ts';
 import { useFolder, useSource } from '../testing/backup-setup.ts';
 import { backup, restore } from '../testing/commands.ts';
+import { shell } from '../testing/shell.ts';
 import { Encryption } from './encryption.ts';
 import { FolderTarget } from './folder-target.ts';
 import { stepsToFollow } from './follow-steps.ts';
@@ -76,6 +77,28 @@ it('a missing or wrong key is refused before anything is restored, and no messag
   for (const mistake of mistakes) await expect(mistake()).rejects.toThrow(/^(?!.*AGE-SECRET).*key/);
   await expect(backup(['key', '--to', right.file])).rejects.toThrow('exists already');
   expect(statSync(right.file).mode & 0o777).toBe(0o600);
+});
+
+it('a wrong key names the backups that it does open', async () => {
+  const [old, current, unused] = [await makeKey('old'), await makeKey('current'), await makeKey('unused')];
+  for (const name of ['a', 'b']) await backUp('--name', name, '--encrypt-to', old.publicKey);
+  await backUp('--name', 'c', '--encrypt-to', current.publicKey);
+  for (const run of [restoreFrom, verify]) {
+    for (const named of [[], ['--name', 'c']])
+      await expect(run('--key-file', old.file, ...named)).rejects.toThrow('opens b, a: choose one with --name');
+    await expect(run('--key-file', unused.file)).rejects.toThrow(`opens no backup in ${folder}`);
+    await run('--key-file', old.file, '--name', 'b');
+  }
+});
+
+it('a backup without encryption warns if the target has encrypted ones', async () => {
+  const encrypts = ['--encrypt-to', (await makeKey('key')).publicKey];
+  const run = (name: string, ...more: string[]) => shell(['backup', '--to', folder, '--name', name, ...more]);
+  for (const quiet of [await run('a'), await run('b', ...encrypts), await run('c', ...encrypts)])
+    expect(quiet).toMatchObject({ code: 0, err: '' });
+  const warning = expect.stringMatching(/is not encrypted, but .* has encrypted ones \(c, b\)/) as string;
+  expect(await run('d')).toMatchObject({ code: 0, err: warning });
+  expect(JSON.parse((await run('e', '--json')).out)).toMatchObject({ warnings: [warning] });
 });
 
 it('each of several keys restores, also a post-quantum one', async () => {

@@ -11,10 +11,13 @@ import { pipeline } from 'node:stream/promises';
 import { StorageError } from '@kv/lsm-storage';
 import { Decrypter, Encrypter, identityToRecipient } from 'age-encryption';
 import { CommandError, usageError } from '../terminal/command-error.ts';
-import type { Backup } from './backup-document.ts';
+import { type Backup, listDocuments, readDocuments } from './backup-document.ts';
+import type { Target } from './target.ts';
 
 /** X25519 and post-quantum keys. Keys in hardware are left out, because `kv restore` could not use them. */
 const publicKeyForm = /^age1(?!tag)[a-z0-9]+$/;
+/** The most backups that a message names. */
+const maxNames = 10;
 
 export class Encryption {
   /** Sorted, so that the order of the options does not matter. */
@@ -75,10 +78,24 @@ export class PrivateKeys {
     return keys;
   }
 
-  /** Returns a sentence if the backup is encrypted, and none of these keys opens it. */
-  whyNotFor({ name, document: { encryptedFor } }: Backup): string | undefined {
-    if (encryptedFor?.some((key) => this.#publicKeys.includes(key)) !== false) return undefined;
-    return `backup ${name} is encrypted for ${describeKeys(encryptedFor)}, but ${this.#path} has the private key of ${describeKeys(this.#publicKeys)}`;
+  /** @throws CommandError WRONG_BACKUP_KEY if one of the backups is encrypted for other keys. It names those that these keys open. */
+  async checkFor(backups: readonly Backup[], target: Target): Promise<void> {
+    const reasons = backups.flatMap((backup) => {
+      const { encryptedFor } = backup.document;
+      if (encryptedFor === undefined || this.#opens(backup)) return [];
+      return `backup ${backup.name} is encrypted for ${describeKeys(encryptedFor)}, but ${this.#path} has the private key of ${describeKeys(this.#publicKeys)}`;
+    });
+    if (reasons.length === 0) return;
+    const opened = (await readAll(target)).filter((backup) => this.#opens(backup));
+    const choice =
+      opened.length === 0
+        ? `${this.#path} opens no backup in ${target.name}`
+        : `${this.#path} opens ${describeNames(opened)}: choose one with --name`;
+    throw new CommandError([...reasons, choice].join('\n'), 'WRONG_BACKUP_KEY');
+  }
+
+  #opens({ document: { encryptedFor = [] } }: Backup): boolean {
+    return encryptedFor.some((key) => this.#publicKeys.includes(key));
   }
 
   /** Replaces the file, or the link to it, by its plain text. @throws StorageError CORRUPTION */
@@ -101,7 +118,11 @@ export class PrivateKeys {
  * Returns the keys that a restore needs, or undefined if the backup is not encrypted.
  * @throws CommandError BACKUP_ENCRYPTED, WRONG_BACKUP_KEY
  */
-export async function keysToOpen(backup: Backup, keyFile: string | undefined): Promise<PrivateKeys | undefined> {
+export async function keysToOpen(
+  target: Target,
+  backup: Backup,
+  keyFile: string | undefined,
+): Promise<PrivateKeys | undefined> {
   const { encryptedFor } = backup.document;
   if (encryptedFor === undefined) return undefined;
   if (keyFile === undefined) {
@@ -109,9 +130,26 @@ export async function keysToOpen(backup: Backup, keyFile: string | undefined): P
     throw new CommandError(`${found}: name the file of the private key with --key-file`, 'BACKUP_ENCRYPTED');
   }
   const keys = await PrivateKeys.read(keyFile);
-  const reason = keys.whyNotFor(backup);
-  if (reason !== undefined) throw new CommandError(reason, 'WRONG_BACKUP_KEY');
+  await keys.checkFor([backup], target);
   return keys;
+}
+
+/** Returns a warning for a backup without encryption, if the target has encrypted ones: the option may be forgotten. */
+export async function warningOfPlainBackup(target: Target): Promise<string | undefined> {
+  const encrypted = (await readAll(target)).filter(({ document }) => document.encryptedFor !== undefined);
+  if (encrypted.length === 0) return undefined;
+  const found = `this backup is not encrypted, but ${target.name} has encrypted ones (${describeNames(encrypted)})`;
+  return `${found}: to encrypt it, add --encrypt-to with your public key`;
+}
+
+/** The newest first. */
+async function readAll(target: Target): Promise<readonly Backup[]> {
+  return (await readDocuments(target, await listDocuments(target))).backups;
+}
+
+function describeNames(backups: readonly Backup[]): string {
+  const names = backups.slice(0, maxNames).map(({ name }) => name);
+  return names.join(', ') + (backups.length > maxNames ? ` and ${backups.length - maxNames} older` : '');
 }
 
 /** A post-quantum key has about 2,000 characters. */

@@ -26,8 +26,7 @@ export async function verifyBackups(
   keys?: PrivateKeys,
 ): Promise<Report> {
   const { backups, damaged } = await findBackups(target, name);
-  const wrongKeys = backups.flatMap((backup) => keys?.whyNotFor(backup) ?? []);
-  if (wrongKeys.length > 0) throw new CommandError(wrongKeys.join('\n'), 'WRONG_BACKUP_KEY');
+  await keys?.checkFor(backups, target);
   const files = new StoredFiles(target);
   const byOrigin = new Map<string, string[]>();
   let bad = damaged.length;

@@ -43,7 +43,7 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Repo
   let client: KvClient | undefined;
   try {
     const { backup, warnings } = await chooseBackup(target, options.name, at);
-    const keys = await keysToOpen(backup, options['key-file']);
+    const keys = await keysToOpen(target, backup, options['key-file']);
     const to = (client = await connect({ nodes: endpoint.addresses, tls: endpoint.tls, token: endpoint.token }));
     const keyspaces = await chooseKeyspaces(to, backup, options.keyspace);
     const present = (await to.keyspaces.list()).filter((keyspace) => !isRestoring(keyspace)).map(({ name }) => name);

@@ -3,13 +3,14 @@ import { findEndpoint } from '../../admin/endpoint.ts';
 import { checkBackupName, checkNameIsFree } from '../../backup/backup-document.ts';
 import { describeBackup, nameOf, warnWaiting } from '../../backup/backup-report.ts';
 import { copyCluster } from '../../backup/copy-cluster.ts';
-import { Encryption } from '../../backup/encryption.ts';
+import { Encryption, warningOfPlainBackup } from '../../backup/encryption.ts';
 import { followUntilStopped } from '../../backup/follow-steps.ts';
 import { removeOld } from '../../backup/remove-old.ts';
 import { openTarget, type TargetOptions } from '../../backup/target.ts';
 import { verifyBackups } from '../../backup/verify-backups.ts';
 import type { Invocation, Outcome } from '../../command-line/command.ts';
 import { CommandError, usageError } from '../../terminal/command-error.ts';
+import { warn } from '../../terminal/say.ts';
 import { untilStopped } from '../../terminal/until-stopped.ts';
 
 interface Options extends TargetOptions {
@@ -42,6 +43,8 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Outc
     return await untilStopped<Outcome>(
       async (stopped) => {
         if (verify) return verifyBackups(target, options.name, stopped);
+        const plainWarning = encryption === undefined ? await warningOfPlainBackup(target) : undefined;
+        if (plainWarning !== undefined) warn(plainWarning);
         if (follows) return followUntilStopped(() => findEndpoint(ca), target, { keep, stopped, encryption });
         await checkNameIsFree(target, name);
         const copied = await copyCluster(findEndpoint(ca), target, { name, stopped, encryption, waiting: warnWaiting });
@@ -49,7 +52,8 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Outc
         const removal = await removeOld(target, copied, keep, stopped).catch(({ message }: Error) => {
           throw new CommandError(`${made}\nold backups are not removed: ${message}`);
         });
-        const { present, absent, newFiles, newBytes, warnings } = copied;
+        const { present, absent, newFiles, newBytes } = copied;
+        const warnings = plainWarning === undefined ? copied.warnings : [plainWarning, ...copied.warnings];
         const members = present.map((member) => member.name);
         const json = { name, created: copied.document.created, members, absent, newFiles, newBytes, warnings, removal };
         return { text: [made, ...removal].join('\n'), json };
