@@ -4,6 +4,7 @@
  */
 import { ClusterNodeError } from '@kv/cluster-node';
 import { advisedThreads, threadPool } from '@kv/member-host';
+import { adviceOnLostFolder } from './bootstrap/lost-folder.ts';
 import { originOf } from './bootstrap/origin.ts';
 import { noteRemoval, setAsideFolder } from './bootstrap/rejoin.ts';
 import { type RunningNode, startNode } from './compose.ts';
@@ -35,6 +36,7 @@ export function runProcess(host: Host): void {
 class Lifecycle {
   readonly #host: Host;
   #who = 'node';
+  #name: string | undefined;
   #node: RunningNode | undefined;
   #log: ProcessLog | undefined;
   #stopping = false;
@@ -52,6 +54,7 @@ class Lifecycle {
       this.#host.stdout.write(`${helpText()}\n`);
       return;
     }
+    this.#name = config.node;
     this.#who = config.node ?? 'node';
     if (config.insecure === true) {
       this.#host.stderr.write(`${this.#who}: --insecure: whoever reaches this node may read and change everything\n`);
@@ -79,7 +82,7 @@ class Lifecycle {
   /** Reports the error in one line, on standard error and to the parent, and exits. */
   fail(error: unknown): void {
     const reason = error instanceof Error ? error.message : String(error);
-    const message = `${this.#who}: ${reason.replaceAll(/\s*\n\s*/g, ' ')}`;
+    const message = `${this.#who}: ${reason.replaceAll(/\s*\n\s*/g, ' ')}${adviceOnLostFolder(error, this.#name)}`;
     this.#node?.log.error('failed', { error });
     this.#host.stderr.write(`${message}\n`);
     this.#report({ type: 'failed', message }, () => this.#exit(1));

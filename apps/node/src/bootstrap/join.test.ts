@@ -107,7 +107,7 @@ describe('a node that joins', () => {
     cluster = await TestCluster.start({ nodes: 1 });
     await expect(startNode(configOf('named', { node: 'node-1' }), {} as never)).rejects.toMatchObject({
       code: 'CANNOT_JOIN',
-      message: 'there is a member node-1 already',
+      message: expect.stringContaining('there is a member node-1 already') as string,
     });
     const taken = `127.0.0.1:${cluster.ports[0]}`;
     await expect(startNode(configOf('there', { listen: taken }), {} as never)).rejects.toThrow(`listens at ${taken}`);

@@ -220,8 +220,9 @@ export class LocalNode {
     const { folder } = this.#options;
     const log = folder.nodeLog(this.name);
     const reason = describeExit(await ended.exited);
-    if (reason.includes('holds no identity')) {
-      const found = `${this.name} did not start: its folder ${folder.nodeFolder(this.name)} holds no identity, so writes that it acknowledged are missing`;
+    if (/holds no identity|acknowledged are missing/.test(reason)) {
+      const loss = reason.includes('holds no identity') ? 'holds no identity' : 'has lost files';
+      const found = `${this.name} did not start: its folder ${folder.nodeFolder(this.name)} ${loss}, so writes that it acknowledged are missing`;
       const replace = `start the other nodes by their numbers, and then ${folder.commands.node(this.number)} --replace`;
       return new LocalClusterError('NODE_FAILED', `${found}. Put the original folder back. If it is lost, ${replace}`);
     }

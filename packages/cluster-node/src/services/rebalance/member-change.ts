@@ -13,10 +13,19 @@ import { withKeepers } from '../../cluster/topology/journal-keepers.ts';
 import { checkClocks, neighbourOf, newMachineProblem } from '../../cluster/topology/machines.ts';
 import { checkMoveCount, checkUp, mustCountMoves } from '../../cluster/topology/move-checks.ts';
 import { emptyElastic, growRing, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
-import { copiesWanted, countSharing, maxMembers, stayingOwners } from '../../cluster/topology/places.ts';
+import { copiesWanted, countSharing, stayingOwners } from '../../cluster/topology/places.ts';
 import { type MemberConfig, nextName } from '../../cluster/topology/topology-config.ts';
 import { mostPartitions } from '../split/split.ts';
-import { deadNamed, memberNamed, recovered, type RemovalOptions, withoutDead, withoutMembers } from './removal.ts';
+import { addressTaken, checkCanJoin } from './join-checks.ts';
+import {
+  deadNamed,
+  memberNamed,
+  recovered,
+  type RemovalOptions,
+  removedByHealing,
+  withoutDead,
+  withoutMembers,
+} from './removal.ts';
 
 interface RoomOptions {
   /** True makes the change even if a member seems to lack room for its new copies. The move still pauses before it fills a disk. */
@@ -31,7 +40,7 @@ export type MemberChange =
        * member, the server gets the next free name and the weight 1.
        */
       readonly member: Omit<MemberConfig, 'name'> & { readonly name?: string | undefined };
-      /** The name of a permanently failed member, whose share the new one inherits. */
+      /** The name of a permanently failed member, whose share the new one inherits. Healing may have removed it already. */
       readonly instead?: string | undefined;
       /**
        * The id that this server had before healing removed it. It gets its weight, rack and data centre back, and its name
@@ -63,10 +72,11 @@ export function changeMembers(...given: Parameters<typeof changeMembersInSteps>)
  */
 export function* changeMembersInSteps(
   state: TopologyState,
-  change: MemberChange,
+  asked: MemberChange,
   stateOf: StateOf,
   maySplit = false,
 ): Steps<TopologyState> {
+  const change = asked.kind === 'join' ? afterHealing(state, asked) : asked;
   const changed = yield* changedBy(state, change, stateOf);
   if (change.kind === 'join' && change.instead === undefined) checkShareLeft(state, changed, maySplit);
   // A member that asks to join again only changes its address.
@@ -102,7 +112,12 @@ function* changedBy(state: TopologyState, change: MemberChange, stateOf: StateOf
       const keyspaces = state.keyspaces.map((each) => ({ ...each, replicas: copiesWanted(state, each) }));
       const { alongWith = [] } = change;
       const staying = stayingOwners(state, () => true).filter(({ name }) => !alongWith.includes(name));
-      checkEnoughRemain({ ...state, keyspaces }, leaver, staying, 'have one take its place');
+      checkEnoughRemain(
+        { ...state, keyspaces },
+        leaver,
+        staying,
+        `have one take its place: kv invite --replace ${leaver.name}`,
+      );
       const gone = [change.name, ...alongWith].map((name) => deadNamed(state, name, stateOf));
       return yield* withoutDead(state, gone, change, stateOf);
     }
@@ -112,6 +127,17 @@ function* changedBy(state: TopologyState, change: MemberChange, stateOf: StateOf
 }
 
 type Join = MemberChange & { kind: 'join' };
+
+/**
+ * If healing has removed the member that is to be replaced, the server simply joins, with that member's settings. The member stays on the
+ * list of removed ones, because its disk may still return with writes that no other has.
+ */
+function afterHealing(state: TopologyState, change: Join): Join {
+  const gone = change.instead === undefined ? undefined : removedByHealing(state, change.instead);
+  if (gone === undefined) return change;
+  const { name = gone.name, weight = gone.weight, rack = gone.rack, dataCentre = gone.dataCentre } = change.member;
+  return { ...change, instead: undefined, member: { ...change.member, name, weight, rack, dataCentre } };
+}
 
 /** If healing has removed the joining server, gives it its earlier settings, and takes it off the list of removed members. */
 function asFormerMember(state: TopologyState, change: Join): [TopologyState, Join] {
@@ -150,27 +176,11 @@ function* joined(
     const why = `${instead} was in the data centre ${dataCentre}, and its copies belong there`;
     throw new RequestError('NOT_SUPPORTED', `${why}: do not name another one`);
   }
-  checkCanJoin(state, member, instead);
+  checkCanJoin(state, member, instead, stateOf);
   const next = { ...state, elastic, members: [...members, member] };
   checkClocks(state, { ...next, members: [...members.filter(({ name }) => name !== instead), member] }, member);
   if (instead === undefined) return { ...next, epoch: state.epoch + 1 };
   return yield* withoutDead(next, [deadNamed(state, instead, stateOf)], options, stateOf, member.id);
-}
-
-function checkCanJoin(state: TopologyState, member: TopologyMember, instead: string | undefined): void {
-  const { members, elastic } = state;
-  // The others remember the incarnations of a former member, and would refuse one that starts from the beginning.
-  if (elastic?.former.includes(member.id) === true) {
-    const found = `member ${member.id} has left the cluster, and cannot join again: the server needs an empty folder`;
-    throw new RequestError('MEMBER_LEFT', `${found}, and a new invitation if it had one`);
-  }
-  const others = members.filter(({ name }) => name !== instead);
-  if (others.length >= maxMembers) {
-    throw new RequestError('TOO_MANY_MEMBERS', `a cluster has at most ${maxMembers} members`);
-  }
-  const named = others.find(({ name }) => name === member.name);
-  if (named !== undefined) throw new RequestError('NAME_TAKEN', `there is a member ${member.name} already`);
-  checkAddress(others, member.address);
 }
 
 /** Each member needs a partition of its own. */
@@ -184,15 +194,11 @@ function checkShareLeft(state: TopologyState, joined: TopologyState, maySplit: b
   throw new RequestError('TOO_MANY_MEMBERS', `${found}: ${remedy}`);
 }
 
-function checkAddress(members: readonly TopologyMember[], address: string): void {
-  const there = members.find((member) => member.address === address);
-  if (there !== undefined) throw new RequestError('ADDRESS_TAKEN', `${there.name} listens at ${address} already`);
-}
-
 /** A member that joined, but could not listen on its address, asks again with another address. */
 function withAddress(state: TopologyState, known: TopologyMember, address: string, stateOf: StateOf): TopologyState {
   if (known.address === address || stateOf(known.id) !== 'unheard') return state;
-  checkAddress(state.members, address);
+  const there = state.members.find((member) => member.address === address);
+  if (there !== undefined) throw addressTaken(there);
   const members = state.members.map((each) => (each === known ? { ...each, address } : each));
   return { ...state, epoch: state.epoch + 1, members };
 }

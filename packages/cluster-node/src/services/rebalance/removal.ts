@@ -6,7 +6,7 @@
 import { majority } from '@kv/quorum';
 import { type MoveStep, type MovingRange, type TopologyMember, type TopologyState, vacant } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
-import type { StateOf } from '../../base/member-state.ts';
+import type { MemberState, StateOf } from '../../base/member-state.ts';
 import type { Steps } from '../../base/time-slices.ts';
 import { withoutLostJournals } from '../../cluster/topology/journal-keepers.ts';
 import { emptyElastic, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
@@ -44,10 +44,24 @@ export function* recovered(
 }
 
 /** @throws RequestError UNKNOWN_MEMBER */
-export function memberNamed({ members }: TopologyState, name: string): TopologyMember {
-  const member = members.find((each) => each.name === name);
-  if (member === undefined) throw new RequestError('UNKNOWN_MEMBER', `there is no member ${name}`);
-  return member;
+export function memberNamed(state: TopologyState, name: string): TopologyMember {
+  const member = state.members.find((each) => each.name === name);
+  if (member !== undefined) return member;
+  const why = removedByHealing(state, name) === undefined ? '' : ': the cluster has removed it, because it stayed down';
+  throw new RequestError('UNKNOWN_MEMBER', `there is no member ${name}${why}`);
+}
+
+/** Returns the last member of this name that healing has removed, unless a present member has the name. */
+export function removedByHealing(
+  { members, healing }: TopologyState,
+  name: string,
+): Omit<TopologyMember, 'address'> | undefined {
+  if (members.some((member) => member.name === name)) return undefined;
+  return healing?.removed.findLast((member) => member.name === name);
+}
+
+export function answers(state: MemberState): boolean {
+  return state === 'alive' || state === 'suspect';
 }
 
 /**
@@ -56,7 +70,7 @@ export function memberNamed({ members }: TopologyState, name: string): TopologyM
  */
 export function deadNamed(state: TopologyState, name: string, stateOf: StateOf): string {
   const { id } = memberNamed(state, name);
-  if (['alive', 'suspect'].includes(stateOf(id))) {
+  if (answers(stateOf(id))) {
     throw new RequestError('MEMBER_ALIVE', `${name} answers: have it leave, or stop it first`);
   }
   return id;
@@ -175,7 +189,10 @@ function dataLoss(
     return partitions.length === 0 ? [] : [`${keyspace.name} (${partitions.join(', ')})`];
   });
   const why = `without ${names} too few copies are left of these partitions to know all that was acknowledged`;
-  return new RequestError('DATA_LOSS', `${why}: ${ranges.join('; ')}. Start ${names} again, or accept the loss`);
+  return new RequestError(
+    'DATA_LOSS',
+    `${why}: ${ranges.join('; ')}. Start ${names} again, or accept the loss with --accept-data-loss, or with KV_ACCEPT_DATA_LOSS=true for kv join`,
+  );
 }
 
 /**
