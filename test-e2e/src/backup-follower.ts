@@ -13,8 +13,13 @@ export interface BackupFollower extends AsyncDisposable {
 }
 
 /** Resolves when the command has made its first backup. @param command the script of `kv`, of any release */
-export async function followBackup(command: string, target: string, env: NodeJS.ProcessEnv): Promise<BackupFollower> {
-  const child = spawn(process.execPath, [command, 'backup', '--to', target, '--follow'], { env });
+export async function followBackup(
+  command: string,
+  target: string,
+  env: NodeJS.ProcessEnv,
+  options: readonly string[] = [],
+): Promise<BackupFollower> {
+  const child = spawn(process.execPath, [command, 'backup', '--to', target, '--follow', ...options], { env });
   let errors = '';
   child.stderr.on('data', (part) => (errors += String(part))).pipe(process.stderr);
   const closed = once(child, 'close');

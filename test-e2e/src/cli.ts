@@ -33,6 +33,7 @@ const usage = [
   '       npm run e2e -- autoscaling [--quick]',
   '       npm run e2e -- unattended [--port N]',
   '       npm run e2e -- sample --program <main.js of a release> [--backup <its kv.js>] --to <folder>',
+  '       npm run e2e -- sample --application <version of a release> --to <folder>',
 ].join('\n');
 
 async function main([name = '', ...args]: readonly string[]): Promise<number> {

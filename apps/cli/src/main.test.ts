@@ -15,6 +15,7 @@ const read = (path: string): string => readFileSync(new URL(path, import.meta.ur
 it.each([
   ['0.2.0', 16],
   ['0.3.0', 47],
+  ['0.4.0', 50],
 ])('has every command and option of release %s', (release, count) => {
   const [, section = ''] =
     /^\[kv\]\n([^[]+)/m.exec(read(`../../../tools/workspace/release-${release}/names.txt`)) ?? [];

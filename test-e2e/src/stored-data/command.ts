@@ -1,14 +1,22 @@
 /** `npm run e2e -- sample`. */
 import { parseArgs } from 'node:util';
+import { writeApplicationSample } from './write-application-sample.ts';
 import { writeBackupSample } from './write-backup-sample.ts';
 import { writeSample } from './write-sample.ts';
 
 export async function sampleCommand(args: readonly string[]): Promise<number> {
-  const options = { program: { type: 'string' }, backup: { type: 'string' }, to: { type: 'string' } } as const;
-  const { program, backup, to } = parseArgs({ args: [...args], options }).values;
+  const text = { type: 'string' } as const;
+  const options = { program: text, backup: text, application: text, to: text };
+  const { program, backup, application, to } = parseArgs({ args: [...args], options }).values;
+  if (application !== undefined && to !== undefined) {
+    await writeApplicationSample(application, to);
+    console.log(`${to} holds the data folders of the application, its encrypted backup and the key`);
+    return 0;
+  }
   if (program === undefined || to === undefined) {
     console.error(
-      'usage: npm run e2e -- sample --program <apps/node/dist/main.js of a release> [--backup <its dist/cli/kv.js>] --to <new folder>',
+      'usage: npm run e2e -- sample --program <apps/node/dist/main.js of a release> [--backup <its dist/cli/kv.js>] --to <new folder>\n' +
+        '       npm run e2e -- sample --application <version of a release> --to <new folder>',
     );
     return 2;
   }

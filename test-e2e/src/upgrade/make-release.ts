@@ -29,6 +29,7 @@ const engine = 'node_modules/@kv/lsm-storage';
 const optional: readonly (readonly [name: string, entry: string, proof?: string])[] = [
   ['setup', 'apps/node/src/setup/main.ts', 'apps/node/src/setup/backup.ts'],
   ['setup', 'apps/cli/src/main.ts'],
+  ['collections', 'packages/collections/src/index.ts'],
   [`${engine}/dist/node/manifest-worker`, 'packages/lsm-storage/src/node/manifest-worker.ts'],
 ];
 const present = optional.filter(([, entry, proof = entry]) => existsSync(join(source, proof)));

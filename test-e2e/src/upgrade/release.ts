@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import type { connect } from '@kv/client-sdk';
+import type * as collections from '@kv/collections';
 
 const run = promisify(execFile);
 
@@ -14,6 +15,8 @@ export interface Release {
   readonly connect: typeof connect;
   /** The script of its command `kv`, which has `backup` and `restore` since 0.2.0. */
   readonly command: string;
+  /** Rejects for a release before 0.4.0. */
+  readonly loadCollections: () => Promise<typeof collections>;
 }
 
 function commandScript(version: string): string {
@@ -32,8 +35,14 @@ export async function unpackRelease(version: string, folder: string): Promise<Re
   await run('tar', ['-xzf', archiveOf(version), '-C', programs]);
   // Packages of others are looked for in each folder above.
   await symlink(fileURLToPath(new URL('../../../node_modules', import.meta.url)), join(folder, 'node_modules'));
-  const client = (await import(pathToFileURL(join(programs, 'client.js')).href)) as Pick<Release, 'connect'>;
+  const load = <T>(file: string): Promise<T> => import(pathToFileURL(join(programs, file)).href) as Promise<T>;
+  const client = await load<Pick<Release, 'connect'>>('client.js');
   const command = join(programs, 'kv.mjs');
   await writeFile(command, commandScript(version));
-  return { program: join(programs, 'node.js'), connect: client.connect, command };
+  return {
+    program: join(programs, 'node.js'),
+    connect: client.connect,
+    command,
+    loadCollections: () => load('collections.js'),
+  };
 }

@@ -9,6 +9,7 @@ import { LocalCluster } from '@kv/local-cluster';
 import { expect, it } from 'vitest';
 import { followBackup } from '../backup-follower.ts';
 import { kvScript, workspace } from '../bundled-command.ts';
+import { isSoak } from '../soak.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { kinds, Load } from './load.ts';
 import { unpackRelease } from './release.ts';
@@ -24,12 +25,15 @@ const refusals = {
   '0.3.0': /got a topology with a part that this version does not know/,
 };
 
-const upgrades = [
+const olderUpgrades = [
   { earlier: '0.1.0', backup: 'none' },
   { earlier: '0.3.0', backup: 'earlier' },
   { earlier: '0.2.0', backup: 'earlier' },
   { earlier: '0.2.0', backup: 'present' },
 ] as const;
+
+/** CI has time for the last release only. `older-clients.test.ts` and the samples of stored data cover the others there. */
+const upgrades = [{ earlier: '0.4.0', backup: 'earlier' } as const, ...(isSoak ? olderUpgrades : [])];
 
 it.for(upgrades)(
   'upgrades $earlier under load (backup command: $backup), and no call fails',
@@ -60,11 +64,12 @@ it.for(upgrades)(
     const { command } = backup === 'earlier' ? release : present;
     await using followed = backup === 'none' ? undefined : await follow(command, url, join(folder.path, 'backups'));
 
+    const hasAtomicChanges = earlier !== '0.1.0' && earlier !== '0.2.0';
     for (const number of [1, 2, 3]) {
-      if (earlier !== '0.3.0') await expectNewCallsRefused(now);
+      if (!hasAtomicChanges) await expectNewCallsRefused(now);
       await restartAs(number, present);
     }
-    if (backup === 'present' || earlier === '0.3.0') {
+    if (backup === 'present' || hasAtomicChanges) {
       // The way back is still open.
       await restartAs(1, release);
       await restartAs(1, present);
@@ -79,6 +84,8 @@ it.for(upgrades)(
     expect(load.calls).toBeGreaterThan(500);
 
     await expectNewCallsWork(now);
+    // Nothing that this test does ends the way back to the last release.
+    if (earlier === '0.4.0') return;
     if (earlier === '0.3.0') await endWayBack(url);
     // Now there is no way back. The earlier release leaves the folder as it is.
     await expect(restartAs(1, release)).rejects.toThrow(refusals[earlier]);

@@ -62,7 +62,7 @@ describe('a program written for an earlier release', () => {
   const packages = new PublishedPackages(root, read('tools/workspace/release-0.1.0/program.txt'));
   const now = new Map(Object.entries({ commands: commands(), HTTP: routes(), ...packages.exportedNames() }));
 
-  describe.each(['0.1.0', '0.2.0', '0.3.0'])('%s', (release) => {
+  describe.each(['0.1.0', '0.2.0', '0.3.0', '0.4.0'])('%s', (release) => {
     // apps/cli checks the section `kv` against its table of commands.
     it.each([...released(release)].filter(([title]) => title !== 'kv'))(
       'finds all that it knows of %s',

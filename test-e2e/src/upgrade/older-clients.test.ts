@@ -1,0 +1,43 @@
+/** The clients and backup commands of the releases before the last one work with today's nodes. */
+// @module-tag thorough
+import { execFile } from 'node:child_process';
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { expect, it } from 'vitest';
+import { kvScript } from '../bundled-command.ts';
+import { startCluster } from '../running-cluster.ts';
+import { makeTemporaryFolder } from '../temporary-folder.ts';
+import { kinds, Load, type LoadClient } from './load.ts';
+import { unpackRelease } from './release.ts';
+
+it('serves the clients of 0.1.0 to 0.3.0, and restores what their commands back up', { timeout: 180_000 }, async () => {
+  await using folder = await makeTemporaryFolder();
+  await using running = await startCluster();
+  const env = { ...process.env, KV_URL: running.connection };
+  const run = (...args: string[]): Promise<unknown> => promisify(execFile)(process.execPath, args, { env });
+  const commands: string[] = [];
+  const clients: LoadClient[] = [];
+  try {
+    for (const name of ['0.1.0', '0.2.0', '0.3.0']) {
+      await mkdir(join(folder.path, name));
+      const { connect, command } = await unpackRelease(name, join(folder.path, name));
+      clients.push({ name, client: await connect(`${running.connection}?timeout=60000ms`), givesUpSiblings: false });
+      if (name !== '0.1.0') commands.push(command);
+    }
+    await using load = new Load(clients);
+    await load.start();
+    await expect.poll(() => load.calls, { timeout: 120_000 }).toBeGreaterThan(600);
+    await load.stop();
+    await load.readBack();
+    for (const command of commands) {
+      const target = `${command}.backups`;
+      await run(command, 'backup', '--to', target);
+      await run(kvScript, 'restore', '--from', target, ...kinds.flatMap((name) => ['--keyspace', name]));
+      await load.readBack();
+    }
+    expect(load.complaints).toEqual([]);
+  } finally {
+    await Promise.all(clients.map(({ client }) => client.close()));
+  }
+});
