@@ -150,7 +150,7 @@ it('keeps the stack of a defect', async () => {
 });
 
 it.each([
-  ['/home/ada/shop/node_modules/.bin/kv', 'npx kv'],
+  ['/home/ada/shop/node_modules/.bin/kv', 'npx --no-install kv'],
   ['/usr/local/bin/kv', 'kv'],
   ['/home/ada/.npm/_npx/1a2b/node_modules/.bin/kv', 'kv'],
 ])('%s is typed as %s', (script, typed) => {

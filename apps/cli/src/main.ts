@@ -74,12 +74,12 @@ function render(outcome: Outcome, json: boolean): string | number | undefined {
 }
 
 /**
- * A shell does not find the `kv` of a project, but npx does. If only the cache of npx has this package, `npx kv` would fetch another
- * package of the same name.
+ * A shell does not find the `kv` of a project, but npx does. Users paste these commands on other machines, some with a private key.
+ * Without `--no-install`, npx would there fetch and run the registry's package `kv`, which is not ours.
  */
 export function programName(script: string, env: NodeJS.ProcessEnv = {}): string {
   if (env['npm_lifecycle_event'] === 'kv') return 'npm run -s kv --';
-  return script.includes('/node_modules/.bin/') && !script.includes('/_npx/') ? 'npx kv' : 'kv';
+  return script.includes('/node_modules/.bin/') && !script.includes('/_npx/') ? 'npx --no-install kv' : 'kv';
 }
 
 /** Turns a failure into a message without a stack, for example if the cluster does not answer. A defect of the program keeps its stack. */

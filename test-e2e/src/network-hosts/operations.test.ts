@@ -35,7 +35,7 @@ const whyNoPrometheus = spawnSync('prometheus', ['--version']).status === 0 ? ''
 const guard = 'exec 3<&0 </dev/null; (cat <&3; kill 0) &';
 
 /** npx takes longer to start than most commands take. So outside `npm run soak`, the shell finds the command in its place. */
-const quickNpx = isSoak ? '' : 'npx() { name=$1; shift; "node_modules/.bin/$name" "$@"; }';
+const quickNpx = isSoak ? '' : 'npx() { shift; "$@"; }';
 
 /** What Prometheus says of the nodes that it asks. */
 interface Targets {
@@ -89,7 +89,12 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
   }
 
   function shell(host: string, command: string): [string, string[], { cwd: string; env: NodeJS.ProcessEnv }] {
-    const [program = '', ...args] = [...hosts.on(host), 'sh', '-c', `${quickNpx}\n${command}`];
+    const [program = '', ...args] = [
+      ...hosts.on(host),
+      'sh',
+      '-c',
+      `PATH="$PWD/node_modules/.bin:$PATH"\n${quickNpx}\n${command}`,
+    ];
     // Without the settings of the npm that runs these tests, and of whoever runs it.
     const env = Object.fromEntries(
       Object.entries(process.env).filter(([name]) => !/^(npm_|KV_|NODE_EXTRA_CA_CERTS)/i.test(name)),
@@ -123,10 +128,14 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
   it('sets up three servers, and a program writes and reads', { timeout: 180_000 }, async () => {
     const [init = '', again = '', status = '', typed = '', get = '', create = ''] = await blocksOf('set-up');
     program = typed;
-    printed = await type(ownMachine, `unset -f npx; ${init}`);
-    const joining = [...printed.matchAll(/^on (\S+):7400:\n(echo kvi1\.\S+ \| npx kv join -)$/gm)];
+    printed = await type(ownMachine, init);
+    const joining = [...printed.matchAll(/^on (\S+):7400:\n(echo kvi1\.\S+ \| npx --no-install kv join -)$/gm)];
     expect(joining.map(([, host]) => host)).toEqual(servers);
-    runningOn = await Promise.all(joining.map(([, host = '', command = '']) => start(host, command)));
+    runningOn = await Promise.all(
+      joining.map(([, host = '', command = ''], index) =>
+        start(host, index === 0 ? `unset -f npx; ${command}` : command),
+      ),
+    );
     expect((await type(servers[1], status)).match(/ alive /g)).toHaveLength(3);
 
     const variables = /^export .*$/m.exec(printed)?.[0] ?? '';
@@ -158,8 +167,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
 
   it('lowers and raises the number of copies', { timeout: 120_000 }, async () => {
     const [copies = ''] = await blocksOf('copies');
-    const ask = async (command: string): Promise<unknown> =>
-      JSON.parse(await type(ownMachine, `npx kv ${command} --json`));
+    const ask = async (command: string): Promise<unknown> => JSON.parse(await type(ownMachine, `kv ${command} --json`));
     for (const replicas of [2, 3]) {
       const changed = await type(
         ownMachine,
@@ -178,7 +186,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
     const [weigh = ''] = await blocksOf('weights');
     expect(await type(ownMachine, weigh)).toContain('node-1 has the weight 2');
     const weightOf = async (name: string): Promise<unknown> => {
-      const status = await type(ownMachine, `npx kv status ${servers[1]} --json`);
+      const status = await type(ownMachine, `kv status ${servers[1]} --json`);
       const { members } = JSON.parse(status) as { members: readonly { name: string; weight: number }[] };
       return members.find((member) => member.name === name)?.weight;
     };
@@ -217,14 +225,14 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
     );
     await writeFile(homeOf(ownMachine, 'other.mjs'), program.replaceAll('greeting', 'other'));
     await expect(type(ownMachine, `${variables}; node other.mjs`)).rejects.toThrow('FORBIDDEN');
-    await type(ownMachine, `npx kv token revoke ${id}`);
+    await type(ownMachine, `kv token revoke ${id}`);
     await expect(type(ownMachine, `${variables}; node program.mjs`)).rejects.toThrow('UNAUTHENTICATED');
   });
 
   const watches = `has Prometheus watch the nodes${whyNoPrometheus}`;
   it.skipIf(whyNoPrometheus !== '')(watches, { timeout: 60_000 }, async () => {
     const document = await readPage('monitoring');
-    const [, create = ''] = /`(npx kv token create prometheus [^`]*)`/.exec(document) ?? [];
+    const [, create = ''] = /`(kv token create prometheus [^`]*)`/.exec(document) ?? [];
     await type(ownMachine, create);
     await type(ownMachine, 'cp kv-cluster/ca.pem node_modules/kv/deploy/prometheus/*.yaml .');
     // As it is, the first answer may take a minute.
@@ -265,7 +273,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
     const variables = 'PATH="$PWD/node_modules/.bin:$PATH" CREDENTIALS_DIRECTORY="$PWD/credentials"';
     runningOn[0] = await start(host, `export ${variables}; ${command}`);
     const isBack = async (): Promise<void> =>
-      expect((await type(servers[1], 'npx kv status')).match(/ alive /g)).toHaveLength(3);
+      expect((await type(servers[1], 'kv status')).match(/ alive /g)).toHaveLength(3);
     await vi.waitFor(isBack, { timeout: 20_000, interval: 500 });
   });
 
@@ -295,7 +303,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
     for (const host of servers) await rm(homeOf(host, '.data'), { recursive: true });
 
     const remade = await type(ownMachine, init);
-    const joining = [...remade.matchAll(/^on (\S+):7400:\n(echo kvi1\.\S+ \| npx kv join -)$/gm)];
+    const joining = [...remade.matchAll(/^on (\S+):7400:\n(echo kvi1\.\S+ \| npx --no-install kv join -)$/gm)];
     expect(joining.map(([, host]) => host)).toEqual(servers.slice(0, 2));
     runningOn = await Promise.all(joining.map(([, host = '', command = '']) => start(host, command)));
     expect(await type(ownMachine, restore)).toContain('keyspace default is restored: 1 values');
@@ -323,8 +331,8 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
     const five = [...servers, newServer, ownMachine];
     for (const host of five) await rm(homeOf(host, '.data'), { recursive: true, force: true });
     await rm(homeOf(ownMachine, 'kv-cluster'), { recursive: true });
-    const told = await type(ownMachine, `npx kv init ${five.map((host, at) => `${host}@${places[at]}`).join(' ')}`);
-    const joining = [...told.matchAll(/^on (\S+):7400:\n(echo kvi1\.\S+ \| npx kv join -)$/gm)];
+    const told = await type(ownMachine, `kv init ${five.map((host, at) => `${host}@${places[at]}`).join(' ')}`);
+    const joining = [...told.matchAll(/^on (\S+):7400:\n(echo kvi1\.\S+ \| npx --no-install kv join -)$/gm)];
     expect(joining.map(([, host]) => host)).toEqual(five);
     await Promise.all(joining.map(([, host = '', command = '']) => start(host, command)));
     const made = JSON.parse(await type(ownMachine, `${create} --json`)) as object;
@@ -351,7 +359,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
         expect(told.match(/ alive /g)).toHaveLength(members);
         expect(told).not.toMatch(/ down | 0\.0 %|copies move/);
       };
-      await start(singleMachine, 'npx kv start', 'cluster ready');
+      await start(singleMachine, 'kv start', 'cluster ready');
       await type(singleMachine, `curl --silent --fail -X PUT ${key} -d hello`);
       await start(singleMachine, join);
       await until(haveAll(4));

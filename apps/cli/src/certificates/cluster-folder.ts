@@ -93,7 +93,7 @@ export class ClusterFolder {
     makeFolder(path);
     const authority = await createAuthority(cluster.topology.clusterId);
     const folder = new ClusterFolder(path, cluster);
-    // `npx kv` runs in the folder of a project, which git may keep.
+    // The command often runs in the folder of a project, which git may keep.
     folder.#write('.gitignore', everything);
     folder.#writeCluster();
     folder.#writeCredential('ca', authority);

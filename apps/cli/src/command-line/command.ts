@@ -29,7 +29,7 @@ export interface Invocation<Options = object> {
   readonly args: readonly string[];
   /** True with `--json`, which every command takes. A command that returns a {@link Report} need not look at it. */
   readonly json: boolean;
-  /** The name of this program in hints: `kv`, `npx kv` or `npm run kv --`. */
+  /** The name of this program in hints: `kv`, `npx --no-install kv` or `npm run kv --`. */
   readonly kv: string;
   /** The correct form of the command, for error messages. */
   readonly usage: string;

@@ -25,7 +25,7 @@ afterEach(() => {
 
 async function kv(...argv: string[]): Promise<string> {
   const { runCommand } = await import('../main.ts');
-  return String(await runCommand(argv, 'npx kv'));
+  return String(await runCommand(argv, 'npx --no-install kv'));
 }
 
 interface Answer {
@@ -76,11 +76,11 @@ describe('kv status', () => {
   });
 
   it.each([[['a:1', 'b:1']], [['--data', 'x']], [['--ca']]])('says what to write in place of %j', async (argv) => {
-    await expect(statusWith(undefined, ...argv)).rejects.toThrow('write npx kv status [HOST:PORT]');
+    await expect(statusWith(undefined, ...argv)).rejects.toThrow('write npx --no-install kv status [HOST:PORT]');
   });
 
   it.each([
-    ['answered 400: if it speaks TLS, write kvs://', 'paste the export command that npx kv init printed'],
+    ['answered 400: if it speaks TLS, write kvs://', 'paste the export command that npx --no-install kv init printed'],
     ['its certificate has expired: give it a new one', 'its certificate has expired: give it a new one'],
   ])('says more where the client knows more: %s', async (reason, expected) => {
     failure = reason;
@@ -126,7 +126,7 @@ describe('kv status', () => {
 
   it('names the command as npx runs it when no node answers', async () => {
     await expect(statusWith(undefined)).rejects.toThrow(
-      'no node answers at 127.0.0.1:7800, 127.0.0.1:7801: is it running? npx kv start',
+      'no node answers at 127.0.0.1:7800, 127.0.0.1:7801: is it running? npx --no-install kv start',
     );
   });
 
@@ -177,7 +177,7 @@ describe('kv leave, kv remove and kv recover', () => {
   it('ask a node, and say what happens', async () => {
     const { asked, printed } = await type('leave', ['node-4'], { status: 202 });
     expect(asked.at(-1)).toBe('DELETE http://127.0.0.1:7800/v1/cluster/members/node-4?timeout=1m');
-    expect(printed).toContain('npx kv plan --wait shows how far it is');
+    expect(printed).toContain('npx --no-install kv plan --wait shows how far it is');
   });
 
   it('say why the member cannot leave', async () => {
@@ -191,11 +191,11 @@ describe('kv split', () => {
   const problem = (code: string, status = 409): Answer => ({ status, body: { code, detail: 'why' } });
 
   it.each([
-    [problem('RANGES_MOVING'), 'RANGES_MOVING', 'do not split: why. npx kv plan --wait waits for that'],
+    [problem('RANGES_MOVING'), 'RANGES_MOVING', 'do not split: why. npx --no-install kv plan --wait waits for that'],
     [problem('MEMBERS_TOO_OLD'), 'MEMBERS_TOO_OLD', 'do not split: why'],
     [problem('NOT_FOUND', 404), 'MEMBERS_TOO_OLD', 'upgrade all members to release 0.4.0'],
-    [problem('CHANGE_UNKNOWN', 504), 'CHANGE_UNKNOWN', 'repeat the split with npx kv split --to 512'],
-    [undefined, 'UNREACHABLE', 'repeat the split with npx kv split --to 512'],
+    [problem('CHANGE_UNKNOWN', 504), 'CHANGE_UNKNOWN', 'repeat the split with npx --no-install kv split --to 512'],
+    [undefined, 'UNREACHABLE', 'repeat the split with npx --no-install kv split --to 512'],
   ])('says what to do after the answer %j', async (answer, code, message) => {
     nodesThat((method) => (method === 'GET' ? status : answer));
     await expect(kv('split')).rejects.toMatchObject({ code, message: expect.stringContaining(message) as unknown });

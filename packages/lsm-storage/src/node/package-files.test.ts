@@ -11,7 +11,7 @@ it('finds what no bundle can hold, or says how to install it', () => {
   expect(workerEntry()).toBe(join(import.meta.dirname, beside));
   expect(existsSync(join(dependencyDirectory('fs-native-extensions'), 'prebuilds'))).toBe(true);
   expect(() => dependencyDirectory('not-there')).toThrow(
-    'not-there is missing, which cannot be part of a bundle: install @kv/lsm-storage beside the bundle',
+    'not-there is missing, which cannot be part of a bundle: install the tarball of @kv/lsm-storage beside the bundle',
   );
 });
 
@@ -59,6 +59,6 @@ it.each([
       return execFileSync(process.execPath, [program], { encoding: 'utf8' }).trim().split('\n');
     };
     expect(linesWith(VERSION)).toEqual([installed, join(engine, 'dist/node/job-worker.js')]);
-    expect(linesWith('0.0.1')[1]).toContain(`and beside it is 0.0.1: run npm install @kv/lsm-storage@${VERSION}`);
+    expect(linesWith('0.0.1')[1]).toContain(`and beside it is 0.0.1: install the tarball of version ${VERSION}`);
   },
 );

@@ -33,7 +33,7 @@ export function workerEntry(name: 'job-worker' | 'manifest-worker' = 'job-worker
   const installed = resolved(`${PACKAGE}/package.json`);
   const { version } = requireOf(installed)(installed) as { readonly version: string };
   if (version === VERSION) return join(dirname(installed), 'dist', 'node', `${name}.js`);
-  const advice = `run npm install ${PACKAGE}@${VERSION}, or make the bundle again`;
+  const advice = `install the tarball of version ${VERSION}, or make the bundle again`;
   throw new StorageError('IO_ERROR', `the bundle has ${PACKAGE} ${VERSION}, and beside it is ${version}: ${advice}`);
 }
 
@@ -56,7 +56,7 @@ function resolved(name: string): string {
     const found = resolvedFrom(require, name) ?? resolvedThrough(require, name);
     if (found !== undefined) return found;
   }
-  const advice = `install ${PACKAGE} beside the bundle, and leave it out of that (esbuild: --external:${PACKAGE})`;
+  const advice = `install the tarball of ${PACKAGE} beside the bundle, and leave it out of that (esbuild: --external:${PACKAGE})`;
   throw new StorageError('IO_ERROR', `${dirname(name)} is missing, which cannot be part of a bundle: ${advice}`);
 }
 
