@@ -4,12 +4,14 @@ import { defaultClientConditions, defaultServerConditions } from 'vite';
 import type { ViteUserConfig } from 'vitest/config';
 import { builtCode } from './tools/workspace/src/built-code.ts';
 import { readmeTests } from './tools/workspace/src/readme-tests.ts';
+import { longestWaitMs } from './tools/workspace/src/longest-wait.ts';
 
 const source = '@kv/source';
 
-/** Tests with the tag `thorough` run only in CI and in the soak. The mark `isLeftOut` keeps them out of the count of skipped tests. */
-const isThorough = (process.env['KV_THOROUGH'] ?? process.env['KV_SOAK']) !== undefined;
-const leftOut = !isThorough && { skip: true, meta: { isLeftOut: true } };
+const isSoak = process.env['KV_SOAK'] !== undefined;
+const isThorough = isSoak || process.env['KV_THOROUGH'] !== undefined;
+/** The mark `isLeftOut` keeps a test out of the count of skipped tests. */
+const leftOut = { skip: true, meta: { isLeftOut: true } };
 
 /**
  * Tests import sibling packages from source, except in the mode `built`. A package's README is a test file too. Arrays replace Vite's
@@ -22,15 +24,19 @@ export const base: ViteUserConfig = {
   ssr: { resolve: { conditions: [source, ...defaultServerConditions] } },
   test: {
     include: ['src/**/*.test.ts', 'README.md'],
-    setupFiles: ['seeded-properties', 'equal-bytes'].map((name) =>
+    setupFiles: ['seeded-properties', 'equal-bytes', 'long-waits'].map((name) =>
       fileURLToPath(new URL(`./tools/workspace/src/${name}.ts`, import.meta.url)),
     ),
-    tags: [{ name: 'thorough', description: 'a long test, which needs KV_THOROUGH=1', ...leftOut }],
+    tags: [
+      { name: 'thorough', description: 'a long test, which needs KV_THOROUGH=1', ...(!isThorough && leftOut) },
+      { name: 'soak', description: 'a test that CI leaves out, which needs KV_SOAK=1', ...(!isSoak && leftOut) },
+    ],
     restoreMocks: true,
     watch: false,
     // Only what hangs takes so long, however busy the machine is.
-    testTimeout: 120_000,
-    hookTimeout: 120_000,
+    testTimeout: 180_000,
+    hookTimeout: 180_000,
+    expect: { poll: { timeout: longestWaitMs } },
     maxWorkers: availableParallelism(),
     isolate: false,
   },

@@ -4,6 +4,7 @@
  */
 import { spawn } from 'node:child_process';
 import { onInterrupt } from './interrupts.mjs';
+import { lowerPriority } from './priority.mjs';
 
 /**
  * @typedef {object} ChildOptions
@@ -11,6 +12,7 @@ import { onInterrupt } from './interrupts.mjs';
  * @property {NodeJS.ProcessEnv} [env] instead of this process's own
  * @property {number | 'inherit'} output where its output goes: an open file, or our own terminal
  * @property {number} [limitMs] after which it is ended; without it, never
+ * @property {boolean} [isBackground] true if it runs at a low priority
  */
 
 const patienceMs = 5_000;
@@ -43,6 +45,7 @@ export function runChild(command, argv, options) {
       detached: true,
       stdio: ['ignore', options.output, options.output],
     });
+    if (options.isBackground === true && child.pid !== undefined) lowerPriority(child.pid);
     const limit = options.limitMs === undefined ? undefined : setTimeout(end, options.limitMs);
     const settle = () => {
       clearTimeout(limit);

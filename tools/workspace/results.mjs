@@ -38,7 +38,7 @@ export function readCheck(name, code, output) {
  * @typedef {object} VitestTest
  * @property {string} fullName
  * @property {string} status
- * @property {{ isLeftOut?: boolean }} [meta] `isLeftOut` is true for a long test that is left to CI
+ * @property {{ isLeftOut?: boolean, warning?: string }} [meta] `isLeftOut` is true for a test that is left to CI or to the soak
  */
 
 /**
@@ -97,6 +97,35 @@ export function sumResults(all, skipsFail) {
 export function describeCount({ passed, failures, skipped }) {
   const counted = `${passed} passed, ${failures.length} failed`;
   return skipped.length === 0 ? counted : `${counted}, ${skipped.length} skipped`;
+}
+
+/**
+ * @param {VitestReport | undefined} report
+ * @returns {string[]} what tests ask somebody to do, although they have passed
+ */
+export function describeWarnings(report) {
+  const tests = report?.testResults.flatMap((file) => file.assertionResults) ?? [];
+  return tests.flatMap(({ meta }) => (meta?.warning === undefined ? [] : [`warning: ${meta.warning}`]));
+}
+
+/**
+ * @typedef {object} FileTime
+ * @property {string} file relative to the root
+ * @property {number} ms
+ * @property {boolean} [isBackground] true if the time includes waiting for tests with a higher priority
+ */
+
+/**
+ * @param {readonly FileTime[]} times
+ * @returns {string[]}
+ */
+export function describeSlowest(times) {
+  const slowest = times.toSorted((a, b) => b.ms - a.ms).slice(0, 20);
+  const rows = slowest.map(
+    ({ file, ms, isBackground }) =>
+      `${(ms / 1000).toFixed(0).padStart(5)} s  ${file}${isBackground === true ? ' (in the background)' : ''}`,
+  );
+  return ['the slowest files:', ...rows];
 }
 
 /**

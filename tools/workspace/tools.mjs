@@ -17,7 +17,7 @@ const programs = {
 };
 
 /** @typedef {keyof typeof programs} Tool */
-/** @typedef {Partial<Pick<import('./children.mjs').ChildOptions, 'cwd' | 'env' | 'limitMs'>>} ToolOptions `env` is added to ours */
+/** @typedef {Partial<Omit<import('./children.mjs').ChildOptions, 'output'>>} ToolOptions `env` is added to ours */
 
 const nxSettings = {
   NX_DAEMON: 'false',

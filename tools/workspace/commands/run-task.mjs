@@ -1,5 +1,5 @@
 /** The smaller npm scripts: each installs and builds what it needs quietly, then becomes the program that it runs. */
-import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from '../build.mjs';
@@ -45,6 +45,8 @@ const tasks = {
     const argv = ['--import', 'tsx', 'apps/dashboard/src/testing/screenshot.ts'];
     return runChild(process.execPath, argv, { cwd: root, output: 'inherit' });
   },
+  // `main` has done it.
+  install: () => Promise.resolve(0),
   soak,
   pack: packPackages,
   format: () => showTool('biome', ['format', '--write', '.']),
@@ -152,17 +154,28 @@ async function soak(argv, progress) {
     soakTests('test-e2e', 1, ['src/network-hosts', 'src/packages/packages.test.ts'], limit),
   );
   await follow('Next.js', soakTests('test-e2e', 1, ['src/embedded/installed'], limit));
-  await follow('rolling restart', soakTests('test-e2e', 1, ['src/elastic'], limit));
   await follow('transfers', soakTests('test-e2e', 1, ['src/transfers'], limit));
   await follow('upgrades', soakTests('test-e2e', 1, ['src/upgrade'], limit));
   await follow('Redis parser', soakTests('packages/resp', 1, ['src/protocol'], limit));
   await follow('Redis replies', soakTests('apps/node', 1, ['src/fronts/redis/differential'], limit));
-  await follow('Redis clients under kills', soakTests('test-e2e', 1, ['src/redis/kill'], limit));
   await follow('Redis applications', soakTests('test-e2e', 1, ['src/redis/applications'], limit));
   await follow('backups', soakTests('apps/cli', 1, ['src/backup/model'], limit));
+  for (const { folder, file } of listSoakFiles()) {
+    await follow(`${folder}/${file}`, soakTests(folder, 1, [file, '--tagsFilter=soak'], limit));
+  }
   await follow('storage engine', soakTests('packages/lsm-storage', 10, [], limit));
   for (const outcome of outcomes) console.log(outcome);
   return failed;
+}
+
+/** @returns {{ folder: string, file: string }[]} the files that have tests with the tag `soak`, and the folders of their projects */
+export function listSoakFiles() {
+  const hasTag = (/** @type {string} */ path) => /tags: .*'soak'|@module-tag\ssoak/.test(readFileSync(path, 'utf8'));
+  return listProjects().flatMap(({ folder }) =>
+    readdirSync(join(root, folder, 'src'), { recursive: true, encoding: 'utf8' })
+      .filter((file) => file.endsWith('.test.ts') && hasTag(join(root, folder, 'src', file)))
+      .map((file) => ({ folder, file: `src/${file}` })),
+  );
 }
 
 /** A long test that exceeds this limit is stuck, and must not hold up the others. */

@@ -1,61 +1,40 @@
 /**
  * `npm test`: all checks in one command and one count. The compiler builds and checks types first. Then references
- * between projects, format, lint and the tests of every project run, several at a time.
+ * between projects, format, lint and the tests of every project run, as `schedule.mjs` arranges them.
  */
 import { existsSync, rmSync } from 'node:fs';
-import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { install } from '../install.mjs';
 import { listProjects, readJson, root, scratch } from '../places.mjs';
 import { createProgress } from '../progress.mjs';
 import { Refusal } from '../refusal.mjs';
-import { describeCount, describeResults, readCheck, readVitestResults, sumResults } from '../results.mjs';
+import {
+  describeCount,
+  describeResults,
+  describeSlowest,
+  describeWarnings,
+  readCheck,
+  readVitestResults,
+  sumResults,
+} from '../results.mjs';
+import { planParts, runParts } from '../schedule.mjs';
 import { runTool } from '../tools.mjs';
 import { bundlePackages } from './bundle-packages.mjs';
 
 /** @typedef {import('../results.mjs').Results} Results */
-
-/**
- * @typedef {object} Check
- * @property {string} name
- * @property {string} label
- * @property {() => Promise<Results>} work
- */
+/** @typedef {import('../results.mjs').FileTime} FileTime */
+/** @typedef {Results & { times: readonly FileTime[], warnings: readonly string[] }} TestResults */
 
 const progress = createProgress({ stream: process.stdout });
 
 /** Tests that take longer are stuck: no project comes near it, however slow the machine is. */
 const longestTestRunMs = 60 * 60_000;
 
-/** These checks start first, so that no slow one runs alone at the end. Lint ends before the tests of the workspace write Nx's graph. */
-const slow = [
-  'rules',
-  'test-e2e-clusters',
-  'test-e2e-faults',
-  'cluster-node',
-  'lsm-storage',
-  'test-e2e-packages',
-  'simulation',
-  'cli',
-  'node',
-  'workspace',
-  'dashboard',
-  'embedded',
-  'local-cluster',
-  'bench',
-];
-
-/** In CI the end-to-end tests take by far the longest, so they run in parts side by side. The part `clusters` has all other folders. */
-const endToEndParts = {
-  packages: ['containers', 'network-hosts', 'packages', 'stored-data'],
-  faults: ['faults', 'fuzz', 'kill', 'mirror', 'transfers'],
-};
+/** The limit for one test in the background, which may get little of a processor for minutes. */
+const backgroundTestMs = 20 * 60_000;
 
 /** The only tests that reach a server outside this machine: the npm registry. */
 const installing = 'test-e2e-packages';
-
-/** How many checks run at the same time: more than there are processors, since tests of real processes and disks often wait. */
-const lanes = Math.min(availableParallelism() + 2, 6);
 
 /** @param {string[]} argv */
 export async function main(argv) {
@@ -66,17 +45,16 @@ export async function main(argv) {
   const built = await show('build, types and bundles', buildAll);
   // After a failed build, `dist` may be out of date.
   const isBuilt = built.failures.length === 0;
-  const tests = listProjects().flatMap(({ name, folder }) =>
-    Object.entries(partsOf(name)).map(([part, filter]) => ({
-      name: part,
-      label: `tests of ${part}`,
-      work: () => runTests(part, folder, filter, isBuilt),
-    })),
-  );
-  const checks = [{ name: 'rules', label: 'references, format and lint', work: checkRules }, ...tests];
-  const rank = (/** @type {Check} */ { name }) => (slow.includes(name) ? slow.indexOf(name) : slow.length);
-  const results = await runAll(checks.sort((a, b) => rank(a) - rank(b)));
-  return report(sumResults([built, ...results], argv.includes('--no-skips')));
+  const rules = show('references, format and lint', checkRules);
+  // An interrupt may reject it long before it is awaited.
+  rules.catch(() => undefined);
+  const tests = await runParts(planParts(listProjects()), async (part) => {
+    // These tests write Nx's graph of projects, which lint reads.
+    if (part.name === 'workspace') await rules;
+    return show(`tests of ${part.name}`, () => runTests(part, isBuilt));
+  });
+  const total = sumResults([built, await rules, ...tests], argv.includes('--no-skips'));
+  return report(total, tests);
 }
 
 async function buildAll() {
@@ -88,38 +66,9 @@ async function buildAll() {
 }
 
 /**
- * @param {string} name of a project
- * @returns {Record<string, readonly string[]>} what Vitest is told to run, by the part's name
- */
-function partsOf(name) {
-  if (name !== 'test-e2e') return { [name]: [] };
-  const parts = Object.entries(endToEndParts);
-  return Object.fromEntries([
-    [`${name}-clusters`, parts.flatMap(([, folders]) => folders.map((folder) => `--exclude=src/${folder}/**`))],
-    ...parts.map(([part, folders]) => [`${name}-${part}`, folders.map((folder) => `src/${folder}/`)]),
-  ]);
-}
-
-/**
- * @param {readonly Check[]} checks started in this order
- * @returns {Promise<Results[]>}
- */
-async function runAll(checks) {
-  const waiting = [...checks];
-  /** @type {Results[]} */
-  const results = [];
-  const lane = async () => {
-    for (let check = waiting.shift(); check !== undefined; check = waiting.shift()) {
-      results.push(await show(check.label, check.work));
-    }
-  };
-  await Promise.all(Array.from({ length: lanes }, lane));
-  return results;
-}
-
-/**
+ * @template {Results} Result
  * @param {string} label
- * @param {() => Promise<Results>} work
+ * @param {() => Promise<Result>} work
  */
 function show(label, work) {
   return progress.during(label, work, (results) => {
@@ -129,11 +78,12 @@ function show(label, work) {
 
 /** The first check makes Nx's graph of projects. Without that graph, ESLint's dependency rules would check nothing. */
 async function checkRules() {
+  const background = { isBackground: true };
   const results = [
-    await checkWith('references between projects (npx nx sync mends them)', 'nx', ['sync:check']),
-    await checkWith('format', 'biome', ['format', '.']),
-    await checkWith('lint of imports', 'eslint', ['.']),
-    await checkWith('lint', 'oxlint', ['.']),
+    await checkWith('references between projects (npx nx sync mends them)', 'nx', ['sync:check'], background),
+    await checkWith('format', 'biome', ['format', '.'], background),
+    await checkWith('lint of imports', 'eslint', ['.'], background),
+    await checkWith('lint', 'oxlint', ['.'], background),
   ];
   return sumResults(results, false);
 }
@@ -142,43 +92,57 @@ async function checkRules() {
  * @param {string} name
  * @param {import('../tools.mjs').Tool} tool
  * @param {string[]} argv
+ * @param {import('../tools.mjs').ToolOptions} [options]
  */
-async function checkWith(name, tool, argv) {
-  const { code, output } = await runTool(tool, argv, `${tool}.log`, { limitMs: longestTestRunMs });
+async function checkWith(name, tool, argv, options) {
+  const { code, output } = await runTool(tool, argv, `${tool}.log`, { limitMs: longestTestRunMs, ...options });
   return readCheck(name, code, output);
 }
 
 /**
- * @param {string} name of a project, or of its part
- * @param {string} folder of the project
- * @param {readonly string[]} filter for Vitest
+ * @param {import('../schedule.mjs').Part} part
  * @param {boolean} isBuilt true if the tests can use the built files and the bundles
+ * @returns {Promise<TestResults>}
  */
-async function runTests(name, folder, filter, isBuilt) {
-  const reportFile = join(scratch, `test-${name}.json`);
-  rmSync(reportFile, { force: true });
+async function runTests({ name, folder, filter, isBackground }, isBuilt) {
+  const [reportFile, timesFile] = [join(scratch, `test-${name}.json`), join(scratch, `times-${name}.json`)];
+  for (const file of [reportFile, timesFile]) rmSync(file, { force: true });
   const options = ['run', '--allowOnly=false', '--passWithNoTests=false', '--maxWorkers=1'];
-  const mode = isBuilt ? ['--mode=built'] : [];
-  const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${reportFile}`];
+  if (isBuilt) options.push('--mode=built');
+  if (isBackground) options.push(`--testTimeout=${backgroundTestMs}`, `--hookTimeout=${backgroundTestMs}`);
+  const reporters = ['default', 'json', join(root, 'tools/workspace/file-times.mjs')].map(
+    (each) => `--reporter=${each}`,
+  );
   const env = {
+    KV_FILE_TIMES: timesFile,
     // The tests start hundreds of processes. The bundled node starts sooner, and is the one that users run.
     ...(isBuilt && { KV_NODE_PROGRAM: join(root, 'dist/cli/node.js') }),
     // With this variable, every process reads all root certificates at its start.
     ...(name !== installing && { NODE_EXTRA_CA_CERTS: undefined }),
   };
-  const { code, output } = await runTool('vitest', [...options, ...mode, ...filter, ...reporters], `test-${name}.log`, {
-    cwd: join(root, folder),
-    env,
-    limitMs: longestTestRunMs,
-  });
-  return readVitestResults(name, existsSync(reportFile) ? readJson(reportFile) : undefined, code, output);
+  const argv = [...options, ...filter, ...reporters, `--outputFile.json=${reportFile}`];
+  const settings = { cwd: join(root, folder), env, limitMs: longestTestRunMs, isBackground };
+  const { code, output } = await runTool('vitest', argv, `test-${name}.log`, settings);
+  const vitestReport = existsSync(reportFile) ? readJson(reportFile) : undefined;
+  /** @type {FileTime[]} */
+  const times = existsSync(timesFile) ? readJson(timesFile) : [];
+  return {
+    ...readVitestResults(name, vitestReport, code, output),
+    times: times.map((time) => ({ ...time, isBackground })),
+    warnings: describeWarnings(vitestReport),
+  };
 }
 
-/** @param {Results} total */
-function report(total) {
-  if (process.env['KV_THOROUGH'] === undefined) {
-    progress.line('CI also runs the long tests and more cases of the others: KV_THOROUGH=1 npm test');
-  }
-  for (const line of describeResults(total)) progress.line(line);
+/**
+ * @param {Results} total
+ * @param {readonly TestResults[]} tests
+ */
+function report(total, tests) {
+  const remarks =
+    process.env['KV_THOROUGH'] === undefined
+      ? ['CI also runs the long tests and more cases of the others: KV_THOROUGH=1 npm test']
+      : describeSlowest(tests.flatMap(({ times }) => times));
+  const warnings = tests.flatMap((results) => results.warnings);
+  for (const line of [...remarks, ...warnings, ...describeResults(total)]) progress.line(line);
   return total.failures.length === 0 ? 0 : 1;
 }

@@ -3,7 +3,7 @@
  * those itself. Through Vitest, each project would compile all sources again, every use of an import would call a getter, and worker
  * threads would need a TypeScript loader.
  */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import type { Plugin } from 'vitest/config';
 
 /** Vitest can replace or reload only the modules that it has loaded itself. */
@@ -31,7 +31,9 @@ export function builtCode(): Plugin {
 /** True for a test that replaces modules, and for the sources that such a test has loaded. */
 function needsSources(importer: string): boolean {
   if (builtFileOf(importer) !== undefined) return true;
-  return existsSync(importer) && replacesModules.test(readFileSync(importer, 'utf8'));
+  // The importer of a reporter is the project's folder.
+  const isFile = existsSync(importer) && statSync(importer).isFile();
+  return isFile && replacesModules.test(readFileSync(importer, 'utf8'));
 }
 
 function builtFileOf(source: string): string | undefined {

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { pathToFileURL } from 'node:url';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { onInterrupt } from '../interrupts.mjs';
 import { createProgress } from '../progress.mjs';
 import { root } from './repository.ts';
@@ -20,7 +20,7 @@ afterEach(() => {
 });
 
 /** Starts a script that runs a shell, which in turn starts a process that nobody waits for, with `runChild`. */
-function runShell(shell: string): ChildProcess {
+function runShell(shell: string, isBackground = false): ChildProcess {
   const children = pathToFileURL(join(root, 'tools/workspace/children.mjs')).href;
   const enter = pathToFileURL(join(root, 'tools/workspace/enter.mjs')).href;
   const script = join(folder, 'script.mjs');
@@ -28,7 +28,7 @@ function runShell(shell: string): ChildProcess {
     script,
     `import { enter } from '${enter}';
     import { runChild } from '${children}';
-    const options = { cwd: ${JSON.stringify(folder)}, output: 'inherit' };
+    const options = { cwd: ${JSON.stringify(folder)}, output: 'inherit', isBackground: ${isBackground} };
     enter(async () => ({ main: () => runChild('sh', ['-c', ${JSON.stringify(shell)}], options) }));`,
   );
   return spawn(process.execPath, [script], { stdio: ['ignore', 'pipe', 'pipe'] });
@@ -44,7 +44,7 @@ async function readPid(): Promise<number> {
     const pid = Number(readFileSync(path, 'utf8').trim());
     if (pid === 0) throw new Error('not written yet');
     return pid;
-  }, 10_000);
+  });
 }
 
 /** `Z` is a process that ended and that nobody has asked about. */
@@ -67,26 +67,34 @@ describe('a program run by a script', () => {
     ['SIGTERM', 143],
     ['SIGHUP', 129],
   ] as const)('ends with all that it started when the script gets %s', async (signal, code) => {
-    const script = runShell('sleep 60 & echo $! > pid; wait');
+    const script = runShell('sleep 600 & echo $! > pid; wait');
     const pid = await readPid();
     script.kill(signal);
     expect(await ended(script)).toEqual({ code, signal: null });
-    await vi.waitFor(() => expect(isAlive(pid)).toBe(false), 5_000);
+    await vi.waitFor(() => expect(isAlive(pid)).toBe(false));
   });
 
-  it('is forced to end when it takes no notice', { tags: 'thorough', timeout: 20_000 }, async () => {
+  it('is forced to end when it takes no notice', { tags: 'thorough' }, async () => {
     const script = runShell('trap "" TERM; echo $$ > pid; while :; do sleep 1; done');
     const pid = await readPid();
     script.kill('SIGTERM');
     expect(await ended(script)).toEqual({ code: 143, signal: null });
-    await vi.waitFor(() => expect(isAlive(pid)).toBe(false), 5_000);
+    await vi.waitFor(() => expect(isAlive(pid)).toBe(false));
+  });
+
+  it.runIf(process.platform === 'linux')('has a low priority in the background (needs Linux)', async () => {
+    // The priority changes only after the start. The file is missing if the kernel does not group processes by session.
+    const isLow = '[ $(nice) -ge 10 ] && { [ ! -e /proc/self/autogroup ] || grep -q "nice 10" /proc/self/autogroup; }';
+    const script = runShell(`until ${isLow}; do sleep 0.1; done`, true);
+    onTestFinished(() => void script.kill());
+    expect(await ended(script)).toEqual({ code: 0, signal: null });
   });
 
   it('leaves nothing in the background when it ends by itself', async () => {
-    const script = runShell('sleep 60 & echo $! > pid');
+    const script = runShell('sleep 600 & echo $! > pid');
     expect(await ended(script)).toEqual({ code: 0, signal: null });
     const pid = await readPid();
-    await vi.waitFor(() => expect(isAlive(pid)).toBe(false), 5_000);
+    await vi.waitFor(() => expect(isAlive(pid)).toBe(false));
   });
 });
 

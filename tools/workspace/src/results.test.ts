@@ -1,5 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { describeCount, describeResults, readCheck, readVitestResults, sumResults } from '../results.mjs';
+import {
+  describeCount,
+  describeResults,
+  describeSlowest,
+  describeWarnings,
+  readCheck,
+  readVitestResults,
+  sumResults,
+} from '../results.mjs';
 
 interface VitestFile {
   name: string;
@@ -43,6 +51,12 @@ describe('the report of Vitest', () => {
     const leftOut = { fullName: 'long', status: 'skipped', meta: { isLeftOut: true } };
     const report = { testResults: [vitestFile(['passed']), { ...vitestFile([]), assertionResults: [leftOut] }] };
     expect(readVitestResults('quorum', report, 0, '')).toEqual({ passed: 1, failures: [], skipped: [] });
+  });
+
+  it('has the warnings of tests that passed', () => {
+    const warned = { fullName: 'bug', status: 'passed', meta: { warning: 'a seed is stale' } };
+    const report = { testResults: [vitestFile(['passed']), { ...vitestFile([]), assertionResults: [warned] }] };
+    expect(describeWarnings(report)).toEqual(['warning: a seed is stale']);
   });
 
   it('shows what Vitest said about the failures, once', () => {
@@ -106,4 +120,19 @@ it('the report sums up skips by what is missing, and ends with the failures and 
     'failed: x',
     '3 passed, 1 failed, 4 skipped',
   ]);
+});
+
+it('lists the twenty slowest files, the slowest first', () => {
+  const times = Array.from({ length: 30 }, (_, at) => ({
+    file: `${at}.test.ts`,
+    ms: at * 1000,
+    isBackground: at === 29,
+  }));
+  const lines = describeSlowest(times);
+  expect(lines.slice(0, 3)).toEqual([
+    'the slowest files:',
+    '   29 s  29.test.ts (in the background)',
+    '   28 s  28.test.ts',
+  ]);
+  expect(lines.at(-1)).toBe('   10 s  10.test.ts');
 });

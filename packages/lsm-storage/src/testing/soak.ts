@@ -7,6 +7,7 @@ interface Soak {
   readonly on: boolean;
   /** For fast-check. */
   readonly drawn: { readonly seed?: number };
+  /** Long, because `npm test` runs the tests of the core at a low priority. */
   readonly timeout: number;
   /** A number of repetitions: a multiple of `unit` in the soak, and `short` otherwise. */
   times(unit: number, short?: number): number;
@@ -18,6 +19,6 @@ const on = factor > 0;
 export const soak: Soak = {
   on,
   drawn: on ? {} : { seed: 20_260 },
-  timeout: on ? 3_600_000 : 120_000,
+  timeout: on ? 3_600_000 : 1_200_000,
   times: (unit, short = unit) => (on ? factor * unit : short),
 };

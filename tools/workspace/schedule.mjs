@@ -1,0 +1,121 @@
+/**
+ * Divides the tests into parts, and decides when each runs. Tests with real clocks wait for much of their time, and miss deadlines
+ * without a processor. Tests in virtual time never wait, and have no deadlines. So these run in the background, at a low priority: they
+ * get the processor time that the others leave.
+ */
+import { availableParallelism } from 'node:os';
+
+/**
+ * @typedef {object} Part one run of Vitest
+ * @property {string} name
+ * @property {string} folder of its project
+ * @property {readonly string[]} filter arguments of Vitest that select its files
+ * @property {boolean} isBackground
+ */
+
+/** The slowest parts start first, so that none runs alone at the end. A part that is not listed runs last, with real clocks. */
+const withRealClocks = [
+  'test-e2e',
+  'test-e2e-machines',
+  'test-e2e-faults',
+  'test-e2e-packages',
+  'cli',
+  'node',
+  'lsm-storage',
+  'dashboard',
+  'local-cluster',
+  'embedded',
+  'bench',
+  'workspace',
+];
+
+/** The slowest first. No test of these parts may depend on a real clock, or set a short time limit of its own. */
+const inBackground = [
+  'simulation',
+  'lsm-storage-core',
+  'cluster-node',
+  'hash-ring',
+  'figures',
+  'gossip',
+  'quorum',
+  'wire',
+  'anti-entropy',
+  'autoscaler',
+];
+
+/**
+ * Folders below `src` that run as parts of their own. The part with the project's name has all other files.
+ *
+ * @type {Record<string, Record<string, readonly string[]>>}
+ */
+const folderParts = {
+  'test-e2e': {
+    machines: ['containers', 'network-hosts'],
+    faults: ['faults', 'fuzz', 'kill', 'split', 'upgrade'],
+    packages: ['packages', 'stored-data'],
+  },
+  'lsm-storage': { core: ['core'] },
+};
+
+/** @type {Record<string, number>} */
+const shardCounts = { 'cluster-node': 4 };
+
+/**
+ * @param {readonly import('./places.mjs').Project[]} projects
+ * @returns {Part[]} in the order in which they start
+ */
+export function planParts(projects) {
+  const order = [...withRealClocks, ...inBackground];
+  const rank = (/** @type {Part} */ { name }) => (order.includes(name) ? order.indexOf(name) : order.length);
+  return projects
+    .flatMap(splitByFolders)
+    .sort((a, b) => rank(a) - rank(b))
+    .flatMap(splitIntoShards);
+}
+
+/**
+ * @param {import('./places.mjs').Project} project
+ * @returns {Part[]}
+ */
+function splitByFolders({ name: project, folder }) {
+  const parts = Object.entries(folderParts[project] ?? {});
+  /** @type {(name: string, filter: readonly string[]) => Part} */
+  const part = (name, filter) => ({ name, folder, filter, isBackground: inBackground.includes(name) });
+  const others = parts.flatMap(([, folders]) => folders.map((each) => `--exclude=src/${each}/**`));
+  const only = (/** @type {readonly string[]} */ folders) => folders.map((each) => `src/${each}/`);
+  return [part(project, others), ...parts.map(([name, folders]) => part(`${project}-${name}`, only(folders)))];
+}
+
+/**
+ * @param {Part} part
+ * @returns {Part[]}
+ */
+function splitIntoShards(part) {
+  const count = shardCounts[part.name];
+  if (count === undefined) return [part];
+  return Array.from({ length: count }, (_, index) => ({
+    ...part,
+    name: `${part.name}-${index + 1}`,
+    filter: [...part.filter, `--shard=${index + 1}/${count}`],
+  }));
+}
+
+/**
+ * @template Result
+ * @param {readonly Part[]} parts started in this order
+ * @param {(part: Part) => Promise<Result>} run
+ * @returns {Promise<Result[]>}
+ */
+export async function runParts(parts, run, processors = availableParallelism()) {
+  /** @type {Result[]} */
+  const results = [];
+  /** @type {(isBackground: boolean, lanes: number) => Promise<void>[]} */
+  const startLanes = (isBackground, lanes) => {
+    const waiting = parts.filter((part) => part.isBackground === isBackground).values();
+    return Array.from({ length: Math.min(lanes, 4) }, async () => {
+      for (const part of waiting) results.push(await run(part));
+    });
+  };
+  await Promise.all([...startLanes(false, processors + 1), ...startLanes(true, processors)]);
+  return results;
+}

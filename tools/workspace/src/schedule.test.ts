@@ -1,0 +1,42 @@
+import { setImmediate as turn } from 'node:timers/promises';
+import { expect, it } from 'vitest';
+import { listSoakFiles } from '../commands/run-task.mjs';
+import { listProjects } from '../places.mjs';
+import { planParts, runParts } from '../schedule.mjs';
+
+const parts = planParts(listProjects());
+
+it('gives each project at least one part, and each part a name of its own', () => {
+  expect(new Set(parts.map(({ folder }) => folder))).toEqual(new Set(listProjects().map(({ folder }) => folder)));
+  expect(new Set(parts.map(({ name }) => name)).size).toBe(parts.length);
+});
+
+it('runs a folder that is a part of its own in no other part', () => {
+  expect(parts.filter(({ folder }) => folder === 'packages/lsm-storage')).toMatchObject([
+    { name: 'lsm-storage', filter: ['--exclude=src/core/**'], isBackground: false },
+    { name: 'lsm-storage-core', filter: ['src/core/'], isBackground: true },
+  ]);
+});
+
+it('runs every shard of a project', () => {
+  const filters = parts.flatMap(({ folder, filter }) => (folder === 'packages/cluster-node' ? filter : []));
+  expect(filters).toEqual(['--shard=1/4', '--shard=2/4', '--shard=3/4', '--shard=4/4']);
+});
+
+it('runs each part once: on two processors three with real clocks, beside two in the background', async () => {
+  const running = { realClocks: 0, background: 0 };
+  const most = { ...running };
+  const run = async ({ name, isBackground }: (typeof parts)[number]): Promise<string> => {
+    const kind = isBackground ? 'background' : 'realClocks';
+    most[kind] = Math.max(most[kind], ++running[kind]);
+    await turn();
+    running[kind] -= 1;
+    return name;
+  };
+  expect((await runParts(parts, run, 2)).sort()).toEqual(parts.map(({ name }) => name).sort());
+  expect(most).toEqual({ realClocks: 3, background: 2 });
+});
+
+it('the soak finds the tests that CI leaves to it', () => {
+  expect(listSoakFiles()).toContainEqual({ folder: 'test-e2e', file: 'src/redis/kill.test.ts' });
+});
