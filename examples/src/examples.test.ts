@@ -17,7 +17,7 @@ beforeAll(async () => {
   cluster = await LocalCluster.start({ nodes: 3, port: 'free', data: folder });
   await cluster.waitReady();
   process.env['KV_URL'] = `kv://${cluster.nodes.map(({ address }) => address).join(',')}`;
-}, 60_000);
+});
 afterAll(async () => {
   await cluster.stop();
   rmSync(folder, { recursive: true, force: true });
@@ -59,7 +59,7 @@ describe('the shop', () => {
     const exited = once(child, 'exit');
     let output = '';
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (part) => (output += String(part)));
-    const printed = (text: string) => expect.poll(() => output, { timeout: 60_000 }).toContain(text);
+    const printed = (text: string) => expect.poll(() => output).toContain(text);
     onTestFinished(() => void child.kill('SIGKILL'));
     await printed('the shop is open');
     return { url: /http:\S+/.exec(output)![0], printed, stop: () => (child.kill('SIGTERM'), exited) };

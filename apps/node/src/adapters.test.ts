@@ -307,8 +307,9 @@ describe('unstorage', () => {
   });
 
   it('lets values live for so many seconds', async () => {
+    const before = Date.now();
     await storage.setItem('short', 'a', { ttl: 60 });
     const entry = await kv.keyspace().getEntry('storage/short');
-    expect(entry.found && entry.expiresAt).toBeGreaterThan(Date.now() + 50_000);
+    expect(entry.found && entry.expiresAt).toBeGreaterThan(before + 50_000);
   });
 });

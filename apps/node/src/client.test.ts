@@ -137,7 +137,7 @@ describe('the SDK', () => {
     await eventually(async () => {
       const metrics = (await send({ port: port(0), path: '/metrics' })).body.toString();
       return Number(/^kv_connections (\d+)$/m.exec(metrics)?.[1]) <= 3;
-    }, 60_000);
+    });
   });
 
   it('goes straight to a replica of its key, in a cluster where not every node is one', {

@@ -356,7 +356,7 @@ describe('a node that cannot start', () => {
 });
 
 // In processes of their own: what is guarded against is a call that never returns and hears no signal.
-it.skipIf(!existsSync('/proc'))('ends where the system has no place for its folders', { timeout: 120_000 }, () => {
+it.skipIf(!existsSync('/proc'))('ends where the system has no place for its folders', () => {
   const source = ['--conditions=@kv/source', '--import', 'tsx', fileURLToPath(new URL('./main.ts', import.meta.url))];
   const bundle = process.env['KV_NODE_PROGRAM'];
   for (const place of [{ data: '/proc/nope', create: true as const }, { 'log-file': '/proc/nope/node.log' }]) {
@@ -406,7 +406,6 @@ async function listening(): Promise<{ server: Server; port: number }> {
 describe('a node that healing has removed', () => {
   it('sets its files aside, joins as a new member with its old certificate, and starts again by the same command', {
     tags: 'thorough',
-    timeout: 120_000,
   }, async () => {
     const healing = await TestCluster.start({ nodes: 4, healAfter: 1, certificates: await TestCertificates.create() });
     onTestFinished(() => healing.close());

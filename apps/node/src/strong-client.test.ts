@@ -28,7 +28,7 @@ afterAll(async () => {
 });
 
 describe('clients of a strong keyspace', () => {
-  it('never lose an update of one counter, nor win twice from one version', { timeout: 60_000 }, async () => {
+  it('never lose an update of one counter, nor win twice from one version', async () => {
     const add = async (client: KvClient): Promise<void> => {
       const counters = client.keyspace<number>('strong');
       for (let count = 0; count < 10; count += 1) await counters.update('counter', (current = 0) => current + 1);
@@ -109,7 +109,7 @@ describe('conditions', () => {
     },
     expired: async (values, key) => {
       const { version } = await values.set(key, 1, { ttlMs: 1 });
-      await vi.waitUntil(async () => !(await values.has(key)), { timeout: 10_000, interval: 5 });
+      await vi.waitUntil(async () => !(await values.has(key)), { interval: 5 });
       return { stale: version, hasValue: false };
     },
   };
@@ -191,4 +191,4 @@ it('a client works under fake timers', async () => {
   const flags = ['--conditions=@kv/source', '--import=tsx', '--input-type=module', '--eval', program];
   const { stdout } = await promisify(execFile)(process.execPath, flags, { timeout: 30_000 });
   expect(stdout).toBe('1\n');
-}, 40_000);
+});

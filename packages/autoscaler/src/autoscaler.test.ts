@@ -152,7 +152,7 @@ describe('is held back', () => {
   });
 });
 
-it('removes no member if `inAfterMs` is infinite, and is as quick after days as at first', { timeout: 20_000 }, () => {
+it('removes no member if `inAfterMs` is infinite, and is as quick after days as at first', () => {
   const autoscaler = new Autoscaler({ ...bounds, inAfterMs: Infinity });
   const loads = Array.from({ length: 4 }, () => idle);
   let decision: Decision | undefined;

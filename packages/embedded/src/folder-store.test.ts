@@ -59,7 +59,7 @@ it('refuses a second process, and has every acknowledged write after kill -9', a
   );
   const acknowledged: number[] = [];
   const lines = createInterface(child.stdout).on('line', (line) => acknowledged.push(Number(line)));
-  await vi.waitFor(() => expect(acknowledged.length).toBeGreaterThan(50), 100_000);
+  await vi.waitFor(() => expect(acknowledged.length).toBeGreaterThan(50));
   await expect(openKv({ data })).rejects.toMatchObject(refusal('DATA_IN_USE', `process ${child.pid}`));
   child.kill('SIGKILL');
   await Promise.all([once(child, 'exit'), once(lines, 'close')]);

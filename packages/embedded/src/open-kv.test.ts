@@ -154,7 +154,7 @@ describe('stopped nodes', () => {
     await kv.node(3).start();
     expect(await keyspace.get('key', { r: 3 })).toBe('missed');
     await Promise.all([kv.node(1).stop(), kv.node(2).stop()]);
-    await vi.waitFor(async () => expect(await keyspace.get('key', { r: 1 })).toBe('missed'), 30_000);
+    await vi.waitFor(async () => expect(await keyspace.get('key', { r: 1 })).toBe('missed'));
   });
 
   it('take starts and stops in the order of the calls', async () => {

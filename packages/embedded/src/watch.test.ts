@@ -133,7 +133,7 @@ describe('changes', () => {
     await resumed.return();
   });
 
-  it('gives newer cursors while only other prefixes change', { tags: 'thorough', timeout: 30_000 }, async () => {
+  it('gives newer cursors while only other prefixes change', { tags: 'thorough' }, async () => {
     const keyspace = kv.keyspace<number>('strong');
     const stop = new AbortController();
     const cursors: string[] = [];

@@ -79,7 +79,7 @@ describe('a fresh allocation', () => {
 });
 
 describe('an allocation that follows another', () => {
-  it('stays balanced over 20 joins and leaves, with racks even or uneven', { timeout: 120_000 }, () => {
+  it('stays balanced over 20 joins and leaves, with racks even or uneven', () => {
     fc.assert(
       fc.property(
         arbitraryServers({ minServers: 20, maxServers: 20 }),
@@ -98,9 +98,7 @@ describe('an allocation that follows another', () => {
     );
   });
 
-  it('moves at most 1.05 times what the ideals ask for, or N copies more, 95 % of a join to the joiner', {
-    timeout: 120_000,
-  }, () => {
+  it('moves at most 1.05 times what the ideals ask for, or N copies more, 95 % of a join to the joiner', () => {
     fc.assert(
       fc.property(
         arbitraryServers({ minServers: 20, maxServers: 20, maxRacks: 0 }),
@@ -119,7 +117,7 @@ describe('an allocation that follows another', () => {
     );
   });
 
-  it('keeps both bounds with as many servers in each rack', { timeout: 120_000 }, () => {
+  it('keeps both bounds with as many servers in each rack', () => {
     const servers = numbered(14, (i) => ({ rack: `r${i % 4}` }));
     const joins = Array.from({ length: 6 }, () => ({ join: true, which: 0 }));
     for (const change of changesOf(servers, 8, joins, 256, 3)) {
@@ -129,7 +127,7 @@ describe('an allocation that follows another', () => {
     }
   });
 
-  it('searches again where the first search sends too little of a join to the joiner', { timeout: 60_000 }, () => {
+  it('searches again where the first search sends too little of a join to the joiner', () => {
     const weights = [4, 4, 1, 2, 2, 2, 2, 1];
     const racks = ['r1', 'r0', 'r1', 'r1', 'r0', 'r1', 'r1', 'r1'];
     const servers = weights.map((weight, i) => ({ id: `s${i}`, weight, rack: racks[i]! }));

@@ -33,7 +33,7 @@ describe('makeFolder', () => {
   });
 
   // In a process of its own: what it guards against is a call that never returns and hears no signal.
-  it.skipIf(!existsSync('/proc'))('returns where the system has no place for a folder', { timeout: 60_000 }, () => {
+  it.skipIf(!existsSync('/proc'))('returns where the system has no place for a folder', () => {
     const source = fileURLToPath(new URL('./make-folder.ts', import.meta.url));
     const script = `import(${JSON.stringify(source)}).then(({ makeFolder }) => makeFolder('/proc/nope/deeper'))
       .catch((error) => console.log(error.message))`;

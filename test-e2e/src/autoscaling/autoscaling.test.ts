@@ -4,8 +4,7 @@ import { quick } from './command.ts';
 import { runAutoscaling } from './run-autoscaling.ts';
 
 it('adds a node when the load rises and removes it when the load falls, without a failed call or a lost write', {
-  tags: 'thorough',
-  timeout: 180_000,
+  tags: 'soak',
 }, async ({ signal }) => {
   await using folder = await makeTemporaryFolder();
   const { calm, growing, shrinking, staleReads, lost, said } = await runAutoscaling({

@@ -16,7 +16,7 @@ const keyUrl = (node: number, key: string) => `${running.url(node)}/v1/keyspaces
 
 beforeAll(async () => {
   running = await startCluster();
-}, 60_000);
+});
 afterAll(() => running[Symbol.asyncDispose]());
 
 describe.skipIf(!hasCurl)('by hand (needs curl)', () => {

@@ -22,14 +22,16 @@ export interface CentresFound {
   readonly calls: Readonly<Record<Centre, number>>;
   /** Errors of all calls by their codes. */
   readonly failed: Readonly<Record<string, number>>;
-  /** After the cut, until all nodes had the same versions. */
+  /** True if all nodes had the same versions in the end. */
+  readonly isEqual: boolean;
+  /** After the cut, until they had them, or until the run gave up. */
   readonly equalAfterSeconds: number;
 }
 
 export const quick: CentresLoad = { perSecond: 40, calmSeconds: 4, cutSeconds: 12 };
 
 const keys = 200;
-const longestSeconds = 60;
+const longestSeconds = 120;
 const levels = { readLevel: 'local-quorum', writeLevel: 'local-quorum' } as const;
 
 export async function runCentres(load: CentresLoad): Promise<CentresFound> {
@@ -55,13 +57,18 @@ export async function runCentres(load: CentresLoad): Promise<CentresFound> {
   cluster.mend();
   const mendedAt = performance.now();
   const addresses = [...cluster.addressesIn('berlin'), ...cluster.addressesIn('paris')];
-  while (!(await areEqual(addresses)) && performance.now() - mendedAt < longestSeconds * 1000) await sleep(500);
+  let isEqual = await areEqual(addresses);
+  while (!isEqual && performance.now() - mendedAt < longestSeconds * 1000) {
+    await sleep(500);
+    isEqual = await areEqual(addresses);
+  }
   return {
     medianMs: { one: medianOf(one), both: medianOf(both) },
     messagesAcross: (after.writes - before.writes) / writes,
     relayedAcross: (after.relayed - before.relayed) / writes,
     calls: { berlin: 2 * (here?.length ?? 0), paris: 2 * (there?.length ?? 0) },
     failed,
+    isEqual,
     equalAfterSeconds: (performance.now() - mendedAt) / 1000,
   };
 }

@@ -56,7 +56,7 @@ describe.skipIf(whyNot !== undefined)(`containers${whyNot ? ` (${whyNot})` : ''}
     folder = await makeTemporaryFolder();
     hosts = await NetworkHosts.open(addresses);
     image = readImage(await readFile(join(workspace, 'deploy/Dockerfile'), 'utf8'));
-  }, 120_000);
+  });
 
   // Also after a failure: the next test needs the same ports.
   afterEach(() => Promise.all([...running].map(stop)));
@@ -98,7 +98,7 @@ describe.skipIf(whyNot !== undefined)(`containers${whyNot ? ` (${whyNot})` : ''}
     let said = '';
     for (const stream of [node.stdout, node.stderr]) stream.on('data', (part) => (said += String(part)));
     const { told = '"event":"ready"' } = container;
-    await vi.waitFor(() => expect(said).toContain(told), { timeout: 30_000, interval: 50 });
+    await vi.waitFor(() => expect(said).toContain(told), { interval: 50 });
     return node;
   }
 
@@ -126,7 +126,7 @@ describe.skipIf(whyNot !== undefined)(`containers${whyNot ? ` (${whyNot})` : ''}
     await expect(run(container, ['touch', '/opt/file'])).rejects.toThrow('Read-only file system');
   }
 
-  it('of deploy/compose.yaml are a cluster', { timeout: 90_000 }, async () => {
+  it('of deploy/compose.yaml are a cluster', async () => {
     const file = await readFile(join(workspace, 'deploy/compose.yaml'), 'utf8');
     const { services } = parse(file, { merge: true }) as { services: Record<string, Service> };
     const names = Object.keys(services).filter((name) => name !== 'certificates');
@@ -180,9 +180,9 @@ describe.skipIf(whyNot !== undefined)(`containers${whyNot ? ` (${whyNot})` : ''}
       return { address: addresses[pods.indexOf(pod)] ?? '', mounts, hostname: pod, command };
     }
 
-    it('are a cluster', { timeout: 90_000 }, () => expectCluster(founders));
+    it('are a cluster', () => expectCluster(founders));
 
-    it('are backed up and restored by the pod of deploy/kubernetes/backup', { timeout: 90_000 }, async () => {
+    it('are backed up and restored by the pod of deploy/kubernetes/backup', async () => {
       await Promise.all(founders.map(start));
       await run({ ...own, command: ['kv', 'certificate', 'backup'] });
       const file = await readFile(join(workspace, 'deploy/kubernetes/backup/deployment.yaml'), 'utf8');
@@ -198,7 +198,7 @@ describe.skipIf(whyNot !== undefined)(`containers${whyNot ? ` (${whyNot})` : ''}
       expect(following.exitCode).toBe(0);
     });
 
-    it('share an invitation, and one that has left joins only with an empty volume', { timeout: 90_000 }, async () => {
+    it('share an invitation, and one that has left joins only with an empty volume', async () => {
       await Promise.all(founders.map(start));
       await run({ ...own, command: ['kv', 'invite', '--new', `*.${domain}`] });
       const [more = ''] = pods.slice(founders.length);

@@ -52,11 +52,8 @@ describe.skipIf(whyNot !== undefined)(`deploy/kubernetes${whyNot ? ` (${whyNot})
       ...['--service-account-signing-key-file', file('accounts.key')],
     );
     const namespace = () => ask('/api/v1/namespaces/default');
-    await vi.waitFor(async () => expect(await namespace()).toMatchObject({ kind: 'Namespace' }), {
-      timeout: 60_000,
-      interval: 250,
-    });
-  }, 90_000);
+    await vi.waitFor(async () => expect(await namespace()).toMatchObject({ kind: 'Namespace' }), { interval: 250 });
+  });
 
   afterAll(async () => {
     for (const server of servers.reverse()) {
@@ -114,118 +111,95 @@ describe.skipIf(whyNot !== undefined)(`deploy/kubernetes${whyNot ? ` (${whyNot})
     }
   }
 
-  it.each(['', '/zones', '/autoscaler', '/zones/autoscaler', '/backup'])(
-    'deploy/kubernetes%s is accepted',
-    { timeout: 30_000 },
-    (part) => create(`deploy/kubernetes${part}`),
+  it.each(['', '/zones', '/autoscaler', '/zones/autoscaler', '/backup'])('deploy/kubernetes%s is accepted', (part) =>
+    create(`deploy/kubernetes${part}`),
   );
 
   const isRoot = process.getuid?.() === 0;
-  it.skipIf(!isRoot)(
-    'the autoscaler may do what it has to, and nothing else (needs root)',
-    { timeout: 120_000 },
-    async () => {
-      await bundleCommand();
-      await create('deploy/kubernetes', '');
-      await create('deploy/kubernetes/autoscaler', '');
-      const volumes = '/api/v1/namespaces/default/persistentvolumeclaims';
-      const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
-      const annotations = { 'kv/member': 'ours/ gone 1' };
-      for (const metadata of [
-        { name: 'data-kv-0' },
-        { name: 'data-kv-7', annotations },
-        { name: 'data-kv-8' },
-        { name: 'other', annotations },
-      ]) {
-        await ask(volumes, '--header', 'Content-Type: application/json', '--data', JSON.stringify({ metadata, spec }));
-      }
+  it.skipIf(!isRoot)('the autoscaler may do what it has to, and nothing else (needs root)', async () => {
+    await bundleCommand();
+    await create('deploy/kubernetes', '');
+    await create('deploy/kubernetes/autoscaler', '');
+    const volumes = '/api/v1/namespaces/default/persistentvolumeclaims';
+    const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
+    const annotations = { 'kv/member': 'ours/ gone 1' };
+    for (const metadata of [
+      { name: 'data-kv-0' },
+      { name: 'data-kv-7', annotations },
+      { name: 'data-kv-8' },
+      { name: 'other', annotations },
+    ]) {
+      await ask(volumes, '--header', 'Content-Type: application/json', '--data', JSON.stringify({ metadata, spec }));
+    }
 
-      const memberOf = (name: string) => ({ id: name, name, address: `${name}.kv.default.svc:7400`, state: 'alive' });
-      const members = ['kv-0', 'kv-1', 'kv-2'].map(memberOf);
-      const scaling = { members: 3, wanted: 9, decision: { acts: true, because: 'load' } };
-      const status = { clusterId: 'ours', epoch: 2, members, scaling };
-      const node = `require('http').createServer((_, to) => to.end('${JSON.stringify(status)}')).listen(7400, '127.0.0.1')`;
-      start(process.execPath, '-e', node);
-      const account = join(folder.path, 'account');
-      await mkdir(account);
-      await copyFile(join(folder.path, 'certificates/apiserver.crt'), join(account, 'ca.crt'));
-      await writeFile(join(account, 'token'), 'autoscaler');
-      await writeFile(join(account, 'namespace'), 'default');
-      await run('chmod', ['-R', 'a+rX', folder.path]);
-      const image = readImage(await readFile(join(workspace, 'deploy/Dockerfile'), 'utf8'));
-      const mounts = [{ from: account, to: '/var/run/secrets/kubernetes.io/serviceaccount' }];
-      const variables = [`KUBERNETES_SERVICE_HOST=${address}`, 'KUBERNETES_SERVICE_PORT=6443', 'KV_URL=kv://127.0.0.1'];
-      const command = ['env', ...variables, 'kv', 'scale', 'statefulset/kv'];
-      start(...inContainer({ ...image, folder: '/' }, { mounts }, command));
+    const memberOf = (name: string) => ({ id: name, name, address: `${name}.kv.default.svc:7400`, state: 'alive' });
+    const members = ['kv-0', 'kv-1', 'kv-2'].map(memberOf);
+    const scaling = { members: 3, wanted: 9, decision: { acts: true, because: 'load' } };
+    const status = { clusterId: 'ours', epoch: 2, members, scaling };
+    const node = `require('http').createServer((_, to) => to.end('${JSON.stringify(status)}')).listen(7400, '127.0.0.1')`;
+    start(process.execPath, '-e', node);
+    const account = join(folder.path, 'account');
+    await mkdir(account);
+    await copyFile(join(folder.path, 'certificates/apiserver.crt'), join(account, 'ca.crt'));
+    await writeFile(join(account, 'token'), 'autoscaler');
+    await writeFile(join(account, 'namespace'), 'default');
+    await run('chmod', ['-R', 'a+rX', folder.path]);
+    const image = readImage(await readFile(join(workspace, 'deploy/Dockerfile'), 'utf8'));
+    const mounts = [{ from: account, to: '/var/run/secrets/kubernetes.io/serviceaccount' }];
+    const variables = [`KUBERNETES_SERVICE_HOST=${address}`, 'KUBERNETES_SERVICE_PORT=6443', 'KV_URL=kv://127.0.0.1'];
+    const command = ['env', ...variables, 'kv', 'scale', 'statefulset/kv'];
+    start(...inContainer({ ...image, folder: '/' }, { mounts }, command));
 
-      const scale = (): Promise<unknown> => ask('/apis/apps/v1/namespaces/default/statefulsets/kv/scale');
-      await vi.waitFor(async () => expect(await scale()).toMatchObject({ spec: { replicas: 9 } }), {
-        timeout: 30_000,
-        interval: 500,
-      });
-      const removed = { metadata: { deletionTimestamp: expect.any(String) as string } };
-      expect(await ask(`${volumes}/data-kv-7`)).toMatchObject(removed);
-      expect(await ask(`${volumes}/data-kv-8`)).not.toMatchObject(removed);
-      expect(await ask(`${volumes}/data-kv-0`)).toMatchObject({
-        metadata: { annotations: { 'kv/member': 'ours/ kv-0 2' } },
-      });
-      const asAutoscaler = ['--header', 'Impersonate-User: system:serviceaccount:default:kv-autoscaler'];
-      // The API server takes a moment to load a new policy.
-      for (const name of ['data-kv-8', 'other']) {
-        const remove = () => ask(`${volumes}/${name}?dryRun=All`, '--request', 'DELETE', ...asAutoscaler);
-        await vi.waitFor(async () => expect(await remove()).toMatchObject({ code: 403 }), {
-          timeout: 30_000,
-          interval: 500,
-        });
-      }
-    },
-  );
+    const scale = (): Promise<unknown> => ask('/apis/apps/v1/namespaces/default/statefulsets/kv/scale');
+    await vi.waitFor(async () => expect(await scale()).toMatchObject({ spec: { replicas: 9 } }), { interval: 500 });
+    const removed = { metadata: { deletionTimestamp: expect.any(String) as string } };
+    expect(await ask(`${volumes}/data-kv-7`)).toMatchObject(removed);
+    expect(await ask(`${volumes}/data-kv-8`)).not.toMatchObject(removed);
+    expect(await ask(`${volumes}/data-kv-0`)).toMatchObject({
+      metadata: { annotations: { 'kv/member': 'ours/ kv-0 2' } },
+    });
+    const asAutoscaler = ['--header', 'Impersonate-User: system:serviceaccount:default:kv-autoscaler'];
+    // The API server takes a moment to load a new policy.
+    for (const name of ['data-kv-8', 'other']) {
+      const remove = () => ask(`${volumes}/${name}?dryRun=All`, '--request', 'DELETE', ...asAutoscaler);
+      await vi.waitFor(async () => expect(await remove()).toMatchObject({ code: 403 }), { interval: 500 });
+    }
+  });
 
   const hasScheduler = !isMissing('kube-scheduler');
-  it.skipIf(!hasScheduler)(
-    'four pods fit on three machines beside a tainted one (needs kube-scheduler)',
-    { timeout: 120_000 },
-    async () => {
-      const post = (path: string, object: object) =>
-        ask(`/api/v1/${path}`, '-HContent-Type: application/json', '--data', JSON.stringify(object));
-      for (const name of ['a', 'b', 'c', 'control']) {
-        const labels = { 'kubernetes.io/hostname': name };
-        await post('nodes', { metadata: { name, labels }, status: { allocatable: { pods: '10' } } });
-        // This also removes the taint of a machine that is not ready.
-        const taints =
-          name === 'control' ? [{ key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' }] : [];
-        const patch = JSON.stringify({ spec: { taints } });
-        await ask(`/api/v1/nodes/${name}`, '-XPATCH', '-HContent-Type: application/merge-patch+json', '--data', patch);
-      }
-      await post('namespaces', { metadata: { name: 'spread' } });
-      await post('namespaces/spread/serviceaccounts', { metadata: { name: 'default' } });
-      const manifest = await readFile(join(workspace, 'deploy/kubernetes/node/stateful-set.yaml'), 'utf8');
-      const { template } = (parse(manifest) as { spec: { template: Pod } }).spec;
-      const { topologySpreadConstraints } = template.spec;
-      for (const name of ['kv-0', 'kv-1', 'kv-2', 'kv-3']) {
-        const spec = { topologySpreadConstraints, containers: [{ name: 'kv', image: 'kv' }] };
-        await post('namespaces/spread/pods', { metadata: { name, labels: { app: 'kv' } }, spec });
-      }
-      start(
-        'kube-scheduler',
-        '--kubeconfig',
-        await writeKubeconfig('spread'),
-        '--leader-elect=false',
-        '--secure-port=0',
-      );
+  it.skipIf(!hasScheduler)('four pods fit on three machines beside a tainted one (needs kube-scheduler)', async () => {
+    const post = (path: string, object: object) =>
+      ask(`/api/v1/${path}`, '-HContent-Type: application/json', '--data', JSON.stringify(object));
+    for (const name of ['a', 'b', 'c', 'control']) {
+      const labels = { 'kubernetes.io/hostname': name };
+      await post('nodes', { metadata: { name, labels }, status: { allocatable: { pods: '10' } } });
+      // This also removes the taint of a machine that is not ready.
+      const taints = name === 'control' ? [{ key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' }] : [];
+      const patch = JSON.stringify({ spec: { taints } });
+      await ask(`/api/v1/nodes/${name}`, '-XPATCH', '-HContent-Type: application/merge-patch+json', '--data', patch);
+    }
+    await post('namespaces', { metadata: { name: 'spread' } });
+    await post('namespaces/spread/serviceaccounts', { metadata: { name: 'default' } });
+    const manifest = await readFile(join(workspace, 'deploy/kubernetes/node/stateful-set.yaml'), 'utf8');
+    const { template } = (parse(manifest) as { spec: { template: Pod } }).spec;
+    const { topologySpreadConstraints } = template.spec;
+    for (const name of ['kv-0', 'kv-1', 'kv-2', 'kv-3']) {
+      const spec = { topologySpreadConstraints, containers: [{ name: 'kv', image: 'kv' }] };
+      await post('namespaces/spread/pods', { metadata: { name, labels: { app: 'kv' } }, spec });
+    }
+    start('kube-scheduler', '--kubeconfig', await writeKubeconfig('spread'), '--leader-elect=false', '--secure-port=0');
 
-      const machines = async () => {
-        const { items } = (await ask('/api/v1/namespaces/spread/pods')) as { items: Pod[] };
-        return items.flatMap(({ spec }) => spec.nodeName ?? []);
-      };
-      await vi.waitFor(async () => expect(await machines()).toHaveLength(4), { timeout: 60_000, interval: 250 });
-      expect(new Set(await machines())).toEqual(new Set(['a', 'b', 'c']));
-    },
-  );
+    const machines = async () => {
+      const { items } = (await ask('/api/v1/namespaces/spread/pods')) as { items: Pod[] };
+      return items.flatMap(({ spec }) => spec.nodeName ?? []);
+    };
+    await vi.waitFor(async () => expect(await machines()).toHaveLength(4), { interval: 250 });
+    expect(new Set(await machines())).toEqual(new Set(['a', 'b', 'c']));
+  });
 
   const lacking = ['kubectl', 'kube-controller-manager'].filter(isMissing);
   const title = `a change of the pods waits for one that is not ready${lacking.map((name) => ` (needs ${name})`).join('')}`;
-  it.skipIf(lacking.length > 0)(title, { timeout: 180_000 }, async () => {
+  it.skipIf(lacking.length > 0)(title, async () => {
     const configuration = await writeKubeconfig('rolled');
     const env = { PATH: process.env['PATH'], HOME: folder.path, KUBECONFIG: configuration };
     const type = (...command: readonly string[]) => {
@@ -245,7 +219,7 @@ describe.skipIf(whyNot !== undefined)(`deploy/kubernetes${whyNot ? ` (${whyNot})
     const path = '/api/v1/namespaces/rolled/pods';
     const pods = async () => ((await ask(path)) as { items: Pod[] }).items;
     const changed = async () => (await pods()).filter(isChanged).map(({ metadata }) => metadata.name);
-    const patiently = { timeout: 60_000, interval: 250 };
+    const patiently = { interval: 250 };
     // No kubelet runs, so the test reports in its place.
     const report = (pod: string, status: 'True' | 'False') => {
       const patch = JSON.stringify({ status: { phase: 'Running', conditions: [{ type: 'Ready', status }] } });

@@ -11,7 +11,7 @@ let running: RunningCluster;
 beforeAll(async () => {
   running = await startCluster();
   process.env['KV_URL'] = running.connection;
-}, 60_000);
+});
 afterAll(() => running[Symbol.asyncDispose]());
 
 const hasPrograms = (path: string) => /^```(ts|js)$/m.test(readFileSync(join(workspace, path), 'utf8'));

@@ -43,7 +43,7 @@ it('a folder goes from openKv to kv start and back, and then grows into a cluste
     await cluster.waitReady();
     await using kv = await connect({ nodes: [joined.address], timeoutMs });
     // The new node takes its ranges first.
-    await vi.waitFor(() => kv.keyspaces.alter('default', { replicas: 2 }), { timeout: 120_000, interval: 250 });
+    await vi.waitFor(() => kv.keyspaces.alter('default', { replicas: 2 }), { interval: 250 });
     expect(await kv.keyspace('counters').get('visits')).toBe(3);
     expect(await kv.keyspace('default').get('text')).toBe(text);
   }

@@ -143,7 +143,7 @@ async function fuzz(store: Store): Promise<string> {
   return shortcomings({ failures, answers, requests: 0, wrongs: new Map(), use: new Map() }).join('\n');
 }
 
-it('finds nothing wrong with a server that behaves', { timeout: 60_000 }, async () => {
+it('finds nothing wrong with a server that behaves', async () => {
   expect(await fuzz(new Store())).toBe('');
 });
 
@@ -207,6 +207,6 @@ it.each<[string, RegExp, Partial<Store>]>([
       },
     },
   ],
-])('finds %s', { timeout: 60_000 }, async (_what, reason, defect) => {
+])('finds %s', async (_what, reason, defect) => {
   expect(await fuzz(Object.assign(new Store(), defect))).toMatch(reason);
 });

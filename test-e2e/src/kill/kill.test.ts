@@ -4,7 +4,7 @@ import { fixedBudget } from '../fixed-budget.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { runKillRounds } from './kill-rounds.ts';
 
-it('loses no acknowledged write to kill -9, of one node and of all at once', { timeout: 180_000 }, async () => {
+it('loses no acknowledged write to kill -9, of one node and of all at once', async () => {
   await using folder = await makeTemporaryFolder();
   await using cluster = await LocalCluster.start({
     nodes: 3,

@@ -66,7 +66,7 @@ it('lets no two holders pass the fence, while holders are paused and killed and 
     holder.on('message', (request: { token: bigint }) => counter.serve(holder, request));
     onTestFinished(() => void holder.kill('SIGKILL'));
   }
-  const until = (isSo: () => boolean) => vi.waitUntil(isSo, { timeout: 60_000 });
+  const until = (isSo: () => boolean) => vi.waitUntil(isSo);
   const moreWrites = () => {
     const { writes } = counter;
     return until(() => counter.writes >= writes + 5);

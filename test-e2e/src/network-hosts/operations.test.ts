@@ -113,7 +113,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
     nodes.push(node);
     let said = '';
     for (const stream of [node.stdout, node.stderr]) stream.on('data', (part) => (said += String(part)));
-    await vi.waitFor(() => expect(said).toContain(told), { timeout: 60_000, interval: 100 });
+    await vi.waitFor(() => expect(said).toContain(told), { interval: 100 });
     return node;
   }
 
@@ -125,7 +125,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
     await ended;
   }
 
-  it('sets up three servers, and a program writes and reads', { timeout: 180_000 }, async () => {
+  it('sets up three servers, and a program writes and reads', async () => {
     const [init = '', again = '', status = '', typed = '', get = '', create = ''] = await blocksOf('set-up');
     program = typed;
     printed = await type(ownMachine, init);
@@ -150,7 +150,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
     expect(await type(ownMachine, `${variables}; ${get}`)).toBe('hello');
   });
 
-  it('adds a server, and removes it', { timeout: 180_000 }, async () => {
+  it('adds a server, and removes it', async () => {
     const [invite = '', status = ''] = await blocksOf('add-server');
     const [leave = ''] = await blocksOf('remove-server');
     const joining = await start(newServer, (await type(ownMachine, invite)).trim());
@@ -165,7 +165,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
     expect(await type(ownMachine, `${variables}; node program.mjs`)).toBe('hello\n');
   });
 
-  it('lowers and raises the number of copies', { timeout: 120_000 }, async () => {
+  it('lowers and raises the number of copies', async () => {
     const [copies = ''] = await blocksOf('copies');
     const ask = async (command: string): Promise<unknown> => JSON.parse(await type(ownMachine, `kv ${command} --json`));
     for (const replicas of [2, 3]) {
@@ -182,7 +182,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
     expect(await type(ownMachine, `${variables}; ${get}`)).toBe('hello');
   });
 
-  it('weighs a larger server more', { timeout: 60_000 }, async () => {
+  it('weighs a larger server more', async () => {
     const [weigh = ''] = await blocksOf('weights');
     expect(await type(ownMachine, weigh)).toContain('node-1 has the weight 2');
     const weightOf = async (name: string): Promise<unknown> => {
@@ -190,16 +190,16 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
       const { members } = JSON.parse(status) as { members: readonly { name: string; weight: number }[] };
       return members.find((member) => member.name === name)?.weight;
     };
-    await vi.waitFor(async () => expect(await weightOf('node-1')).toBe(2), { timeout: 20_000, interval: 500 });
+    await vi.waitFor(async () => expect(await weightOf('node-1')).toBe(2), { interval: 500 });
     expect(await weightOf('node-2')).toBe(1);
   });
 
-  it('repairs all copies', { timeout: 120_000 }, async () => {
+  it('repairs all copies', async () => {
     const [repair = ''] = await blocksOf('repair');
     expect(await type(ownMachine, repair)).toContain('all copies have the writes from before the repair');
   });
 
-  it('lets the cluster choose its size', { timeout: 180_000 }, async () => {
+  it('lets the cluster choose its size', async () => {
     const [, allow = '', ask = ''] = await blocksOf('autoscaling');
     const [, again = ''] = await blocksOf('set-up');
     for (const [index, host] of servers.entries()) {
@@ -212,10 +212,10 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
       const scaling = JSON.parse(await type(ownMachine, `${variables}; ${ask} --json`)) as object;
       expect(scaling).toMatchObject({ members: 3, wanted: 3, decision: { acts: true, rule: 'steady' } });
     };
-    await vi.waitFor(isDecided, { timeout: 30_000, interval: 500 });
+    await vi.waitFor(isDecided, { interval: 500 });
   });
 
-  it('lets a client in, as far as its token allows', { timeout: 60_000 }, async () => {
+  it('lets a client in, as far as its token allows', async () => {
     const [create = '', list = ''] = await blocksOf('tokens');
     const variables = (await type(ownMachine, create)).trim();
     expect(await type(ownMachine, `${variables}; node program.mjs`)).toBe('hello\n');
@@ -230,7 +230,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
   });
 
   const watches = `has Prometheus watch the nodes${whyNoPrometheus}`;
-  it.skipIf(whyNoPrometheus !== '')(watches, { timeout: 60_000 }, async () => {
+  it.skipIf(whyNoPrometheus !== '')(watches, async () => {
     const document = await readPage('monitoring');
     const [, create = ''] = /`(kv token create prometheus [^`]*)`/.exec(document) ?? [];
     await type(ownMachine, create);
@@ -244,11 +244,11 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
       const { data } = JSON.parse(await type(ownMachine, 'curl -sS http://127.0.0.1:9090/api/v1/targets')) as Targets;
       expect(data.activeTargets.map(({ health, lastError }) => health + lastError)).toEqual(['up', 'up', 'up']);
     };
-    await vi.waitFor(hasAll, { timeout: 30_000, interval: 500 });
+    await vi.waitFor(hasAll, { interval: 500 });
     await stop(prometheus);
   });
 
-  it("renews a server's certificate while it runs", { timeout: 60_000 }, async () => {
+  it("renews a server's certificate while it runs", async () => {
     const [invite = '', join = ''] = await blocksOf('renew-certificates');
     const show = `const socket = require('tls').connect({ host: '${servers[0]}', port: 7400, rejectUnauthorized: false }, () => {
       console.log(socket.getPeerCertificate().serialNumber);
@@ -260,10 +260,10 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
     await copyFile(homeOf(ownMachine, 'kv-cluster/node-1.invitation'), homeOf(servers[0], 'node-1.invitation'));
     await type(servers[0], join);
     const isNew = async (): Promise<void> => expect(await type(ownMachine, 'node show.cjs')).not.toBe(before);
-    await vi.waitFor(isNew, { timeout: 20_000, interval: 1000 });
+    await vi.waitFor(isNew, { interval: 1000 });
   });
 
-  it('starts a node again as systemd does', { timeout: 60_000 }, async () => {
+  it('starts a node again as systemd does', async () => {
     const [host] = servers;
     const unit = await readFile(homeOf(host, 'node_modules/kv/deploy/systemd/kv.service'), 'utf8');
     const [, command = ''] = /^ExecStart=(.*)$/m.exec(unit) ?? [];
@@ -274,14 +274,14 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
     runningOn[0] = await start(host, `export ${variables}; ${command}`);
     const isBack = async (): Promise<void> =>
       expect((await type(servers[1], 'kv status')).match(/ alive /g)).toHaveLength(3);
-    await vi.waitFor(isBack, { timeout: 20_000, interval: 500 });
+    await vi.waitFor(isBack, { interval: 500 });
   });
 
-  itIfLong('has a new server take the place of one that is gone', { timeout: 180_000 }, async () => {
+  itIfLong('has a new server take the place of one that is gone', { timeout: 300_000 }, async () => {
     const [invite = '', status = ''] = await blocksOf('add-server');
     await stop(runningOn[2]!);
     const isDown = async (): Promise<void> => expect(await type(servers[0], status)).toMatch(/ down /);
-    await vi.waitFor(isDown, { timeout: 90_000, interval: 1000 });
+    await vi.waitFor(isDown, { interval: 1000 });
     // The new server must not find the data of the member that was there before.
     await rm(homeOf(newServer, '.data'), { recursive: true, force: true });
     const command = (await type(ownMachine, invite.replace('--new', '--replace node-3'))).trim();
@@ -291,12 +291,12 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
       expect(told.match(/ alive /g)).toHaveLength(3);
       expect(told).not.toMatch(/ down |copies move/);
     };
-    await vi.waitFor(isWhole, { timeout: 60_000, interval: 1000 });
+    await vi.waitFor(isWhole, { interval: 1000 });
     const variables = /^export .*$/m.exec(printed)?.[0] ?? '';
     expect(await type(ownMachine, `${variables}; node program.mjs`)).toBe('hello\n');
   });
 
-  it('backs up three servers, and restores everything into two others', { timeout: 180_000 }, async () => {
+  it('backs up three servers, and restores everything into two others', async () => {
     const [backup = '', init = '', restore = '', replace = ''] = await blocksOf('backup');
     expect(await type(ownMachine, backup)).toContain('of 3 members is in backups');
     await Promise.all(nodes.map(stop));
@@ -313,18 +313,18 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
     expect(await type(ownMachine, replace)).toContain('keyspace shop is restored: 0 values');
   });
 
-  it('continues without the lost servers', { timeout: 180_000 }, async () => {
+  it('continues without the lost servers', async () => {
     const [recover = ''] = await blocksOf('recover');
     await stop(runningOn[1]!);
     // There are only two.
     const typed = recover.replace(' node-3', '');
-    await vi.waitFor(() => type(servers[0], typed), { timeout: 90_000, interval: 2000 });
+    await vi.waitFor(() => type(servers[0], typed), { interval: 2000 });
     const reads = async (): Promise<void> =>
       expect(await type(ownMachine, `${restored}; node read.mjs`)).toBe('hello\n');
-    await vi.waitFor(reads, { timeout: 30_000, interval: 1000 });
+    await vi.waitFor(reads, { interval: 1000 });
   });
 
-  itIfLong('has copies in two data centres', { timeout: 180_000 }, async () => {
+  itIfLong('has copies in two data centres', { timeout: 300_000 }, async () => {
     const [create = ''] = await blocksOf('data-centres');
     await Promise.all(nodes.map(stop));
     const places = ['berlin/a', 'berlin/b', 'berlin/c', 'paris/a', 'paris/b'];
@@ -352,7 +352,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
       const [replace = '', remove = ''] = await blocksOf('replace-server');
       const key = 'http://127.0.0.1:7400/v1/keyspaces/default/keys/greeting';
       const until = (isSo: (told: string) => void): Promise<void> =>
-        vi.waitFor(async () => isSo(await type(singleMachine, status)), { timeout: 90_000, interval: 1000 });
+        vi.waitFor(async () => isSo(await type(singleMachine, status)), { interval: 1000 });
       const isDown = (told: string): void => expect(told).toMatch(/ down /);
       /** Each member has its part of the data, and there are so many. */
       const haveAll = (members: number) => (told: string) => {

@@ -11,12 +11,10 @@ import { type RunningCluster, startCluster } from '../running-cluster.ts';
 let running: RunningCluster;
 beforeAll(async () => {
   running = await startCluster();
-}, 60_000);
+});
 afterAll(() => running[Symbol.asyncDispose]());
 
-it('goes on with one of three killed, and serves what the killed one held once it is back', {
-  timeout: 60_000,
-}, async () => {
+it('goes on with one of three killed, and serves what the killed one held once it is back', async () => {
   const { cluster } = running;
   await using kv = await connect(running.connection);
   const keyspace = kv.keyspace<string>('default');
@@ -33,7 +31,7 @@ it('goes on with one of three killed, and serves what the killed one held once i
   expect(entry.receipt.replicas.map(({ answer }) => answer)).toEqual(['held', 'held', 'held']);
 });
 
-it('stops a member whose folder was rolled back behind what the others saw of it', { timeout: 60_000 }, async () => {
+it('stops a member whose folder was rolled back behind what the others saw of it', async () => {
   const { cluster } = running;
   const folder = join(cluster.data, 'node-3');
   const backup = join(cluster.data, 'backup');
@@ -50,7 +48,7 @@ it('stops a member whose folder was rolled back behind what the others saw of it
   expect(await node.exited).toMatchObject({ code: 1, message: why });
 });
 
-it('refuses to start a member whose folder was emptied, and says why', { timeout: 60_000 }, async () => {
+it('refuses to start a member whose folder was emptied, and says why', async () => {
   const { cluster } = running;
   await cluster.node(3).stop();
   await rm(join(cluster.data, 'node-3'), { recursive: true });

@@ -65,7 +65,7 @@ async function untilDoneAt(...nodes: number[]) {
     users
       .filter(({ node, stepsLeft }) => nodes.includes(node) && stepsLeft > 0)
       .map(({ application, node, lastFailure = 'no failure' }) => `${application.name} at ${node}: ${lastFailure}`);
-  await vi.waitFor(() => expect(waiting()).toEqual([]), { timeout: 120_000, interval: 100 });
+  await vi.waitFor(() => expect(waiting()).toEqual([]), { interval: 100 });
 }
 
 beforeAll(async () => {
@@ -89,7 +89,7 @@ beforeAll(async () => {
     beginPhase();
     const hasBegun = ({ application: { kind }, stepsLeft }: User) =>
       kind === 'limiter' && stepsLeft <= kinds.limiter.stepsPerPhase - 5;
-    await vi.waitUntil(() => users.some(hasBegun), { timeout: 120_000, interval: 1 });
+    await vi.waitUntil(() => users.some(hasBegun), { interval: 1 });
     const node = cluster.nodes[victim]!;
     node.kill('SIGKILL');
     await node.exited;

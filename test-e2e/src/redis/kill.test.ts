@@ -4,10 +4,9 @@ import { LocalCluster } from '@kv/local-cluster';
 import { Redis } from 'ioredis';
 import { expect, it, vi } from 'vitest';
 import { fixedBudget } from '../fixed-budget.ts';
-import { isSoak } from '../soak.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 
-const kills = isSoak ? 60 : 2;
+const kills = 60;
 const callsPerPhase = 150;
 
 /** `reply` is undefined if the outcome is unknown. Calls that certainly changed nothing are left out. */
@@ -49,7 +48,7 @@ function checkLock(calls: ReadonlyMap<string, Call<string | null>>, holder: stri
 }
 
 it('INCR and SET NX lose nothing to kill -9, and are linearizable', {
-  tags: 'thorough',
+  tags: 'soak',
   timeout: 90_000 * kills,
 }, async () => {
   await using folder = await makeTemporaryFolder();
@@ -66,7 +65,7 @@ it('INCR and SET NX lose nothing to kill -9, and are linearizable', {
   );
   const counts: Call<number>[] = [];
   const locks: Map<string, Call<string | null>>[] = [];
-  let [acknowledged, isOver, isStarting] = [0, false, false];
+  let [acknowledged, isOver] = [0, false];
   const record = async <Reply>(send: () => Promise<Reply>, keep: (call: Call<Reply>) => unknown) => {
     const began = performance.now();
     try {
@@ -83,8 +82,6 @@ it('INCR and SET NX lose nothing to kill -9, and are linearizable', {
         await sleep(10);
         continue;
       }
-      // Leaves the processors to the node that starts.
-      if (isStarting && !isSoak) await sleep(200);
       await record(
         () => client.incr('counter'),
         (call) => counts.push(call),
@@ -97,8 +94,7 @@ it('INCR and SET NX lose nothing to kill -9, and are linearizable', {
     }
   };
   const working = Promise.all(clients.map(work));
-  const progress = (from = acknowledged) =>
-    vi.waitUntil(() => acknowledged > from + callsPerPhase, { timeout: 60_000 });
+  const progress = (from = acknowledged) => vi.waitUntil(() => acknowledged > from + callsPerPhase);
   try {
     for (let kill = 0; kill < kills; kill++) {
       await progress();
@@ -106,10 +102,8 @@ it('INCR and SET NX lose nothing to kill -9, and are linearizable', {
       node.kill('SIGKILL');
       await node.exited;
       await progress();
-      isStarting = true;
       await node.start();
       await cluster.waitReady();
-      isStarting = false;
     }
     isOver = true;
     await working;

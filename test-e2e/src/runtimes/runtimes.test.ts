@@ -261,7 +261,7 @@ describe.skipIf(lacks('workerd'))(titled('workerd', 'a worker'), () => {
       export default { fetch: async () => Response.json(await (kv ??= createClient('ws://${site.host}/kv?timeout=60s')).keyspace().has('key')) };`;
     await using worker = await startWorker(home, 'kept', code);
     for (const _ of [1, 2]) await (await fetch(worker.url)).text();
-    await vi.waitFor(() => expect(worker.printed()).toContain('KV_SHARED_CLIENT'), { timeout: 60_000 });
+    await vi.waitFor(() => expect(worker.printed()).toContain('KV_SHARED_CLIENT'));
   });
 
   it('that creates a client at the top of its module does not start, and is told why', async () => {

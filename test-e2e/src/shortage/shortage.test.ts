@@ -12,7 +12,7 @@ import { makeTemporaryFolder } from '../temporary-folder.ts';
 
 const hasLimits = spawnSync('prlimit', ['--version']).status === 0;
 
-it.skipIf(!hasLimits)('serves though more clients come than it may have files open', { timeout: 60_000 }, async () => {
+it.skipIf(!hasLimits)('serves though more clients come than it may have files open', async () => {
   await using folder = await makeTemporaryFolder();
   const launch = () => ({ through: ['prlimit', '--nofile=128:128'] });
   await using cluster = await LocalCluster.start({ nodes: 3, port: 'free', data: folder.path, launch });
@@ -35,7 +35,6 @@ it.skipIf(!hasLimits)('serves though more clients come than it may have files op
 
 it.skipIf(whyNoSmallDisk !== undefined)(
   `has room again once values are deleted from disks that it filled itself${whyNoSmallDisk ? ` (${whyNoSmallDisk})` : ''}`,
-  { timeout: 90_000 },
   async () => {
     await using folder = await makeTemporaryFolder();
     const disks: SmallDisk[] = [];

@@ -1,10 +1,10 @@
-/** The short form of `npm run e2e -- slow`. */
+/** The short form of `npm run e2e -- slow`. Only that command compares latencies, which needs an idle machine. */
 // @module-tag thorough
 import { expect, it } from 'vitest';
-import { runSlowClients, shortcomings } from './slow-clients.ts';
+import { mostGrowthBytes, runSlowClients } from './slow-clients.ts';
 
-it('a client hardly notices a thousand slow ones at its node', { timeout: 60_000 }, async () => {
-  // In so short a time a single hiccup of the machine would decide about 99 of 100.
-  const report = await runSlowClients({ connections: 1000, forMs: 3000, share: 0.9 });
-  expect(shortcomings(report), JSON.stringify(report)).toEqual([]);
+it('a node with a thousand slow clients answers every request of another one, in bounded memory', async () => {
+  const { requests, growthBytes } = await runSlowClients({ connections: 1000, forMs: 2000, share: 0.9 });
+  expect(requests).toBeGreaterThan(0);
+  expect(growthBytes).toBeLessThanOrEqual(mostGrowthBytes);
 });

@@ -31,7 +31,7 @@ export interface SlowClientsReport {
 /** Below that nobody notices, and a single pause of a process counts as much as the crowd. */
 const unnoticedMs = 20;
 /** What requests may hold (`--request-budget`), and 64 KiB for each of a thousand connections. */
-const mostGrowthBytes = 128 * 1024 * 1024;
+export const mostGrowthBytes: number = 128 * 1024 * 1024;
 
 export async function runSlowClients({ connections, forMs, share }: SlowClientsOptions): Promise<SlowClientsReport> {
   await using running = await startCluster();

@@ -65,7 +65,7 @@ it('keeps the sum through kills, a partition and a join, and in backups', {
   await cluster.waitReady();
   await tellers.progress();
   const plan = async (): Promise<unknown> => (await fetch(`http://${cluster.node(1).address}/v1/cluster/plan`)).json();
-  await expect.poll(plan, { timeout: 120_000, interval: 250 }).toMatchObject({ state: 'still' });
+  await expect.poll(plan, { interval: 250 }).toMatchObject({ state: 'still' });
   restores.push({ from: [plain], least: tellers.applied });
   await kv('backup', '--to', plain);
   await tellers.progress();

@@ -50,7 +50,7 @@ beforeAll(async () => {
   await prepareLint();
   const paths = [...present.map((name) => `${coreSource(name)}/index.ts`), simulation, ...exempt];
   ofOxlint = lintCode(paths, fixture).lines;
-}, 120_000);
+});
 
 /** The bans that one of the linters reports for the fixture at this path. */
 async function bansAt(path: string): Promise<(typeof bans)[number][]> {

@@ -120,7 +120,7 @@ describe.skipIf(!isInstalled(root))('npm start', { timeout: 600_000 }, () => {
       expect(below.length).toBeGreaterThan(1);
       child.kill('SIGTERM');
       await ended(child);
-      await vi.waitFor(() => expect(below.filter(identify)).toEqual([]), 10_000);
+      await vi.waitFor(() => expect(below.filter(identify)).toEqual([]));
     }
     expect(start.output()).toContain(`stopped; the data stays in ${data}`);
   });
@@ -163,11 +163,11 @@ describe.skipIf(!isInstalled(root))('npm start', { timeout: 600_000 }, () => {
     const argv = ['start', '--', '--port', String(await freePort()), '--data', data];
     const start = npmWith({ NODE_OPTIONS: `--require ${JSON.stringify(hook)}` }, argv);
     await start.shows('… building');
-    await vi.waitFor(() => expect(descendants(start.child.pid ?? 0).length).toBeGreaterThan(1), 10_000);
+    await vi.waitFor(() => expect(descendants(start.child.pid ?? 0).length).toBeGreaterThan(1));
     const below = descendants(start.child.pid ?? 0);
     start.child.kill('SIGTERM');
     expect(await ended(start.child)).not.toBe(0);
-    await vi.waitFor(() => expect(below.filter(identify)).toEqual([]), 10_000);
+    await vi.waitFor(() => expect(below.filter(identify)).toEqual([]));
   });
 
   it('refuses at once what it cannot do, and says what to type', async () => {

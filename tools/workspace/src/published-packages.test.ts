@@ -141,7 +141,7 @@ describe('kv', () => {
     expect(typeErrors(new Map([['program.ts', program]]), { types: [], skipDefaultLibCheck: true })).toEqual([]);
   });
 
-  it('has types for ES modules and for CommonJS', { tags: 'thorough', timeout: 120_000 }, async () => {
+  it('has types for ES modules and for CommonJS', { tags: 'thorough' }, async () => {
     expect(await complaintsAboutTypes(packed.get('kv')!, 'strict')).toEqual([]);
   });
 
@@ -203,7 +203,7 @@ describe.each(packages)('@kv/%s', (name) => {
     expect(messages.map((message) => formatMessage(message, pkg, { color: false }))).toEqual([]);
   });
 
-  it('has types that TypeScript resolves correctly', { tags: 'thorough', timeout: 120_000 }, async () => {
+  it('has types that TypeScript resolves correctly', { tags: 'thorough' }, async () => {
     const profile = withCommonJs.includes(name) ? 'strict' : 'esm-only';
     expect(await complaintsAboutTypes(packedAs(name), profile)).toEqual([]);
   });

@@ -32,7 +32,7 @@ function examples(): Map<string, string> {
   );
 }
 
-it('the examples of the documents that are labelled ts compile under strict', { timeout: 120_000 }, () => {
+it('the examples of the documents that are labelled ts compile under strict', () => {
   const files = examples();
   expect(files.size).toBeGreaterThan(10);
   files.set('wrong.ts', 'export const twice = (value) => value * 2;\n');

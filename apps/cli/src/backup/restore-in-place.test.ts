@@ -60,9 +60,9 @@ it('every backup succeeds while a server joins, and has all values', async () =>
   onTestFinished(async () => {
     const left = fetch(`http://127.0.0.1:${source.cluster.ports[0]}/v1/cluster/members/node-4`, { method: 'DELETE' });
     expect((await left).status).toBe(202);
-    await vi.waitUntil(() => member.status().members.length === 3, 60_000);
+    await vi.waitUntil(() => member.status().members.length === 3);
     await fourth.close();
-  }, 90_000);
+  });
   const hasMoved = (): boolean =>
     member.topology.state.elastic?.moving.length === 0 && member.status().members[3]?.copies !== 0;
   const names: string[] = [];
@@ -72,7 +72,7 @@ it('every backup succeeds while a server joins, and has all values', async () =>
   } while (!hasMoved());
   for (const name of names.slice(0, 4)) expect(await restoreFrom(name, 'single')).toContain('restored: 200 values');
   await drop('single');
-}, 120_000);
+});
 
 describe('a cluster with 256 keyspaces', () => {
   const alone = useSource({ nodes: 1 });
@@ -88,5 +88,5 @@ describe('a cluster with 256 keyspaces', () => {
     expect(await alone.kv.keyspace('default').get('key')).toBe('before');
     await expect(restoreFrom('full', 'extra')).rejects.toThrow('at most 256 keyspaces: first drop 1 of');
     expect(await alone.kv.keyspaces.list()).toHaveLength(256);
-  }, 120_000);
+  });
 });

@@ -186,7 +186,7 @@ describe.skipIf(!isServerThere)(`storage that speaks the protocol of S3${how}`, 
     };
     await eventually(isMade, 60_000);
     client.destroy();
-  }, 90_000);
+  });
 
   afterAll(async () => {
     vi.unstubAllEnvs();

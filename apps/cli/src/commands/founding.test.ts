@@ -44,7 +44,7 @@ it('a cluster that lost its folders is not the old cluster', async () => {
   await runInit([first, second, '--out', made]);
   const ask = (path: string) => requestJson(first, { method: 'GET', path, ...authOf(findEndpoint(made)) });
   const missing = { status: 503, body: { detail: expect.stringContaining('waits for node-2') as string } };
-  const expectWaiting = () => vi.waitFor(async () => expect(await ask('/readyz')).toMatchObject(missing), 10_000);
+  const expectWaiting = () => vi.waitFor(async () => expect(await ask('/readyz')).toMatchObject(missing));
 
   const waiting = start('node-1');
   await expectWaiting();
@@ -73,7 +73,7 @@ it('a cluster that lost its folders is not the old cluster', async () => {
 
   await runInvite(['--new', `node-3=${third}`, '--ca', made]);
   expect(foundingOf(await start('node-3'))).toBe(foundingOf(a));
-}, 60_000);
+});
 
 /** Makes a cluster with one founder, and lets a second server join. */
 async function grow(): Promise<{ founding: string; first: string; second: string }> {
@@ -82,7 +82,7 @@ async function grow(): Promise<{ founding: string; first: string; second: string
   const founding = foundingOf(await start('node-1'));
   await runInvite(['--new', `node-2=${second}`, '--ca', made]);
   const { member } = await start('node-2');
-  await vi.waitFor(() => expect(member.ready).toBe(true), 10_000);
+  await vi.waitFor(() => expect(member.ready).toBe(true));
   await stopAll();
   return { founding, first, second };
 }
@@ -103,7 +103,7 @@ it.each(['names', 'does not know'])(
       });
     const startReady = async (...more: string[]): Promise<RunningNode> => {
       const node = await start('node-1', ...more);
-      await vi.waitFor(() => expect(node.member.ready).toBe(true), 10_000);
+      await vi.waitFor(() => expect(node.member.ready).toBe(true));
       return node;
     };
     rmSync(join(folder, 'node-1'), { recursive: true });
@@ -117,14 +117,14 @@ it.each(['names', 'does not know'])(
     await startReady();
     const { member } = await start('node-2');
     const message = expect.stringMatching(/kv invite --replace node-1.*only in this folder.*--create/) as string;
-    await vi.waitFor(() => expect(stopped).toMatchObject([{ code: 'ALREADY_FOUNDED', message }]), 10_000);
+    await vi.waitFor(() => expect(stopped).toMatchObject([{ code: 'ALREADY_FOUNDED', message }]));
     expect(member.founding).toBe(before);
     expect(member.topology.keyspace('added')).toBeUndefined();
     await running.shift()?.close();
     await expect(start('node-1')).rejects.toThrow('kv invite --replace node-1');
 
     const checkHello = vi.spyOn((await startReady('--create')).member, 'checkHello');
-    await vi.waitFor(() => expect(checkHello.mock.calls.length).toBeGreaterThan(1), 10_000);
+    await vi.waitFor(() => expect(checkHello.mock.calls.length).toBeGreaterThan(1));
     expect(await ask('GET', 'added/keys/key')).toMatchObject({ body: { taken: 'meanwhile' } });
     expect(stopped).toHaveLength(1);
     await stopAll();
@@ -139,13 +139,13 @@ it('a member that does not know the founding id hands on none, and learns it fro
   const { member } = await start('node-2');
   expect(member.founding).toBeUndefined();
   await start('node-1');
-  await vi.waitFor(() => expect(storedFounding('node-2')).toBe(founding), 10_000);
+  await vi.waitFor(() => expect(storedFounding('node-2')).toBe(founding));
   expect(member.status().founding).toBe(founding);
-  await vi.waitFor(() => expect(member.ready).toBe(true), 10_000);
+  await vi.waitFor(() => expect(member.ready).toBe(true));
 
   vi.spyOn(member, 'founding', 'get').mockReturnValue(undefined);
   const again = { method: 'PUT', path: `/v1/cluster/members/${member.id}`, body: { name: 'node-2', address: second } };
   const { status, body } = await requestJson(second, { ...again, ...authOf(findEndpoint(made)) });
   expect(status).toBe(200);
   expect(body).not.toHaveProperty('founding');
-}, 60_000);
+});

@@ -65,7 +65,7 @@ it('members and a running client find a joined node at its new address, which it
   await eventually(() => {
     const { owners, elastic } = joined.member.topology.state;
     return owners.includes(1) && elastic?.moving.length === 0;
-  }, 30_000);
+  });
   const kv = await connect(`kv://${founder}`);
   await stop(joined);
   await expect(start(joining(cluster, { listen: founder }))).rejects.toThrow('is taken');
@@ -79,7 +79,7 @@ it('members and a running client find a joined node at its new address, which it
   await kv.close();
   await stop(moved);
   await allFound([await start(joining(cluster, {})), cluster.node(0)], [founder, second]);
-}, 60_000);
+});
 
 it('a founding and a joined node move at once, and find each other through --join', async () => {
   cluster = await TestCluster.start({ nodes: 1 });
@@ -89,7 +89,7 @@ it('a founding and a joined node move at once, and find each other through --joi
   await Promise.all([stop(joined), cluster.stopNode(0)]);
   const moved = await start(joining(cluster, { address: second, join: first }));
   await allFound([moved, await start({ ...cluster.config(0), address: first })], [first, second]);
-}, 60_000);
+});
 
 it('two nodes exchange their addresses, but one does not get the address of the other while that runs', async () => {
   cluster = await TestCluster.start({ nodes: 3 });
@@ -102,7 +102,7 @@ it('two nodes exchange their addresses, but one does not get the address of the 
   const b = await start({ ...cluster.config(1), address: third });
   const c = await start({ ...cluster.config(2), address: second });
   await allFound([cluster.node(0), b, c], [first, third, second]);
-}, 60_000);
+});
 
 it('a server with a certificate moves by the steps in docs/operations/move-server.md', async () => {
   const document = readFileSync(new URL('../../../../docs/operations/move-server.md', import.meta.url), 'utf8');
@@ -126,7 +126,7 @@ it('a server with a certificate moves by the steps in docs/operations/move-serve
   await stop(b);
   writeFileSync(yamlOf('node-2'), `${line}\n`, { flag: 'a' });
   await allFound([a, await paste('node-2', command)], [first, moved]);
-}, 60_000);
+});
 
 it('kv invite --move makes a certificate for the new host, and never lists an address twice', async () => {
   const made = join(folder, 'kv-cluster');

@@ -29,9 +29,7 @@ it('creates, changes, renames and drops a keyspace', async () => {
   await refusal('keyspace rename b a --replace', 'CONFIRMATION_NEEDED');
   await kv('keyspace rename b a --replace --yes');
   expect(await json('keyspace list a')).toMatchObject({ keyspaces: [{ name: 'a', mode: 'strong' }] });
-  await expect
-    .poll(() => kv('keyspace list a'), { timeout: 30_000 })
-    .toMatch(/est\. keys +est\. size\na .* 1 +\d+ \w+$/i);
+  await expect.poll(() => kv('keyspace list a')).toMatch(/est\. keys +est\. size\na .* 1 +\d+ \w+$/i);
   await refusal('keyspace drop a', 'CONFIRMATION_NEEDED');
   await kv('keyspace drop a -y');
   await refusal('keyspace drop a -y', 'UNKNOWN_KEYSPACE');
@@ -103,7 +101,7 @@ it('refuses a leave and a restore that lack room, unless told to ignore it', { t
   }
 });
 
-it('repairs all copies, and says if a member is missing', { tags: 'thorough', timeout: 60_000 }, async () => {
+it('repairs all copies, and says if a member is missing', { tags: 'thorough' }, async () => {
   expect(await json('repair --keyspace default')).toMatchObject({ comparisons: 64 * 3 * 2, left: 0, problems: [] });
   expect(await kv('repair -k default')).toMatch(/: [\d.]+ [kM]B verified, \d+ comparisons/);
   expect(await json('repair -k default --skip-verify')).not.toHaveProperty('verified');

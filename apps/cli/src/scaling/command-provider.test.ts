@@ -11,7 +11,7 @@ import type { Member } from './follow-cluster.ts';
 import { ServerList } from './server-list.ts';
 
 const timeoutMs = 60_000;
-const patiently = { timeout: 20_000, interval: 20 };
+const patiently = { interval: 20 };
 /** Each server gets an address of its own, and keeps what it is told. */
 const starts = 'echo "$SERVER_NAME.test"; env > $SERVER_NAME.env; cat > new-$$; mv new-$$ $SERVER_NAME.invitation';
 const stops = 'echo $SERVER_NAME >> stopped';

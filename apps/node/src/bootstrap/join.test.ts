@@ -60,7 +60,7 @@ describe('a node that joins', () => {
     expect((await leave('node-4')).status).toBe(202);
     await eventually(() => ended !== undefined, 60_000);
     expect(ended).toMatchObject({ code: 'LEFT' });
-  }, 90_000);
+  });
 
   it('joins a cluster with certificates as the member that its own one names, if one of those it knows answers', async () => {
     const certificates = await TestCertificates.create();
@@ -101,7 +101,7 @@ describe('a node that joins', () => {
     await eventually(() => member.topology.state.elastic?.moving.length === 0, 60_000);
     await cluster.stopNode(2);
     for (let key = 0; key < 30; key += 1) expect(await (await fetch(urlOf(port, `${key}`))).text()).toBe(`${key}`);
-  }, 120_000);
+  });
 
   it('learns why the cluster refuses it', async () => {
     cluster = await TestCluster.start({ nodes: 1 });

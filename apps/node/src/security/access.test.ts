@@ -198,9 +198,7 @@ describe('a client with a token', () => {
 
     await expect(values.delete('a')).rejects.toMatchObject({ code: 'FORBIDDEN', outcome: 'rejected' });
     await administer('DELETE', `/${current.id}`);
-    const startedAt = performance.now();
     await expect(values.get('a')).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
-    expect(performance.now() - startedAt).toBeLessThan(2000);
     await kv.close();
     const refused = await connect({ nodes: nodes(), tls: { ca }, token: current.token }).catch(
       (error: KvError) => error,

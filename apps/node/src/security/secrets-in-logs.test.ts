@@ -65,7 +65,7 @@ async function useToken(token: string): Promise<void> {
   await kv?.close();
 }
 
-it('no log has a token, a key or a value', { timeout: 60_000 }, async () => {
+it('no log has a token, a key or a value', async () => {
   const all = await makeToken({ name: 'all', admin: true });
   const few = await makeToken({ name: 'few', allow: [{ verbs: ['get'], keyspace: 'default' }] });
   const unknown = drawToken(0).text;

@@ -52,7 +52,7 @@ it('does not wait for a node that hangs when it is closed: the process could not
   const destroy = vi.spyOn(Socket.prototype, 'destroy');
   link.close();
   expect(destroy).not.toHaveBeenCalled();
-  await vi.waitUntil(() => destroy.mock.calls.length > 0, { timeout: 60_000 });
+  await vi.waitUntil(() => destroy.mock.calls.length > 0);
   expect(destroy.mock.contexts[0]).not.toBe(node);
 });
 

@@ -168,7 +168,7 @@ function toldBy(
 }
 
 describe('a key of a strong keyspace', () => {
-  it('is linearizable while members compete for it and links come and go', { timeout: 240_000 }, async () => {
+  it('is linearizable while members compete for it and links come and go', async () => {
     const outcomes: string[] = [];
     await fc.assert(
       fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 40 }), async (steps) => {

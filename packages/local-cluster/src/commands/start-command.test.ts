@@ -52,7 +52,7 @@ class RecordedTerminal implements Terminal {
 
   /** Waits until a line contains the text. */
   async shows(text: string): Promise<void> {
-    await vi.waitUntil(() => this.lines.some((line) => line.includes(text)), { timeout: 20_000, interval: 20 });
+    await vi.waitUntil(() => this.lines.some((line) => line.includes(text)), { interval: 20 });
   }
 }
 
@@ -76,7 +76,7 @@ function isAlive(pid: number): boolean {
 const names = ['node-1', 'node-2', 'node-3'];
 
 describe('npm start', () => {
-  it('starts nodes, and has them leave, as the cluster wants it', { timeout: 60_000 }, async () => {
+  it('starts nodes, and has them leave, as the cluster wants it', async () => {
     const { terminal, code } = run(undefined, { from: 2, to: 4 });
     await terminal.shows('cluster ready http://127.0.0.1:');
     expect(terminal.lines).toContain('2 nodes started');
@@ -96,7 +96,7 @@ describe('npm start', () => {
     expect(terminal.lines.filter((line) => /has joined/.test(line))).toHaveLength(2);
   });
 
-  it('goes on when the cluster has a node leave that another terminal started', { timeout: 60_000 }, async () => {
+  it('goes on when the cluster has a node leave that another terminal started', async () => {
     const { terminal, code } = run(undefined, { from: 2, to: 4 });
     await terminal.shows('cluster ready');
     const other = new RecordedTerminal();
@@ -359,7 +359,7 @@ function spawnStarter(): { child: ChildProcess; shows: (text: string) => Promise
     output += text;
   });
   const shows = async (text: string): Promise<void> => {
-    await vi.waitUntil(() => output.includes(text), { timeout: 20_000, interval: 20 });
+    await vi.waitUntil(() => output.includes(text), { interval: 20 });
   };
   return { child, shows };
 }

@@ -55,7 +55,7 @@ async function snapshotsLeft(): Promise<string[]> {
   return (await readdir(tmpdir())).filter((name) => name.startsWith('kv-manifest-'));
 }
 
-describe('checkpoint on a disk', { timeout: 60_000 }, () => {
+describe('checkpoint on a disk', () => {
   it('shares files, opens as a store of its own, and outlives the original', async () => {
     await using directory = await temporaryDirectory();
     const contents = await fill(directory.path);
@@ -79,7 +79,7 @@ describe('checkpoint on a disk', { timeout: 60_000 }, () => {
   });
 });
 
-describe('repair on a disk', { timeout: 60_000 }, () => {
+describe('repair on a disk', () => {
   it('makes a lost or damaged manifest again, and keeps the old one with its log', async () => {
     await using directory = await temporaryDirectory();
     const contents = await fill(directory.path);
@@ -117,7 +117,7 @@ describe('an opening that begins during a repair', () => {
   });
 });
 
-describe('reading a store on a disk', { timeout: 60_000 }, () => {
+describe('reading a store on a disk', () => {
   it('changes no file, and needs one that is there', async () => {
     await using directory = await temporaryDirectory();
     expect(await codeOf(() => openStorage(directory.path, { readOnly: true }))).toBe('NOT_FOUND');

@@ -18,7 +18,7 @@ async function corruptInPlace(path: string, at: number): Promise<void> {
   await file.close();
 }
 
-describe('cutting damage out on a disk', { timeout: 60_000 }, () => {
+describe('cutting damage out on a disk', () => {
   it('goes on worker threads, and says there too what it met beside the loss', async () => {
     await using directory = await temporaryDirectory();
     const contents = new Map<string, string>();

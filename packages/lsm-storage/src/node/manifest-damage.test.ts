@@ -59,7 +59,7 @@ async function runsIn(directory: string): Promise<Set<string>> {
   return found;
 }
 
-describe('damage to the manifest on a disk', { timeout: 60_000 }, () => {
+describe('damage to the manifest on a disk', () => {
   it.each<[RecoveryMode, string]>([
     ['tolerate-tail', 'manifest.db'],
     ['tolerate-tail', 'manifest.db-wal'],

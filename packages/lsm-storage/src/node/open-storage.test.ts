@@ -54,7 +54,7 @@ function startWriter(directory: string): Writer {
   };
 }
 
-describe('open storage', { timeout: 120_000 }, () => {
+describe('open storage', () => {
   it('makes the directory, and keeps everything over reopenings', async () => {
     await using directory = await temporaryDirectory();
     const path = join(directory.path, 'made', 'for', 'it');

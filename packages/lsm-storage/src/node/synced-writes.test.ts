@@ -15,7 +15,7 @@ async function readyFile(path: string, changed: Partial<FileCalls> = {}): Promis
   const calls = { ...pooledCalls, ...changed };
   const file = new NodeFile('log', new KeptDescriptor(await calls.open(path, 'wx+'), calls), true, calls, true);
   await file.sync();
-  await vi.waitUntil(() => file.tryWriteAndSync(0, [])?.then(() => true), { timeout: 60_000 });
+  await vi.waitUntil(() => file.tryWriteAndSync(0, [])?.then(() => true));
   return file;
 }
 
@@ -32,7 +32,7 @@ function descriptorsOf(path: string): string[] {
   });
 }
 
-describe.runIf(process.platform === 'linux')('a call that writes and syncs', { timeout: 90_000 }, () => {
+describe.runIf(process.platform === 'linux')('a call that writes and syncs', () => {
   it('writes with O_DSYNC, and is declined while an earlier change is not durable', async () => {
     await using directory = await temporaryDirectory();
     const path = join(directory.path, 'log');
@@ -89,9 +89,7 @@ describe.runIf(process.platform === 'linux')('a call that writes and syncs', { t
       return StorageEngine.open({ fileSystem, manifest, jobs: inlineJobs, codec: noCodec, clock: systemClock });
     };
     const engine = await open();
-    await vi.waitUntil(() => engine.put(bytes('first'), bytes('1')).then(() => calls.includes('both')), {
-      timeout: 60_000,
-    });
+    await vi.waitUntil(() => engine.put(bytes('first'), bytes('1')).then(() => calls.includes('both')));
     const { syncs } = engine.stats();
     calls.length = 0;
     await engine.put(bytes('second'), bytes('2'));

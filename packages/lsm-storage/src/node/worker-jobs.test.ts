@@ -88,7 +88,7 @@ describe('jobs on worker threads', () => {
     let begun = false;
     const control: JobControl = { cancelled: () => (begun = true) };
     const underWay = codeOf(() => jobs.run(rehearsal(PAUSE), control));
-    await vi.waitUntil(() => begun, 60_000);
+    await vi.waitUntil(() => begun);
     await jobs.stop();
     expect(await underWay).toBeUndefined();
     expect(await codeOf(() => jobs.run(rehearsal(SUCCEED), wanted))).toBe('CLOSED');

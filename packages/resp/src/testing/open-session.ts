@@ -23,7 +23,7 @@ export function open(
   /** Returns the lines of the replies, without those that give a length. */
   const run = async (...commands: string[]) => {
     send(...commands, 'ECHO end');
-    await vi.waitUntil(() => output.endsWith('end\r\n') || socket.writableEnded, { interval: 1, timeout: 60_000 });
+    await vi.waitUntil(() => output.endsWith('end\r\n') || socket.writableEnded, { interval: 1 });
     const lines = output.split('\r\n').filter((line) => !/^(\$\d+|end|)$/.test(line));
     output = '';
     return lines;

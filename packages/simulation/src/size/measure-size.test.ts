@@ -2,10 +2,7 @@ import { expect, it } from 'vitest';
 import { sizeRow, sizesHead } from '../cli/print-sizes.ts';
 import { measureSizes, type SizeFigures } from './measure-size.ts';
 
-it('a cluster that grew costs little when idle, and notices a death', {
-  tags: 'thorough',
-  timeout: 300_000,
-}, async () => {
+it('a cluster that grew costs little when idle, and notices a death', { tags: 'thorough' }, async () => {
   const measured: SizeFigures[] = [];
   for await (const figures of measureSizes([5, 3, 5])) measured.push(figures);
   expect(measured.map(({ members, partitions, joins }) => [members, partitions, joins.count])).toEqual([

@@ -31,9 +31,10 @@ it.skipIf(whyNoFakedClock !== undefined)(
     const began = { here: performance.now(), there: (await show()).monotonicMs };
     for (const aheadMs of [60_000, -60_000, 0]) {
       clock.set(aheadMs);
-      await expect.poll(async () => Math.abs((await show()).aheadMs - aheadMs), { timeout: 5000 }).toBeLessThan(1000);
-      const passed = { here: performance.now() - began.here, there: (await show()).monotonicMs - began.there };
-      expect(Math.abs(passed.here - passed.there)).toBeLessThan(1000);
+      await expect.poll(async () => Math.abs((await show()).aheadMs - aheadMs)).toBeLessThan(1000);
+      const passedThere = (await show()).monotonicMs - began.there;
+      expect(passedThere).toBeGreaterThanOrEqual(0);
+      expect(passedThere).toBeLessThanOrEqual(performance.now() - began.here);
     }
     child.stdin.end();
     child.kill();

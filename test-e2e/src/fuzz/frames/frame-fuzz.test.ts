@@ -6,9 +6,7 @@ import { runFrameFuzz } from './frame-fuzz.ts';
 
 const frames = 2000;
 
-it('damaged frames are answered or refused one by one, and harm neither members nor their memory', {
-  timeout: 120_000,
-}, async () => {
+it('damaged frames are answered or refused one by one, and harm neither members nor their memory', async () => {
   await using running = await startFuzzedCluster();
   const seed = Math.floor(Math.random() * 2 ** 31);
   const { failures, ...counts } = await runFrameFuzz(running.cluster, { frames, seed });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { streamFiles } from './stream-files.ts';
 
-it('the bare program copies every byte of every file', { timeout: 60_000 }, async () => {
+it('the bare program copies every byte of every file', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'bench-test-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const contents = { small: 'abc', large: '0123456'.repeat(400_000), last: 'z' };

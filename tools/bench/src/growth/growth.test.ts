@@ -67,7 +67,7 @@ describe('the targets', () => {
 });
 
 describe.runIf(process.platform === 'linux')('a run, with real nodes', () => {
-  it('reports each size, and removes its data', { tags: 'thorough' }, async () => {
+  it('reports each size, and removes its data', { tags: 'soak' }, async () => {
     const data = mkdtempSync(join(tmpdir(), 'bench-test-'));
     onTestFinished(() => rmSync(data, { recursive: true }));
     const sizes: SizeResult[] = [];

@@ -23,7 +23,7 @@ it('draws a point for each window, scaled to the highest one', () => {
   expect(svg).not.toContain('NaN');
 });
 
-it.runIf(process.platform === 'linux')('records real nodes, and removes their data', { tags: 'thorough' }, async () => {
+it.runIf(process.platform === 'linux')('records real nodes, and removes their data', { tags: 'soak' }, async () => {
   await withFolder(tmpdir(), async (data) => {
     const request = { documents: 100, memoryBudgetMib: 16, windows: 2, windowSeconds: 0.5, data };
     const { windows } = await runSustained('ours', request, () => undefined, new AbortController().signal);

@@ -49,8 +49,8 @@ describe('kv lock', () => {
 
   it('kills a command that ignores SIGTERM when the lock is lost', async () => {
     const [locks, file] = [await openLocks(), newFile()];
-    const ended = locked('lost --ttl 2s', `trap '' TERM; echo > ${file}; exec sleep 60`);
-    await vi.waitFor(() => readFileSync(file), { timeout: 20_000 });
+    const ended = locked('lost --ttl 2s', `trap '' TERM; echo > ${file}; exec sleep 600`);
+    await vi.waitFor(() => readFileSync(file));
     await locks.delete('lost');
     expect((await ended).code).toBe(3);
   });
@@ -60,11 +60,11 @@ describe('kv lock', () => {
     async (signal) => {
       const [locks, file] = [await openLocks(), newFile()];
       const handlers = process.listeners(signal);
-      const work = `echo $$ >> ${file}; exec sleep 60`;
+      const work = `echo $$ >> ${file}; exec sleep 600`;
       // An orphan that ignores SIGTERM, a child with an empty environment, and a plain child.
       const script = `(trap '' TERM; sh -c '${work}' &); env -i PATH="$PATH" sh -c '${work}' & sh -c '${work}'; true`;
       const ended = locked('tree --ttl 1s', script);
-      await vi.waitFor(() => expect(pidsIn(file)).toHaveLength(3), { timeout: 20_000 });
+      await vi.waitFor(() => expect(pidsIn(file)).toHaveLength(3));
       for (const handler of process.listeners(signal)) if (!handlers.includes(handler)) handler(signal);
       await using _ = await locks.lock('tree');
       expect(pidsIn(file).filter(isRunning)).toEqual([]);
@@ -74,7 +74,7 @@ describe('kv lock', () => {
 
   it('leaves a server running that a command has started before it ended by itself', async () => {
     const file = newFile();
-    expect((await locked('deploy', `sleep 60 & echo $! > ${file}`)).code).toBe(0);
+    expect((await locked('deploy', `sleep 600 & echo $! > ${file}`)).code).toBe(0);
     onTestFinished(() => void process.kill(Number(pidsIn(file)[0])));
     expect(pidsIn(file).filter(isRunning)).toHaveLength(1);
   });
@@ -83,7 +83,7 @@ describe('kv lock', () => {
     const locks = await openLocks();
     const handlers = process.listeners('SIGTERM');
     const ended = shell('lock by-hand -k strong');
-    await vi.waitFor(() => expect(vi.mocked(process.stdout).write.mock.calls).toHaveLength(1), { timeout: 20_000 });
+    await vi.waitFor(() => expect(vi.mocked(process.stdout).write.mock.calls).toHaveLength(1));
     expect(await locks.get('by-hand')).toMatchObject({
       holder: expect.stringContaining(`process ${process.pid}`) as string,
     });

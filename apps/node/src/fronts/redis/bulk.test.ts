@@ -21,7 +21,7 @@ it('RENAME moves a value of 1 MiB, and MSET writes more than 128 keys', async ()
   expect(replies).toEqual([':1048576', '+OK', '+OK', '$1']);
 });
 
-it('EXEC writes and reads 1,000 keys with 4 MiB', { tags: 'thorough', timeout: 120_000 }, async () => {
+it('EXEC writes and reads 1,000 keys with 4 MiB', { tags: 'thorough' }, async () => {
   using client = new RespClient(cluster.redisPorts[0]!);
   const keys = Array.from({ length: 1000 }, (_, index) => `bulk:${index}`);
   const mset = `MSET ${keys.map((key) => `${key} ${'x'.repeat(4195)}`).join(' ')}`;

@@ -37,7 +37,7 @@ class Scan {
   }
 }
 
-it('SCAN finds every key although the partitions split between its pages', { timeout: 120_000 }, async () => {
+it('SCAN finds every key although the partitions split between its pages', async () => {
   const cluster = await TestCluster.start({ redisDatabases: '1=default' });
   onTestFinished(() => cluster.close());
   using first = new RespClient(cluster.redisPorts[0]!);

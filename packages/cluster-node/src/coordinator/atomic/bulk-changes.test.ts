@@ -114,7 +114,6 @@ it('delays only other bulk changes while it waits for a key, and these fail with
 
 it('overloaded members apply the bulk changes that they begin, and serve small ones meanwhile', {
   tags: 'thorough',
-  timeout: 120_000,
 }, async () => {
   await start();
   await change(first, sets(129), bulk);

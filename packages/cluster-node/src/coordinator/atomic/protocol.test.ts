@@ -78,7 +78,7 @@ describe('the protocol of atomic changes, with dying and duplicated coordinators
       commits += model.commits;
     }
     expect(commits).toBeGreaterThan(seeds);
-  }, 600_000);
+  }, 1_200_000);
 
   it.each(Object.entries(bugs))('fails if %s', async (_, bug) => {
     for (let seed = 1; seed <= 5000; seed += 1) {

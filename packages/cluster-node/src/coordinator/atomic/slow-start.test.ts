@@ -24,9 +24,7 @@ afterEach(() => cluster.close());
 
 const sets = (prefix: string, length: number) => Array.from({ length }, (_, index) => set(`${prefix}/${index}`, 'x'));
 
-it('slow members apply a burst of large changes that their client sends to all of them', {
-  timeout: 60_000,
-}, async () => {
+it('slow members apply a burst of large changes that their client sends to all of them', async () => {
   slowDown(1);
   let prepares = 0;
   cluster.tap(({ type }) => (prepares += Number(type === 'prepare')));

@@ -585,5 +585,5 @@ describe('while writers go on', () => {
       }),
       { numRuns: 12 },
     );
-  }, 120_000);
+  });
 });

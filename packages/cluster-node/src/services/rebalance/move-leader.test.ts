@@ -80,9 +80,7 @@ function leaderTurns(warned: unknown[] = []): (given: TopologyState) => Promise<
   };
 }
 
-it('a join that would move too many ranges waits for the present moves, which go on', {
-  timeout: 120_000,
-}, async () => {
+it('a join that would move too many ranges waits for the present moves, which go on', async () => {
   const keyspaces = Array.from({ length: 33 }, (_, i) => ({ id: i + 1, name: `space-${i}`, replicas: 1 }));
   const first = firstTopology({ clusterId: idOf(0), partitions: 2048, members: [1, 2].map(memberOf), keyspaces });
   const joined = { ...first, members: [1, 2, 3].map(memberOf), elastic: emptyElastic };

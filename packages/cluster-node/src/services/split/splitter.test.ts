@@ -303,5 +303,4 @@ it.each(['default', 'strong'])(
     const isSent = replies.some((each) => each.type === 'replica-scan-reply' && each.through !== undefined);
     expect(isSent).toBe(keyspace === 'strong');
   },
-  120_000,
 );

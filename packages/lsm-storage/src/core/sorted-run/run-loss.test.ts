@@ -30,7 +30,7 @@ function lostKeys(loss: RunLoss | undefined): string[] {
   return KEYS.filter((key) => coversKey(loss!.ranges, bytes(key)));
 }
 
-describe('the loss of a run', { timeout: 60_000 }, () => {
+describe('the loss of a run', () => {
   it('is nothing where nothing is damaged', async () => {
     const { run } = await openLong([]);
     expect(await run.loss(noPause)).toBeUndefined();

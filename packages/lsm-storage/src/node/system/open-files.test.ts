@@ -79,7 +79,7 @@ describe('open files', () => {
 
   it.runIf(onLinux)(
     'lets a store have more files than the process may open, and refuses writes only as long as none can be opened',
-    { tags: 'thorough', timeout: 60_000 },
+    { tags: 'thorough' },
     async () => {
       await using directory = await temporaryDirectory('/dev/shm');
       const { lines } = await runScript(FEW_DESCRIPTORS, [directory.path], { through, timeout: 60_000 });

@@ -21,7 +21,7 @@ function request(engines: readonly EngineName[], names: readonly string[]) {
 const silent = { stepBegun: () => undefined };
 
 describe('a run, with real processes', () => {
-  it('measures writing, reading and recovery after a kill, and removes its data', { tags: 'thorough' }, async () => {
+  it('measures writing, reading and recovery after a kill, and removes its data', { tags: 'soak' }, async () => {
     const names = ['put-durable-16', 'get-hot', 'recovery'];
     const { samples, failures } = await runCampaign(
       request(['classic-level'], names),
@@ -38,7 +38,7 @@ describe('a run, with real processes', () => {
   });
 
   it('has only one engine work at a time, and leaves later rounds out when it is late', {
-    tags: 'thorough',
+    tags: 'soak',
   }, async () => {
     const begun: number[] = [];
     const started = performance.now();

@@ -113,7 +113,7 @@ it('the history has the requests of all members, or of one', async () => {
     expect(writesIn(all)).toBeCloseTo(first + second, 1);
     expect(all.samples.findLast(({ writesPerSecond }) => writesPerSecond > 0)?.p99Ms).toBeGreaterThan(0);
   };
-  await vi.waitFor(check, { timeout: 60_000, interval: 500 });
+  await vi.waitFor(check, { interval: 500 });
 });
 
 it('the history refuses a token without the right to metrics, another span, and an unknown member', async () => {
