@@ -29,6 +29,7 @@ import { WebSocketFront } from './fronts/frames/web-socket-front.ts';
 import { createHttpApp } from './fronts/http/app.ts';
 import { viewExpiries } from './fronts/http/cluster/view-expiries.ts';
 import { HttpServer } from './fronts/http/http-server.ts';
+import { publicRedisAddress } from './fronts/redis/peers.ts';
 import { RedisServer } from './fronts/redis/redis-server.ts';
 import { ConnectionLimiter } from './network/connection-limiter.ts';
 import { framePool, helloFrame } from './network/connection.ts';
@@ -91,7 +92,7 @@ export async function startNode(config: Config, events: NodeEvents): Promise<Run
   const node = new Node(log, origin, config, credentials);
   try {
     await node.listen(address, redisAddress);
-    await node.open(config, events);
+    await node.open(config, events, redisAddress);
     await origin.started();
     return node;
   } catch (error) {
@@ -235,7 +236,7 @@ class Node implements RunningNode {
     if (redisAddress !== undefined) await listenOn(this.#redis.server, redisAddress);
   }
 
-  async open(config: Config, events: NodeEvents): Promise<void> {
+  async open(config: Config, events: NodeEvents, redis: ListenAddress | undefined): Promise<void> {
     const { self, members, topology, create, founding } = this.#origin;
     this.#fatal = (error) => {
       this.#fatal = () => undefined;
@@ -271,6 +272,7 @@ class Node implements RunningNode {
       topology,
       nodeId: self.id,
       ...addresses,
+      redisAddress: redis && publicRedisAddress(redis, self.address, this.#gate !== undefined),
       create: create || record.ticket !== undefined,
       founding: record.founding ?? founding,
       restored,

@@ -7,7 +7,7 @@ export { Parser, parserLimits, type ParserLimits, ProtocolError } from './protoc
 export { ReplyError } from './protocol/reply.ts';
 export { Scripts } from './scripts/scripts.ts';
 export { Session } from './session/session.ts';
-export type { Address, Budget, Demand, Guard, Host, Reservation, Right } from './store/host.ts';
+export type { Address, Budget, Demand, Guard, Host, Peer, Reservation, Right, Statistics } from './store/host.ts';
 export { MemoryStore } from './store/memory-store.ts';
 export type {
   Change,

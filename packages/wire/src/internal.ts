@@ -2,6 +2,7 @@
 export type { HistoryPeriod, HistoryReport, HistoryRequest, HistorySpan } from './messages/activity.ts';
 export { type AbsenceReply, maxDamagedRanges } from './messages/healing.ts';
 export type { HealthProblem, HealthReport } from './messages/health.ts';
+export type { RedisAddress } from './messages/redis-address.ts';
 export type { Tenant } from './frames/frame.ts';
 export type { RegisterConfirm, RegisterConfirmReply } from './messages/register.ts';
 export type { ScanValues, ScanValuesReply } from './messages/replica-scan.ts';

@@ -12,6 +12,7 @@ import { replaceFile } from '@kv/lsm-storage/core';
 import { makeFolder } from '@kv/member-host';
 import { decodeTopologyRecord, type TopologyMember, type TopologyState } from '@kv/wire';
 import { z } from 'zod';
+import { formatAddress } from '../base/address-forms.ts';
 import { readPem } from '../base/saved-text.ts';
 import { StartError } from '../base/start-error.ts';
 import type { Config } from '../config/config.ts';
@@ -167,7 +168,7 @@ async function askToJoin(members: readonly string[], { id, files, asked }: JoinR
 async function freeAddressAfter(at: string): Promise<string> {
   const { host, port } = splitAddress(at);
   for (let next = port + 1; next <= Math.min(port + maxPorts, 65_535); next += 1) {
-    if (await isFree(host, next)) return host.includes(':') ? `[${host}]:${next}` : `${host}:${next}`;
+    if (await isFree(host, next)) return formatAddress({ host, port: next });
   }
   throw new StartError('ADDRESS_UNAVAILABLE', `no port behind ${at} is free on this machine: name one with --listen`);
 }

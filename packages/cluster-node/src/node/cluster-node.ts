@@ -22,6 +22,7 @@ import type { TopologyChangeResult } from '../cluster/consensus/topology-changer
 import type { Refreshed } from '../cluster/consensus/topology-follower.ts';
 import { changeKeyspaces, type KeyspaceChangeRequest } from '../cluster/consensus/topology-service.ts';
 import type { MemberHealth } from '../cluster/health/member-health.ts';
+import type { RedisAddresses } from '../cluster/membership/redis-addresses.ts';
 import type { PlacedTopology } from '../cluster/topology/topology.ts';
 import type { AtomicChangeRequest, AtomicReadRequest, AtomicReadResult } from '../coordinator/atomic/atomic-request.ts';
 import type { AtomicChangeResult } from '../coordinator/atomic/protocol.ts';
@@ -75,6 +76,7 @@ export class ClusterNode {
   readonly scrubs: Pick<Scrubber, 'request' | 'progress'>;
   readonly room: Pick<Room, 'ofMembers'>;
   readonly copies: BackupBarrier;
+  readonly redisAddresses: Pick<RedisAddresses, 'of'>;
   /** See `Membership.refused`. */
   readonly refused = (code: string, epoch: number): void => this.#parts.membership.refused(code, epoch);
   readonly #ports: ClusterNodePorts;
@@ -102,6 +104,7 @@ export class ClusterNode {
     this.repairs = new RequestedRepairs(parts);
     this.scrubs = parts.scrubber;
     this.room = parts.room;
+    this.redisAddresses = parts.redisAddresses;
     this.#ports = inputs.ports;
     this.#parts = parts;
     this.admission = new Admission(parts.options, parts.counters, parts.self);

@@ -63,6 +63,8 @@ function route(parts: Parts, from: string, frame: TracedFrame): void {
       return membership.receiveIncarnations(from, message);
     case 'health':
       return parts.health.receive(from, message);
+    case 'redis-address':
+      return parts.redisAddresses.receive(from, message);
     case 'topology':
       if (!peers.receiveReply(from, header.operationId, message)) store.adopt(message);
       return;

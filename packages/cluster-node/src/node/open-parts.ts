@@ -35,6 +35,8 @@ export interface ClusterNodeConfig {
   readonly founding?: string | undefined;
   /** Where the others reach this member. It may differ at each start. Default: its address in `topology`. */
   readonly address?: string | undefined;
+  /** Where clients reach this member with the Redis protocol. It tells the other members. Default: nowhere. */
+  readonly redisAddress?: string | undefined;
   /** Addresses at which this member also looks for members that it cannot reach. Default: none. */
   readonly seeds?: readonly string[] | undefined;
   /** True on this member's first start, when it may have no identity yet. Default false. */
@@ -51,6 +53,7 @@ export interface ClusterNodeConfig {
 export interface NodeParts {
   readonly topology: TopologyState;
   readonly addresses: GivenAddresses;
+  readonly redisAddress: string | undefined;
   readonly identity: Identity;
   readonly founding: string | undefined;
   readonly engine: StorageEngine;
@@ -108,6 +111,7 @@ export async function openParts<Member>(
     return make({
       topology,
       addresses,
+      redisAddress: config.redisAddress,
       identity,
       founding,
       engine,

@@ -33,6 +33,7 @@ import { Health } from '../cluster/health/health.ts';
 import { AddressBook } from '../cluster/membership/address-book.ts';
 import { Incarnations } from '../cluster/membership/incarnations.ts';
 import { Membership } from '../cluster/membership/membership.ts';
+import { RedisAddresses } from '../cluster/membership/redis-addresses.ts';
 import type { Service } from '../cluster/service.ts';
 import { SharedRanges } from '../cluster/topology/shared-ranges.ts';
 import { TopologyStore } from '../cluster/topology/topology-store.ts';
@@ -180,6 +181,7 @@ export class Parts extends PartsBase implements Basics {
   readonly replica: Replica = new Replica(this);
   readonly incarnations: Incarnations = new Incarnations(this);
   readonly addresses: AddressBook = new AddressBook(this, this.inputs.opened.addresses);
+  readonly redisAddresses: RedisAddresses = new RedisAddresses(this, this.inputs.opened.redisAddress);
   readonly health: Health = new Health(this);
   readonly membership: Membership = new Membership(this);
   readonly promises: Promises = new Promises(this);

@@ -2,7 +2,7 @@
 import type { WatchedState } from '../execution/draft.ts';
 import type { Plan } from '../execution/plan.ts';
 import { type Protocol, quoted, type Reply, ReplyError } from '../protocol/reply.ts';
-import type { Demand, Host, Reservation, Right } from '../store/host.ts';
+import type { Address, Demand, Host, Reservation, Right } from '../store/host.ts';
 import type { Store } from '../store/store.ts';
 
 export interface Client {
@@ -18,9 +18,22 @@ export interface Client {
   readonly watched: Map<string, { readonly store: Store; readonly state: WatchedState }>;
   /** True if a `WATCH` has failed. The next `EXEC` must not run unguarded: a pipeline sends it without waiting. */
   hasFailedWatch: boolean;
-  /** The events of Sentinel that it waits for. */
-  readonly subscriptions: Set<string>;
+  /** The channels and patterns of Sentinel's events that it waits for. */
+  readonly subscriptions: Record<'channels' | 'patterns', Set<string>>;
+  /** Set once it has asked for a master or subscribed. */
+  sentinelView: SentinelView | undefined;
+  /** True while it has sent only commands that a Sentinel has. */
+  suitsSentinel: boolean;
   hasQuit: boolean;
+}
+
+/** What a client of Sentinel was told last. Events report the changes since then. */
+export interface SentinelView {
+  readonly masterName: string;
+  /** The servers on which a client that uses this name may be. */
+  readonly masters: readonly Address[];
+  /** The names of the other Sentinels. */
+  readonly sentinels: ReadonlySet<string>;
 }
 
 export interface Transaction {

@@ -11,6 +11,7 @@ import {
   unsupportedSubcommand,
   wrongArity,
 } from './command.ts';
+import { countSubscriptions } from './sentinel-events.ts';
 import { redisVersion } from './server.ts';
 import { endTransaction } from './transactions.ts';
 
@@ -29,7 +30,9 @@ export function newClient(host: Host): Client {
     transaction: undefined,
     watched: new Map(),
     hasFailedWatch: false,
-    subscriptions: new Set(),
+    subscriptions: { channels: new Set(), patterns: new Set() },
+    sentinelView: undefined,
+    suitsSentinel: true,
     hasQuit: false,
   };
 }
@@ -122,9 +125,10 @@ export const connectionCommands: Commands = {
   ping: {
     arity: -1,
     inTransaction: 'queued',
-    answer: (args, { host }) => {
+    answer: (args, client) => {
       if (args.length > 1) throw wrongArity('ping');
-      const reason = host.whyDown?.();
+      if (client.protocol === 2 && countSubscriptions(client) > 0) return ['pong', args[0] ?? ''];
+      const reason = client.host.whyDown?.();
       if (reason !== undefined) throw new ReplyError(reason, 'MASTERDOWN');
       return args[0] ?? pong;
     },
@@ -146,7 +150,7 @@ export const connectionCommands: Commands = {
       client.host.guard?.reset();
       client.store = databaseOf(client.host, 0);
       client.hasRefusedSelect = false;
-      client.subscriptions.clear();
+      for (const names of Object.values(client.subscriptions)) names.clear();
       client.protocol = 2;
       client.name = '';
       return status('RESET');

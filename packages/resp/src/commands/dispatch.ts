@@ -13,11 +13,13 @@ export type Dispatched = { readonly reply: Reply } | Job;
 type KeyCommand = Extract<Command, { plan: unknown }>;
 
 const beforeAuthentication = new Set(['auth', 'hello', 'quit', 'reset']);
+const ofSentinel = /^(?:auth|hello|ping|info|role|sentinel|p?(?:un)?subscribe)$/;
 
 export function dispatch(words: readonly string[], client: Client): Dispatched {
   const name = words[0]?.toLowerCase() ?? '';
   const args = words.slice(1);
   const { transaction } = client;
+  client.suitsSentinel &&= ofSentinel.test(name);
   if (name === 'select') beginSelect(args, client);
   let command: Command;
   try {

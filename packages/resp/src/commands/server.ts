@@ -1,4 +1,5 @@
-/** What the server says about itself: the facts that clients read before they work, and no invented statistics. */
+/** What the server says about itself: what clients and Redis's tools read, and no invented statistics. */
+import { randomBytes } from 'node:crypto';
 import { asReply, type Reply, verbatim } from '../protocol/reply.ts';
 import type { Host } from '../store/host.ts';
 import type { Store } from '../store/store.ts';
@@ -8,25 +9,49 @@ import { type Arguments, type Client, type Commands, unsupportedSubcommand, wron
 /** Clients choose their commands by this. It is the first release of Redis that has all of ours. */
 export const redisVersion = '8.4.0';
 
-const sections = {
-  Server: [`redis_version:${redisVersion}`, 'redis_mode:standalone', 'server_name:kv', 'arch_bits:64'],
-  Memory: ['maxmemory:0', 'maxmemory_policy:noeviction'],
-  Persistence: ['loading:0'],
-  Replication: ['role:master'],
-  Cluster: ['cluster_enabled:0'],
-};
+/** A client that sees a new one knows that the server has forgotten its scripts. */
+const runId = randomBytes(20).toString('hex');
 
-/** How a replica of Redis says that it is cut off. Load balancers look for `role:master`. */
-const cutOff = { ...sections, Replication: ['role:slave', 'master_link_status:down'] };
-
-function info(args: Arguments, { host }: Client): Reply {
+function info(args: Arguments, client: Client): Reply {
+  const { host } = client;
   const wanted = new Set(args.map((section) => section.toLowerCase()));
   const wantsAll = wanted.size === 0 || ['all', 'default', 'everything'].some((word) => wanted.has(word));
   const isWanted = (title: string): boolean => wantsAll || wanted.has(title.toLowerCase());
-  const facts = host.whyDown?.() === undefined ? sections : cutOff;
+  const facts = serverSections(client);
   const all = isWanted('Keyspace') || isWanted('Estimates') ? { ...facts, ...sizeSections(host) } : facts;
-  const shown = Object.entries(all).filter(([title]) => isWanted(title));
-  return verbatim(shown.map(([title, lines]) => `${[`# ${title}`, ...lines].join('\r\n')}\r\n`).join('\r\n'));
+  const shown = Object.entries(all).filter(([title, lines]) => isWanted(title) && lines !== undefined);
+  return verbatim(shown.map(([title, lines = []]) => `${[`# ${title}`, ...lines].join('\r\n')}\r\n`).join('\r\n'));
+}
+
+function serverSections({ host, sentinelView, suitsSentinel }: Client): Record<string, string[] | undefined> {
+  // StackExchange.Redis needs both modes from this one port, and tells its connections apart only by their commands.
+  const mode = sentinelView !== undefined && suitsSentinel ? 'sentinel' : 'standalone';
+  const seconds = Math.floor(process.uptime());
+  const memory = process.memoryUsage.rss();
+  const { system, user } = process.cpuUsage();
+  const counts = host.statistics?.();
+  // A replica of Redis says in these words that it is cut off. Load balancers look for `role:master`.
+  const role = host.whyDown?.() === undefined ? ['role:master'] : ['role:slave', 'master_link_status:down'];
+  return {
+    Server: [
+      ...[`redis_version:${redisVersion}`, `redis_mode:${mode}`, 'server_name:kv', 'arch_bits:64', `run_id:${runId}`],
+      ...[`uptime_in_seconds:${seconds}`, `uptime_in_days:${Math.floor(seconds / 86_400)}`],
+    ],
+    Clients: counts && [`connected_clients:${counts.connections}`, 'blocked_clients:0'],
+    Memory: [
+      ...[`used_memory:${memory}`, `used_memory_human:${(memory / 2 ** 20).toFixed(2)}M`, `used_memory_rss:${memory}`],
+      ...['maxmemory:0', 'maxmemory_policy:noeviction'],
+    ],
+    Persistence: ['loading:0', 'rdb_bgsave_in_progress:0', 'aof_rewrite_in_progress:0'],
+    Stats: counts && [
+      `total_connections_received:${counts.connectionsReceived}`,
+      `total_commands_processed:${counts.commands}`,
+      'evicted_keys:0',
+    ],
+    Replication: [...role, 'connected_slaves:0'],
+    CPU: [`used_cpu_sys:${(system / 1e6).toFixed(6)}`, `used_cpu_user:${(user / 1e6).toFixed(6)}`],
+    Cluster: ['cluster_enabled:0'],
+  };
 }
 
 function sizeSections(host: Host): Record<'Estimates' | 'Keyspace', string[]> {

@@ -8,6 +8,7 @@ import { hashCommands } from './hashes.ts';
 import { keyCommands } from './keys.ts';
 import { scanCommands } from './scans.ts';
 import { scriptCommands } from './scripts.ts';
+import { subscriptionCommands } from './sentinel-events.ts';
 import { sentinelCommands } from './sentinel.ts';
 import { serverCommands } from './server.ts';
 import { setCommands } from './set.ts';
@@ -27,6 +28,7 @@ export const commands: ReadonlyMap<string, Command> = new Map(
     ...scriptCommands,
     ...connectionCommands,
     ...sentinelCommands,
+    ...subscriptionCommands,
     ...serverCommands,
     command: { arity: -1, answer: describeCommands },
   }),

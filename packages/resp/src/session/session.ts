@@ -8,6 +8,7 @@ import type { Duplex } from 'node:stream';
 import type { Client, Job } from '../commands/command.ts';
 import { newClient } from '../commands/connection.ts';
 import { dispatch, type Dispatched, refuseSkipped } from '../commands/dispatch.ts';
+import { takeEvents } from '../commands/sentinel-events.ts';
 import { smallBytes } from '../execution/transact.ts';
 import { CommandTooLarge, Parser, parserLimits, type ParserLimits, ProtocolError } from '../protocol/parser.ts';
 import { asReply, bytesOf, encodeReply, type Reply, ReplyError } from '../protocol/reply.ts';
@@ -99,6 +100,11 @@ export class Session {
     return this.#slots.length;
   }
 
+  /** Commands that the client has sent so far. */
+  get commands(): number {
+    return this.#commands;
+  }
+
   /**
    * What the session waits for from the client: that it reads its replies, or that it completes a command. `progress`
    * changes when it does. Close a connection for which both stay the same for too long.
@@ -107,6 +113,13 @@ export class Session {
     if (this.#outbox.bytes > 0) return { reason: 'unread', progress: this.#outbox.writes };
     const isIncomplete = this.#lingers || (this.#needsInput && this.#parser.hasInput);
     return isIncomplete ? { reason: 'slow-request', progress: this.#commands } : undefined;
+  }
+
+  /** If the client has subscribed to Sentinel's events, tells it what has changed in the host's `peers` and `whyDown`. */
+  publishEvents(): void {
+    const events = this.#isStopped ? [] : takeEvents(this.#client);
+    for (const event of events) this.#answer(event);
+    if (events.length > 0) this.#advance();
   }
 
   /** Starts no further command, answers those that run, and then ends the connection. */

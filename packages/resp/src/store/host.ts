@@ -15,6 +15,12 @@ export interface Host {
   whyDown?(): string | undefined;
   /** Returns where this client can reach this server. Clients of Sentinel ask for it. Default: `SENTINEL` is refused. */
   announce?(): Address;
+  /** The name by which clients of Sentinel can ask for this server. */
+  readonly name?: string | undefined;
+  /** The other servers of the same databases, for clients of Sentinel. Call `Session.publishEvents` when they change. */
+  peers?(): readonly Peer[];
+  /** The figures of all connections, for `INFO`. */
+  statistics?(): Statistics;
   /** Called when the connection begins to work on commands, and when it has answered all of them. */
   onBusy?(isBusy: boolean): void;
 }
@@ -22,6 +28,20 @@ export interface Host {
 export interface Address {
   readonly host: string;
   readonly port: number;
+}
+
+export interface Peer {
+  readonly name: string;
+  /** Undefined if it is not known. */
+  readonly address: Address | undefined;
+  readonly isUp: boolean;
+}
+
+export interface Statistics {
+  readonly connections: number;
+  /** Since the server started, like `commands`. */
+  readonly connectionsReceived: number;
+  readonly commands: number;
 }
 
 export type Right = 'get' | 'put' | 'delete' | 'scan';

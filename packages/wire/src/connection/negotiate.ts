@@ -34,6 +34,7 @@ export const highestProtocol = 1;
  * - `orderedScans` accepts `order` in a `scan`, and the messages `group-scan` and `group-compare`.
  * - `founding` puts the founding id of its cluster, if it knows it, in the `authentication` of its hello.
  * - `release4` knows all messages, fields and parts of the topology that release 0.4.0 added.
+ * - `release5` knows all that release 0.5.0 added.
  */
 export const features = {
   deadlines: 1,
@@ -58,6 +59,7 @@ export const features = {
   founding: 1_048_576,
   integers: 4_194_304,
   release4: 8_388_608,
+  release5: 16_777_216,
 } as const;
 
 /** The negotiated fields of a hello. */

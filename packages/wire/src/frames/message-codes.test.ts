@@ -20,6 +20,7 @@ it('the codes of the message types never change', () => {
     'gossip-summary-ack': 191,
     lives: 13,
     health: 150,
+    'redis-address': 154,
     traced: 14,
     'range-dirty': 15,
     'replica-write': 20,

@@ -9,6 +9,7 @@ import { type HealingMessage, healingMessages } from './healing.ts';
 import { healthMessages, type HealthReport } from './health.ts';
 import { type PurgeMessage, purgeMessages } from './purge.ts';
 import { type RebalanceMessage, rebalanceMessages } from './rebalance.ts';
+import { type RedisAddress, redisAddressMessages } from './redis-address.ts';
 import { type RegisterMessage, registerMessages } from './register.ts';
 import { type ReplicaMessage, replicaMessages } from './replica.ts';
 import { type RoomMessage, roomMessages } from './room.ts';
@@ -28,6 +29,7 @@ export type MemberMessage =
   | KeptJournalMessage
   | PurgeMessage
   | RebalanceMessage
+  | RedisAddress
   | RegisterMessage
   | ReplicaMessage
   | ReplicaScanMessage
@@ -47,6 +49,7 @@ export const memberMessages: MessageLayouts<MemberMessage> = {
   ...keptJournalMessages,
   ...purgeMessages,
   ...rebalanceMessages,
+  ...redisAddressMessages,
   ...registerMessages,
   ...replicaMessages,
   ...replicaScanMessages,

@@ -382,6 +382,7 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
     },
     { reason: fc.string(), disk: record({ free: fc.nat(), total: fc.nat() }) },
   ),
+  'redis-address': record({ type: fc.constant('redis-address'), generation: fc.nat(), address: fc.string() }),
   traced: record(
     { type: fc.constant('traced'), traceparent: fc.constantFrom('', '-'.repeat(55)), frame: value },
     { tracestate: printable },

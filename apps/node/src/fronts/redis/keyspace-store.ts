@@ -37,7 +37,7 @@ import { cursorAt, positionOf } from './scan-position.ts';
 
 export type RedisMember = Pick<
   ClusterNode,
-  'entrance' | 'health' | 'refusal' | 'issueVersion' | 'wallMs' | 'status' | 'sizes'
+  'entrance' | 'health' | 'refusal' | 'issueVersion' | 'wallMs' | 'status' | 'sizes' | 'redisAddresses'
 >;
 
 const msForEachKey = 10;

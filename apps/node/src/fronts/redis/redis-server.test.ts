@@ -51,6 +51,28 @@ describe('three nodes', () => {
     expect(await get('/metrics')).toContain('kv_keyspace_estimated_keys{keyspace="redis-9"} 2\n');
   });
 
+  it('count connections and commands in INFO, also those of closed connections', async () => {
+    using client = open(2);
+    const read = async () => {
+      const info = String(await client.send('INFO'));
+      const fields = ['total_connections_received', 'total_commands_processed', 'connected_clients', 'used_memory'];
+      return fields.map((field) => Number(new RegExp(`^${field}:(\\d+)\r$`, 'm').exec(info)?.[1]));
+    };
+    const [connections = 0, commands = 0, ...others] = await read();
+    expect(Math.min(...others)).toBeGreaterThan(0);
+    using other = open(2);
+    await other.run('PING', 'QUIT');
+    await other.closed;
+    expect((await read()).slice(0, 2)).toEqual([connections + 1, commands + 3]);
+  });
+
+  it('name each other as Sentinels', async () => {
+    using client = open(1);
+    const ports = async () => ((await client.send('SENTINEL', 'SENTINELS', 'any')) as string[][]).map((all) => all[5]);
+    await eventually(async () => (await ports()).length === 2);
+    expect(await ports()).toEqual([`$${cluster.redisPorts[0]}`, `$${cluster.redisPorts[2]}`]);
+  });
+
   it('count every HINCRBY of one hash once, and share the hash with the SDK', async () => {
     const clients = Array.from({ length: 21 }, (_, index) => open(index % 3));
     const sums = await Promise.all(

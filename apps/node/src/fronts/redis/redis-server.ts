@@ -1,7 +1,7 @@
 /** The port for Redis clients. `@kv/resp` has the protocol and the commands. */
 import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
-import { type Address, Scripts, Session, type Store } from '@kv/resp';
+import { type Address, Scripts, Session, type Statistics, type Store } from '@kv/resp';
 import { isCutOff } from '../../base/cut-off.ts';
 import { splitAddress } from '../../config/listen-address.ts';
 import type { ConnectionLimiter } from '../../network/connection-limiter.ts';
@@ -10,6 +10,7 @@ import { superviseTls, tlsOptionsOf } from '../../network/tls-connections.ts';
 import type { Gate } from '../../security/gate.ts';
 import { ConnectionHost } from './connection-host.ts';
 import { KeyspaceStore, type RedisMember } from './keyspace-store.ts';
+import { type PeerView, viewPeers } from './peers.ts';
 
 export interface RedisServerDependencies {
   /** The keyspace of each database number. */
@@ -34,6 +35,12 @@ interface Served {
   stalledChecks: number;
 }
 
+interface Opened {
+  readonly member: RedisMember;
+  readonly name: string;
+  readonly databases: ReadonlyMap<number, Store>;
+}
+
 export class RedisServer {
   readonly server: Server;
   readonly #dependencies: RedisServerDependencies;
@@ -43,7 +50,11 @@ export class RedisServer {
   /** True if this node has named itself to a client of Sentinel since it was last down. */
   #isAnnounced = false;
   /** Set while the node serves. */
-  #open: { readonly member: RedisMember; readonly databases: ReadonlyMap<number, Store> } | undefined;
+  #open: Opened | undefined;
+  /** All connections share it until the next check. */
+  #peerView: PeerView | undefined;
+  #connectionsReceived = 0;
+  #commandsOfClosed = 0;
 
   constructor(dependencies: RedisServerDependencies) {
     this.#dependencies = dependencies;
@@ -62,6 +73,7 @@ export class RedisServer {
     }
     this.#checkTimer = setInterval(() => {
       this.#endStalled();
+      this.#publishEvents();
       this.#failOverIfDown();
     }, stallTimeoutMs / maxStalledChecks).unref();
   }
@@ -80,7 +92,7 @@ export class RedisServer {
     // Two numbers for one keyspace share a store, which keeps the commands for a key in order.
     const stores = new Map([...databases.values()].map((name) => [name, new KeyspaceStore(member, name)]));
     const numbered = [...databases].map(([number, name]) => [number, stores.get(name) as Store] as const);
-    this.#open = { member, databases: new Map(numbered) };
+    this.#open = { member, name: member.status().name, databases: new Map(numbered) };
   }
 
   /** Starts no further command. Each connection ends when its running commands are answered. */
@@ -105,7 +117,7 @@ export class RedisServer {
       socket.on('error', () => undefined).end(loading, () => socket.destroy());
       return;
     }
-    const { member, databases } = this.#open;
+    const { member, name, databases } = this.#open;
     const { gate, limiter } = this.#dependencies;
     const host = new ConnectionHost(member, socket, gate);
     // A stranger must not be able to protect its connection from the limiter.
@@ -128,12 +140,41 @@ export class RedisServer {
       onBusy,
       whyDown: () => whyDown(member),
       announce,
+      name,
+      peers: () => this.#viewPeers(member).peers,
+      statistics: () => this.#statistics(),
     });
+    this.#connectionsReceived += 1;
     this.#served.set(socket, { session, stall: undefined, stalledChecks: 0 });
-    void session.finished.then(() => this.#served.delete(socket));
+    void session.finished.then(() => {
+      this.#served.delete(socket);
+      this.#commandsOfClosed += session.commands;
+    });
   }
 
-  /** Clients of Sentinel look for another node only when they lose their connection. */
+  #statistics(): Statistics {
+    const commands = [...this.#served.values()].reduce((sum, { session }) => sum + session.commands, 0);
+    return {
+      connections: this.connections,
+      connectionsReceived: this.#connectionsReceived,
+      commands: this.#commandsOfClosed + commands,
+    };
+  }
+
+  #viewPeers(member: RedisMember): PeerView {
+    return (this.#peerView ??= viewPeers(member, whyDown(member) === undefined));
+  }
+
+  /** A node that is losing its links sees the others fail. It must not call their clients to itself. */
+  #publishEvents(): void {
+    // Only clients of Sentinel make the first view, so a node that has none does no work here.
+    if (this.#peerView === undefined) return;
+    this.#peerView = undefined;
+    if (this.#open === undefined || !this.#viewPeers(this.#open.member).canJudge) return;
+    for (const { session } of this.#served.values()) session.publishEvents();
+  }
+
+  /** Many clients of Sentinel look for another node only when they lose their connection. */
   #failOverIfDown(): void {
     if (!this.#isAnnounced || this.#open === undefined || whyDown(this.#open.member) === undefined) return;
     this.#isAnnounced = false;

@@ -13,6 +13,7 @@ import { hasSteppedBack, type MemberHealth } from './member-health.ts';
 export interface HealthReportsParts extends Uses<'clock' | 'self'> {
   readonly handshake: Handshake;
   readonly peers: PeerRequests;
+  readonly redisAddresses: { sendTo(member: string): void };
   readonly topology: () => PlacedTopology;
 }
 
@@ -91,6 +92,8 @@ export class HealthReports {
   #sendTo(member: string): void {
     const { problems, reason, slow = false, disk } = this.#sent;
     if (this.#understands(member)) this.#parts.peers.send(member, { type: 'health', problems, reason, slow, disk });
+    // The address is due whenever a report is: on a new connection, and again in case the frame was lost.
+    this.#parts.redisAddresses.sendTo(member);
   }
 }
 

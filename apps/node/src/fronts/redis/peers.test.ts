@@ -1,0 +1,43 @@
+import { expect, it } from 'vitest';
+import { publicRedisAddress, viewPeers } from './peers.ts';
+
+it.each([
+  ['127.0.0.1', 'localhost:7400', false, '127.0.0.1:6379'],
+  ['0.0.0.0', '10.0.0.1:7400', false, '10.0.0.1:6379'],
+  ['::', '[fd00::1]:7400', false, '[fd00::1]:6379'],
+  ['10.1.0.1', 'kv-1:7400', false, '10.1.0.1:6379'],
+  ['10.1.0.1', 'kv-1:7400', true, 'kv-1:6379'],
+  ['127.0.0.1', 'kv-1:7400', true, undefined],
+])('a Redis port on %s of the node %s (TLS: %s) is named as %s', (host, own, hasTls, address) => {
+  expect(publicRedisAddress({ host, port: 6379, isLoopback: host === '127.0.0.1' }, own, hasTls)).toBe(address);
+});
+
+/** The first state is that of this node. `cut off` is a member that is heard, but hears no majority. */
+function viewOf(isServing: boolean, ...states: string[]) {
+  const members = states.map((state, index) => ({
+    ...{ id: `${index}`, name: `node-${index}`, generation: 1, voter: index < 3 },
+    state: state === 'cut off' ? 'alive' : state,
+    health: { problems: state === 'cut off' ? ['no-majority'] : [] },
+  }));
+  const member = {
+    status: () => ({ id: '0', members, health: members[0]!.health }),
+    redisAddresses: { of: () => 'a:1' },
+  };
+  const { peers, canJudge } = viewPeers(member as unknown as Parameters<typeof viewPeers>[0], isServing);
+  return { up: peers.map(({ isUp }) => isUp), canJudge };
+}
+
+it('a peer is up unless it is down or cut off', () => {
+  expect(viewOf(true, 'alive', 'alive', 'suspect', 'down', 'cut off').up).toEqual([true, true, false, false]);
+  expect(viewOf(false, 'cut off', 'down', 'down', 'down', 'cut off').up).toEqual([false, false, false, false]);
+});
+
+it('the peers of a cluster that has lost only its voters stay up', () => {
+  const view = viewOf(true, 'cut off', 'down', 'down', 'cut off', 'cut off');
+  expect(view).toEqual({ up: [false, false, true, true], canJudge: true });
+});
+
+it('a node that is losing all its links reports no failure of others', () => {
+  expect(viewOf(true, 'alive', 'down', 'suspect').canJudge).toBe(false);
+  expect(viewOf(true, 'alive', 'down', 'alive').canJudge).toBe(true);
+});

@@ -1,0 +1,43 @@
+/** The other nodes, as this node names them to clients of Sentinel. */
+import type { MemberStatus } from '@kv/cluster-node';
+import type { Peer } from '@kv/resp';
+import { formatAddress, parseAddress } from '../../base/address-forms.ts';
+import { isLoopback, type ListenAddress, splitAddress } from '../../config/listen-address.ts';
+import type { RedisMember } from './keyspace-store.ts';
+
+export interface PeerView {
+  readonly peers: readonly Peer[];
+  /** False if this node hears too few others to know whether they have failed, or it is cut off itself. */
+  readonly canJudge: boolean;
+}
+
+/**
+ * Returns the address that the other nodes name for this one. Undefined if their clients cannot reach it.
+ * @param ownAddress where the members reach this node. With TLS, its certificate names that host
+ */
+export function publicRedisAddress(listening: ListenAddress, ownAddress: string, hasTls: boolean): string | undefined {
+  const own = splitAddress(ownAddress).host;
+  if (listening.isLoopback && own !== 'localhost' && !isLoopback(own)) return undefined;
+  const isWildcard = listening.host === '0.0.0.0' || listening.host === '::';
+  return formatAddress({ host: hasTls || isWildcard ? own : listening.host, port: listening.port });
+}
+
+/** @param isServing false if this node cannot serve keys */
+export function viewPeers(member: Pick<RedisMember, 'status' | 'redisAddresses'>, isServing: boolean): PeerView {
+  const { id: self, members, health } = member.status();
+  // A large cluster that has lost only its voters still serves most keys.
+  const servesWithoutVoters = isServing && health?.problems.includes('no-majority') === true;
+  const peerOf = ({ id, name, generation, state, health: theirs }: MemberStatus): Peer => {
+    const address = generation === undefined ? undefined : member.redisAddresses.of(id, generation);
+    const isCutOff = !servesWithoutVoters && theirs?.problems.includes('no-majority') === true;
+    return { name, address: parseAddress(address ?? ''), isUp: state !== 'down' && !isCutOff };
+  };
+  return {
+    peers: members.filter(({ id }) => id !== self).map(peerOf),
+    canJudge: hearsMost(members) || hearsMost(members.filter(({ voter }) => voter)),
+  };
+}
+
+function hearsMost(members: readonly MemberStatus[]): boolean {
+  return 2 * members.filter(({ state }) => state === 'alive').length > members.length;
+}

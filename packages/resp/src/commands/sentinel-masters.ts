@@ -1,0 +1,39 @@
+/**
+ * Chooses the master for a client of Sentinel. Any server can serve any key, so a healthy one names itself. If the client
+ * asks for the name of a server, all name that one. The next healthy server by name stands in for one that is down.
+ */
+import type { Address, Host, Peer } from '../store/host.ts';
+import type { SentinelView } from './command.ts';
+
+type Reachable = Peer & { readonly address: Address };
+
+/** Stands for any server. So does every other name that no server has. */
+export const anyMaster = 'mymaster';
+
+export function otherSentinels(host: Host): Reachable[] {
+  return host.peers?.().filter((peer): peer is Reachable => peer.address !== undefined) ?? [];
+}
+
+export function serverNames(host: Host): string[] {
+  return [...(host.name === undefined ? [] : [host.name]), ...(host.peers?.().map(({ name }) => name) ?? [])];
+}
+
+/** Undefined if no server is healthy. */
+export function masterOf(host: Host, masterName: string): Address | undefined {
+  const preferred = serverNames(host).includes(masterName) ? masterName : (host.name ?? '');
+  const servers = healthyServers(host).sort((a, b) => (a.name < b.name ? -1 : 1));
+  return (servers.find(({ name }) => name >= preferred) ?? servers[0])?.address;
+}
+
+export function viewOf(host: Host, masterName: string): SentinelView {
+  const masters = serverNames(host).includes(masterName)
+    ? [masterOf(host, masterName) ?? []].flat()
+    : healthyServers(host).map(({ address }) => address);
+  return { masterName, masters, sentinels: new Set(otherSentinels(host).map(({ name }) => name)) };
+}
+
+function healthyServers(host: Host): Reachable[] {
+  const others = otherSentinels(host).filter(({ isUp }) => isUp);
+  const address = host.whyDown?.() === undefined ? host.announce?.() : undefined;
+  return address === undefined ? others : [{ name: host.name ?? '', address, isUp: true }, ...others];
+}

@@ -1,0 +1,16 @@
+/** Where a member serves Redis clients. Only for members with the feature `release5`. */
+import { text } from '../layout/byte-strings.ts';
+import type { MessageLayouts } from '../layout/composites.ts';
+import { u64 } from '../layout/scalars.ts';
+
+export interface RedisAddress {
+  readonly type: 'redis-address';
+  /** The sender's generation. The address is void once the sender has a higher one. */
+  readonly generation: number;
+  /** `host:port` */
+  readonly address: string;
+}
+
+export const redisAddressMessages: MessageLayouts<RedisAddress> = {
+  'redis-address': [154, { generation: u64, address: text(1024) }],
+};
