@@ -64,9 +64,12 @@ it('clients leave a killed node and a frozen one, and those of a healthy node st
   tags: 'thorough',
   timeout: 240_000,
 }, async () => {
-  await using folder = await makeTemporaryFolder();
+  // These hooks run in reverse order, so the clients end before their cluster.
+  const folder = await makeTemporaryFolder();
+  onTestFinished(async () => folder[Symbol.asyncDispose]());
   const options = { port: 'free', redis: 'free', data: folder.path, environment: fixedBudget } as const;
-  await using cluster = await LocalCluster.start(options);
+  const cluster = await LocalCluster.start(options);
+  onTestFinished(() => cluster.stop());
   await cluster.waitReady();
   const [first = 0, second = 0, third = 0] = cluster.nodes.map(({ redisAddress }) =>
     Number(redisAddress?.split(':')[1]),

@@ -54,7 +54,7 @@ function readReply(input: string, start: number): { reply: RawReply; end: number
   const [type, line] = [input.charAt(start), input.slice(start, lineEnd)];
   const count = Number(line.slice(1));
   let end = lineEnd + 2;
-  if (!'$=*%'.includes(type)) return { reply: line, end };
+  if (!'$=*%~'.includes(type)) return { reply: line, end };
   if (count < 0) return { reply: type === '$' ? 'nil' : 'nil array', end };
   if ('$='.includes(type)) {
     return end + count + 2 > input.length

@@ -37,18 +37,20 @@ function evaluate(by: 'text' | 'sha', isReadOnly: boolean): Command {
     if (keyCount > words.length) throw new ReplyError("Number of keys can't be greater than number of args");
     const script = by === 'text' ? runner.remember(name) : runner.find(name);
     if (script === undefined) throw new ReplyError('No matching script. Please use EVAL.', 'NOSCRIPT');
-    const keys = words.slice(0, keyCount);
+    const declared = words.slice(0, keyCount);
+    // Libraries pass an empty key for one that the script does not use. A command on it is refused.
+    const keys = declared.filter((key) => key !== '');
     const writes = !isReadOnly && !script.isReadOnly;
     const call: ScriptCall = {
       script,
-      keys,
+      keys: declared,
       args: words.slice(keyCount),
       mode: writes ? 'write' : 'read',
       denied: writes ? deniedWrites(client, keys) : [],
       protocol: client.protocol,
       client: client.id,
     };
-    const effect = writes && keyCount > 0 ? 'update' : 'read';
+    const effect = writes && keys.length > 0 ? 'update' : 'read';
     return { keys, effect, rights: ['get'], run: notAtOnce, runTogether, call, runner };
   };
   return { arity: -3, keys: [0, 0, 0], writes: !isReadOnly, plan };

@@ -6,15 +6,23 @@ import { load, type LuaEngine, type RedisProps, type ReplyValue } from 'lua-redi
 import { redisVersion } from '../commands/server.ts';
 import { asReply, bytesOf, type Protocol, type Reply, ReplyError, textOf } from '../protocol/reply.ts';
 import type { ScriptCall } from '../store/script-runner.ts';
+import { formatInteger, parseUnsigned } from './c-integers.ts';
+import { Corrections, type FunctionTable, withTable } from './corrections.ts';
 import { LuaMemory } from './lua-memory.ts';
-import { encodeResult, toLua } from './lua-values.ts';
+import { joinReply, numberOf, toLua, wordOf } from './lua-values.ts';
 import { changedTables, prelude, runScript } from './prelude.ts';
 
 type RunCommand = (words: readonly string[]) => Reply;
-/** What {@link runScript} returns, or the library's error if it cannot encode that. */
-type Outcome = [kind: Buffer, protocolOrMessage: number | Buffer, valueOrPlace?: ReplyValue] | { err: Buffer };
+type Optional = number | null;
+/** What the {@link prelude} returns. */
+type Installed = [pcall: number, error: number, [number, Optional, Optional, Optional, [number, number]?][]];
 
-const maxReplyBytes = 4 * 1024 * 1024;
+export interface Outcome {
+  readonly reply: string;
+  /** False also for a script that has chosen to return an error. */
+  readonly hasFailed: boolean;
+}
+
 /** The limit on instructions cannot be turned off. With this one, the limit on time comes first. */
 const maxFuel = 2 ** 31 - 1;
 
@@ -27,7 +35,6 @@ const redisProps: RedisProps = {
   REPL_SLAVE: { value: 2 },
   REPL_REPLICA: { value: 2 },
   REPL_ALL: { value: 3 },
-  replicate_commands: { returns: true },
   set_repl: { returns: null },
 };
 
@@ -42,46 +49,41 @@ export class Interpreter {
   /** An exception of a command that is no `ReplyError`. The library would turn it into an error that the script can catch. */
   #bug: { readonly error: unknown } | undefined;
 
-  private constructor(module: Awaited<ReturnType<typeof load>>) {
-    const call = (words: Buffer[]): ReplyValue => this.#call(words);
+  private constructor(module: Awaited<ReturnType<typeof load>>, table: FunctionTable) {
+    const serve = (words: Buffer[]): ReplyValue => this.#serve(words);
     const onSetResp = (protocol: Protocol): void => void (this.#protocol = protocol);
-    this.#engine = module.create({ redisCall: call, redisPcall: call, log: () => undefined, onSetResp });
+    this.#engine = module.create({ redisCall: serve, redisPcall: serve, log: () => undefined, onSetResp });
     // The library has no method for its memory.
     const { HEAPU8: bytes } = Reflect.get(this.#engine, 'exports') as { HEAPU8: Uint8Array };
-    this.#runPrelude(bytes);
+    const [pcall, error, list] = this.#runPrelude(bytes);
+    const corrections = new Corrections(bytes, table, pcall, error);
+    for (const [target, before, instead, after, watched] of list) {
+      corrections.add({ target, before, instead, after, watched });
+    }
     this.#memory = new LuaMemory(bytes);
   }
 
   static async load(): Promise<Interpreter> {
-    return new Interpreter(await load({ profile: 'redis-8.0', redisProps, limits: { maxFuel, maxReplyBytes } }));
+    return new Interpreter(...(await withTable(() => load({ profile: 'redis-8.0', redisProps, limits: { maxFuel } }))));
   }
 
-  /** Returns the encoded reply. @throws ReplyError if the script fails */
-  run({ script, keys, args, mode, protocol }: ScriptCall, runCommand: RunCommand): string {
+  /** @throws ReplyError if the script has overflowed the interpreter's stack */
+  run({ script, keys, args, mode, protocol }: ScriptCall, runCommand: RunCommand): Outcome {
     this.#runCommand = runCommand;
     this.#protocol = 2;
     // From the first state, every script would draw the same numbers.
     const seed = mode === 'check' ? '' : String(Math.floor(Math.random() * 2 ** 31));
-    const words = [...args, script.source, seed].map(bytesOf);
-    const outcome = this.#engine.evalWithArgs(runScript, keys.map(bytesOf), words) as Outcome;
+    const words = [...args, script.source, script.sha, String(protocol), seed].map(bytesOf);
+    const outcome = this.#engine.evalWithArgs(runScript, keys.map(bytesOf), words);
     const { hasStackOverflowed } = this.#memory;
     this.#memory.reset();
     if (this.#bug !== undefined) throw this.#bug.error;
     if (hasStackOverflowed) throw new ReplyError('the script nests calls or data too deeply; nothing was changed');
-    if (!Array.isArray(outcome)) {
-      const isLarge = outcome.err.includes('limit');
-      const reason = isLarge ? `has more than ${maxReplyBytes} bytes` : 'cannot be a reply';
-      throw new ReplyError(`the result of the script ${reason}; nothing was changed`);
-    }
-    const [kind, detail, last = null] = outcome;
-    if (textOf(kind) === 'done') return encodeResult(last, protocol, detail === 3);
-    // With `__tostring`, a script can make its message any value.
-    const message = detail instanceof Uint8Array ? textOf(detail) : 'unknown error';
-    if (textOf(kind) === 'invalid') throw new ReplyError(`Error compiling script (new function): ${message}`);
-    throw failureOf(message, script.sha, textOf(last as Buffer));
+    const [kind, pieces] = resultOf(outcome) as [Buffer, Buffer[]];
+    return { reply: joinReply(pieces.map(textOf), protocol), hasFailed: textOf(kind) === 'failed' };
   }
 
-  #runPrelude(memory: Uint8Array): void {
+  #runPrelude(memory: Uint8Array): Installed {
     const flags = changedTables.map((name) => {
       const address = textOf(this.#engine.eval(`return tostring(${name})`) as Buffer).replace('table: ', '');
       return Number(address) + readOnlyOffset;
@@ -91,15 +93,22 @@ export class Interpreter {
       for (const flag of flags) memory[flag] = 0;
       return null;
     };
-    const install = "redis.call('unlock') assert(loadstring(ARGV[1], '=library'))() collectgarbage() return 1";
-    const result = this.#engine.evalWithArgs(install, [], [prelude]);
-    if (result !== 1) throw new Error(`its prelude failed: ${encodeResult(result, 2, false)}`);
+    const install = "redis.call('command', '') return assert(loadstring(ARGV[1], '=library'))()";
+    const installed = resultOf(this.#engine.evalWithArgs(install, [], [prelude]));
     for (const flag of flags) memory[flag] = 1;
+    this.#engine.eval('collectgarbage()');
+    return installed as Installed;
   }
 
-  #call(words: readonly Buffer[]): ReplyValue {
+  /** Answers the prelude's function `host`. */
+  #serve(words: readonly Buffer[]): ReplyValue {
+    const [request, first = '', ...others] = words.map(textOf);
     try {
-      return toLua(this.#runCommand?.(words.map(textOf)) ?? null, this.#protocol);
+      if (request === 'format') return formatInteger(first, numberOf(others.join('')));
+      if (request === 'unsigned') return String(parseUnsigned(first, Number(others)));
+      // For a command, `first` has an n for each word that is a number.
+      const command = others.map((word, index) => (first[index] === 'n' ? wordOf(word) : word));
+      return toLua(this.#runCommand?.(command) ?? null, this.#protocol);
     } catch (error) {
       if (!(error instanceof ReplyError)) this.#bug = { error };
       return toLua(asReply(error), 2);
@@ -107,15 +116,8 @@ export class Interpreter {
   }
 }
 
-/** Gives the library's markers the words of Redis. The error of a command keeps its code. */
-function failureOf(text: string, sha: string, place: string): ReplyError {
-  const [, code = 'ERR', message = text] = /^([A-Z]+) (.*)$/s.exec(text) ?? [];
-  const plain = message
-    .replace(/^library:\d+/, place)
-    .replace(/^.{0,40}__RLUA_E__:command-arg-type/, 'Lua redis lib command arguments must be strings or integers')
-    .replace(
-      /^.{0,40}__RLUA_E__:global-read:(.*)/,
-      `${place}: Script attempted to access nonexistent global variable '$1'`,
-    );
-  return new ReplyError(`${plain} script: ${sha}, on @${place}.`, code);
+/** The prelude returns only arrays. @throws Error if it has failed itself */
+function resultOf(value: ReplyValue): unknown[] {
+  if (Array.isArray(value)) return value;
+  throw new Error(String((value as { err?: Buffer } | null)?.err));
 }

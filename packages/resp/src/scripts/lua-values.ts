@@ -1,4 +1,4 @@
-/** Converts the replies of commands into Lua's values, and a script's result into a reply, as Redis does. */
+/** Converts values between commands and Lua, as Redis does. */
 import type { ReplyValue } from 'lua-redis-wasm';
 import {
   bytesOf,
@@ -8,8 +8,8 @@ import {
   type Protocol,
   type Reply,
   ReplyError,
-  textOf,
 } from '../protocol/reply.ts';
+import { doubleText } from '../values/double-text.ts';
 
 /** @param protocol the one that the script has chosen with `redis.setresp` @throws ReplyError */
 export function toLua(whole: Reply, protocol: Protocol): ReplyValue {
@@ -31,33 +31,18 @@ export function toLua(whole: Reply, protocol: Protocol): ReplyValue {
   return convert(whole);
 }
 
-/**
- * @param protocol that of the connection
- * @param hasBooleans true if the script has chosen RESP3. Otherwise true is 1, and false is an absent value.
- */
-export function encodeResult(value: ReplyValue, protocol: Protocol, hasBooleans: boolean): string {
-  const all = (items: readonly ReplyValue[]): string =>
-    items.map((item) => encodeResult(item, protocol, hasBooleans)).join('');
-  const typed = (type: string, text: string): string => (protocol === 3 ? line(type, text) : encodeReply(text, 2));
-  if (typeof value === 'boolean' && !hasBooleans) return encodeReply(value ? 1 : null, protocol);
-  if (typeof value === 'boolean') return protocol === 3 ? line('#', value ? 't' : 'f') : line(':', value ? '1' : '0');
-  if (value === null || typeof value !== 'object' || value instanceof Uint8Array) return encodeReply(value, protocol);
-  if (Array.isArray(value)) return `*${value.length}\r\n${all(value)}`;
-  if ('ok' in value) return line('+', textOf(value.ok));
-  if ('err' in value) return line('-', (value.code === undefined ? '' : `${textOf(value.code)} `) + textOf(value.err));
-  if ('double' in value) return typed(',', String(value.double).toLowerCase().replace('infinity', 'inf'));
-  if ('big_number' in value) return typed('(', textOf(value.big_number));
-  if ('set' in value) return `${protocol === 3 ? '~' : '*'}${value.set.length}\r\n${all(value.set)}`;
-  if ('map' in value) {
-    const { length } = value.map;
-    return `${protocol === 3 ? `%${length}` : `*${2 * length}`}\r\n${value.map.map(all).join('')}`;
-  }
-  const { format, string } = value.verbatim_string;
-  if (protocol === 2) return encodeReply(string, 2);
-  return `=${string.length + 4}\r\n${textOf(format).padEnd(3).slice(0, 3)}:${textOf(string)}\r\n`;
+/** Reads what C's `%.17g` has printed. */
+export function numberOf(digits: string): number {
+  return Number(digits.replace('inf', 'Infinity'));
 }
 
-/** A line break in the text would end the reply, and the rest would pass for the next one. */
-function line(type: string, text: string): string {
-  return `${type}${text.replaceAll(/[\r\n]/g, ' ')}\r\n`;
+/** Returns the word that a number becomes as the argument of a command. Unlike in a reply, 0 has no sign here, and NaN has one. */
+export function wordOf(digits: string): string {
+  return digits.endsWith('nan') ? digits : doubleText(numberOf(digits) + 0);
+}
+
+/** @param pieces encoded text and the digits of doubles, in turn */
+export function joinReply(pieces: readonly string[], protocol: Protocol): string {
+  const encodeDouble = (text: string): string => (protocol === 3 ? `,${text}\r\n` : encodeReply(text, 2));
+  return pieces.map((piece, index) => (index % 2 === 0 ? piece : encodeDouble(doubleText(numberOf(piece))))).join('');
 }

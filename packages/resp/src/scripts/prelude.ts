@@ -1,114 +1,76 @@
-/**
- * Lua that runs once, before any script. It corrects where the library differs from Redis. Most of all, a `long` has 32 bits
- * in WebAssembly, and the library passes numbers with 14 digits: both would change a timestamp without an error.
- */
+/** Lua that runs once, before any script. It names the corrections (corrections.ts), and defines how a script is run. */
+import { libraries } from './prelude-libraries.ts';
+import { redisLibrary } from './prelude-redis.ts';
+import { resultEncoding } from './prelude-result.ts';
 
 /** The tables that the prelude changes. The library has made them read-only. */
-export const changedTables: readonly string[] = ['_G', 'redis', 'string', 'struct'];
+export const changedTables: readonly string[] = ['_G', 'redis'];
 
 /**
- * Runs a script. The last two items of `ARGV` are its source and a seed for `math.random`; with an empty seed it is only compiled.
- * The result is `{'done', protocol, value}`, `{'failed', message, place}` or `{'invalid', message}`.
+ * Runs a script. The last four items of `ARGV` are its source, its SHA-1, the protocol of the connection, and a seed for
+ * `math.random`; with an empty seed it is only compiled. The result is `done` or `failed`, and then the pieces of the reply.
  */
 export const runScript = "return _G[' run']()";
 
-export const prelude = `
-local type, select, unpack, find, format, toNumber = type, select, unpack, string.find, string.format, tonumber
-local protocol = 2
+/** Returns the addresses of `pcall` and `error`, and for each correction those of its functions, and its watched arguments. */
+export const prelude: string = String.raw`
+-- Within a correction this calls Interpreter's #serve.
+local host = redis.pcall
+local corrections = {}
 
-local function digitsOf(number)
-  if number % 1 == 0 and math.abs(number) < 2^63 then return format('%.0f', number) end
-  for precision = 15, 16 do
-    local digits = format('%.' .. precision .. 'g', number)
-    if toNumber(digits) == number then return digits end
-  end
-  return format('%.17g', number)
+local function correct(target, correction)
+  corrections[target] = correction
 end
 
-for _, name in ipairs({'call', 'pcall'}) do
-  local call = redis[name]
-  redis[name] = function(...)
-    local words, count = {...}, select('#', ...)
-    for index = 1, count do
-      if type(words[index]) == 'number' then words[index] = digitsOf(words[index]) end
-    end
-    local reply = call(unpack(words, 1, count))
-    if protocol == 2 then return reply end
-    -- In RESP3 an absent value is nil, not false.
-    for index = type(reply) == 'table' and #reply or 0, 1, -1 do reply[index] = reply[index] or nil end
-    return reply or nil
-  end
+-- The library would pass only 14 digits to the host.
+local function exactly(number)
+  return string.format('%.17g', number)
 end
 
-local setresp = redis.setresp
-function redis.setresp(version)
-  setresp(version)
-  protocol = toNumber(version)
+-- Redis treats many texts as strings of C.
+local function upToZero(text)
+  return (string.match(text, '^%Z*'))
 end
 
-function string.format(pattern, ...)
-  local values, index = {...}, 0
-  local function widen(flags, width, precision, kind)
-    if kind == '%' then return end
-    index = index + 1
-    local number = find('diuxXo', kind, 1, true) and toNumber(values[index])
-    local isSigned = kind == 'd' or kind == 'i'
-    if not number or (number < 2^31 and number > (isSigned and -2^31 or -1)) then return end
-    number = math.modf(number)
-    if precision == '' and (isSigned or (kind == 'u' and number > 0)) then
-      values[index] = number
-      return '%' .. flags .. width .. '.0f'
-    end
-    if precision ~= '' or not find(kind, '[xX]') or find(flags, '#') then
-      error('this format is unsupported here for a number beyond 32 bits', 0)
-    end
-    local digits = format('%' .. kind .. '%08' .. kind, math.floor(number / 2^32) % 2^32, number % 2^32):gsub('^0', '')
-    local zeros = find(flags, '0') and not find(flags, '-', 1, true) and (toNumber(width) or 0) - #digits or 0
-    values[index] = ('0'):rep(zeros) .. digits
-    return '%' .. flags .. width .. 's'
-  end
-  local widened = string.gsub(pattern, '%%([-+ #0]*)(%d*)(%.?%d*)(.)', widen)
-  return format(widened, unpack(values, 1, select('#', ...)))
-end
-
-function tonumber(text, base)
-  local number = toNumber(text, base)
-  if number ~= 2^32 - 1 or (base or 10) == 10 then return number end
-  number = 0
-  for digit in string.gmatch(text, '%w') do number = number * base + (toNumber(digit, base) or 0) end
-  return number
-end
-
-for _, name in ipairs({'pack', 'unpack', 'size'}) do
-  local original = struct[name]
-  struct[name] = function(layout, ...)
-    if find(layout, '[lLT]') or find(layout, '[iI][5-9]') or find(layout, '[iI]%d%d') then
-      error('integers of more than 4 bytes are unsupported in struct here', 2)
-    end
-    return original(layout, ...)
-  end
-end
+${libraries}
+${redisLibrary}
+${resultEncoding}
 
 local function describe(problem)
-  local message = type(problem) == 'table' and (problem.err or 'unknown error') or problem
-  -- Without the library debug, only error tells the line of a caller. After a tail call there is none.
+  local message = type(problem) ~= 'table' and 'ERR ' .. tostring(problem) or rawget(problem, 'err')
+  if type(message) ~= 'string' and type(message) ~= 'number' then message = 'ERR unknown error' end
+  -- Without the library debug, only error tells the line of a caller.
   for level = 3, 12 do
     local place = string.match(select(2, pcall(error, '', level)), '^user_script:%d+')
-    if place then return {'failed', tostring(message), place} end
+    if place then return {message, place} end
   end
-  return {'failed', tostring(message), 'user_script'}
+  return {message, 'user_script'}
 end
 
 _G[' run'] = function()
-  local seed = table.remove(ARGV)
-  local script, problem = loadstring(table.remove(ARGV), '@user_script')
-  if not script then return {'invalid', problem} end
-  if seed == '' then return {'done', protocol} end
+  -- The garbage collector does not see that the host uses the corrections.
+  local _ = corrections
+  local seed, version, sha, source = table.remove(ARGV), table.remove(ARGV), table.remove(ARGV), table.remove(ARGV)
+  local script, problem = loadstring(source, '@user_script')
+  if not script then return {'failed', {errorLine('ERR Error compiling script (new function): ' .. problem)}} end
+  if seed == '' then return {'done', {''}} end
   math.randomseed(seed)
   local isDone, result = xpcall(script, describe)
-  if not isDone then return type(result) == 'table' and result or {'failed', tostring(result), 'user_script'} end
-  -- Only in RESP3 does the library encode tables such as {double = 1.5}.
-  setresp(3)
-  return {'done', protocol, result}
+  if not isDone then
+    local message, place = unpack(type(result) == 'table' and result or {'ERR ' .. tostring(result), 'user_script'})
+    return {'failed', {errorLine(upToZero(message) .. ' script: ' .. sha .. ', on @' .. place .. '.')}}
+  end
+  isDone, result = pcall(encodeResult, result, version == '3')
+  return isDone and {'done', result} or {'failed', {errorLine('ERR ' .. result .. '; nothing was changed')}}
 end
+
+local function addressOf(closure)
+  return closure and tonumber(string.match(tostring(closure), '0x%x+')) or false
+end
+
+local list = {}
+for target, each in pairs(corrections) do
+  list[#list + 1] = {addressOf(target), addressOf(each.before), addressOf(each.instead), addressOf(each.after), each.watched}
+end
+return {addressOf(pcall), addressOf(error), list}
 `;

@@ -1,6 +1,6 @@
 /** `redis.call`: checks a command of a script, and runs it on the script's draft. */
 import type { Client } from '../commands/command.ts';
-import { needsOf } from '../commands/jobs.ts';
+import { checkSizes, needsOf } from '../commands/jobs.ts';
 import { commands } from '../commands/table.ts';
 import { checkValueLength, type Draft } from '../execution/draft.ts';
 import type { Plan } from '../execution/plan.ts';
@@ -21,9 +21,8 @@ const keyless = new Set(['time', 'ping', 'echo']);
 const maxDraftBytes = 32 * 1024 * 1024;
 
 /** @throws ReplyError */
-export function runCommand([word, ...args]: readonly string[], scope: Scope): Reply {
+export function runCommand([word = '', ...args]: readonly string[], scope: Scope): Reply {
   const { call, declared, store, draft } = scope;
-  if (word === undefined) throw new ReplyError('Please specify at least one argument for this redis lib call');
   const name = word.toLowerCase();
   const command = commands.get(name);
   if (command === undefined) {
@@ -52,7 +51,8 @@ export function runCommand([word, ...args]: readonly string[], scope: Scope): Re
   return plan.run(draft);
 }
 
-function checkKeys({ keys, rights }: Plan, { call, declared }: Scope): void {
+function checkKeys({ keys, rights }: Plan, { call, declared, store }: Scope): void {
+  if (keys.includes('')) checkSizes(store, [''], []);
   const undeclared = keys.find((key) => !declared.has(key));
   if (undeclared !== undefined) {
     throw new ReplyError(`Script attempted to access the undeclared key ${quoted(undeclared)}: pass it in KEYS`);

@@ -50,11 +50,15 @@ function runSlice(lua: Interpreter, tasks: readonly ScriptTask[]): Slice {
 
 /** Any other exception than a `ReplyError` ends the thread: the interpreter cannot be trusted after it. */
 function runCall(lua: Interpreter, call: ScriptCall, store: Store, draft: Draft): string {
+  const undo = draft.checkpoint();
   try {
     if (call.failure !== undefined) throw new ReplyError(call.failure);
     const scope = { call, declared: new Set(call.keys), store, draft };
-    return draft.allOrNothing(() => lua.run(call, (words) => runCommand(words, scope)));
+    const { reply, hasFailed } = lua.run(call, (words) => runCommand(words, scope));
+    if (hasFailed) undo();
+    return reply;
   } catch (error) {
+    undo();
     return encodeReply(asReply(error), call.protocol);
   }
 }

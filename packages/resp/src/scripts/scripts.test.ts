@@ -40,6 +40,26 @@ it('keeps all digits of a timestamp', async () => {
   expect(await open()(lua(source))).toEqual(['*3', '1798329600123456', '1798329600123456', ':1798329600123456']);
 });
 
+// The replies are those of Redis 8.8 on x86-64.
+it.each([
+  ['math.randomseed(2^32 + 5) return {math.random(1000), math.random(1000)}', '*2', ':525', ':273'],
+  ['return {unpack({1, 2, 3}, 2^32 + 2)}', '*2', ':2', ':3'],
+  ["return redis.call('echo', math.ceil(-0.4))", '0'],
+  ["return ('%#.12o|%u'):format(2^33, -1)", '0100000000000|18446744073709551615'],
+  ["return redis.error_reply('OUT_OF_STOCK item 7')", '-OUT_OF_STOCK item 7'],
+  ["error({err = 'E429 d\xe9j\xe0'})", like(/^-E429 d\xe9j\xe0 script: /)],
+  ["\nreturn ('x'):sub('y')", like(/^-ERR user_script:2: bad argument #1 to 'sub' .* on @user_script:2\.$/)],
+  ['return {cjson.null, type, _G, 1}', '*4', '$-1', '$-1', '*0', ':1'],
+  ['return setmetatable({1}, {__index = error})', '*1', ':1'],
+])('computes what Redis computes for %s', async (source, ...reply) => {
+  expect(await open()(lua(source))).toEqual(reply);
+});
+
+it('accepts an empty key that the script does not use', async () => {
+  const replies = await open()(lua(count, 'a', ''), lua('return #KEYS', '', ''), lua(count, ''));
+  expect(replies).toEqual([':1', ':2', like(/^-ERR unsupported key/)]);
+});
+
 it('runs a script by its SHA-1 until it is flushed, and does not run one that it loads', async () => {
   const [run, sha] = [open(), shaOf(count)];
   const again = `EVALSHA ${sha.toUpperCase()} 1 a`;
@@ -78,7 +98,9 @@ describe('atomicity', () => {
     ["redis.call('get', 'other')", /^-ERR .* undeclared key 'other'/],
     ["struct.pack('>i8', 1)", /^-ERR .* more than 4 bytes are unsupported/],
     ["cjson.decode(('['):rep(500) .. (']'):rep(500))", /^-ERR the script nests calls or data too deeply/],
-    ['return type', /^-ERR the result of the script cannot be a reply/],
+    ['cmsgpack.pack({2^63})', /^-ERR .* beyond 64-bit integers are unsupported/],
+    ["struct.unpack('b', 'x', 2^32)", /^-ERR .* beyond 32 bits are unsupported/],
+    ['local t = {} t[1] = t return t', /^-ERR the result of the script nests more than 1000 tables/],
     ["redis.call('flushdb')", /^-ERR This Redis command is not allowed from script/],
     ["redis.call('eval', 'return 1', 0)", /^-ERR This Redis command is not allowed from script/],
     [`${mebibyte} redis.call('set', KEYS[1], s .. 'x')`, /^-ERR string exceeds maximum allowed size/],

@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { luaSamples } from '../../testing/lua-samples.ts';
+import { luaScript } from '../../testing/lua-scripts.ts';
 import { type RawReply, RespClient } from '../../testing/resp-client.ts';
 import { eventually, freePorts, TestCluster } from '../../testing/test-cluster.ts';
 
@@ -240,6 +241,9 @@ function withTimesOf(
   return differenceMs < toleranceMs / 10 ? theirs : ours;
 }
 
+/** The errors that the reference lists for what the interpreter cannot compute as Redis does. */
+const listedError = /unsupported in (struct|cmsgpack) here|excessively sparse array/;
+
 describe.skipIf(!hasRedis)('beside a real Redis (needs redis-server 8.4 or later)', () => {
   let cluster: TestCluster;
   let redis: ReturnType<typeof spawn>;
@@ -288,6 +292,31 @@ describe.skipIf(!hasRedis)('beside a real Redis (needs redis-server 8.4 or later
     const [ours, theirs] = await Promise.all([ask(cluster.redisPorts[0]!), ask(redisPort)]);
     expect(Object.fromEntries(ours)).toEqual(Object.fromEntries(theirs));
   });
+
+  // The conversions of numbers that do not fit differ between processors.
+  it.runIf(process.arch === 'x64').each(['2', '3'])(
+    'generated scripts get the same replies, to the byte, in RESP%s (needs x86-64)',
+    { timeout: isSoak ? 900_000 : 120_000 },
+    async (protocol) => {
+      const seed = isSoak ? Date.now() % 1e9 : Number(protocol);
+      const scripts = fc.sample(luaScript, { seed, numRuns: isSoak ? 10_000 : 500, unbiased: true });
+      using ours = new RespClient(cluster.redisPorts[0]!);
+      using theirs = new RespClient(redisPort);
+      for (const client of [ours, theirs]) await client.run(`HELLO ${protocol}`);
+      const ask = async (client: RespClient, source: string, index: number) => {
+        const own = source.includes('KEYS') ? ['a', 'b'].map((name) => `script:${protocol}:${index}:${name}`) : [];
+        const reply = client.send('EVAL', source, String(own.length), ...own);
+        return JSON.stringify(await Promise.all([reply, own.length > 0 && client.send('MGET', ...own)]));
+      };
+      const askAll = (client: RespClient) => Promise.all(scripts.map((source, index) => ask(client, source, index)));
+      const [found, wanted] = await Promise.all([askAll(ours), askAll(theirs)]);
+      const differences = scripts
+        .map((source, index) => ({ seed, source, ours: found[index]!, redis: wanted[index] }))
+        .filter((each) => each.ours !== each.redis);
+      expect(differences.filter((each) => !listedError.test(each.ours))).toEqual([]);
+      expect(differences.length).toBeLessThanOrEqual(scripts.length / 100);
+    },
+  );
 
   it.each(['2', '3'])(
     'random commands get the same replies in RESP%s',
