@@ -19,7 +19,11 @@ interface Client {
 
 const addressesOf = (ports: readonly number[]) => ports.map((port) => ({ host: '127.0.0.1', port }));
 
-async function nodeRedis(create: typeof createSentinel, ports: readonly number[], hasTimeouts: boolean): Promise<Client> {
+async function nodeRedis(
+  create: typeof createSentinel,
+  ports: readonly number[],
+  hasTimeouts: boolean,
+): Promise<Client> {
   const options = hasTimeouts ? { pingInterval: 1000, socket: { socketTimeout: timeoutMs } } : {};
   const client = create({
     name: 'mymaster',

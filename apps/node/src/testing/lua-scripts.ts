@@ -29,9 +29,24 @@ const finite = fc.oneof(
   fc.maxSafeInteger().map((number) => `(${number} / 7919e6)`),
 );
 const anyDouble = fc.bigInt(0n, 0x7fefffffffffffffn).map((bits) => new Float64Array(BigUint64Array.of(bits).buffer)[0]);
-const extreme = fc.oneof(of('2^63 2^64 1e19 1e21 1e300 (-1e30) 5e-324 math.huge (-math.huge) (0/0)'), anyDouble.map(String));
+const extreme = fc.oneof(
+  of('2^63 2^64 1e19 1e21 1e300 (-1e30) 5e-324 math.huge (-math.huge) (0/0)'),
+  anyDouble.map(String),
+);
 const number = fc.oneof({ weight: 5, arbitrary: finite }, extreme);
-const numeral = texts('10', '-1', ' 12 ', '0x1F', '1e3', '4294967298', 'ffffffffff', '-zz', '1e', '18446744073709551617', '777');
+const numeral = texts(
+  '10',
+  '-1',
+  ' 12 ',
+  '0x1F',
+  '1e3',
+  '4294967298',
+  'ffffffffff',
+  '-zz',
+  '1e',
+  '18446744073709551617',
+  '777',
+);
 const text = fc.oneof(
   texts('', 'a', 'hello world', 'a,b,,c', 'x\0y', 'line\r\nbreak\n', '\xc3\xa9\xff', '-dash first', ' lead'),
   texts('OUT_OF_STOCK item 7', 'E429 too many', 'ERR mine', 'word', 'r\xc3\xa9serv\xc3\xa9 twice'),
@@ -40,7 +55,12 @@ const text = fc.oneof(
 const odd = of('nil true false {} cjson.null "x" "2"');
 /** The arguments of the libraries. A few have the wrong type. */
 const [n, s] = [mostly(number, fc.oneof(odd, numeral)), mostly(text, fc.oneof(odd, finite))];
-const index = fc.oneof(small, small, lua`(${of('2^32 -2^32 2^40')} + ${small})`, mostly(of('2^63 math.huge (0/0) 1.9'), odd));
+const index = fc.oneof(
+  small,
+  small,
+  lua`(${of('2^32 -2^32 2^40')} + ${small})`,
+  mostly(of('2^63 math.huge (0/0) 1.9'), odd),
+);
 
 const offset = mostly(small, index);
 
@@ -128,15 +148,27 @@ const calls = fc.oneof(
 );
 
 const raised = fc.oneof(scalar, lua`{err = ${scalar}}`, lua`redis.error_reply(${text})`, of('nil {}'));
-const errors = fc.oneof(
-  lua`error(${raised}${fc.constantFrom('', '', ', 0', ', 2')})`,
-  lua`assert(${of('nil false 1')}, ${s})`,
-  lua`${of('nosuch _G[1] _G[{}] KEYS.x.y (nil)() #5 {}..1 {}<{} rawset(_G,1,1) setmetatable(_G,{}) redis.call()')}`,
-)
+const errors = fc
+  .oneof(
+    lua`error(${raised}${fc.constantFrom('', '', ', 0', ', 2')})`,
+    lua`assert(${of('nil false 1')}, ${s})`,
+    lua`${of('nosuch _G[1] _G[{}] KEYS.x.y (nil)() #5 {}..1 {}<{} rawset(_G,1,1) setmetatable(_G,{}) redis.call()')}`,
+  )
   // Redis 8.8 sends the line breaks of a raised error as they are, which breaks its protocol.
   .filter((source) => !source.includes('\\013'));
 
-const expression = fc.oneof(arithmetic, arithmetic, strings, strings, tables, encodings, encodings, calls, calls, errors);
+const expression = fc.oneof(
+  arithmetic,
+  arithmetic,
+  strings,
+  strings,
+  tables,
+  encodings,
+  encodings,
+  calls,
+  calls,
+  errors,
+);
 
 const trap = 'function() redis.call("set", KEYS[2], 1) return 1 end';
 const { result } = fc.letrec<{ result: string }>((tie) => ({
@@ -156,13 +188,12 @@ const { result } = fc.letrec<{ result: string }>((tie) => ({
 const show = `local function show(...) local all = {} for i = 1, select('#', ...) do local v = select(i, ...)
 all[i] = type(v) == 'number' and ('%.17g'):format(v) or type(v) == 'table' and {show(unpack(v)), v.err, v} or {type(v), v} end return all end`;
 
-export const luaScript: Lua = fc
-  .oneof(
-    lua`return ${expression}`,
-    lua`${fc.constant(show)} return show(${expression})`,
-    lua`${fc.constant(show)} return show(${expression})`,
-    lua`${fc.constant(show)} return show(pcall(function() return ${expression} end))`,
-    lua`${fc.constant(show)} return show(xpcall(function() return ${expression} end, function(e) return e end))`,
-    lua`${fc.constant(show)} return show(coroutine.resume(coroutine.create(function() return ${expression} end)))`,
-    lua`redis.setresp(${of('2 3')}) return ${result.filter((source) => !/(map|set) = (_G|redis)/.test(source))}`,
-  );
+export const luaScript: Lua = fc.oneof(
+  lua`return ${expression}`,
+  lua`${fc.constant(show)} return show(${expression})`,
+  lua`${fc.constant(show)} return show(${expression})`,
+  lua`${fc.constant(show)} return show(pcall(function() return ${expression} end))`,
+  lua`${fc.constant(show)} return show(xpcall(function() return ${expression} end, function(e) return e end))`,
+  lua`${fc.constant(show)} return show(coroutine.resume(coroutine.create(function() return ${expression} end)))`,
+  lua`redis.setresp(${of('2 3')}) return ${result.filter((source) => !/(map|set) = (_G|redis)/.test(source))}`,
+);

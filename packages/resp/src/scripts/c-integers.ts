@@ -23,7 +23,8 @@ export function formatInteger(conversion: string, number: number): string {
   if (flags.includes('#') && base === 8 && !digits.startsWith('0')) digits = `0${digits}`;
   const sign = value < 0n ? '-' : (['+', ' '].find((flag) => isSigned && flags.includes(flag)) ?? '');
   const prefix = flags.includes('#') && base === 16 && value !== 0n ? '0x' : sign;
-  if (/^[^-]*0[^-]*$/.test(flags) && precision === undefined) digits = digits.padStart(Number(width) - prefix.length, '0');
+  if (/^[^-]*0[^-]*$/.test(flags) && precision === undefined)
+    digits = digits.padStart(Number(width) - prefix.length, '0');
   const text = letter === 'X' ? (prefix + digits).toUpperCase() : prefix + digits;
   return flags.includes('-') ? text.padEnd(Number(width)) : text.padStart(Number(width));
 }

@@ -13,6 +13,8 @@ export interface Correction {
   readonly instead: number | null;
   /** Gets the results, and returns those for the script. */
   readonly after: number | null;
+  /** Calls with fewer arguments are not corrected. */
+  readonly minArguments: number;
   /** The first and last argument that matter. If given, the correction is left out while all of them are harmless. */
   readonly watched: readonly [first: number, last: number] | undefined;
 }
@@ -76,11 +78,13 @@ export class Corrections {
     this.#error = table.get(this.#slotOf(error));
   }
 
-  add({ target, before, instead, after, watched }: Correction): void {
+  add({ target, before, instead, after, minArguments, watched }: Correction): void {
     const slot = this.#slotOf(target);
     const original = this.#table.get(slot);
     const corrected: CFunction = (state) => {
-      if (this.#isCorrecting || (watched !== undefined && this.#areHarmless(state, watched))) return original(state);
+      if (this.#isCorrecting || this.#top(state) - this.#base(state) < minArguments * valueBytes)
+        return original(state);
+      if (watched !== undefined && this.#areHarmless(state, watched)) return original(state);
       if (before !== null) this.#call(state, before);
       const results = instead === null ? original(state) : this.#call(state, instead);
       if (after === null) return results;

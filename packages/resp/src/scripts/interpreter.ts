@@ -15,7 +15,7 @@ import { changedTables, prelude, runScript } from './prelude.ts';
 type RunCommand = (words: readonly string[]) => Reply;
 type Optional = number | null;
 /** What the {@link prelude} returns. */
-type Installed = [pcall: number, error: number, [number, Optional, Optional, Optional, [number, number]?][]];
+type Installed = [pcall: number, error: number, [number, Optional, Optional, Optional, number, [number, number]?][]];
 
 export interface Outcome {
   readonly reply: string;
@@ -57,8 +57,8 @@ export class Interpreter {
     const { HEAPU8: bytes } = Reflect.get(this.#engine, 'exports') as { HEAPU8: Uint8Array };
     const [pcall, error, list] = this.#runPrelude(bytes);
     const corrections = new Corrections(bytes, table, pcall, error);
-    for (const [target, before, instead, after, watched] of list) {
-      corrections.add({ target, before, instead, after, watched });
+    for (const [target, before, instead, after, minArguments, watched] of list) {
+      corrections.add({ target, before, instead, after, minArguments, watched });
     }
     this.#memory = new LuaMemory(bytes);
   }
@@ -104,8 +104,8 @@ export class Interpreter {
   #serve(words: readonly Buffer[]): ReplyValue {
     const [request, first = '', ...others] = words.map(textOf);
     try {
-      if (request === 'format') return formatInteger(first, numberOf(others.join('')));
-      if (request === 'unsigned') return String(parseUnsigned(first, Number(others)));
+      if (request === 'format') return bytesOf(formatInteger(first, numberOf(others.join(''))));
+      if (request === 'unsigned') return bytesOf(String(parseUnsigned(first, Number(others))));
       // For a command, `first` has an n for each word that is a number.
       const command = others.map((word, index) => (first[index] === 'n' ? wordOf(word) : word));
       return toLua(this.#runCommand?.(command) ?? null, this.#protocol);

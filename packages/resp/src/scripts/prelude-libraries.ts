@@ -33,12 +33,7 @@ for target, range in pairs({
 for target, range in pairs({
   [string.sub] = {2, 3}, [string.byte] = {2, 3}, [string.find] = {3, 3}, [string.match] = {3, 3},
 }) do correct(target, converting(toLong, unpack(range))) end
-
-local convertPosition = converting(toInt, 2, 2).before
-correct(table.insert, {watched = {2, 2}, before = function(...)
-  if select('#', ...) == 3 then return convertPosition(...) end
-  return ...
-end})
+correct(table.insert, {minArguments = 3, watched = {2, 2}, before = converting(toInt, 2, 2).before})
 
 -- The generator of POSIX's lrand48. Its state has 48 bits, so it is multiplied in halves.
 local state, drawn = 0, 0
@@ -62,7 +57,7 @@ correct(tostring, {watched = {1, 1}, before = function(value)
   return value == cjson.null and 'userdata: (nil)' or value
 end})
 
-correct(tonumber, {before = function(...)
+correct(tonumber, {minArguments = 2, before = function(...)
   local text, base = ...
   base = tonumber(base)
   if not base then return ... end

@@ -12,7 +12,7 @@ export const changedTables: readonly string[] = ['_G', 'redis'];
  */
 export const runScript = "return _G[' run']()";
 
-/** Returns the addresses of `pcall` and `error`, and for each correction those of its functions, and its watched arguments. */
+/** Returns the addresses of `pcall` and `error`, and the fields of each correction. */
 export const prelude: string = String.raw`
 -- Within a correction this calls Interpreter's #serve.
 local host = redis.pcall
@@ -70,7 +70,8 @@ end
 
 local list = {}
 for target, each in pairs(corrections) do
-  list[#list + 1] = {addressOf(target), addressOf(each.before), addressOf(each.instead), addressOf(each.after), each.watched}
+  local before, instead, after = addressOf(each.before), addressOf(each.instead), addressOf(each.after)
+  list[#list + 1] = {addressOf(target), before, instead, after, each.minArguments or 0, each.watched}
 end
 return {addressOf(pcall), addressOf(error), list}
 `;
