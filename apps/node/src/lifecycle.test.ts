@@ -287,7 +287,7 @@ describe('a node that cannot start', () => {
 
   it('refuses an empty folder unless it is its first start', async () => {
     expect(await failureOf(start({ data: freshFolder() }))).toMatch(
-      /^node-1: .*no identity.*put the original folder back/,
+      /^node-1: .*no identity.*put the original folder back.*run kv invite --replace node-1,/,
     );
     const created = start({ data: freshFolder(), create: true });
     await created.ready();

@@ -135,7 +135,8 @@ type Join = MemberChange & { kind: 'join' };
 function afterHealing(state: TopologyState, change: Join): Join {
   const gone = change.instead === undefined ? undefined : removedByHealing(state, change.instead);
   if (gone === undefined) return change;
-  const { name = gone.name, weight = gone.weight, rack = gone.rack, dataCentre = gone.dataCentre } = change.member;
+  const place = neighbourOf(state, change.member.address) ?? gone;
+  const { name = gone.name, weight = gone.weight, rack = place.rack, dataCentre = place.dataCentre } = change.member;
   return { ...change, instead: undefined, member: { ...change.member, name, weight, rack, dataCentre } };
 }
 
