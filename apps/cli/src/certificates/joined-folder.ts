@@ -114,7 +114,10 @@ function isOfSameMember(path: string, certificateFile: string, certificate: stri
   if (!existsSync(certificateFile)) return false;
   const [before, after] = [readPem(certificateFile), certificate].map((pem) => holderOf(new X509Certificate(pem)));
   if (before?.type !== 'member' || after === undefined || uriOf(before) === uriOf(after)) return true;
-  throw new CommandError(`${path} holds another member, ${before.id}: ${elsewhere}, or move this one away if that member is gone for good`, 'FOLDER_IN_USE');
+  throw new CommandError(
+    `${path} holds another member, ${before.id}: ${elsewhere}, or move this one away if that member is gone for good`,
+    'FOLDER_IN_USE',
+  );
 }
 
 /** Services join at every start with the same invitation, and somebody may have replaced the certificate since they got it. */
