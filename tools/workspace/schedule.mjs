@@ -109,13 +109,16 @@ function splitIntoShards(part) {
 export async function runParts(parts, run, processors = availableParallelism()) {
   /** @type {Result[]} */
   const results = [];
-  /** @type {(isBackground: boolean, lanes: number) => Promise<void>[]} */
-  const startLanes = (isBackground, lanes) => {
+  let hasRealClocks = true;
+  /** @type {(isBackground: boolean, lanes: number) => Promise<unknown>} */
+  const runQueue = (isBackground, lanes) => {
     const waiting = parts.filter((part) => part.isBackground === isBackground).values();
-    return Array.from({ length: Math.min(lanes, 4) }, async () => {
-      for (const part of waiting) results.push(await run(part));
-    });
+    const lane = async () => {
+      // Once the tests with real clocks are over, a low priority would only let other programs slow the rest down.
+      for (const part of waiting) results.push(await run({ ...part, isBackground: isBackground && hasRealClocks }));
+    };
+    return Promise.all(Array.from({ length: Math.min(lanes, 4) }, lane));
   };
-  await Promise.all([...startLanes(false, processors + 1), ...startLanes(true, processors)]);
+  await Promise.all([runQueue(false, processors + 1).then(() => (hasRealClocks = false)), runQueue(true, processors)]);
   return results;
 }

@@ -26,8 +26,8 @@ it('runs every shard of a project', () => {
 it('runs each part once: on two processors three with real clocks, beside two in the background', async () => {
   const running = { realClocks: 0, background: 0 };
   const most = { ...running };
-  const run = async ({ name, isBackground }: (typeof parts)[number]): Promise<string> => {
-    const kind = isBackground ? 'background' : 'realClocks';
+  const run = async ({ name }: { name: string }): Promise<string> => {
+    const kind = parts.find((part) => part.name === name)?.isBackground ? 'background' : 'realClocks';
     most[kind] = Math.max(most[kind], ++running[kind]);
     await turn();
     running[kind] -= 1;
@@ -35,6 +35,15 @@ it('runs each part once: on two processors three with real clocks, beside two in
   };
   expect((await runParts(parts, run, 2)).sort()).toEqual(parts.map(({ name }) => name).sort());
   expect(most).toEqual({ realClocks: 3, background: 2 });
+});
+
+it('gives the normal priority to parts that start after the tests with real clocks have ended', async () => {
+  const few = parts.filter(({ name }) => ['simulation', 'wire', 'resp'].includes(name));
+  const run = async ({ name, isBackground }: { name: string; isBackground: boolean }) => {
+    if (name === 'simulation') await turn();
+    return [name, isBackground] as const;
+  };
+  expect(Object.fromEntries(await runParts(few, run, 1))).toEqual({ resp: false, simulation: true, wire: false });
 });
 
 it('the soak finds the tests that CI leaves to it', () => {
