@@ -12,7 +12,7 @@ const range = { partition: 1, keyspaceId: 1 };
 /** This member receives the range from the member `from`, which is undefined if that member was removed. */
 function topologyWith(from: string | undefined, owners: readonly string[]): PlacedTopology {
   const step = { kind: 'relieve', phase: 'handing-over', since: 5, from, to: 'self' };
-  const state = { elastic: { moving: [range] } };
+  const state = { elastic: { moving: [range] }, partitions: 1, owners: [], members: [], keyspaces: [] };
   const keyspaceById = () => ({ mode: 'eventual' });
   return { epoch: 7, state, keyspaceById, moveOf: () => ({ owners, step }) } as never;
 }
@@ -25,6 +25,7 @@ function partsWith(current: PlacedTopology, batch: () => Promise<void>) {
     ...{ self: 'self', ready: () => true, engine, incomingRanges: new IncomingRanges(engine as never, 'self'), tick },
     ...{ store: { current, written: Promise.resolve(), hasStored: () => true }, trees: { peek: () => undefined } },
     ...{ deletions: { retain: () => undefined }, losses: { follow: () => undefined } },
+    options: { splitBelowCopies: 0 },
     strategies: {
       rangeReceiver: (_: unknown, job: RangeReceiverJob) => ({ job, copy: { stop: () => undefined }, tick }),
     },
