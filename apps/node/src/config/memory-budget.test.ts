@@ -1,6 +1,7 @@
 import os from 'node:os';
+import v8 from 'node:v8';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { checkMemoryBudget, defaultMemoryBudget, watchBudgetOf } from './memory-budget.ts';
+import { checkMemoryBudget, defaultMemoryBudget, type MemoryConfig, watchBudgetOf } from './memory-budget.ts';
 
 afterEach(() => vi.restoreAllMocks());
 
@@ -31,14 +32,45 @@ describe('the default memory budget', () => {
   });
 });
 
-it('warns of a budget that does not fit into the share of the node', () => {
-  runOn(65_536, 2 ** 32);
+function warningsOf(config: Partial<MemoryConfig>, heapMib: number): unknown[] {
+  const statistics = { ...v8.getHeapStatistics(), heap_size_limit: heapMib * 2 ** 20 };
+  vi.spyOn(v8, 'getHeapStatistics').mockReturnValue(statistics);
   const log = { warn: vi.fn() };
-  checkMemoryBudget({ memoryBudget: 2000, requestBudget: 64 }, log);
-  expect(log.warn).not.toHaveBeenCalled();
-  checkMemoryBudget({ memoryBudget: 2000, requestBudget: 64, nodesOnMachine: 2 }, log);
-  expect(log.warn.mock.calls).toMatchObject([['memory-budget-too-large', { neededMib: 2256, availableMib: 2048 }]]);
+  checkMemoryBudget({ memoryBudget: defaultMemoryBudget(), requestBudget: 64, ...config }, log);
+  return log.warn.mock.calls;
+}
+
+it('warns of budgets that do not fit into the share of the node', () => {
+  runOn(65_536, 2 ** 32);
+  expect(warningsOf({ memoryBudget: 2000 }, 2048)).toEqual([]);
+  expect(warningsOf({ memoryBudget: 2000, nodesOnMachine: 2 }, 2048)).toMatchObject([
+    ['memory-budget-too-large', { neededMib: 2768, availableMib: 2048 }],
+  ]);
 });
+
+it('warns that the default budgets do not fit into a container of 384 MiB', () => {
+  runOn(65_536, 384 * 2 ** 20);
+  expect(warningsOf({}, 259)).toMatchObject([['memory-budget-too-large', { watchBudget: 96, neededMib: 448 }]]);
+});
+
+it('warns of budgets that do not fit into the heap, and names the size that they need', () => {
+  runOn(4096);
+  const advice: unknown = expect.stringContaining('--max-old-space-size=1216');
+  expect(warningsOf({}, 512)).toMatchObject([['heap-too-small', { availableMib: 512, advice }]]);
+  expect(warningsOf({}, 1216)).toEqual([]);
+});
+
+it.each([
+  [1024, 512],
+  [4096, 2048],
+  [1_048_576, 4096],
+])(
+  'does not warn of the defaults with %d MiB of memory, for which V8 takes a heap of %d MiB',
+  (machineMib, heapMib) => {
+    runOn(machineMib);
+    expect(warningsOf({}, heapMib)).toEqual([]);
+  },
+);
 
 it.each([
   [1024, undefined, 256],

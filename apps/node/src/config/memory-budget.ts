@@ -1,5 +1,6 @@
 /** The memory budgets of the storage and of watches: their options, and their defaults, which follow the memory that the process may use. */
 import os from 'node:os';
+import v8 from 'node:v8';
 import type { Log } from '@kv/cluster-node';
 import { z } from 'zod';
 
@@ -13,6 +14,10 @@ const mostDefaultMib = 16 * 1024;
 const mostDefaultWatchMib = 1024;
 /** About what a busy node needs beside its budgets: code, the heap, worker threads. */
 const runtimeMib = 192;
+/** The part of that which is on the heap. */
+const runtimeHeapMib = 64;
+/** An estimate: a cached block of some kilobytes lies outside the heap, and its bookkeeping of some hundred bytes on it. */
+const heapShareOfStorage = 1 / 16;
 
 interface MemoryOptions {
   readonly memoryBudget: z.ZodOptional<z.ZodCoercedNumber>;
@@ -70,16 +75,26 @@ export function watchBudgetOf({ watchBudget, nodesOnMachine }: MemoryConfig): nu
   return watchBudget ?? Math.min(mostDefaultWatchMib, defaultMemoryBudget(nodesOnMachine));
 }
 
-/** Warns if the node may need more memory than it has. */
-export function checkMemoryBudget(
-  { memoryBudget, requestBudget, nodesOnMachine = 1 }: MemoryConfig,
-  log: Pick<Log, 'warn'>,
-): void {
+/** Warns if the node may need more memory, or more of V8's heap, than it has. */
+export function checkMemoryBudget(config: MemoryConfig, log: Pick<Log, 'warn'>): void {
+  const { memoryBudget, requestBudget, nodesOnMachine = 1 } = config;
+  const watchBudget = watchBudgetOf(config);
+  const budgets = { memoryBudget, requestBudget, watchBudget };
+
   const availableMib = availableMemory(nodesOnMachine);
-  const neededMib = memoryBudget + requestBudget + runtimeMib;
-  if (neededMib <= availableMib) return;
-  const advice = 'lower --memory-budget or --request-budget, or the system may kill this node when its memory is full';
-  log.warn('memory-budget-too-large', { memoryBudget, requestBudget, neededMib, availableMib, advice });
+  const neededMib = memoryBudget + requestBudget + watchBudget + runtimeMib;
+  if (neededMib > availableMib) {
+    const advice =
+      'lower --memory-budget, --request-budget or --watch-budget, or the system may kill this node when its memory is full';
+    log.warn('memory-budget-too-large', { ...budgets, neededMib, availableMib, advice });
+  }
+
+  const heapMib = Math.floor(v8.getHeapStatistics().heap_size_limit / mebibyte);
+  const neededHeapMib = Math.ceil(memoryBudget * heapShareOfStorage) + requestBudget + watchBudget + runtimeHeapMib;
+  if (neededHeapMib > heapMib) {
+    const advice = `lower the budgets or set NODE_OPTIONS=--max-old-space-size=${neededHeapMib}, or this node may abort when its heap is full`;
+    log.warn('heap-too-small', { ...budgets, neededMib: neededHeapMib, availableMib: heapMib, advice });
+  }
 }
 
 /** One node's share, in MiB, of the machine, or of the control group (a container, a unit of systemd) if that has a lower limit. */
