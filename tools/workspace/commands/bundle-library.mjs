@@ -3,7 +3,7 @@
  * `exports` of its package.json. Our other packages go into the bundle, unless they are bundled libraries too.
  */
 import { copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { basename, dirname, join, posix } from 'node:path';
+import { basename, dirname, join, posix, win32 } from 'node:path';
 import { readJson, root } from '../places.mjs';
 import { packedReadme } from './packed-readme.mjs';
 import { withoutStraightCodecs } from './without-straight-codecs.mjs';
@@ -36,7 +36,7 @@ const folderEntries = {
 /** The thread for Lua scripts. Its file must lie beside the code that starts it. */
 export const scriptWorker = { 'script-worker': 'packages/resp/src/scripts/script-worker.ts' };
 /** The storage engine looks for the code of its worker threads beside this module, in a folder of this name. */
-const engineFinder = { name: 'node/package-files', test: new RegExp(`/${engine}/package-files`) };
+export const engineFinder = { name: 'node/package-files', test: /lsm-storage[\\/]src[\\/]node[\\/]package-files/ };
 
 /**
  * A bundler cannot see that a client never looks these messages and parts of the topology up, and pages would load them.
@@ -72,6 +72,9 @@ const ArrayBuffer = new Uint8Array(0).buffer.constructor;`;
 /** Rolldown keeps syntax that Node 20 cannot parse, such as `await using`, unless it has a target. */
 export const oldestNode = { target: 'node20.19' };
 
+/** True for an import of a file, before and after it is resolved, also on Windows. @param {string} id */
+export const isPath = (id) => id.startsWith('.') || win32.isAbsolute(id);
+
 /** The helpers of rewritten syntax. Rolldown has their code, and users do not. @param {string} id */
 export const isHelper = (id) => id.includes('@oxc-project/runtime');
 
@@ -102,7 +105,7 @@ async function writeCode(name, target, bundled) {
   const hasEngine = bundled.has('lsm-storage');
   /** @type {import('rolldown').InputOptions} */
   const shared = {
-    external: (id) => !/^[./]/.test(id) && !isHelper(id) && !(id.startsWith('@kv/') && bundled.has(id.split('/')[1])),
+    external: (id) => !isPath(id) && !isHelper(id) && !(id.startsWith('@kv/') && bundled.has(id.split('/')[1])),
     resolve: { conditionNames: ['@kv/source', 'node', 'import', 'default'] },
     platform: 'node',
     cwd: root,

@@ -10,7 +10,9 @@ import { buildIfChanged } from '../sources.mjs';
 import {
   bundledLibraries,
   bundleLibrary,
+  engineFinder,
   isHelper,
+  isPath,
   oldestNode,
   scriptWorker,
   smallLibraries,
@@ -22,7 +24,7 @@ const interpreter = 'lua-redis-wasm';
 
 /** @type {import('rolldown').InputOptions} */
 const shared = {
-  external: (id) => !/^(@kv\/|[./])/.test(id) && !isHelper(id) && id !== interpreter,
+  external: (id) => !id.startsWith('@kv/') && !isPath(id) && !isHelper(id) && id !== interpreter,
   transform: oldestNode,
   resolve: { conditionNames: ['@kv/source', 'node', 'import', 'default'] },
   platform: 'node',
@@ -66,12 +68,10 @@ async function bundleCommand() {
       'node/manifest-worker': `${engine}/manifest-worker.ts`,
     },
   });
-  // The storage engine looks for the code of its worker threads beside this module, in a folder of this name.
-  const finder = { name: 'node/package-files', test: new RegExp(`/${engine}/package-files`) };
   await bundle.write({
     dir: join(root, 'dist/cli'),
     chunkFileNames: '[name].js',
-    codeSplitting: { groups: [finder] },
+    codeSplitting: { groups: [engineFinder] },
   });
   copyFileSync(join(root, 'apps/cli/src/kv.cjs'), join(root, 'dist/cli/kv.cjs'));
   copyInterpreter();

@@ -67,10 +67,14 @@ describe('the scripts need no package, for none is installed yet', () => {
 
 describe('the scripts of package.json', () => {
   const { scripts } = JSON.parse(readScript('../../package.json')) as { scripts: Record<string, string> };
-  const { kv, ...others } = scripts;
+  const { kv, prepare, ...others } = scripts;
 
   it.each(Object.entries(others))('%s replaces the shell of npm, which passes no signal on', (_name, command) => {
-    expect(command).toMatch(/^exec node tools\/workspace\/(start|node|test|run|bundle)\.mjs( [a-z0-9]+)?$/);
+    expect(command).toMatch(/^exec node tools\/workspace\/(start|node|test|run)\.mjs( [a-z0-9]+)?$/);
+  });
+
+  it('prepare, which an installation from git runs, needs no Unix shell', () => {
+    expect(prepare).toBe('node tools/workspace/bundle.mjs');
   });
 
   // The command needs a process that has loaded no ES module yet, or it could not set the size of the thread pool.
