@@ -1,9 +1,10 @@
 /** Copies an open store, as it is at one moment, to a new data folder. */
 import { randomUUID } from 'node:crypto';
-import { constants, copyFile, open, readdir, rename, rm } from 'node:fs/promises';
+import { constants, copyFile, readdir, rename, rm } from 'node:fs/promises';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 import type { ClusterNode } from '@kv/cluster-node';
 import { makeFolder } from '@kv/member-host';
+import { syncFile, syncFolder } from '@kv/member-host/internal';
 import type { EmbeddedCluster } from './embedded-cluster.ts';
 import { EmbeddedError } from './errors.ts';
 
@@ -25,7 +26,7 @@ export async function backUp(cluster: EmbeddedCluster, folder: string, to: strin
       await copyFiles(folder, partial, ['cluster.json']);
     });
     await rename(partial, target);
-    await sync(dirname(target));
+    await syncFolder(dirname(target));
   } catch (cause) {
     await rm(partial, { recursive: true, force: true }).catch(() => undefined);
     throw new EmbeddedError('BACKUP_FAILED', `cannot back up to ${target}: ${(cause as Error).message}`, { cause });
@@ -52,14 +53,9 @@ async function copyStorage({ copies }: ClusterNode, from: string, to: string): P
 async function copyFiles(from: string, to: string, names: readonly string[]): Promise<void> {
   for (const name of names) {
     await copyFile(join(from, name), join(to, name), constants.COPYFILE_FICLONE);
-    await sync(join(to, name));
+    await syncFile(join(to, name));
   }
-  await sync(to);
-}
-
-async function sync(path: string): Promise<void> {
-  const file = await open(path, 'r');
-  await file.sync().finally(() => file.close());
+  await syncFolder(to);
 }
 
 function namesIn(folder: string): Promise<string[]> {

@@ -6,10 +6,11 @@
  *
  * Each of the two programs adds files of its own, such as locks.
  */
-import { closeSync, existsSync, fsyncSync, openSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { FolderError } from './folder-error.ts';
 import { makeFolder } from './make-folder.ts';
+import { syncFolderNow } from './sync.ts';
 
 export const clusterFileName = 'cluster.json';
 
@@ -25,6 +26,12 @@ const systemNames = new Set(['lost+found', '.DS_Store']);
  * @throws FolderError DATA_UNWRITABLE, DATA_FOREIGN
  */
 export function prepareDataFolder(folder: string): void {
+  if (process.platform === 'win32') {
+    throw new FolderError(
+      'DATA_UNWRITABLE',
+      `cannot use the data folder ${folder}: Windows is not supported: use WSL or a container`,
+    );
+  }
   tryWriting(folder, () => makeFolder(folder));
   refuseForeignFiles(folder);
   const probe = join(folder, `.probe-${process.pid}`);
@@ -39,12 +46,7 @@ export function writeFileAtomically(path: string, text: string): void {
   const temporary = `${path}.${process.pid}.tmp`;
   writeFileSync(temporary, text, { flush: true });
   renameSync(temporary, path);
-  const folder = openSync(dirname(path), 'r');
-  try {
-    fsyncSync(folder);
-  } finally {
-    closeSync(folder);
-  }
+  syncFolderNow(dirname(path));
 }
 
 function tryWriting(folder: string, write: () => void): void {

@@ -1,6 +1,6 @@
 /**
  * - `FOLDER_UNAVAILABLE`: a folder cannot be made.
- * - `DATA_UNWRITABLE`: the data folder cannot be made, or this user cannot write in it.
+ * - `DATA_UNWRITABLE`: the data folder cannot be made, this user cannot write in it, or the system is Windows.
  * - `DATA_FOREIGN`: the data folder holds the files of another program.
  * - `DATA_DAMAGED`: its `cluster.json` is missing or cannot be understood.
  */

@@ -3,3 +3,4 @@
  * @packageDocumentation
  */
 export { embeddedLockFile, type FolderHolder, readFolderHolder, writeServedAddress } from './folder-holder.ts';
+export { syncFile, syncFolder } from './sync.ts';

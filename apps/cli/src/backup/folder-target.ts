@@ -1,8 +1,9 @@
 /** Backups in a folder of this machine. */
 import { randomUUID } from 'node:crypto';
-import { mkdir, open, readdir, readFile, rename, rm, stat, symlink } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rename, rm, stat, symlink } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { StorageError } from '@kv/lsm-storage';
+import { syncFile, syncFolder } from '@kv/member-host/internal';
 import { digestOfFile } from './digest.ts';
 import type { Target } from './target.ts';
 
@@ -47,10 +48,12 @@ export class FolderTarget implements Target {
   async keep(file: string, name: string): Promise<void> {
     const path = join(this.#path, name);
     const made = await mkdir(dirname(path), onlyForOwner);
-    await sync(file);
+    await syncFile(file);
     await rename(file, path);
     // A new folder survives a loss of power only if the folder above it is synced too.
-    for (let entry = path; entry.length >= (made ?? path).length; entry = dirname(entry)) await sync(dirname(entry));
+    for (let entry = path; entry.length >= (made ?? path).length; entry = dirname(entry)) {
+      await syncFolder(dirname(entry));
+    }
   }
 
   async read(name: string): Promise<string> {
@@ -87,15 +90,5 @@ export class FolderTarget implements Target {
       const { mtimeMs } = await stat(join(all, name)).catch(() => ({ mtimeMs: Infinity }));
       if (Date.now() - mtimeMs > leftAfterMs) await rm(join(all, name), { recursive: true, force: true });
     }
-  }
-}
-
-/** Makes the file, or the entries of the folder, durable. */
-async function sync(path: string): Promise<void> {
-  const file = await open(path, 'r');
-  try {
-    await file.sync();
-  } finally {
-    await file.close();
   }
 }

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { fileSystemContract, type Subject } from '../contract/index.ts';
 import { codeOf } from '../contract/primitives.ts';
 import type { FileSystem } from '../core/index.ts';
@@ -18,6 +18,13 @@ describe('through the thread pool', () => fileSystemContract({ describe, it, exp
 describe('on the calling thread', () => fileSystemContract({ describe, it, expect }, inTemporaryDirectory(true)));
 
 describe('node file system', () => {
+  it('refuses to lock a store on Windows', async () => {
+    await using directory = await temporaryDirectory();
+    const platform = vi.spyOn(process, 'platform', 'get').mockReturnValue('win32');
+    onTestFinished(() => platform.mockRestore());
+    await expect(new NodeFileSystem(directory.path).lock('LOCK')).rejects.toThrow('does not run on Windows');
+  });
+
   it('refuses paths that lead out of its root', async () => {
     await using directory = await temporaryDirectory();
     const fileSystem = new NodeFileSystem(directory.path);

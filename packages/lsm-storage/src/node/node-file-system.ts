@@ -117,6 +117,10 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async lock(path: string): Promise<FileLock> {
+    // Durability rests on how POSIX syncs, renames and removes open files.
+    if (process.platform === 'win32') {
+      throw new StorageError('IO_ERROR', 'the storage engine does not run on Windows: use WSL or a container');
+    }
     this.#lock = await acquireLockFile(this.#resolve(path));
     return this.#lock;
   }

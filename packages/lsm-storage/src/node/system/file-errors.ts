@@ -17,6 +17,7 @@ const CODES: Readonly<Record<string, StorageErrorCode>> = {
 
 /** Maps an error of the system or SQLite by its `code`. `what` describes the action, as in "writing 0000000001.log". */
 export function fileError(cause: unknown, what: string): StorageError {
+  if (cause instanceof StorageError) return cause;
   const errno = errnoOf(cause);
   if (UNLOADABLE.test(errno)) return notCompiled(cause);
   return new StorageError(CODES[errno] ?? 'IO_ERROR', `${what} failed: ${errno}`, { cause });
@@ -51,7 +52,7 @@ export function errnoOf(cause: unknown): string {
  * are only as durable as the system makes them.
  */
 export function ignoreUnsupported(cause: unknown): void {
-  if (!['EINVAL', 'ENOTSUP'].includes(errnoOf(cause))) throw cause;
+  if (!['EINVAL', 'ENOTSUP', 'EPERM'].includes(errnoOf(cause))) throw cause;
 }
 
 /** True if the process or the system has run out of file descriptors. */

@@ -1,0 +1,57 @@
+/** Stores on systems that lack something of Linux. The tests imitate how these systems answer. */
+import fs, { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { type FileHandle, open } from 'node:fs/promises';
+import { syncBuiltinESMExports } from 'node:module';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { openKv } from './index.ts';
+
+let parent: string;
+
+beforeEach(() => {
+  parent = mkdtempSync(join(tmpdir(), 'kv-systems-'));
+});
+afterEach(() => {
+  vi.restoreAllMocks();
+  syncBuiltinESMExports();
+  rmSync(parent, { recursive: true });
+});
+
+async function failSyncsOfFolders(code: string): Promise<void> {
+  const { fsyncSync } = fs;
+  const sync = (descriptor: number): void => {
+    if (fs.fstatSync(descriptor).isDirectory()) throw Object.assign(new Error(`${code}: fsync`), { code });
+    fsyncSync(descriptor);
+  };
+  await using handle = await open(parent);
+  vi.spyOn(Object.getPrototypeOf(handle) as FileHandle, 'sync').mockImplementation(async function (this: FileHandle) {
+    sync(this.fd);
+  });
+  vi.spyOn(fs, 'fsyncSync').mockImplementation(sync);
+  syncBuiltinESMExports();
+}
+
+it.each(['EINVAL', 'EPERM'])('opens and backs up a store where the sync of a folder fails with %s', async (code) => {
+  await failSyncsOfFolders(code);
+  await using kv = await openKv({ data: join(parent, 'data') });
+  await kv.keyspace().set('key', 'value');
+  await kv.backup(join(parent, 'copy'));
+  await using copy = await openKv({ data: join(parent, 'copy') });
+  expect(await copy.keyspace().get('key')).toBe('value');
+});
+
+it('fails a backup if the disk fails the sync of a folder', async () => {
+  await using kv = await openKv({ data: join(parent, 'data') });
+  await failSyncsOfFolders('EIO');
+  await expect(kv.backup(join(parent, 'copy'))).rejects.toMatchObject({ code: 'BACKUP_FAILED' });
+});
+
+it('on Windows keeps a store in memory, and refuses a folder before it writes anything', async () => {
+  vi.spyOn(process, 'platform', 'get').mockReturnValue('win32');
+  await using kv = await openKv();
+  await kv.keyspace().set('key', 'value');
+  expect(await kv.keyspace().get('key')).toBe('value');
+  await expect(openKv({ data: join(parent, 'data') })).rejects.toThrow(/Windows is not supported: use WSL/);
+  expect(readdirSync(parent)).toEqual([]);
+});
