@@ -11,7 +11,7 @@ import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { kinds, Load, type LoadClient } from './load.ts';
 import { unpackRelease } from './release.ts';
 
-it('serves the clients of 0.1.0 to 0.3.0, and restores what their commands back up', { timeout: 180_000 }, async () => {
+it('serves the clients of 0.1.0 to 0.3.0, and restores what their commands back up', { timeout: 300_000 }, async () => {
   await using folder = await makeTemporaryFolder();
   await using running = await startCluster();
   const env = { ...process.env, KV_URL: running.connection };

@@ -2,7 +2,6 @@
 
 import { open } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import Database from 'better-sqlite3';
 import { StorageError } from '../../core/base/errors.ts';
 import type { ManifestEdit, ManifestState } from '../../core/index.ts';
 import { MANIFEST_FILE } from '../../core/io/file-names.ts';
@@ -10,6 +9,7 @@ import { fileError } from '../system/file-errors.ts';
 import { syncDirectory, syncFile } from '../system/make-directory.ts';
 import { shortageBehind } from '../system/shortage.ts';
 import { refuseForeignLogOf, writeLogAgain } from './manifest-log.ts';
+import { openSqlite } from './open-sqlite.ts';
 import { manifestError, type SqliteDatabase, SqliteManifest, type SqliteManifestOptions } from './sqlite-manifest.ts';
 
 /** The manifest of the store in `directory`, which must exist. The engine closes it. */
@@ -78,7 +78,7 @@ export function openReplacement(directory: string, file: string): SqliteManifest
 
 function openDatabase(path: string): SqliteDatabase {
   try {
-    return new Database(path, { timeout: 0 });
+    return openSqlite(path, { timeout: 0 });
   } catch (cause) {
     throw shortageBehind(cause, dirname(path)) ?? fileError(cause, `opening ${path}`);
   }
@@ -96,7 +96,7 @@ export function copiesIn(directory: string): Pick<SqliteManifestOptions, 'copyTo
 /** A copy is one file and not in WAL mode, so reading it changes nothing on disk. */
 function openCopy(path: string): SqliteManifest {
   try {
-    return new SqliteManifest(new Database(path, { readonly: true }), copiesIn(dirname(path)));
+    return new SqliteManifest(openSqlite(path, { readonly: true }), copiesIn(dirname(path)));
   } catch (cause) {
     throw fileError(cause, `opening ${path}`);
   }
@@ -142,7 +142,7 @@ const copyDurably: SqliteManifestOptions['copyTo'] = async (database, path, fini
  * memory, which some file systems lack. Nothing is synced.
  */
 export function openAsOneFile(path: string): SqliteDatabase {
-  const database = new Database(path, { timeout: 0 });
+  const database = openSqlite(path, { timeout: 0 });
   try {
     database.pragma('locking_mode = EXCLUSIVE');
     database.pragma('synchronous = OFF');

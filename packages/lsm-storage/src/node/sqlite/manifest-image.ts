@@ -4,12 +4,12 @@
  */
 
 import { dirname } from 'node:path/posix';
-import Database from 'better-sqlite3';
-import { CorruptionError } from '../../core/base/errors.ts';
+import { CorruptionError, StorageError } from '../../core/base/errors.ts';
 import type { FileSystem } from '../../core/index.ts';
 import { MANIFEST_FILE } from '../../core/io/file-names.ts';
 import { createFile, replaceFile, withFile } from '../../core/io/with-file.ts';
-import { SqliteManifest } from './sqlite-manifest.ts';
+import { openSqlite } from './open-sqlite.ts';
+import { type SqliteDatabase, SqliteManifest } from './sqlite-manifest.ts';
 
 /** Reads the existing image, or starts with an empty one. */
 export async function openManifestImage(fileSystem: FileSystem, path: string = MANIFEST_FILE): Promise<SqliteManifest> {
@@ -38,11 +38,12 @@ async function readImage(fileSystem: FileSystem, path: string): Promise<Uint8Arr
 }
 
 /** The database of an image; an empty one if there is no image. */
-function databaseOf(image: Uint8Array | undefined, path: string): Database {
-  if (image === undefined) return new Database(':memory:');
+function databaseOf(image: Uint8Array | undefined, path: string): SqliteDatabase {
+  if (image === undefined) return openSqlite(':memory:');
   try {
-    return new Database(Buffer.from(image));
+    return openSqlite(Buffer.from(image));
   } catch (cause) {
+    if (cause instanceof StorageError) throw cause;
     throw new CorruptionError(path, 0, 'it is not the image of a database', { cause });
   }
 }

@@ -5,12 +5,12 @@
  */
 
 import { closeSync, existsSync, fdatasyncSync, openSync, readFileSync, readSync, writeSync } from 'node:fs';
-import Database from 'better-sqlite3';
 import { CorruptionError } from '../../core/base/errors.ts';
 import { MANIFEST_FILE } from '../../core/io/file-names.ts';
 import { fileError } from '../system/file-errors.ts';
 import { openingsOfRow } from './manifest-rows.ts';
 import type { StateRow } from './manifest-schema.ts';
+import { openSqlite } from './open-sqlite.ts';
 import { committedPages } from './sqlite-log.ts';
 
 /** The root pages of all tables were created first, so they lie within this many bytes. */
@@ -83,7 +83,7 @@ function stateIn(pages: Buffer): StateRow | undefined {
   try {
     // Patch the header: no write-ahead log, and the size of the database is that of the file.
     image.fill(1, 18, 20).fill(0, 28, 32);
-    const database = new Database(image);
+    const database = openSqlite(image);
     try {
       return database.prepare('SELECT * FROM state').get() as StateRow | undefined;
     } finally {

@@ -7,13 +7,13 @@
 import { chmod, copyFile, mkdtemp, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import Database from 'better-sqlite3';
 import { StorageError } from '../../core/base/errors.ts';
 import type { Manifest } from '../../core/index.ts';
 import { MANIFEST_FILE } from '../../core/io/file-names.ts';
 import { errnoOf, fileError } from '../system/file-errors.ts';
 import { copiesIn, openAsOneFile } from './manifest-file.ts';
 import { refuseForeignLog, refuseForeignLogOf } from './manifest-log.ts';
+import { openSqlite } from './open-sqlite.ts';
 import { withLog } from './sqlite-log.ts';
 import { SqliteManifest } from './sqlite-manifest.ts';
 
@@ -58,7 +58,7 @@ async function openCopyInMemory(directory: string): Promise<Manifest> {
     refuseForeignLog(database, log);
     return withLog(database, log);
   });
-  return new SqliteManifest(new Database(image), copiesIn(directory));
+  return new SqliteManifest(openSqlite(image), copiesIn(directory));
 }
 
 /**

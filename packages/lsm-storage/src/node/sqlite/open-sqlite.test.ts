@@ -1,0 +1,79 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import Database from 'better-sqlite3';
+import { afterEach, expect, it, vi } from 'vitest';
+import { dependencyDirectory, requireOf } from '../package-files.ts';
+import { edit } from '../testing/manifest-edit.ts';
+import { temporaryDirectory } from '../testing/temporary-directory.ts';
+import { openManifestFile } from './manifest-file.ts';
+
+afterEach(() => vi.restoreAllMocks());
+
+function runOnNode(node: string): void {
+  vi.spyOn(process, 'versions', 'get').mockReturnValue({ ...process.versions, node });
+}
+
+/** Uses a manifest in every way that makes compiled objects. Counts them, and those that a garbage collection then takes. */
+async function countObjects(commits: number): Promise<{ made: number; collected: number }> {
+  const sample = new Database(':memory:');
+  const native: unknown = Reflect.get(sample, Object.getOwnPropertySymbols(sample)[0]!);
+  sample.close();
+  const prototype = Object.getPrototypeOf(native) as Record<'prepare' | 'backup', (...values: unknown[]) => object>;
+  const { prepare, backup } = prototype;
+  const objects: WeakRef<object>[] = [];
+  // A spy of Vitest would keep the objects alive.
+  const watched = (make: typeof prepare) =>
+    function (this: object, ...values: unknown[]): object {
+      const made = make.apply(this, values);
+      objects.push(new WeakRef(this), new WeakRef(made));
+      return made;
+    };
+  Object.assign(prototype, { prepare: watched(prepare), backup: watched(backup) });
+  try {
+    await useManifest(commits);
+  } finally {
+    Object.assign(prototype, { prepare, backup });
+  }
+  await setImmediate();
+  setFlagsFromString('--expose-gc');
+  (runInNewContext('gc') as () => void)();
+  return { made: objects.length, collected: objects.filter((object) => object.deref() === undefined).length };
+}
+
+async function useManifest(commits: number): Promise<void> {
+  await using directory = await temporaryDirectory();
+  const manifest = openManifestFile(directory.path);
+  await manifest.load();
+  for (let commit = 0; commit < commits; commit++) await manifest.commit(edit(commit + 1, 100));
+  await manifest.copyTo('copy.db');
+  await manifest.close();
+}
+
+it('lets Node 20 collect the objects of better-sqlite3', async () => {
+  runOnNode('20.19.0');
+  expect((await countObjects(2)).collected).toBeGreaterThan(0);
+});
+
+it('lets Node 24 collect none of them, and keeps no more for more commits', async () => {
+  runOnNode('24.19.0');
+  const { made } = await countObjects(2);
+  expect(await countObjects(10)).toEqual({ made, collected: 0 });
+});
+
+it('refuses better-sqlite3 13 on Node 20, where it would crash', async () => {
+  runOnNode('20.19.0');
+  const path = join(dependencyDirectory('better-sqlite3'), 'package.json');
+  vi.spyOn(requireOf(path)(path) as { version: string }, 'version', 'get').mockReturnValue('13.0.0');
+  await expect(useManifest(0)).rejects.toThrow('better-sqlite3 13 crashes Node 20.19.0: use a newer Node, or pin');
+});
+
+it('is the only module that opens databases', () => {
+  const sources = join(import.meta.dirname, '../..');
+  const importers = readdirSync(sources, { recursive: true, encoding: 'utf8' })
+    .filter((file) => /(?<!\.test)\.ts$/.test(file))
+    .filter((file) => readFileSync(join(sources, file), 'utf8').includes("from 'better-sqlite3'"));
+  expect(importers).toEqual(['node/sqlite/open-sqlite.ts']);
+});
