@@ -4,8 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import Database from 'better-sqlite3';
-import { afterEach, expect, it, vi } from 'vitest';
-import { dependencyDirectory, requireOf } from '../package-files.ts';
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { edit } from '../testing/manifest-edit.ts';
 import { temporaryDirectory } from '../testing/temporary-directory.ts';
 import { openManifestFile } from './manifest-file.ts';
@@ -65,8 +64,8 @@ it('lets Node 24 collect none of them, and keeps no more for more commits', asyn
 
 it('refuses better-sqlite3 13 on Node 20, where it would crash', async () => {
   runOnNode('20.19.0');
-  const path = join(dependencyDirectory('better-sqlite3'), 'package.json');
-  vi.spyOn(requireOf(path)(path) as { version: string }, 'version', 'get').mockReturnValue('13.0.0');
+  Reflect.set(Database.prototype, 'explain', () => undefined);
+  onTestFinished(() => void Reflect.deleteProperty(Database.prototype, 'explain'));
   await expect(useManifest(0)).rejects.toThrow('better-sqlite3 13 crashes Node 20.19.0: use a newer Node, or pin');
 });
 

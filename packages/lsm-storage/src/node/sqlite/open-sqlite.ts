@@ -1,9 +1,7 @@
 /** Opens SQLite databases, and avoids the two ways in which better-sqlite3 can end the process. */
 
-import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { StorageError } from '../../core/base/errors.ts';
-import { dependencyDirectory, requireOf } from '../package-files.ts';
 import type { SqliteDatabase } from './sqlite-manifest.ts';
 
 type NativeMethod = (...values: unknown[]) => object;
@@ -18,26 +16,23 @@ const KEPT = Symbol.for('@kv/lsm-storage.keptObjects');
 
 /** @param source a path, `:memory:`, or the bytes of a database to be held in memory */
 export function openSqlite(...[source, options]: ConstructorParameters<typeof Database>): SqliteDatabase {
-  const [binding, node] = [bindingVersion(), Number.parseInt(process.versions.node, 10)];
+  const node = Number.parseInt(process.versions.node, 10);
+  // Version 13 added this method. Asking for it loads no compiled code, and works in a bundle.
+  const isVersion12 = !('explain' in Database.prototype);
   // npm chooses a version that fits its Node. Other installers do not, and neither does a lock file from another machine.
-  if (binding >= 13 && node < 22) {
+  if (!isVersion12 && node < 22) {
     const advice = 'use a newer Node, or pin better-sqlite3 to version 12';
-    throw new StorageError('IO_ERROR', `better-sqlite3 ${binding} crashes Node ${process.versions.node}: ${advice}`);
+    throw new StorageError('IO_ERROR', `better-sqlite3 13 crashes Node ${process.versions.node}: ${advice}`);
   }
   const database = new Database(source, options);
-  if (binding === 12 && node > 20) keepNativeObjects(database);
+  if (isVersion12 && node > 20) keepNativeObjects(database);
   return database;
-}
-
-function bindingVersion(): number {
-  const manifest = join(dependencyDirectory('better-sqlite3'), 'package.json');
-  return Number.parseInt((requireOf(manifest)(manifest) as { readonly version: string }).version, 10);
 }
 
 /**
  * If version 12 was compiled against the headers of Node 24.19 or later, the process aborts when V8 collects one of
  * its objects while no JavaScript runs (nodejs/node#65446). The headers cannot be told from here, so every Node after
- * 20 keeps these objects until its thread ends. A closed database leaves a few kilobytes, and commits add nothing.
+ * 20 keeps these objects until its thread ends. A closed database leaves about 13 kB, and commits add nothing.
  */
 function keepNativeObjects(database: Database): void {
   const [handle = KEPT] = Object.getOwnPropertySymbols(database);
