@@ -15,6 +15,11 @@ export interface ReplicaPlan {
   readonly sloppy?: boolean;
   /** Healthy servers that do not own the key, in the order in which they replace owners. Default: none. */
   readonly fallbacks?: readonly string[] | undefined;
+  /**
+   * Names the machine of a server. In a write, a fallback does not count if its machine already holds a counted copy.
+   * Default: each server has a machine of its own.
+   */
+  readonly machineOf?: ((server: string) => string) | undefined;
   /** The coordinator keeps the hints for which there is no fallback. Default: such hints are not kept. */
   readonly coordinator?: string | undefined;
 }

@@ -33,6 +33,42 @@ function resultIn(effects: readonly WriteEffect[]): WriteResult {
   return answer.result;
 }
 
+describe('a fallback that shares its machine', () => {
+  /** `a`, `a2` and `a3` are on one machine. */
+  const shared = { needed: 2, machineOf: (server: string) => server.charAt(0) };
+
+  it('does not count beside an owner, so a machine that is cut off rejects the write', () => {
+    const { effects } = started({ ...shared, down: ['b', 'c'], fallbacks: ['a2', 'a3'] });
+    expect(effects).toMatchObject([{ result: { outcome: 'rejected', receipt: { got: 1 } } }]);
+  });
+
+  it('counts only once with another fallback', () => {
+    const { effects } = started({ ...shared, down: ['a', 'b', 'c'], fallbacks: ['x1', 'x2'] });
+    expect(resultIn(effects).outcome).toBe('rejected');
+  });
+
+  it('does not count even if it answers before the owner', () => {
+    const { operation } = started({ ...shared, fallbacks: ['a2'] });
+    expect(operation.fail('b', 'unreachable', 'LINK_LOST', 101)).toEqual([hint('a2', 'b')]);
+    expect([...operation.hinted('a2', 'b', mine, 102), ...operation.acknowledge('a', mine, 103)]).toEqual([]);
+    const result = resultIn(operation.fail('c', 'unreachable', 'LINK_LOST', 104));
+    expect(result).toMatchObject({ outcome: 'unknown', reason: 'too-few-replicas', receipt: { got: 1 } });
+  });
+
+  it('is asked only after the fallbacks that would count', () => {
+    const { operation } = started({ ...shared, fallbacks: ['a2', 'a3', 'c2', 'b2'] });
+    operation.acknowledge('a', mine, 101);
+    expect(operation.late()).toEqual([hint('b2', 'b'), hint('c2', 'c')]);
+    expect(resultIn(operation.hinted('c2', 'c', mine, 102)).outcome).toBe('applied');
+  });
+
+  it('changes nothing for two owners on one machine', () => {
+    const { operation } = started({ ...shared, replicas: ['a', 'a2', 'c'], down: ['c'] });
+    operation.acknowledge('a', mine, 101);
+    expect(resultIn(operation.acknowledge('a2', mine, 102)).outcome).toBe('applied');
+  });
+});
+
 describe('a sloppy write', () => {
   it('hands the hint for an owner that is down to the first fallback at once, and counts it', () => {
     const { operation, effects } = started({ down: ['b'] });

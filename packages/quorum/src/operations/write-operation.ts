@@ -2,7 +2,8 @@
  * One write at its coordinator. It is sent to every owner at once, and answered when W distinct servers have stored it
  * durably (Dynamo §4.5). If an owner is down, fails or is late, another server keeps the write as a hint until the
  * owner is back (§4.6). In a sloppy write this is a fallback, which counts towards W. If there is none, and in a strict
- * write, the coordinator keeps the hint, which does not count.
+ * write, the coordinator keeps the hint, which does not count. Nor does a fallback count on a machine that already holds
+ * a counted copy, because the two would be lost together.
  *
  * It is a synchronous state machine: the driver carries out its effects and passes the replies in. After the `answer`
  * effect, further acknowledgements are neither awaited nor cancelled. The operation continues only to place hints for
@@ -11,7 +12,7 @@
  */
 import { compareVersions, newerOf, type Version } from '../versions/version.ts';
 import type { Receipt, ReplicaAnswer } from './receipt.ts';
-import { countedFallbacks, reachableServers, type ReplicaPlan } from './replica-plan.ts';
+import { countedFallbacks, type ReplicaPlan } from './replica-plan.ts';
 import { type Failure, fallback, type Part, primary, RequestLedger } from './request-ledger.ts';
 
 /**
@@ -72,16 +73,20 @@ interface Owner {
   keeper: string | undefined;
 }
 
+const none: readonly string[] = [];
+
 export class WriteOperation {
   readonly #plan: ReplicaPlan;
   readonly #version: Version;
   readonly #ledger: RequestLedger;
   readonly #owners: readonly Owner[];
   readonly #fallbacks: readonly string[];
-  #usedFallbacks = 0;
-  /** Counts of durable and failed servers. Until the answer each server gets only one request, so each counts once. */
-  readonly #durable = { owners: 0, fallbacks: 0 };
-  #failed = 0;
+  /** The fallbacks that have not been asked. Until the answer each server gets only one request, so each counts once. */
+  #spare: readonly string[];
+  readonly #durableOwners: string[] = [];
+  #durableFallbacks = none;
+  /** The servers that are down or have failed, and have not stored the write since. */
+  #failed: readonly string[];
   #winner: Version | undefined;
   #answered = false;
   #over = false;
@@ -92,7 +97,8 @@ export class WriteOperation {
     this.#version = version;
     this.#ledger = new RequestLedger(plan, startedAt);
     this.#owners = plan.replicas.map((name) => ({ name, isProvided: false, keeper: undefined }));
-    this.#fallbacks = countedFallbacks(plan);
+    this.#fallbacks = this.#spare = countedFallbacks(plan);
+    this.#failed = plan.down ?? none;
   }
 
   get answered(): boolean {
@@ -109,10 +115,8 @@ export class WriteOperation {
   /** When too few servers are up the write is rejected, and nothing is sent. */
   start(): WriteEffect[] {
     if (this.#answered) return [];
-    const { needed, down = [] } = this.#plan;
-    const reachable = reachableServers(this.#plan);
-    if (reachable < needed) return this.#answer('rejected', 'too-few-replicas', reachable);
-    this.#failed = down.length;
+    const { down = none } = this.#plan;
+    if (!this.#mayBeMet()) return this.#answer('rejected', 'too-few-replicas', this.#possibleCopies());
     const effects: WriteEffect[] = [];
     for (const { name: to } of this.#owners) {
       if (down.includes(to)) continue;
@@ -161,9 +165,7 @@ export class WriteOperation {
   late(): WriteEffect[] {
     if (this.#answered) return [];
     const pending = this.#owners.filter(({ name }) => this.#ledger.answerOf(primary(name))?.answer === 'pending');
-    return pending
-      .slice(0, Math.max(0, this.#fallbacks.length - this.#usedFallbacks))
-      .flatMap((owner) => this.#provideFor(owner));
+    return pending.slice(0, this.#spare.length).flatMap((owner) => this.#provideFor(owner));
   }
 
   /**
@@ -194,8 +196,10 @@ export class WriteOperation {
     const superseded = compareVersions(held, this.#version) > 0;
     this.#ledger.answered(part, { answer: superseded ? 'superseded' : 'applied', version: held }, now);
     if (superseded) this.#winner = newerOf(this.#winner, held);
-    if (hasFailed(known)) this.#failed -= 1;
-    if (!isDurable(known)) this.#durable[part.role === 'primary' ? 'owners' : 'fallbacks'] += 1;
+    if (hasFailed(known)) this.#failed = this.#failed.filter((server) => server !== part.replica);
+    if (isDurable(known)) return this.#settle();
+    if (part.role === 'primary') this.#durableOwners.push(part.replica);
+    else this.#durableFallbacks = [...this.#durableFallbacks, part.replica];
     return this.#settle();
   }
 
@@ -204,7 +208,7 @@ export class WriteOperation {
     const known = this.#ledger.answerOf(part);
     if (this.#over || owner === undefined || isDurable(known) || known?.answer === 'unreachable') return [];
     this.#ledger.answered(part, answer, now);
-    if (!hasFailed(known)) this.#failed += 1;
+    if (!hasFailed(known)) this.#failed = [...this.#failed, part.replica];
     if (part.role === 'fallback' && owner.keeper === part.replica) owner.keeper = undefined;
     const hints = this.#provideFor(owner);
     return this.#answered ? hints : [...hints, ...this.#settle()];
@@ -213,11 +217,24 @@ export class WriteOperation {
   /** Finds a server to keep a hint for the owner, unless it has one. */
   #provideFor(owner: Owner): WriteEffect[] {
     if (owner.isProvided || owner.keeper !== undefined) return [];
-    const to = this.#fallbacks[this.#usedFallbacks];
-    this.#usedFallbacks += 1;
+    const to = this.#takeFallback(owner);
     if (to !== undefined) return [this.#hand(to, owner)];
     owner.keeper = this.#plan.coordinator;
     return this.#answered ? this.#askCoordinator() : [];
+  }
+
+  /** Prefers a fallback whose copy will count: its machine has no other owner or keeper that this write relies on. */
+  #takeFallback(replaced: Owner): string | undefined {
+    const { machineOf = ownMachine } = this.#plan;
+    const reliedOn = this.#owners.flatMap((owner) => {
+      if (owner === replaced) return [];
+      if (this.#durableOwners.includes(owner.name)) return owner.name;
+      return owner.keeper ?? (this.#failed.includes(owner.name) ? [] : owner.name);
+    });
+    const taken = new Set(reliedOn.map(machineOf));
+    const chosen = this.#spare.find((server) => !taken.has(machineOf(server))) ?? this.#spare[0];
+    this.#spare = this.#spare.filter((server) => server !== chosen);
+    return chosen;
   }
 
   /** The coordinator is asked once for each owner. If it cannot keep the hint, no other server is left. */
@@ -238,11 +255,27 @@ export class WriteOperation {
   }
 
   #got(): number {
-    return this.#durable.owners + this.#durable.fallbacks;
+    return this.#countCopies(this.#durableOwners, this.#durableFallbacks);
   }
 
   #mayBeMet(): boolean {
-    return this.#owners.length + this.#fallbacks.length - this.#failed >= this.#plan.needed;
+    const { replicas, needed } = this.#plan;
+    return replicas.length - this.#failed.length >= needed || this.#possibleCopies() >= needed;
+  }
+
+  /** The copies that would count if every server that has not failed stored the write. */
+  #possibleCopies(): number {
+    const mayStore = (server: string): boolean => !this.#failed.includes(server);
+    return this.#countCopies(this.#plan.replicas.filter(mayStore), this.#fallbacks.filter(mayStore));
+  }
+
+  /** Each owner counts. Fallbacks count once for each machine that has none of these owners. */
+  #countCopies(owners: readonly string[], fallbacks: readonly string[]): number {
+    if (fallbacks.length === 0) return owners.length;
+    const { machineOf = ownMachine } = this.#plan;
+    const machines = new Set(fallbacks.map(machineOf));
+    for (const owner of owners) machines.delete(machineOf(owner));
+    return owners.length + machines.size;
   }
 
   /**
@@ -260,8 +293,7 @@ export class WriteOperation {
     this.#answered = true;
     this.#over = outcome === 'rejected';
     const { needed, replicas } = this.#plan;
-    const { owners, fallbacks } = this.#durable;
-    const mode = owners < needed && fallbacks > 0 ? 'sloppy' : 'strict';
+    const mode = this.#durableOwners.length < needed && this.#durableFallbacks.length > 0 ? 'sloppy' : 'strict';
     const hints = this.#over ? [] : this.#askCoordinator();
     const result: { -readonly [Name in keyof WriteResult]: WriteResult[Name] } = {
       outcome,
@@ -273,6 +305,10 @@ export class WriteOperation {
     if (reason !== undefined) result.reason = reason;
     return [{ type: 'answer', result }, ...hints];
   }
+}
+
+function ownMachine(server: string): string {
+  return server;
 }
 
 function isDurable(known: ReplicaAnswer | undefined): boolean {

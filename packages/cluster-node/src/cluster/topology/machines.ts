@@ -15,6 +15,19 @@ const minRacks = 3;
 const machineOf = ({ address }: Pick<TopologyMember, 'address'>): string =>
   address.slice(0, address.lastIndexOf(':')).toLowerCase();
 
+/**
+ * Returns the machine of each member, by id. Returns undefined if machines need not be told apart: each member has its
+ * own, or all share one on purpose, as after `kv start`.
+ */
+export function sharedMachines(
+  { members }: TopologyState,
+  addressOf: (member: string) => string,
+): ((member: string) => string) | undefined {
+  const machines = new Map(members.map(({ id }) => [id, machineOf({ address: addressOf(id) })]));
+  const { size } = new Set(machines.values());
+  return size === 1 || size === members.length ? undefined : (member) => machines.get(member) ?? member;
+}
+
 /** Returns why a machine with several members could get two copies of a key or most voters. Undefined if none can. */
 function machineProblem(state: TopologyState): RequestError | undefined {
   const first = new Map<string, TopologyMember>();

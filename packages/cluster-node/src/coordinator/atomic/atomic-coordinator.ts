@@ -19,6 +19,7 @@ import type { RecordKey } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
 import type { InboundRequest, Reply } from '../../cluster/calls/handler.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { memberOfActor } from '../../replica/dot-actor.ts';
 import { toGetResult } from '../request/get-result.ts';
@@ -55,6 +56,7 @@ import { type Run, RunningAttempts } from './running-attempts.ts';
 import { SlowStart } from './slow-start.ts';
 
 interface AtomicParts extends RegisterParts, RequirementParts, Uses<'durations' | 'self' | 'timers' | 'traffic'> {
+  readonly addresses: AddressBook;
   readonly membership: Membership;
   readonly peers: PeerRequests;
 }

@@ -7,6 +7,7 @@ import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { StampSource } from '../../cluster/clocks/stamp-source.ts';
 import type { TopologyFollower } from '../../cluster/consensus/topology-follower.ts';
 import type { Health } from '../../cluster/health/health.ts';
+import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { RequestCheckParts } from '../../replica/request-checks.ts';
@@ -16,6 +17,7 @@ export interface CoordinatorDependencies
   extends ReadDriverDependencies,
     RequestCheckParts,
     Uses<'codec' | 'deadlineClock' | 'dotActor' | 'durations' | 'traffic'> {
+  readonly addresses: AddressBook;
   readonly clocks: MemberClocks;
   readonly handshake: Handshake;
   readonly health: Health;

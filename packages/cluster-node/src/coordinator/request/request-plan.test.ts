@@ -37,7 +37,12 @@ describe('the plan of a partition', () => {
         return states.size;
       },
     };
-    const plans = new PartitionPlans({ self: ids[0]!, membership, topology: () => topology });
+    const plans = new PartitionPlans({
+      self: ids[0]!,
+      addresses: { of: (id) => `${id}:7400` },
+      membership,
+      topology: () => topology,
+    });
     return { plans, states, go: (next) => (topology = next) };
   }
 

@@ -11,8 +11,10 @@ import { kindOf } from '../../base/keyspace-kind.ts';
 import type { RecordKey } from '../../base/range.ts';
 import type { RequestOptions } from '../../base/requests.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { centresOf, groupByRemoteCentre, ownersInDataCentre } from '../../cluster/topology/data-centres.ts';
+import { sharedMachines } from '../../cluster/topology/machines.ts';
 import type { PlacedTopology, Topology } from '../../cluster/topology/topology.ts';
 import { checkKey, checkMode, checkQuorum, refuseQuorum } from './request-checks.ts';
 
@@ -48,6 +50,7 @@ export interface RequestPlan extends ReplicaPlan, PartitionPlan, Omit<QuorumOwne
 }
 
 interface PlansParts extends Uses<'self'> {
+  readonly addresses: Pick<AddressBook, 'of'>;
   readonly topology: () => PlacedTopology;
   readonly membership: Pick<Membership, 'stateOf' | 'changes'>;
 }
@@ -67,6 +70,7 @@ export class PartitionPlans {
   /** The cached plans are valid for this topology and this count of membership changes. */
   #topology: PlacedTopology | undefined;
   #changes = 0;
+  #machineOf: ReplicaPlan['machineOf'];
 
   constructor(parts: PlansParts) {
     this.#parts = parts;
@@ -95,7 +99,7 @@ export class PartitionPlans {
     const partition = topology.partitionOf(request.key);
     const recordKey = { partition, keyspaceId: keyspace.id, key: request.key };
     const { owners, needed, others, inEach } = this.count(keyspace, partition, quorum);
-    const { replicas, epoch, down, fallbacks, coordinator, receiver, remoteGroups } = owners;
+    const { replicas, epoch, down, fallbacks, machineOf, coordinator, receiver, remoteGroups } = owners;
     const kind = kindOf(keyspace);
     if (kind === 'siblings' && request.sloppy === true) {
       throw new RequestError(
@@ -110,6 +114,7 @@ export class PartitionPlans {
       epoch,
       down,
       fallbacks,
+      machineOf,
       coordinator,
       receiver,
       remoteGroups,
@@ -167,12 +172,13 @@ export class PartitionPlans {
    * @param centre limits the plan to the members in this data centre
    */
   of(keyspace: TopologyKeyspace, partition: number, centre?: string): PartitionPlan {
-    const { membership, topology } = this.#parts;
+    const { addresses, membership, topology } = this.#parts;
     const current = topology();
     if (current !== this.#topology || membership.changes !== this.#changes) {
       this.#plans.clear();
       this.#topology = current;
       this.#changes = membership.changes;
+      this.#machineOf = sharedMachines(current.state, (member) => addresses.of(member));
     }
     const name = centre === undefined ? keyspace.id : `${keyspace.id} ${centre}`;
     let plans = this.#plans.get(name);
@@ -201,19 +207,26 @@ export class PartitionPlans {
     const hasHints = kindOf(keyspace) !== 'siblings';
     const others = topology.walkFallbacks(keyspace, partition);
     const fallbacks = hasHints ? this.#firstFallbacks(others, maxFallbacks, isInCentre) : undefined;
-    return { replicas, epoch, receiver, down, remoteGroups, fallbacks, coordinator: hasHints ? self : undefined };
+    const coordinator = hasHints ? self : undefined;
+    return { replicas, epoch, receiver, down, remoteGroups, fallbacks, machineOf: this.#machineOf, coordinator };
   }
 
-  /** Members that are believed alive come before those that are suspect or not yet heard from. */
+  /**
+   * Members that are believed alive come before those that are suspect or not yet heard from. Further members of a
+   * machine come last, because a write counts only one of them.
+   */
   #firstFallbacks(members: Iterable<string>, count: number, isAllowed: (member: string) => boolean): string[] {
-    const [alive, doubtful]: [string[], string[]] = [[], []];
+    const [alive, doubtful, neighbours]: [string[], string[], string[]] = [[], [], []];
+    const machines = new Set<string>();
     for (const member of members) {
       if (alive.length >= count) break;
       const state = isAllowed(member) ? this.#parts.membership.stateOf(member) : undefined;
-      if (state === 'alive') alive.push(member);
-      else if (state === 'unheard' || state === 'suspect') doubtful.push(member);
+      if (state === undefined || state === 'down') continue;
+      const machine = this.#machineOf?.(member) ?? member;
+      (machines.has(machine) ? neighbours : state === 'alive' ? alive : doubtful).push(member);
+      if (state === 'alive') machines.add(machine);
     }
-    return [...alive, ...doubtful].slice(0, count);
+    return [...alive, ...doubtful, ...neighbours].slice(0, count);
   }
 }
 
