@@ -30,6 +30,7 @@ tests:
       - { series: 'kv_scrub_age_seconds{job="kv", instance="a"}', values: '1300000+60x60' }
       - { series: 'kv_scrub_interval_seconds{job="kv", instance="a"}', values: '604800+0x60' }
       - { series: 'kv_lost_ranges{job="kv", instance="a"}', values: '2+0x60' }
+      - { series: 'kv_hand_back_folders{job="kv", instance="a", state="incomplete"}', values: '1+0x60' }
       - { series: 'kv_hints_oldest_seconds{job="kv", instance="a", owner="b"}', values: '6000+60x60' }
       - { series: 'kv_repair_debt_seconds{job="kv", instance="a", member="b"}', values: '3000+60x60' }
       - { series: 'kv_purge_debt_seconds{job="kv", instance="a", member="b", reason="x"}', values: '90000+60x60' }
@@ -60,6 +61,7 @@ tests:
           - { labels: '{alertname="KvDiskDamaged"}', value: 1 }
           - { labels: '{alertname="KvScrubOverdue"}', value: 1 }
           - { labels: '{alertname="KvRangesLost"}', value: 1 }
+          - { labels: '{alertname="KvHandBackIncomplete"}', value: 1 }
           - { labels: '{alertname="KvHintsOld"}', value: 1 }
           - { labels: '{alertname="KvRepairBehind"}', value: 1 }
           - { labels: '{alertname="KvDeletionsKept"}', value: 1 }

@@ -162,6 +162,12 @@ groups:
         annotations:
           summary: '{{ $value }} damaged ranges of {{ $labels.instance }} do not come back from their other owners'
           runbook: docs/operations/failure-modes.md#data-on-a-disk-is-damaged
+      - alert: KvHandBackIncomplete
+        expr: kv_hand_back_folders{state="incomplete"} > 0
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} may have acknowledged writes that it could not hand back to the cluster'
+          runbook: docs/operations/healing.md#writes-that-cannot-be-merged
 
       - alert: KvHintsOld
         expr: kv_hints_oldest_seconds > 7200

@@ -18,6 +18,7 @@ import { StartError } from './base/start-error.ts';
 import type { Founder } from './bootstrap/founder.ts';
 import { openFounder } from './bootstrap/open-founder.ts';
 import { type Origin, originOf } from './bootstrap/origin.ts';
+import { removedFoldersIn } from './bootstrap/rejoin.ts';
 import { scalingPorts } from './config/autoscaling.ts';
 import type { Config } from './config/config.ts';
 import { isLoopback, type ListenAddress } from './config/listen-address.ts';
@@ -254,6 +255,7 @@ class Node implements RunningNode {
       log: this.log,
       tracer: this.#tracer,
       ...serverDiskPorts(config.data),
+      removedFolders: await removedFoldersIn(config.data),
       diskStalled: (reason: string | undefined) => {
         this.#stall = reason && `this node waits: ${reason}`;
         events.diskStalled?.(reason);

@@ -1,5 +1,6 @@
 /** Decides whether the cluster serves reads and writes, for `kv status --check` and `--json`. */
 import { askNode, type Credentials } from './ask-node.ts';
+import { describeHandBack, type HandBack } from './hand-backs.ts';
 
 /** The part of `GET /v1/cluster/status` that describes the health. Release 0.1.0 lacks `canLose`. */
 export interface HealthStatus {
@@ -7,6 +8,7 @@ export interface HealthStatus {
   readonly ready: boolean;
   readonly diskFullForMs?: number;
   readonly canLose?: { readonly availability: number };
+  readonly handBacks?: readonly HandBack[] | undefined;
   readonly members: readonly {
     readonly name: string;
     readonly address: string;
@@ -23,7 +25,7 @@ export interface HealthStatus {
 }
 
 /**
- * Returns a sentence for each reason why requests may fail. It also asks the other members that are alive, because only a member itself
+ * Returns a sentence for each reason why requests may fail, or miss acknowledged writes. It also asks the other members that are alive, because only a member itself
  * knows that it is still starting or, before release 0.4.0, that its disk is full.
  */
 export async function findProblems(status: HealthStatus, credentials?: Credentials): Promise<string[]> {
@@ -34,6 +36,17 @@ export async function findProblems(status: HealthStatus, credentials?: Credentia
 }
 
 export function problemsIn(status: HealthStatus, others: readonly HealthStatus[]): string[] {
+  return [...shortagesIn(status, others), ...unfinishedHandBacks(status, others)];
+}
+
+/** A member's own answer is more recent than its report to the others. */
+function unfinishedHandBacks(status: HealthStatus, others: readonly HealthStatus[]): string[] {
+  const own = others.flatMap(({ name, handBacks = [] }) => handBacks.filter(({ member }) => member === name));
+  const reported = (status.handBacks ?? []).filter(({ member }) => !others.some(({ name }) => name === member));
+  return [...reported, ...own].filter(({ state }) => state !== 'complete').map(describeHandBack);
+}
+
+function shortagesIn(status: HealthStatus, others: readonly HealthStatus[]): string[] {
   const { members, keyspaces, canLose } = status;
   const away = members.flatMap(({ name, state, health }) => {
     if (state !== 'alive')

@@ -1,5 +1,6 @@
 /** The lines of `kv status` below the members: how many more nodes may fail, and the progress of a rebalance. */
 import { askNode, type Credentials } from './ask-node.ts';
+import { describeHandBack, type HandBack } from './hand-backs.ts';
 
 interface Losable {
   readonly data: number;
@@ -20,6 +21,7 @@ interface Member {
 interface Healing {
   readonly maintenanceMs?: number | undefined;
   readonly members: readonly { readonly name: string; readonly downForMs: number; readonly because: string }[];
+  readonly awaited?: readonly { readonly name: string; readonly forMs: number }[];
 }
 
 interface Plan {
@@ -44,10 +46,12 @@ export function describeOutlook(status: unknown, plan: unknown): string[] {
   const {
     canLose,
     healing,
+    handBacks = [],
     members = [],
   } = (status ?? {}) as {
     readonly canLose?: Losable;
     readonly healing?: Healing;
+    readonly handBacks?: readonly HandBack[];
     readonly members?: readonly Member[];
   };
   return [
@@ -56,6 +60,8 @@ export function describeOutlook(status: unknown, plan: unknown): string[] {
     ...(canLose?.rack === undefined ? [] : [describeDomain('rack', canLose.rack)]),
     ...(canLose?.dataCentre === undefined ? [] : [describeDomain('data centre', canLose.dataCentre)]),
     ...(healing === undefined ? [] : describeHealing(healing)),
+    ...(healing?.awaited ?? []).map(describeAwaited),
+    ...handBacks.map(describeHandBack),
     ...((plan as Plan | undefined)?.copies === undefined ? [] : describePlan(plan as Plan)),
   ];
 }
@@ -92,6 +98,12 @@ function describeHealing({ maintenanceMs, members }: Healing): string[] {
   );
   if (maintenanceMs === undefined || down.length > 0) return down;
   return [`maintenance: no member is removed for ${time(maintenanceMs)}`];
+}
+
+function describeAwaited({ name, forMs }: NonNullable<Healing['awaited']>[number]): string {
+  const hours = Math.floor(forMs / 3_600_000);
+  const time = hours < 2 ? describeSeconds(Math.floor(forMs / 1000)) : `${hours} hours`;
+  return `${name} was removed: if its server returns within ${time}, it hands back the writes that only it has`;
 }
 
 export function describePlan(plan: Plan): string[] {

@@ -64,7 +64,8 @@ function serve() {
     if (incoming.url === '/v1/cluster/autoscaler') return response.end(JSON.stringify(describeScaling()));
     const known = readMembers().filter(({ name }) => !existsSync(join(cluster, name, 'removed')));
     const members = known.some(({ id }) => id === self.id) ? known : [...known.filter(({ name }) => name !== self.name), self];
-    response.end(JSON.stringify({ ready: !existsSync(join(options.data, 'starting')), members: await Promise.all(members.map(describe)) }));
+    const healing = { awaited: readMembers().filter(({ name }) => existsSync(join(cluster, name, 'awaited'))) };
+    response.end(JSON.stringify({ ready: !existsSync(join(options.data, 'starting')), healing, members: await Promise.all(members.map(describe)) }));
   });
   server.on('error', (error) => fail(`cannot listen on ${self.address}: ${error.code}`));
   server.listen(Number(port), host, () => {

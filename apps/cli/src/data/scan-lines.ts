@@ -1,5 +1,4 @@
 /** Prints or counts the keys of a scan. */
-import type { ScanEntry } from '@kv/client-sdk';
 import { printableJson } from '../terminal/printable.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { writeOut } from '../terminal/say.ts';
@@ -13,9 +12,9 @@ const batchMs = 100;
  * Returns the number of lines. A slow reader of the output slows the scan down, so memory stays flat. The lines before an error are
  * printed too.
  */
-export async function printLines<Value>(
-  entries: AsyncIterable<ScanEntry<Value>>,
-  lineOf: (entry: ScanEntry<Value>) => string,
+export async function printLines<Entry>(
+  entries: AsyncIterable<Entry>,
+  lineOf: (entry: Entry) => string,
 ): Promise<number> {
   let count = 0;
   let batch = '';

@@ -305,5 +305,17 @@ export const data: Section = {
       synonyms: ['dump'],
       load: () => import('../commands/keys/export.ts'),
     }),
+    define({
+      name: 'export-unmerged',
+      summary: 'print the values that a removed server could not hand back, as kv export does',
+      about: [
+        'Run it on the server, with the folder that kv status names. The output may include keys that were deleted, and values that were replaced, so read it before you import it.',
+      ],
+      forms: ['FOLDER'],
+      options: { keyspace, json: flag('print errors as JSON too') },
+      args: [1, 1],
+      examples: [['.data/store/removed-ID --keyspace users > users.jsonl', 'write those of a keyspace to a file']],
+      load: () => import('../commands/keys/export-unmerged.ts'),
+    }),
   ],
 };

@@ -1,12 +1,14 @@
 /**
  * A server whose member was removed by healing joins again as a new member. The old files must never serve again, but
- * they may hold the last copy of something, so they are set aside and not deleted. `rejoin.json` says how far this has
- * come, and replaces the options by which the node first found its cluster. See docs/formats/rejoin.md.
+ * they may hold the last copy of a write, so they are set aside, and the new member hands such writes back. `rejoin.json`
+ * says how far the move has come, and replaces the options by which the node first found its cluster. See
+ * docs/formats/rejoin.md.
  */
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, readdir, rename } from 'node:fs/promises';
-import { join } from 'node:path';
-import { NodeFileSystem } from '@kv/lsm-storage';
+import { join, resolve } from 'node:path';
+import type { RemovedFolder } from '@kv/cluster-node/internal';
+import { NodeFileSystem, openManifestOnWorker } from '@kv/lsm-storage';
 import { replaceFile } from '@kv/lsm-storage/core';
 import { z } from 'zod';
 import { StartError } from '../base/start-error.ts';
@@ -30,6 +32,20 @@ const memberFiles =
 
 export function setAsideFolder(data: string, { formerly }: Pick<Rejoin, 'formerly'>): string {
   return join(data, `removed-${formerly}`);
+}
+
+/** Returns the folders that were set aside in this data folder, also by earlier removals and releases. */
+export async function removedFoldersIn(data: string): Promise<RemovedFolder[]> {
+  const names = (await readdir(data)).filter((name) => /^removed-[\da-f-]{36}$/.test(name));
+  const paths = names.sort().map((name) => resolve(data, name));
+  // A member that never started has left no storage. Opening the manifest would create one.
+  return paths
+    .filter((path) => existsSync(join(path, 'manifest.db')))
+    .map((path) => ({
+      path,
+      fileSystem: new NodeFileSystem(path, { alwaysPooled: true }),
+      openManifest: async () => openManifestOnWorker(path),
+    }));
 }
 
 /** Durably notes that the member of this folder was removed. The next start joins as a new one. */

@@ -137,6 +137,11 @@ export class ClusterNodeOptions {
    */
   readonly removeDownAfterMs: number = Number.POSITIVE_INFINITY;
   /**
+   * After healing has removed a member, the cluster keeps its tombstones for this long, or until the member has handed its
+   * writes back. Longer: a later return still loses nothing. Shorter: tombstones take less space.
+   */
+  readonly awaitRemovedMs: number = 7 * 86_400_000;
+  /**
    * The partitions split if the members hold fewer copies of partitions than this, on average. Higher:
    * more even shares; with 20 the fullest member holds at most a tenth too much. Lower: fewer ranges.
    * With 0 they split only if a member would hold nothing.

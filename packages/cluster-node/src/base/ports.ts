@@ -76,6 +76,12 @@ export interface DiskSpace {
 
 export type LogFields = Readonly<Record<string, unknown>>;
 
+/** The files of a member that this server was before healing removed it. */
+export interface RemovedFolder extends Pick<ClusterNodePorts, 'fileSystem' | 'openManifest'> {
+  /** Names the folder in the status and the log. */
+  readonly path: string;
+}
+
 export interface ClusterNodePorts {
   /** Called once if the member was opened without a founding id and has learned it from another member. */
   readonly storeFounding?: (founding: string) => void;
@@ -102,6 +108,8 @@ export interface ClusterNodePorts {
   readonly diskStalled?: (reason: string | undefined) => void;
   /** Opens the manifest of the storage engine, which closes it. */
   openManifest(): Promise<Manifest>;
+  /** The member gives the cluster the writes that only these folders have. Default: none. */
+  readonly removedFolders?: readonly RemovedFolder[];
   readonly jobs: Jobs;
   /** Compresses the blocks of the storage engine, and each value once, at its coordinator. */
   readonly codec: Codec;

@@ -336,6 +336,7 @@ export class ClusterNode {
     this.#halt();
     await this.#parts.clocks.close().catch(() => undefined);
     await this.#parts.health.close();
+    await this.#parts.handBack.close();
     await this.#parts.engine.close().finally(() => this.#parts.disk.stop());
     if (isHealthy) await saveTrees(this.#ports, this.#parts);
   }

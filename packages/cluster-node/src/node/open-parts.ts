@@ -16,6 +16,7 @@ import { forgetJournalIds } from '../replica/watch/journals.ts';
 import { readDotActor } from '../replica/dot-actor.ts';
 import { loadTrees } from '../replica/trees/saved-trees.ts';
 import type { SavedTree } from '../replica/trees/trees-file.ts';
+import { type OpenedFolder, openRemovedFolder } from '../services/hand-back/removed-store.ts';
 
 /**
  * Members store values compressed, and a JSON document of 10 kB then has 1 to 3 kB. With the engine's default such values
@@ -65,6 +66,7 @@ export interface NodeParts {
   readonly dotActor: string;
   /** The member empties this array, so that a tree can be freed when its range moves away. */
   readonly savedTrees: SavedTree[];
+  readonly removedFolders: readonly OpenedFolder[];
 }
 
 /**
@@ -99,6 +101,7 @@ export async function openParts<Member>(
     { fileSystem, manifest: await openManifest(), jobs, codec, clock, freeBytes },
     { separateBytes, ...options.storage },
   );
+  const removedFolders: OpenedFolder[] = [];
   try {
     const savedTrees = previous === undefined ? [] : await loadTrees(ports, engine, previous);
     const identity = await raiseGeneration(fileSystem, engine, expected, previous);
@@ -108,6 +111,8 @@ export async function openParts<Member>(
     checkSame('cluster', clusterId, topology.clusterId);
     if (!topology.members.some(({ id }) => id === nodeId)) throw hasLeft(nodeId, topology);
     const dotActor = await readDotActor(engine, nodeId, ports.clock.wallMs());
+    for (const folder of ports.removedFolders ?? [])
+      removedFolders.push(await openRemovedFolder(folder, { clock, codec }));
     return make({
       topology,
       addresses,
@@ -121,8 +126,10 @@ export async function openParts<Member>(
       options,
       dotActor,
       savedTrees,
+      removedFolders,
     });
   } catch (error) {
+    for (const opened of removedFolders) if (opened.state === 'open') await opened.store.engine.close();
     await engine.close();
     throw error;
   }

@@ -67,6 +67,7 @@ import { RecordCopy } from '../services/anti-entropy/record-copy.ts';
 import { Repairer } from '../services/anti-entropy/repairer.ts';
 import { antiEntropyService } from '../services/anti-entropy/service.ts';
 import { BackupBarrier } from '../services/backup/backup-barrier.ts';
+import { HandBack } from '../services/hand-back/hand-back.ts';
 import { HintReplayer } from '../services/handoff/hint-replayer.ts';
 import type { HintStore } from '../services/handoff/hint-store.ts';
 import { DirtyRanges, openHints } from '../services/handoff/hinted-handoff.ts';
@@ -194,6 +195,7 @@ export class Parts extends PartsBase implements Basics {
   readonly dirtyRanges: DirtyRanges = new DirtyRanges(this);
   readonly hints: HintStore = openHints(this);
   readonly replayer: HintReplayer = new HintReplayer(this);
+  readonly handBack: HandBack = new HandBack(this, this.inputs.opened.removedFolders);
   readonly purges: PurgeServer = new PurgeServer(this);
   readonly purger: Purger = new Purger(this);
   readonly access: AccessControl = new AccessControl(this);
@@ -224,6 +226,7 @@ export class Parts extends PartsBase implements Basics {
     new IntentSweeper(this),
     antiEntropyService(this),
     handoffService(this),
+    this.handBack,
     purgeService(this),
     new ExpirySweeper(this),
     this.keySignals,

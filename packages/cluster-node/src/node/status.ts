@@ -9,6 +9,7 @@ import { type KeyspaceView, viewKeyspace } from '../cluster/topology/data-centre
 import { changeOf } from '../cluster/topology/places.ts';
 import type { KeyspaceSize } from '../replica/trees/keyspace-sizes.ts';
 import type { RepairDebt } from '../services/anti-entropy/repairer.ts';
+import type { HandBackStatus } from '../services/hand-back/hand-back.ts';
 import { type HintStatus, hintStatus } from '../services/handoff/hinted-handoff.ts';
 import type { HealingStatus } from '../services/lost-members/lost-members.ts';
 import type { PurgeDebt } from '../services/purge/purger.ts';
@@ -78,6 +79,8 @@ export interface NodeStatus {
   readonly watches?: WatchLoad;
   /** Absent in the status of an earlier release. */
   readonly healing?: HealingStatus;
+  /** The folders that servers of the cluster still have of members that healing removed. Absent if there are none. */
+  readonly handBacks?: readonly HandBackStatus[];
   readonly scaling: ScalingStatus;
   readonly counters: Counters;
 }
@@ -109,6 +112,7 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
   const repairDebt = repairer.debt();
   const purgeDebt = parts.purger.debt();
   const waitingForRoom = parts.room.waiting()?.names;
+  const handBacks = parts.handBack.status();
   const ready = parts.ready() && !health.hasSteppedBack;
   const topology = parts.topology();
   const { clusterId, partitions, members, keyspaces } = topology.state;
@@ -147,6 +151,7 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
     watchBytes,
     watches: parts.watches.load,
     healing: parts.lostMembers.status(),
+    ...(handBacks.length > 0 && { handBacks }),
     scaling: parts.scaling.status(),
     counters: { ...parts.counters },
   };

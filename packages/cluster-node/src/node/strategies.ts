@@ -29,6 +29,7 @@ import { Watermarks } from '../replica/ranges/watermarks.ts';
 import type { SiblingStrategies } from '../replica/sibling-decisions.ts';
 import { RangeTree } from '../replica/trees/range-tree.ts';
 import { isNewerVersion } from '../services/anti-entropy/exchange-driver.ts';
+import { mergeRecord } from '../services/hand-back/merge-record.ts';
 import { HintStore } from '../services/handoff/hint-store.ts';
 import { type HealingRules, healingRules } from '../services/lost-members/rules.ts';
 import { PurgeRound } from '../services/purge/purge-round.ts';
@@ -72,6 +73,7 @@ export class AllStrategies {
   readonly watches: Factory<typeof Watches> = (...given) => new Watches(...given);
   readonly votersOf: typeof votersOf = votersOf;
   readonly healing: HealingRules = healingRules;
+  readonly mergeRecord: typeof mergeRecord = mergeRecord;
 }
 
 interface OldNames {
@@ -87,6 +89,7 @@ type Later =
   | 'readPastIntent'
   | 'engine'
   | 'healing'
+  | 'mergeRecord'
   | 'journals'
   | 'watches'
   | 'recallLives'

@@ -107,18 +107,22 @@ export class TestCluster {
     name,
     instead,
     rack,
+    formerly,
   }: {
     name?: string;
     instead?: string;
     rack?: string;
+    /** The member that healing has removed, and whose server this is. */
+    formerly?: TestMember;
   } = {}): Promise<TestMember> {
     const number = this.members.length + 1;
     const member = newMember(number);
     const location = { id: member.id, name: name ?? `node-${number}`, address: `memory:${number}`, weight: 1, rack };
     const first = this.members.find(({ node }) => node !== undefined) as TestMember;
-    const result = await this.changeMembers(first, { kind: 'join', member: location, instead });
+    const result = await this.changeMembers(first, { kind: 'join', member: location, instead, formerly: formerly?.id });
     if (result.outcome !== 'changed') throw new Error(`the member did not join: ${JSON.stringify(result)}`);
     member.joined = result.topology;
+    if (formerly !== undefined) member.predecessors.push(...formerly.predecessors, formerly);
     this.members.push(member);
     (await this.open(member, { create: true })).start();
     await this.settle();
@@ -317,6 +321,11 @@ export class TestCluster {
       log: { info: log, warn, error: warn },
       fileSystem: member.stalls.wrap(member.disk, this.time),
       openManifest: async () => member.manifest,
+      removedFolders: member.predecessors.map(({ id, disk, manifest }) => ({
+        path: `removed-${id}`,
+        fileSystem: disk,
+        openManifest: async () => manifest,
+      })),
       jobs: inlineJobs,
       codec: noCodec,
       fatal: (error) => (member.fatal = error),

@@ -27,6 +27,8 @@ export interface TestMember {
   fatal: Error | undefined;
   /** For a member that joined later: the topology that admitted it. */
   joined: TopologyState | undefined;
+  /** The members that this server was before healing removed them. */
+  readonly predecessors: TestMember[];
 }
 
 export function newMember(n: number): TestMember {
@@ -44,5 +46,6 @@ export function newMember(n: number): TestMember {
     warned: [],
     fatal: undefined,
     joined: undefined,
+    predecessors: [],
   };
 }

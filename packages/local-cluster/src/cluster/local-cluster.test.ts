@@ -387,3 +387,16 @@ describe('a start that is refused leaves nothing running', () => {
     expect(existsSync(join(data, 'starter.lock'))).toBe(false);
   });
 });
+
+it('keeps a node that healing has removed for as long as it could hand its writes back', async () => {
+  const cluster = await start();
+  const third = cluster.nodes[2]!;
+  third.kill('SIGKILL');
+  await third.exited;
+  for (const mark of ['removed', 'awaited']) writeFileSync(join(data, 'node-3', mark), '');
+  await cluster.forgetRemoved();
+  expect(readJson('cluster.json')['members']).toHaveLength(3);
+  rmSync(join(data, 'node-3/awaited'));
+  await cluster.forgetRemoved();
+  expect(readJson('cluster.json')['members']).toHaveLength(2);
+});

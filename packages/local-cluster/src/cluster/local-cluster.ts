@@ -1,6 +1,7 @@
 /** A cluster of real nodes on this machine: one process each, on the loopback address, over one data folder. */
 import { existsSync } from 'node:fs';
-import { askNode, askToLeave, type Credentials, fetchStatus, type MemberStatus, parseStatus } from '@kv/admin-client';
+import { join } from 'node:path';
+import { askNode, askToLeave, type Credentials, type MemberStatus, parseStatus } from '@kv/admin-client';
 import { inventCluster, numberOf, topologyOf } from '@kv/member-host';
 import type { CommandLines, Launcher } from './command-lines.ts';
 import { DataFolder } from './data-folder.ts';
@@ -15,6 +16,11 @@ import { claim, release } from './process-file.ts';
 import { chooseRedisPorts } from './redis-ports.ts';
 import { readTopology, writeTopology } from './topology-file.ts';
 import { whyNotReady } from './why-not-ready.ts';
+
+/** The part of a node's status that names the removed members for which the cluster waits. */
+interface HealingView {
+  readonly healing?: { readonly awaited?: readonly { readonly name: string }[] };
+}
 
 export interface LocalClusterOptions {
   /** The size of a new cluster, within `clusterLimits`. An existing cluster starts with its own members. Default: 3. */
@@ -225,19 +231,25 @@ export class LocalCluster implements AsyncDisposable {
     await askToLeave(other.address, node.name).catch(asLocalClusterError);
   }
 
-  /** Forgets stopped nodes that the cluster has removed. Otherwise the next start would fail on one whose folder is lost. */
+  /**
+   * Forgets stopped nodes that the cluster has removed. Otherwise the next start would fail on one whose folder is lost.
+   * A node stays while it could still start again and hand its writes back.
+   */
   async forgetRemoved(): Promise<void> {
     const stopped = this.nodes.filter(({ runningPid }) => runningPid === undefined);
     if (stopped.length === 0) return;
     const views = await Promise.all(
       this.nodes
         .filter((node) => !stopped.includes(node))
-        .map(({ address }) => fetchStatus(address, undefined, this.#credentials)),
+        .map(({ address }) => askNode<HealingView>(address, '/v1/cluster/status', { credentials: this.#credentials })),
     );
     const isRemoved = ({ name }: LocalNode): boolean =>
-      views.length > 0 && views.every((members) => members?.every((member) => member.name !== name));
+      views.length > 0 && views.every((view) => parseStatus(view)?.every((member) => member.name !== name));
+    const isAwaited = ({ name }: LocalNode): boolean =>
+      views.some((view) => view?.healing?.awaited?.some((member) => member.name === name)) &&
+      ['identity.json', 'rejoin.json'].some((file) => existsSync(join(this.#folder.nodeFolder(name), file)));
     for (const node of stopped)
-      if (isRemoved(node) && node.runningPid === undefined) setAsideMember(this.#folder, node);
+      if (isRemoved(node) && !isAwaited(node) && node.runningPid === undefined) setAsideMember(this.#folder, node);
   }
 
   /** Updates `nodes` with the members that other processes have added or removed. */

@@ -368,6 +368,10 @@ describe('the frozen bytes', () => {
       '01 0000000000000002 01 00000001 0003 00000004',
     ],
     [{ type: 'healing-verdict', members: [], rule: 'ab', because: 'c' }, '00000000 0002 6162 0001 63'],
+    [
+      { type: 'hand-back-report', folders: [{ folder: 'a', state: 'incomplete', merged: 1, unmerged: 2 }] },
+      '00000001 0001 61 03 0000000000000001 0000000000000002 00',
+    ],
     [{ type: 'activity-request', samples: true }, '01'],
     [{ type: 'history-request', span: '1h' }, '02'],
   ])('of $type', (message, bytes) => {

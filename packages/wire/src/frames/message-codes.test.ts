@@ -117,6 +117,7 @@ it('the codes of the message types never change', () => {
     'absence-query': 160,
     'absence-reply': 161,
     'healing-verdict': 162,
+    'hand-back-report': 175,
     'activity-request': 110,
     'activity-report': 111,
     'history-request': 112,

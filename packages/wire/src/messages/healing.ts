@@ -3,7 +3,7 @@ import { text } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
 import { uuid } from '../layout/fields.ts';
 import type { Layout } from '../layout/layout.ts';
-import { quantity, u16, u32, u64 } from '../layout/scalars.ts';
+import { choice, quantity, u16, u32, u48, u64 } from '../layout/scalars.ts';
 
 export interface HealingPart {
   /** No member is removed before this time, in milliseconds since 1970. 0 if no maintenance is announced. */
@@ -19,6 +19,13 @@ export interface RemovedMember {
   readonly weight: number;
   readonly rack?: string;
   readonly dataCentre?: string;
+}
+
+/** A member that healing has removed. It may still return with writes that no other member has. */
+export interface AwaitedMember {
+  readonly id: string;
+  /** Until this time the cluster keeps its tombstones, in milliseconds since 1970. */
+  readonly untilMs: number;
 }
 
 /** The leader asks every live member about members that are down. */
@@ -53,7 +60,29 @@ export interface HealingVerdict {
   readonly because: string;
 }
 
-export type HealingMessage = AbsenceQuery | AbsenceReply | HealingVerdict;
+/** How far a server has come with the folder of a member that it was before healing removed it. */
+export interface HandBackProgress {
+  /** The path of the folder on that server, at most 1024 bytes. */
+  readonly folder: string;
+  /** `complete`: the cluster has all that the folder has. `incomplete`: it may not, see `unmerged` and `unreadable`. */
+  readonly state: 'running' | 'complete' | 'incomplete';
+  /** The keys that were sent to owners which lacked them. */
+  readonly merged: number;
+  /** The keys that the cluster no longer accepts. */
+  readonly unmerged: number;
+  /** Why a part of the folder could not be read, at most 1024 bytes. */
+  readonly unreadable?: string;
+}
+
+/** A member tells the others about all such folders that it has. */
+export interface HandBackReport {
+  readonly type: 'hand-back-report';
+  readonly folders: readonly HandBackProgress[];
+}
+
+export const maxReportedFolders = 128;
+
+export type HealingMessage = AbsenceQuery | AbsenceReply | HealingVerdict | HandBackReport;
 
 const removedMember = struct<RemovedMember>({
   id: uuid,
@@ -68,6 +97,19 @@ export const healingPart: Layout<HealingPart> = struct<HealingPart>({
   removed: list(removedMember, 256),
 });
 
+export const awaitedMembers: Layout<readonly AwaitedMember[]> = list(
+  struct<AwaitedMember>({ id: uuid, untilMs: u48 }),
+  256,
+);
+
+const handBackProgress = struct<HandBackProgress>({
+  folder: text(1024),
+  state: choice<HandBackProgress['state']>({ running: 1, complete: 2, incomplete: 3 }),
+  merged: u64,
+  unmerged: u64,
+  unreadable: optional(text(1024)),
+});
+
 const members = list(uuid, 1024);
 const damaged = list(struct<DamagedRange>({ partition: u16, keyspaceId: u32 }), maxDamagedRanges);
 
@@ -75,4 +117,5 @@ export const healingMessages: MessageLayouts<HealingMessage> = {
   'absence-query': [160, { members }],
   'absence-reply': [161, { dueInMs: optional(u64), damaged: optional(damaged) }],
   'healing-verdict': [162, { members, rule: text(64), because: text(1024) }],
+  'hand-back-report': [175, { folders: list(handBackProgress, maxReportedFolders) }],
 };

@@ -4,7 +4,7 @@ import { uuid } from '../layout/fields.ts';
 import type { Layout } from '../layout/layout.ts';
 import { u32, u48, u64, u8 } from '../layout/scalars.ts';
 import { accessEntries, type AccessEntry } from './access.ts';
-import { type HealingPart, healingPart } from './healing.ts';
+import { type AwaitedMember, awaitedMembers, type HealingPart, healingPart } from './healing.ts';
 
 /** The latest rename of a keyspace. */
 export interface KeyspaceRename {
@@ -43,6 +43,7 @@ export const memberParts: {
   readonly healing: Tagged<HealingPart>;
   readonly splits: Tagged<Splits>;
   readonly keepers: Tagged<readonly JournalKeeper[]>;
+  readonly awaited: Tagged<readonly AwaitedMember[]>;
 } = {
   access: [1, accessEntries],
   required: [4, struct<RequiredFeatures>({ features: u32 })],
@@ -50,4 +51,5 @@ export const memberParts: {
   healing: [6, healingPart],
   splits: [7, struct<Splits>({ times: u8 })],
   keepers: [8, list(struct<JournalKeeper>({ former: uuid, keeper: uuid, atMs: u48 }), 1024)],
+  awaited: [9, awaitedMembers],
 };

@@ -12,7 +12,7 @@ import { checkEnd, type Layout } from '../layout/layout.ts';
 import type { AccessEntry } from './access.ts';
 import { type KeyspaceJournal, keyspaceJournals } from './prefix-watch.ts';
 import { type Elastic, elastic } from './elastic.ts';
-import type { HealingPart } from './healing.ts';
+import type { AwaitedMember, HealingPart } from './healing.ts';
 import {
   type JournalKeeper,
   type KeyspaceRename,
@@ -38,6 +38,8 @@ export interface TopologyParts {
   readonly splits?: Splits | undefined;
   /** Absent while no member keeps the journals of a former one. */
   readonly keepers?: readonly JournalKeeper[] | undefined;
+  /** Absent until members run with healing. */
+  readonly awaited?: readonly AwaitedMember[] | undefined;
 }
 
 type PartLayouts = {

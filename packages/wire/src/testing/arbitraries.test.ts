@@ -557,6 +557,21 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
     rule: fc.string({ maxLength: 16 }),
     because: fc.string({ maxLength: 256 }),
   }),
+  'hand-back-report': record({
+    type: fc.constant('hand-back-report'),
+    folders: fc.array(
+      record(
+        {
+          folder: fc.string({ maxLength: 64 }),
+          state: fc.constantFrom('running', 'complete', 'incomplete'),
+          merged: safe,
+          unmerged: safe,
+        },
+        { unreadable: fc.string({ maxLength: 64 }) },
+      ),
+      few,
+    ),
+  }),
   'sibling-write': record(
     { type: fc.constant('sibling-write'), partition: u16, key, version, w: u8 },
     { context: contextBytes, content, deadline: u48 },

@@ -181,6 +181,7 @@ function featuresToRead(state: TopologyState): number {
     (state.healing === undefined ? 0 : features.release4) |
     (state.splits === undefined ? 0 : features.release4) |
     (state.keepers === undefined ? 0 : features.release4) |
+    (state.awaited === undefined ? 0 : features.release5) |
     (state.required?.features ?? 0)
   );
 }

@@ -19,6 +19,7 @@ export function clientView({
   renames: _renames,
   splits: _splits,
   keepers: _keepers,
+  awaited: _awaited,
   ...state
 }: TopologyState): TopologyState {
   if (elastic === undefined || elastic.ringBefore.length === 0) return state;

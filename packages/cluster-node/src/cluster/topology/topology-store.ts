@@ -153,6 +153,7 @@ function withFixedShape(state: TopologyState): Required<TopologyState> {
     renames: state.renames,
     splits: state.splits && { times: state.splits.times },
     keepers: state.keepers,
+    awaited: state.awaited,
   };
 }
 

@@ -12,7 +12,7 @@
  *
  * A range that comes of a split has the record of its nearest ancestor, until it gets one of its own.
  */
-import type { BatchOperation } from '@kv/lsm-storage/core';
+import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
 import { compareStamps, maxStampCounter, type Stamp, zeroStamp } from '@kv/quorum';
 import { decodePurgeRecord, encodePurgeRecord, type PurgeRecord, purgeRecords, type Refusal } from '@kv/wire';
 import { decodeRangeKey, encodeRangeKey, type SplitRange } from '@kv/wire/internal';
@@ -53,18 +53,12 @@ const noMarks = { durable: untouched, written: untouched, settled: zeroStamp, ne
 export class Watermarks {
   readonly #dependencies: WatermarksDependencies;
   /** By {@link numberOf}. */
-  readonly #ranges = new Map<number, Marks>();
+  readonly #ranges: Map<number, Marks>;
 
   /** Loads the stored records. Construct it before the first write. */
   constructor(dependencies: WatermarksDependencies) {
     this.#dependencies = dependencies;
-    for (const { key, value } of dependencies.engine.scan(purgeRecords)) {
-      if (value === undefined) continue;
-      const record = decodePurgeRecord(value);
-      const range = decodeRangeKey('purge', key);
-      const marks = { range, durable: record, written: record, settled: record.sealed, nextSeal: noNextSeal };
-      this.#ranges.set(numberOf(range), marks);
-    }
+    this.#ranges = loadMarks(dependencies.engine);
   }
 
   of(range: Range): PurgeRecord {
@@ -180,17 +174,8 @@ export class Watermarks {
     return marks.range.splits === partitioningOf(topology().state).splits;
   }
 
-  /** Returns the marks of the range, or else those of its nearest ancestor. */
   #find(place: Range): Marks | undefined {
-    if (this.#ranges.size === 0) return undefined;
-    const partitioning = partitioningOf(this.#dependencies.topology().state);
-    const { partition, keyspaceId } = partitioning.renumbered(place);
-    for (let back = 0; back <= partitioning.splits; back += 1) {
-      const ancestor = { partition: partition >>> back, keyspaceId, splits: partitioning.splits - back };
-      const marks = this.#ranges.get(numberOf(ancestor));
-      if (marks !== undefined) return marks;
-    }
-    return undefined;
+    return this.#ranges.size === 0 ? undefined : findMarks(this.#ranges, this.#dependencies.topology(), place);
   }
 
   /**
@@ -209,6 +194,36 @@ export class Watermarks {
     this.#settleLater(marks);
     return marks;
   }
+}
+
+/** Reads the watermarks of a store that does not serve. @param topology the one in that store */
+export function readWatermarks(engine: StorageEngine, topology: Topology): (place: Range) => Stamp {
+  const ranges = loadMarks(engine);
+  return (place) => findMarks(ranges, topology, place)?.durable.watermark ?? zeroStamp;
+}
+
+function loadMarks(engine: StorageEngine): Map<number, Marks> {
+  const ranges = new Map<number, Marks>();
+  for (const { key, value } of engine.scan(purgeRecords)) {
+    if (value === undefined) continue;
+    const record = decodePurgeRecord(value);
+    const range = decodeRangeKey('purge', key);
+    const marks = { range, durable: record, written: record, settled: record.sealed, nextSeal: noNextSeal };
+    ranges.set(numberOf(range), marks);
+  }
+  return ranges;
+}
+
+/** Returns the marks of the range, or else those of its nearest ancestor. */
+function findMarks(ranges: ReadonlyMap<number, Marks>, { state }: Topology, place: Range): Marks | undefined {
+  const partitioning = partitioningOf(state);
+  const { partition, keyspaceId } = partitioning.renumbered(place);
+  for (let back = 0; back <= partitioning.splits; back += 1) {
+    const ancestor = { partition: partition >>> back, keyspaceId, splits: partitioning.splits - back };
+    const marks = ranges.get(numberOf(ancestor));
+    if (marks !== undefined) return marks;
+  }
+  return undefined;
 }
 
 /** Identifies a range among those of all numberings. Before the first split it is a small integer. */

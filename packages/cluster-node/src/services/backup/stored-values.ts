@@ -2,7 +2,6 @@
  * Reads a keyspace from the backups of its members' storage. Each key gets the value that a read of all its owners
  * would have found.
  */
-import { compareKeys } from '@kv/anti-entropy';
 import { type BatchOperation, type Codec, type Decide, type StorageEngine, StorageError } from '@kv/lsm-storage/core';
 import { equalPartitionOf, tokenOf } from '@kv/hash-ring';
 import { mergeSiblings } from '@kv/quorum';
@@ -10,56 +9,34 @@ import {
   atomicStateIn,
   copyBytes,
   decodeHintKey,
-  decodeIncomingRangeRecord,
   decodeRegisterValue,
   decodeSiblings,
   decodeTopologyRecord,
   encodeDataKey,
   encodeSiblings,
-  hintRange,
-  hintsOfRange,
   isSiblingSetMeta,
-  type KeyRange,
   type RegisterValue,
   storageKinds,
   systemKey,
   type TopologyKeyspace,
   versionOfMeta,
 } from '@kv/wire';
-import { decodeLeftoverKey, decodeRangeKey, leftoverKeys, rangeKeysOf, type SplitRange } from '@kv/wire/internal';
 import { committedRecord, committedVersionIn, pendingIntentIn } from '../../base/intents.ts';
 import { kindOf } from '../../base/keyspace-kind.ts';
 import { countBuckets } from '../../base/partitioning.ts';
 import { openRecord, type StoredRecord, type WrittenValue } from '../../base/record.ts';
 import { centresOf, type CopiesByCentre } from '../../cluster/topology/data-centres.ts';
 import { foundIn } from '../../coordinator/siblings/stored-set.ts';
-import { type RangeRecords, recordsIn, registers, versionedRecords } from '../../replica/ranges/range-records.ts';
+import { type RangeRecords, registers, versionedRecords } from '../../replica/ranges/range-records.ts';
+import { type KeyspaceStores, newestOf, recordsByKey, type Store } from './stored-records.ts';
 
-type Store = Pick<StorageEngine, 'getSync' | 'iterator'>;
-
-export interface StoredKeyspace {
-  /** The stores of all members. */
-  readonly stores: readonly Store[];
-  readonly keyspace: Pick<TopologyKeyspace, 'id' | 'mode' | 'conflict'>;
-  /** The cluster's number of partitions. If a store knows of splits, that of the founding is used instead. */
-  readonly partitions: number;
+export interface StoredKeyspace extends KeyspaceStores {
   readonly codec: Codec;
   /** Values that expired by this time are left out. In milliseconds since 1970. */
   readonly nowMs: number;
-  /**
-   * Called if a store cannot be read further in a partition. Unless it throws, the rest is skipped. Default: throw the
-   * error.
-   */
-  readonly unreadable?: ((damage: Damage) => void) | undefined;
 }
 
-interface Damage {
-  /** The index of the store in `stores`. */
-  readonly store: number;
-  /** The partition at the founding. */
-  readonly partition: number;
-  readonly error: unknown;
-}
+const noBytes = new Uint8Array(0);
 
 export interface StoredValue extends WrittenValue {
   readonly key: Uint8Array;
@@ -69,12 +46,21 @@ export interface StoredValue extends WrittenValue {
 export async function* storedValues(given: StoredKeyspace): AsyncGenerator<StoredValue, undefined> {
   const from = { ...given, partitions: storedBuckets(given.stores) ?? given.partitions };
   for (let partition = 0; partition < from.partitions; partition += 1) {
-    for await (const { key, records } of recordsByKey(sourcesOf(from, partition))) {
+    for await (const { key, records } of recordsByKey(from, partition)) {
       const values = from.keyspace.mode === 'strong' ? await committedValuesIn(records, from) : valuesIn(records, from);
       for (const value of values) yield { ...value, key };
     }
   }
   return undefined;
+}
+
+/**
+ * Returns the values of one key of an eventual keyspace: none if it is deleted or has expired.
+ * @param from its `partitions` must be those of the founding
+ */
+export async function storedValuesOf(from: StoredKeyspace, key: Uint8Array): Promise<WrittenValue[]> {
+  const records = await recordsOfKey(from, key);
+  return records === undefined ? [] : valuesIn(records, from);
 }
 
 /** Returns the number of buckets, or undefined if no store has a topology that can be read. */
@@ -106,107 +92,6 @@ export function storedDataCentres(
   return isKnown ? centresOf(state, keyspace) : undefined;
 }
 
-type KeyedRecord = StoredRecord & Pick<StoredValue, 'key'>;
-type Source = AsyncGenerator<KeyedRecord, undefined>;
-
-/**
- * The sources of a bucket's records: the owners' copies, and the hints at any member.
- * @param only limits the owners' copies to this key
- */
-function sourcesOf(
-  { stores, keyspace, partitions, unreadable }: StoredKeyspace,
-  partition: number,
-  only?: Uint8Array,
-): Source[] {
-  const { id } = keyspace;
-  const range = recordsIn(keyspace).rangeOf({ partition, keyspaceId: id });
-  return stores.flatMap((store, index) => {
-    const failed = (error: unknown): void => {
-      if (unreadable === undefined) throw error;
-      unreadable({ store: index, partition, error });
-    };
-    let invalid: readonly SplitRange[] | undefined;
-    const owners = new Set<string>();
-    try {
-      invalid = invalidRanges(store, partition, id);
-      const hints = store.iterator({ ...hintsOfRange(partition, id), values: false, now: anyDeadline });
-      for (const { key } of hints) owners.add(decodeHintKey(key).intendedOwner);
-    } catch (error) {
-      failed(error);
-    }
-    const hinted = Array.from(owners, (owner) => hintRange({ partition, keyspaceId: id, intendedOwner: owner }));
-    const isValid = (key: Uint8Array): boolean =>
-      !invalid?.some((each) => equalPartitionOf(tokenOf(key), partitions * 2 ** each.splits) === each.partition);
-    const read = (keys: KeyRange, isWanted: (key: Uint8Array) => boolean = () => true): Source =>
-      recordsFrom(store, only === undefined ? keys : narrowed(keys, only), keys.gte.length, isWanted, failed);
-    return [...(invalid === undefined ? [] : [read(range, isValid)]), ...hinted.map((keys) => read(keys))];
-  });
-}
-
-/** The part of a range that has only this user's key. */
-function narrowed({ gte }: KeyRange, key: Uint8Array): KeyRange {
-  const storageKey = Uint8Array.of(...gte, ...key);
-  return { gte: storageKey, lt: Uint8Array.of(...storageKey, 0) };
-}
-
-/**
- * The ranges of a bucket that the member was still copying to become an owner, or had given up and not erased yet. Their
- * records may have been deleted since, and the owners may have purged the tombstones. The owners have all other records.
- */
-function invalidRanges(store: Store, bucket: number, keyspaceId: number): SplitRange[] {
-  const incoming = [...store.iterator(rangeKeysOf('taking', bucket, keyspaceId))];
-  const copying = incoming.filter(({ value }) => value && decodeIncomingRangeRecord(value).state === 'copying');
-  const leftovers = [...store.iterator(leftoverKeys({ partition: bucket, keyspaceId }))];
-  return [
-    ...copying.map(({ key }) => decodeRangeKey('taking', key)),
-    ...leftovers.map(({ key }) => decodeLeftoverKey(key)),
-  ];
-}
-
-/** Expired records are read too: they may be newer than another copy's records. */
-const anyDeadline = 0;
-const noBytes = new Uint8Array(0);
-
-/** Records of one member in the order of their keys, as far as they can be read. */
-async function* recordsFrom(
-  store: Store,
-  range: KeyRange,
-  prefixBytes: number,
-  isWanted: (key: Uint8Array) => boolean,
-  failed: (error: unknown) => void,
-): Source {
-  try {
-    const entries = store.iterator({ ...range, tombstones: true, now: anyDeadline });
-    for await (const { key, meta, value = noBytes } of entries) {
-      const ofUser = key.subarray(prefixBytes);
-      if (isWanted(ofUser)) yield { key: ofUser, meta, value };
-    }
-  } catch (error) {
-    failed(error);
-  }
-  return undefined;
-}
-
-async function* recordsByKey(
-  sources: readonly Source[],
-): AsyncGenerator<{ readonly key: Uint8Array; readonly records: readonly StoredRecord[] }, undefined> {
-  /** The next record of each source that has not ended. */
-  const heads = new Map<Source, KeyedRecord>();
-  const advance = async (source: Source): Promise<void> => {
-    const { value } = await source.next();
-    if (value === undefined) heads.delete(source);
-    else heads.set(source, value);
-  };
-  for (const source of sources) await advance(source);
-  while (heads.size > 0) {
-    const { key } = [...heads.values()].reduce((a, b) => (compareKeys(b.key, a.key) < 0 ? b : a));
-    const found = [...heads].filter(([, head]) => compareKeys(head.key, key) === 0);
-    for (const [source] of found) await advance(source);
-    yield { key, records: found.map(([, record]) => record) };
-  }
-  return undefined;
-}
-
 /** @param records the records of one key, at least one */
 function valuesIn(records: readonly StoredRecord[], { keyspace, codec, nowMs }: StoredKeyspace): WrittenValue[] {
   if (kindOf(keyspace) === 'siblings') {
@@ -219,14 +104,13 @@ function valuesIn(records: readonly StoredRecord[], { keyspace, codec, nowMs }: 
 
 /** An intent counts as it does for a reader: only if the register of its primary key says that it has committed. */
 async function committedValuesIn(records: readonly StoredRecord[], from: StoredKeyspace): Promise<WrittenValue[]> {
-  const { codec, nowMs, partitions } = from;
+  const { codec, nowMs } = from;
   const register = registerIn(records);
   if (register === undefined) return [];
   const intent = pendingIntentIn(register);
   if (intent?.record === undefined) return opened(register, codec, nowMs);
-  const sources = sourcesOf(from, equalPartitionOf(tokenOf(intent.primary), partitions), intent.primary);
-  let primary: RegisterValue | undefined;
-  for await (const found of recordsByKey(sources)) primary = registerIn(found.records);
+  const ofPrimary = await recordsOfKey(from, intent.primary);
+  const primary = ofPrimary && registerIn(ofPrimary);
   const version = committedVersionIn(primary, intent.attempt);
   return opened(version === undefined ? register : committedRecord(intent.record, version), codec, nowMs);
 }
@@ -237,8 +121,12 @@ function registerIn(records: readonly StoredRecord[]): RegisterValue | undefined
   return registers.versionIn(meta) === undefined ? undefined : decodeRegisterValue(value);
 }
 
-function newestOf(records: readonly StoredRecord[], { compare }: RangeRecords): StoredRecord {
-  return records.reduce((a, b) => ((compare(b.meta, a.meta) || b.value.length - a.value.length) > 0 ? b : a));
+async function recordsOfKey(from: KeyspaceStores, key: Uint8Array): Promise<readonly StoredRecord[] | undefined> {
+  let records: readonly StoredRecord[] | undefined;
+  for await (const found of recordsByKey(from, equalPartitionOf(tokenOf(key), from.partitions), { key })) {
+    ({ records } = found);
+  }
+  return records;
 }
 
 function opened(record: StoredRecord, codec: Codec, nowMs: number): WrittenValue[] {

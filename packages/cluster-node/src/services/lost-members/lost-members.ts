@@ -10,7 +10,7 @@
  *
  * Healing starts no server. If too few members are left, it waits until one has joined.
  */
-import { majority } from '@kv/quorum';
+import { majority, maxStampMs } from '@kv/quorum';
 import { features, type TopologyState } from '@kv/wire';
 import { type AbsenceReply, maxDamagedRanges } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
@@ -18,12 +18,13 @@ import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import type { Clock } from '../../base/ports.ts';
 import { numberOfRange, type Range } from '../../base/range.ts';
+import { shorten } from '../../base/shorten.ts';
 import type { Handlers } from '../../cluster/calls/handler.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { TopologyChanger, TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
 import type { Service } from '../../cluster/service.ts';
-import { changeOf } from '../../cluster/topology/places.ts';
+import { awaitedAt, changeOf } from '../../cluster/topology/places.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
@@ -31,7 +32,7 @@ import type { Losses } from '../../replica/ranges/losses.ts';
 import { changeMembers } from '../rebalance/member-change.ts';
 import type { MovePlans } from '../rebalance/move-plans.ts';
 import { Absences } from './absences.ts';
-import { maxMaintenanceMs, withHealingPart, withMaintenance } from './healing-part.ts';
+import { maxMaintenanceMs, withHealingParts, withMaintenance } from './healing-part.ts';
 import { byMachine, type HealingRules, type Hold, type Lost, placementHold, type Situation } from './rules.ts';
 
 interface LostMembersParts extends Uses<'clock' | 'log' | 'options' | 'ready' | 'self'> {
@@ -54,6 +55,8 @@ export interface HealingStatus {
   readonly maintenanceMs?: number;
   /** The members that are down, and the rule that keeps each of them in the cluster. */
   readonly members: readonly (Hold & { readonly name: string; readonly downForMs: number })[];
+  /** The removed members for whose writes the cluster keeps its tombstones, and for how much longer. Absent if there are none. */
+  readonly awaited?: readonly { readonly name: string; readonly forMs: number }[];
 }
 
 type Answers = ReadonlyMap<string, AbsenceReply>;
@@ -106,9 +109,15 @@ export class LostMembers implements Service {
   }
 
   status(): HealingStatus {
-    const { options, topology } = this.#parts;
-    const maintenanceMs = this.#maintenanceMs(topology().state);
+    const { corrected, options, topology } = this.#parts;
+    const [{ state }, nowMs] = [topology(), corrected.wallMs()];
+    const maintenanceMs = this.#maintenanceMs(state);
+    const awaited = awaitedAt(state, nowMs).map(({ id, untilMs }) => ({
+      name: state.healing?.removed.find((member) => member.id === id)?.name ?? id,
+      forMs: Math.ceil(untilMs - nowMs),
+    }));
     return {
+      ...(awaited.length > 0 && { awaited }),
       ...(Number.isFinite(options.removeDownAfterMs) && { afterMs: options.removeDownAfterMs }),
       ...(maintenanceMs > 0 && { maintenanceMs }),
       members: this.#lostMachines().flatMap((lost) => {
@@ -214,9 +223,9 @@ export class LostMembers implements Service {
   /** One round of the leader. It removes at most one machine. */
   async #lead(machines: readonly Lost[]): Promise<void> {
     const { handshake, peers, ready, self, topology } = this.#parts;
-    const { healing, members } = topology().state;
-    const older = handshake.membersWithout(members, features.release4, false);
-    if (healing === undefined && older.length === 0) await this.#agree(withHealingPart);
+    const { awaited, members } = topology().state;
+    const older = handshake.membersWithout(members, features.release5, false);
+    if (awaited === undefined && older.length === 0) await this.#agree(withHealingParts);
     for (const lost of machines) {
       if (!ready()) return;
       if (this.#ruleAgainst(lost, this.#situation(topology())) !== undefined) continue;
@@ -230,8 +239,8 @@ export class LostMembers implements Service {
 
   /** Returns undefined once the members are removed. @throws RequestError if the removal is refused */
   async #tryToRemove(lost: Lost): Promise<Hold | undefined> {
-    const { clock, handshake, log, plans, stateOf, strategies, topology } = this.#parts;
-    handshake.checkReaders(topology().state, withHealingPart(withoutLost(topology().state, lost)));
+    const { clock, corrected, handshake, log, options, plans, stateOf, strategies, topology } = this.#parts;
+    handshake.checkReaders(topology().state, withHealingParts(withoutLost(topology().state, lost)));
     const askedAt = clock.monotonicMs();
     const answers = await this.#ask(lost);
     const judge = (current: PlacedTopology): Hold | undefined =>
@@ -247,7 +256,9 @@ export class LostMembers implements Service {
       const isCurrent = lost.every(({ id }) => current.members.some((member) => member.id === id));
       const isFresh = clock.monotonicMs() - askedAt < freshMs;
       hold = isCurrent && isFresh ? judge(new RingTopology(current, topology())) : asking;
-      return hold === undefined ? strategies.healing.remember(changeMembers(current, change, stateOf), lost) : current;
+      if (hold !== undefined) return current;
+      const untilMs = Math.min(maxStampMs, Math.ceil(corrected.wallMs() + options.awaitRemovedMs));
+      return strategies.healing.remember(changeMembers(current, change, stateOf), lost, untilMs);
     });
     if (result.outcome === 'refused') throw result.error;
     if (lost.some(({ id }) => topology().member(id) !== undefined)) return hold ?? asking;
@@ -311,11 +322,6 @@ const rulesByCode: Readonly<Record<string, string>> = {
 function holdOfRefusal(error: unknown): Hold {
   if (!(error instanceof RequestError)) throw error;
   return { rule: rulesByCode[error.code] ?? 'refused', because: error.message };
-}
-
-/** A verdict has room for 1024 bytes, and a character takes at most three. */
-function shorten(text: string): string {
-  return text.length <= 340 ? text : `${text.slice(0, 339)}…`;
 }
 
 function describeMs(ms: number): string {

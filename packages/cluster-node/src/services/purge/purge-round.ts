@@ -26,11 +26,14 @@ import { kindIn, ownersIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { sealedBallot } from '../../replica/ranges/range-records.ts';
 import type { Watermarks } from '../../replica/ranges/watermarks.ts';
+import type { HandBack } from '../hand-back/hand-back.ts';
 import type { HintStore } from '../handoff/hint-store.ts';
+import { purgeAgeMs } from './purge-age.ts';
 
 type PurgeRequest = PurgeHints | PurgeSeal | PurgeRaise;
 interface PurgeServerParts extends Uses<'hlc' | 'options' | 'self'> {
   readonly clocks: MemberClocks;
+  readonly handBack: Pick<HandBack, 'isRunning'>;
   readonly hints: HintStore;
   readonly topology: () => PlacedTopology;
   readonly watermarks: Watermarks;
@@ -156,16 +159,19 @@ export class PurgeServer {
 
   /** Every member seals its hints. Only owners seal the range itself, and raise its watermark. */
   #refusalOf(range: Range, { type, upTo }: Pick<PurgeRequest, 'type' | 'upTo'>): Refusal | undefined {
-    const { clocks, hlc, options, self, topology } = this.#parts;
+    const { clocks, handBack, hlc, self, topology } = this.#parts;
     if (range.partition >= topology().state.partitions) return refusal('UNKNOWN_KEYSPACE', 'there is no such range');
     if (type !== 'purge-hints' && !ownersIn(topology(), range).includes(self)) {
       return refusal('NOT_AN_OWNER', `this member does not own partition ${range.partition}`);
     }
     // The seal of a strong range is only a ballot, which proposers can outbid. So it is refused only if it is too high for them.
-    const isMereBallot = type === 'purge-seal' && kindIn(topology(), range) === 'strong';
-    if (isMereBallot && isPlausibleBallot(sealedBallot(upTo), hlc.latest)) return undefined;
+    const isStrong = kindIn(topology(), range) === 'strong';
+    if (isStrong && type === 'purge-seal' && isPlausibleBallot(sealedBallot(upTo), hlc.latest)) return undefined;
+    if (!isStrong && type === 'purge-hints' && handBack.isRunning) {
+      return refusal('HANDING_BACK', 'this member is still handing back the writes of a removed member');
+    }
     // Half of the age, so that clocks may differ by the other half.
-    const minAgeMs = options.purgeAfterMs / 2;
+    const minAgeMs = purgeAgeMs(this.#parts, range, clocks.certain.nowMs()) / 2;
     // One member whose clock is far ahead must not close the range to all writers.
     if (upTo.ms <= clocks.certain.nowMs() - minAgeMs) return undefined;
     return refusal('STAMP_TOO_YOUNG', `${upTo.ms} is not ${minAgeMs} ms ago by this member's clock`);

@@ -21,6 +21,7 @@ import type { RangeTrees } from '../../replica/trees/range-trees.ts';
 import { purgeRecord } from '../../replica/write-record.ts';
 import type { Repairer } from '../anti-entropy/repairer.ts';
 import type { BackupBarrier } from '../backup/backup-barrier.ts';
+import { purgeAgeMs } from './purge-age.ts';
 import type { HeldBack, PurgeRound, PurgeServer } from './purge-round.ts';
 
 interface PurgerParts
@@ -124,9 +125,11 @@ export class Purger {
   #beginRound(): void {
     if (this.#round !== undefined) return;
     const { counters, topology, clocks, options, purges: server, repairer, strategies } = this.#parts;
-    const upTo = { ms: Math.trunc(clocks.offsets.agreedMs() - options.purgeAfterMs), counter: maxStampCounter };
-    const range = upTo.ms > 0 ? this.#nextRange(upTo.ms) : undefined;
+    const nowMs = clocks.offsets.agreedMs();
+    const upToMsIn = (each: Range): number => Math.trunc(nowMs - purgeAgeMs(this.#parts, each, nowMs));
+    const range = nowMs > options.purgeAfterMs ? this.#nextRange(upToMsIn) : undefined;
     if (range === undefined) return;
+    const upTo = { ms: Math.max(0, upToMsIn(range)), counter: maxStampCounter };
     const owners = ownersIn(topology(), range);
     // A member that has become an owner since was not asked, and may lack a tombstone that the others would purge.
     const hasSameOwners = (): boolean => isSameSet(ownersIn(topology(), range), owners);
@@ -161,9 +164,9 @@ export class Purger {
   /**
    * Returns the most overdue range that needs a round and whose first owner is this member. For other such ranges it
    * asks their first owner.
-   * @param upToMs the time to which a round would raise the watermark
+   * @param upToMsIn returns the time to which a round would raise the watermark of a range
    */
-  #nextRange(upToMs: number): Range | undefined {
+  #nextRange(upToMsIn: (range: Range) => number): Range | undefined {
     const { clock, deletions, self, topology } = this.#parts;
     const now = clock.monotonicMs();
     let next: Purging | undefined;
@@ -173,7 +176,7 @@ export class Purger {
       if (!isWanted && !deletions.has(range)) purging.debt = undefined;
       else if (dueAt <= now) {
         const [first] = ownersIn(topology(), range);
-        const needsRound = (isWanted && first === self) || this.#isWorthSweeping(range, upToMs);
+        const needsRound = (isWanted && first === self) || this.#isWorthSweeping(range, upToMsIn(range));
         if (first === undefined || !needsRound) this.#ended(range, undefined);
         else if (first !== self) this.#requestRound(first, range);
         else if (next === undefined || dueAt < next.dueAt) next = purging;

@@ -25,7 +25,7 @@ const join = (instead?: string, more = {}): MemberChange => ({
 });
 
 const removedByHand = changed(first, { kind: 'remove', name: 'm4' });
-const healed = withRemoved(removedByHand, first.members.slice(3));
+const healed = withRemoved(removedByHand, first.members.slice(3), 0);
 const nameTaken = changed(healed, join(undefined, { id: idOf(5), address: 'm:5' }));
 const renamedAndDown = changed(nameTaken, join(undefined, { id: idOf(6), name: 'm6' }));
 const oldId = { id: idOf(4) };

@@ -21,6 +21,7 @@ import { stalledAfterMs } from './stall.ts';
 
 export interface RebalancerParts extends RangeSenderParts, MoveLeaderParts, RangeReceiverDependencies, Uses<'faults'> {
   readonly deletions: Deletions;
+  readonly handBack: { readonly isRunning: boolean };
   readonly hints: HintStore;
   readonly journalHandover: { readonly progress: JournalsHandedOver | 'unfinished' | undefined };
   readonly room: Room;
@@ -162,14 +163,15 @@ export class Rebalancer {
   };
 
   #report(): void {
-    const { self, clock, peers, leader, hints, journalHandover, handshake } = this.#parts;
+    const { self, clock, peers, leader, hints, handBack, journalHandover, handshake } = this.#parts;
     this.#reportAt = clock.monotonicMs() + reportEveryMs;
     const reports = Array.from(this.#receivers.values(), ({ job, state = 'copying' }): MoveReport => {
       return { ...job.range, since: job.since, done: state === 'copying' ? 'nothing' : state, bytesLeft: 0 };
     });
     const { progress } = journalHandover;
-    // Journals that are not handed over keep a leaving member in the cluster, as its hints do.
-    const hintsLeft = hints.ledger.totals().reduce((sum, { count }) => sum + count, Number(progress === 'unfinished'));
+    // Journals that are not handed over keep a leaving member in the cluster, as its hints do. So does a hand-back.
+    const isBusy = progress === 'unfinished' || handBack.isRunning;
+    const hintsLeft = hints.ledger.totals().reduce((sum, { count }) => sum + count, Number(isBusy));
     const leaderId = leader();
     if (leaderId === undefined) return;
     const journals = typeof progress === 'object' && { journals: progress };

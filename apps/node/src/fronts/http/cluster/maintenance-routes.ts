@@ -33,6 +33,11 @@ export const healingSchema = z.object({
     )
     .readonly()
     .meta({ description: 'The members that are down.' }),
+  awaited: z
+    .array(z.object({ name: z.string(), forMs: z.number() }))
+    .readonly()
+    .optional()
+    .meta({ description: 'Removed members that can still hand their writes back, and for how much longer.' }),
 });
 
 const maintenanceSchema = z.strictObject({

@@ -37,6 +37,17 @@ const memberSchema = z.object({
   indirect: z.literal(true).optional().meta({ description: 'The answering node has heard of it only through others.' }),
 });
 
+const handBackSchema = z.object({
+  member: z.string().meta({ description: 'Name of the member on whose server the folder is.' }),
+  folder: z.string(),
+  state: z
+    .enum(['running', 'complete', 'incomplete'])
+    .meta({ description: 'The folder is safe to delete only if the hand-back is `complete`.' }),
+  merged: count.meta({ description: 'Keys that were sent to owners which lacked them.' }),
+  unmerged: count.meta({ description: 'Keys that the cluster no longer accepts.' }),
+  unreadable: z.string().optional().meta({ description: 'Why a part of the folder could not be read.' }),
+});
+
 const storageSchema = z.object({
   state: z.enum(['open', 'poisoned', 'closed']),
   pendingEntries: count,
@@ -259,6 +270,11 @@ export const statusSchema = z.object({
     .optional()
     .meta({ description: 'The keys and prefixes that clients watch through the answering node.' }),
   healing: healingSchema.optional().meta({ description: 'Why members that are down have not been removed.' }),
+  handBacks: z
+    .array(handBackSchema)
+    .readonly()
+    .optional()
+    .meta({ description: 'The folders that servers of the cluster still have of members that healing removed.' }),
   scaling: scalingSchema,
   counters: z.record(z.string(), count),
 });

@@ -10,6 +10,7 @@ import {
   type MeasuredBackup,
   type MeasuredGate,
 } from './collectors.ts';
+import { addHandBackMetrics } from './hand-back-metrics.ts';
 import { addHealthMetrics } from './health-metrics.ts';
 import { addClockOffsetMetric, addHintMetrics, nameOf } from './peer-metrics.ts';
 import { addSizeMetrics } from './size-metrics.ts';
@@ -104,6 +105,7 @@ export class NodeMetrics {
   readonly #registry = new Registry();
   readonly #metrics = new Map<string, Counter<'outcome'> | Gauge<'outcome'>>();
   readonly #recordHealth = addHealthMetrics(this.#registry);
+  readonly #recordHandBacks = addHandBackMetrics(this.#registry);
   readonly #recordSizes = addSizeMetrics(this.#registry);
   readonly #recordClockOffsets = addClockOffsetMetric(this.#registry);
   readonly #recordHints = addHintMetrics(this.#registry);
@@ -228,6 +230,7 @@ export class NodeMetrics {
     this.#recordClockOffsets(status);
     this.#recordHints(status);
     this.#recordHealth(status);
+    this.#recordHandBacks(status);
     this.#recordSizes(status);
     this.#requestBytes.set(status.requestBytes);
     this.#watchBytes.set(status.watchBytes ?? 0);

@@ -1,0 +1,41 @@
+import { expect, it } from 'vitest';
+import { type HealthStatus, problemsIn } from './health.ts';
+import { describeOutlook } from './outlook.ts';
+
+const folder = { member: 'b', folder: '/data/removed-1', merged: 2, unmerged: 0 };
+const members = ['a', 'b', 'c'].map((name) => ({ name, address: `${name}:7400`, state: 'alive' }));
+const keyspaces = [{ name: 'default', replicas: 3, sloppy: true, readLevel: 'quorum', writeLevel: 'quorum' }];
+const status = (name: string, ...handBacks: NonNullable<HealthStatus['handBacks']>): HealthStatus => ({
+  name,
+  ready: true,
+  members,
+  keyspaces,
+  handBacks,
+});
+
+it('the status calls a folder safe to delete only after a complete hand-back', () => {
+  const handBacks = [
+    { ...folder, state: 'running' },
+    { ...folder, state: 'complete' },
+    { ...folder, state: 'incomplete', unmerged: 1 },
+    { ...folder, state: 'incomplete', unreadable: 'a block is damaged' },
+  ];
+  const healing = { members: [], awaited: [{ name: 'd', forMs: 100.5 * 3_600_000 }] };
+  expect(describeOutlook({ healing, handBacks }, undefined)).toEqual([
+    'd was removed: if its server returns within 100 hours, it hands back the writes that only it has',
+    'b is handing back writes from /data/removed-1 (2 keys so far): keep that folder',
+    'b has handed back 2 keys: /data/removed-1 is safe to delete',
+    'b could not hand back 1 key: run kv export-unmerged /data/removed-1 on its server. Delete the folder when you no longer need it',
+    'b cannot read all of /data/removed-1 (a block is damaged), so writes may be missing. Delete the folder when you no longer need it',
+  ]);
+});
+
+it('the check fails until a hand-back is complete, and prefers the answer of its own member', () => {
+  const [running, complete] = [
+    { ...folder, state: 'running' },
+    { ...folder, state: 'complete' },
+  ];
+  expect(problemsIn(status('a', running), [])).toHaveLength(1);
+  expect(problemsIn(status('a'), [status('b', running), status('c', running)])).toHaveLength(1);
+  expect(problemsIn(status('a', running), [status('b', complete)])).toEqual([]);
+});

@@ -1,0 +1,4 @@
+/** Cuts a text so that it fits a field of 1024 bytes. A character takes at most three. */
+export function shorten(text: string): string {
+  return text.length <= 340 ? text : `${text.slice(0, 339)}…`;
+}

@@ -1,0 +1,169 @@
+/** Reads the records of a keyspace from stores that do not serve: backups, and the folders of removed members. */
+import { compareKeys } from '@kv/anti-entropy';
+import { equalPartitionOf, tokenOf } from '@kv/hash-ring';
+import type { StorageEngine } from '@kv/lsm-storage/core';
+import {
+  decodeHintKey,
+  decodeIncomingRangeRecord,
+  hintRange,
+  hintsOfRange,
+  type KeyRange,
+  type TopologyKeyspace,
+} from '@kv/wire';
+import { decodeLeftoverKey, decodeRangeKey, leftoverKeys, rangeKeysOf, type SplitRange } from '@kv/wire/internal';
+import type { Range } from '../../base/range.ts';
+import type { StoredRecord } from '../../base/record.ts';
+import { type RangeRecords, recordsIn } from '../../replica/ranges/range-records.ts';
+
+export type Store = Pick<StorageEngine, 'getSync' | 'iterator'>;
+
+export interface KeyspaceStores {
+  /** The stores of all members. */
+  readonly stores: readonly Store[];
+  readonly keyspace: Pick<TopologyKeyspace, 'id' | 'mode' | 'conflict'>;
+  /** The cluster's number of partitions. If a store knows of splits, that of the founding is used instead. */
+  readonly partitions: number;
+  /**
+   * Called if a store cannot be read further in a partition. Unless it throws, the rest is skipped. Default: throw the
+   * error.
+   */
+  readonly unreadable?: ((damage: Damage) => void) | undefined;
+}
+
+interface Damage {
+  /** The index of the store in `stores`. */
+  readonly store: number;
+  /** The partition at the founding. */
+  readonly partition: number;
+  readonly error: unknown;
+}
+
+export interface FoundRecord extends StoredRecord {
+  readonly storageKey: Uint8Array;
+}
+
+export interface RecordsOfKey {
+  /** The user's key. */
+  readonly key: Uint8Array;
+  /** At least one. */
+  readonly records: readonly FoundRecord[];
+}
+
+interface Selection {
+  /** Default: all keys of the bucket. */
+  readonly key?: Uint8Array;
+  /** If false, every record has an empty value. Default true. */
+  readonly values?: boolean;
+}
+
+type KeyedRecord = FoundRecord & Pick<RecordsOfKey, 'key'>;
+type Source = AsyncGenerator<KeyedRecord, undefined>;
+
+/** Expired records are read too: they may be newer than another copy's records. */
+export const anyDeadline = 0;
+const noBytes = new Uint8Array(0);
+
+/** Yields the keys of a bucket in order, each with the owners' copies and the hints at any member. */
+export async function* recordsByKey(
+  from: KeyspaceStores,
+  bucket: number,
+  selection: Selection = {},
+): AsyncGenerator<RecordsOfKey, undefined> {
+  /** The next record of each source that has not ended. */
+  const heads = new Map<Source, KeyedRecord>();
+  const advance = async (source: Source): Promise<void> => {
+    const { value } = await source.next();
+    if (value === undefined) heads.delete(source);
+    else heads.set(source, value);
+  };
+  for await (const source of sourcesOf(from, bucket, selection)) await advance(source);
+  while (heads.size > 0) {
+    const { key } = [...heads.values()].reduce((a, b) => (compareKeys(b.key, a.key) < 0 ? b : a));
+    const found = [...heads].filter(([, head]) => compareKeys(head.key, key) === 0);
+    for (const [source] of found) await advance(source);
+    yield { key, records: found.map(([, record]) => record) };
+  }
+  return undefined;
+}
+
+/** Of equal versions it returns one that still has its bytes. */
+export function newestOf<Found extends StoredRecord>(records: readonly Found[], { compare }: RangeRecords): Found {
+  return records.reduce((a, b) => ((compare(b.meta, a.meta) || b.value.length - a.value.length) > 0 ? b : a));
+}
+
+async function* sourcesOf(
+  { stores, keyspace, partitions, unreadable }: KeyspaceStores,
+  partition: number,
+  selection: Selection,
+): AsyncGenerator<Source> {
+  const bucket = { partition, keyspaceId: keyspace.id };
+  for (const [index, store] of stores.entries()) {
+    const failed = (error: unknown): void => {
+      if (unreadable === undefined) throw error;
+      unreadable({ store: index, partition, error });
+    };
+    try {
+      const invalid = await invalidRanges(store, bucket);
+      const isValid = (key: Uint8Array): boolean =>
+        !invalid.some((each) => equalPartitionOf(tokenOf(key), partitions * 2 ** each.splits) === each.partition);
+      yield recordsFrom(store, recordsIn(keyspace).rangeOf(bucket), selection, failed, isValid);
+      for await (const hints of hintRangesIn(store, bucket)) yield recordsFrom(store, hints, selection, failed);
+    } catch (error) {
+      failed(error);
+    }
+  }
+}
+
+/** Yields one range of storage keys for each owner that has hints in the bucket. */
+async function* hintRangesIn(store: Store, bucket: Range): AsyncGenerator<KeyRange> {
+  const all = hintsOfRange(bucket.partition, bucket.keyspaceId);
+  for (let { gte } = all; ; ) {
+    let ofOwner: KeyRange | undefined;
+    for await (const { key } of store.iterator({ gte, lt: all.lt, limit: 1, values: false, now: anyDeadline })) {
+      ofOwner = hintRange(decodeHintKey(key));
+    }
+    if (ofOwner === undefined) return;
+    yield ofOwner;
+    gte = ofOwner.lt;
+  }
+}
+
+/**
+ * The ranges of a bucket that the member was still copying to become an owner, or had given up and not erased yet. Their
+ * records may have been deleted since, and the owners may have purged the tombstones. The owners have all other records.
+ */
+async function invalidRanges(store: Store, bucket: Range): Promise<SplitRange[]> {
+  const invalid: SplitRange[] = [];
+  for await (const { key, value } of store.iterator(rangeKeysOf('taking', bucket.partition, bucket.keyspaceId))) {
+    if (value && decodeIncomingRangeRecord(value).state === 'copying') invalid.push(decodeRangeKey('taking', key));
+  }
+  for await (const { key } of store.iterator(leftoverKeys(bucket))) invalid.push(decodeLeftoverKey(key));
+  return invalid;
+}
+
+/** Records of one member in the order of their keys, as far as they can be read. */
+async function* recordsFrom(
+  store: Store,
+  range: KeyRange,
+  { key: only, values = true }: Selection,
+  failed: (error: unknown) => void,
+  isWanted: (key: Uint8Array) => boolean = () => true,
+): Source {
+  try {
+    const keys = only === undefined ? range : narrowed(range, only);
+    const entries = store.iterator({ ...keys, values, tombstones: true, now: anyDeadline });
+    for await (const { key: storageKey, meta, value = noBytes } of entries) {
+      const key = storageKey.subarray(range.gte.length);
+      if (isWanted(key)) yield { key, storageKey, meta, value };
+    }
+  } catch (error) {
+    failed(error);
+  }
+  return undefined;
+}
+
+/** The part of a range that has only this user's key. */
+function narrowed({ gte }: KeyRange, key: Uint8Array): KeyRange {
+  const storageKey = Uint8Array.of(...gte, ...key);
+  return { gte: storageKey, lt: Uint8Array.of(...storageKey, 0) };
+}

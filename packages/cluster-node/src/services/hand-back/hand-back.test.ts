@@ -1,0 +1,186 @@
+// @module-tag thorough
+import { setImmediate } from 'node:timers/promises';
+import { decodeFrame } from '@kv/wire';
+import { afterEach, describe, expect, it } from 'vitest';
+import type { ClusterNodeOptions } from '../../base/options.ts';
+import { restoringName } from '../../cluster/topology/restoring-name.ts';
+import { TestCluster } from '../../testing/test-cluster.ts';
+import type { TestMember } from '../../testing/test-member.ts';
+import { unmergedKeys } from './hand-back-files.ts';
+
+const purgeAfterMs = 8000;
+const options = { removeDownAfterMs: 4000, repairIntervalMs: 3_600_000, purgeAfterMs, purgeIntervalMs: 1000 };
+const keyspaces = [
+  { name: 'carts', replicas: 3, conflict: 'siblings' },
+  { name: 'strong', replicas: 3, mode: 'strong' },
+] as const;
+const keys = Array.from({ length: 40 }, (_, index) => `key ${index}`);
+
+let cluster: TestCluster;
+let first: TestMember;
+let lost: TestMember;
+/** The keys of which `lost` is an owner. Of the others it can keep only hints. */
+let owned: string[];
+afterEach(() => cluster.close());
+
+async function start(more: Partial<ClusterNodeOptions> = {}): Promise<void> {
+  const settings = { turn: setImmediate, members: 4, partitions: 8, keyspaces };
+  cluster = await TestCluster.start({ ...settings, options: { ...options, ...more } });
+  [first, , , lost] = cluster.members as [TestMember, TestMember, TestMember, TestMember];
+  owned = keys.filter((key) => cluster.placesOf(key).owners.includes(lost));
+  await cluster.elapse(3000);
+}
+
+async function cutOff(member = lost): Promise<void> {
+  for (const other of cluster.members) if (other !== member) cluster.cut(member, other);
+  await cluster.elapseUntil(() => member.node!.status().members.filter(({ state }) => state === 'down').length === 3);
+}
+
+async function untilRemoved(member = lost): Promise<void> {
+  await cluster.elapseUntil(() => first.node!.topology.member(member.id) === undefined);
+  await cluster.kill(member);
+  await cluster.elapseUntil(() => first.node!.plans.current().state === 'still');
+}
+
+const handBacksAt = ({ node }: TestMember) => node!.status().handBacks ?? [];
+const purged = () => cluster.members.reduce((sum, { node }) => sum + (node?.counters.deletionsPurged ?? 0), 0);
+
+async function rejoin(formerly = lost): Promise<TestMember> {
+  const returned = await cluster.addMember({ formerly });
+  await cluster.elapseUntil(() => handBacksAt(returned).every(({ state }) => state !== 'running'));
+  return returned;
+}
+
+/** The new member gets no answers to its reads, so its hand-back cannot end. */
+async function rejoinStuck(formerly = lost): Promise<TestMember> {
+  const returned = await cluster.addMember({ formerly });
+  returned.intercept = (frame, from) => {
+    if (decodeFrame(frame).message.type !== 'replica-read-reply') returned.node?.receive(from, frame);
+  };
+  return returned;
+}
+
+async function valuesOf(wanted: readonly string[], keyspace = 'default') {
+  const results = await Promise.all(wanted.map((key) => cluster.get(first, key, { keyspace, r: 2, sloppy: false })));
+  return results.map((result) =>
+    result.outcome === 'found' ? new TextDecoder().decode(result.value) : result.outcome,
+  );
+}
+
+async function putAll(at: TestMember, wanted: readonly string[], text: string, more = {}): Promise<void> {
+  for (const key of wanted) expect(await cluster.put(at, key, text, more)).toMatchObject({ outcome: 'applied' });
+}
+
+describe('a removed member that returns', () => {
+  it('hands back its copies, hints, siblings and deletions, but replaces no later write', async () => {
+    await start();
+    const [deleted = '', replaced = '', ...others] = owned;
+    const hinted = keys.filter((key) => !owned.includes(key));
+    await putAll(first, [deleted, 'known'], 'before', { w: 3 });
+    await cluster.change(first, deleted, 'strong');
+    await cutOff();
+    await putAll(lost, [replaced, ...others, ...hinted], 'cut off', { w: 1 });
+    await putAll(lost, [deleted], 'cut off', { w: 1, keyspace: 'carts' });
+    await cluster.delete(lost, deleted, { w: 1 });
+    await cluster.elapse(1000);
+    await putAll(first, [replaced], 'later');
+    await putAll(first, [deleted], 'later', { keyspace: 'carts' });
+    await untilRemoved();
+    const returned = await rejoin();
+
+    expect(new Set(await valuesOf([...others, ...hinted]))).toEqual(new Set(['cut off']));
+    expect(await valuesOf([deleted, replaced, 'known'])).toEqual(['absent', 'later', 'before']);
+    expect(await cluster.get(first, deleted, { keyspace: 'carts' })).toMatchObject({ siblings: { length: 2 } });
+    const complete = { member: 'node-5', state: 'complete', merged: keys.length, unmerged: 0 };
+    expect([handBacksAt(returned), handBacksAt(first)]).toMatchObject([[complete], [complete]]);
+    expect(returned.logged).toContain('hand-back-complete');
+  });
+
+  it('finds the tombstones kept, which are purged only once it is done', async () => {
+    await start();
+    await putAll(first, owned, 'before', { w: 3 });
+    await cutOff();
+    await putAll(lost, ['new'], 'cut off', { w: 1 });
+    for (const key of [...owned, 'other']) await cluster.delete(first, key);
+    await untilRemoved();
+    await cluster.elapse(3 * purgeAfterMs);
+    expect(first.node!.status().healing?.awaited).toMatchObject([{ name: 'node-4' }]);
+    const returned = await rejoinStuck();
+    await cluster.elapse(purgeAfterMs);
+    expect([purged(), first.node!.status().healing?.awaited]).toEqual([0, undefined]);
+
+    returned.intercept = undefined;
+    await cluster.elapseUntil(() => purged() >= 3 * owned.length);
+    expect(handBacksAt(first)).toMatchObject([{ state: 'complete', merged: 1 }]);
+    expect(await valuesOf([...owned, 'new'])).toEqual([...owned.map(() => 'absent'), 'cut off']);
+  });
+
+  it('too late revives no deleted key, lists what it could not merge, and reports that until the folder is deleted', async () => {
+    await start({ awaitRemovedMs: 1000 });
+    await putAll(first, owned, 'before', { w: 3 });
+    await cutOff();
+    for (const key of owned) await cluster.delete(first, key);
+    await untilRemoved();
+    await cluster.elapseUntil(() => purged() === 3 * owned.length);
+    const returned = await rejoin();
+    expect(new Set(await valuesOf(owned))).toEqual(new Set(['absent']));
+    const listed: string[] = [];
+    for await (const key of unmergedKeys(lost.disk, 1)) listed.push(new TextDecoder().decode(key));
+    expect(listed.sort()).toEqual(owned.toSorted());
+
+    await cluster.stop(returned);
+    await cluster.restart(returned);
+    expect(handBacksAt(returned)).toMatchObject([{ state: 'incomplete', merged: 0, unmerged: owned.length }]);
+    for (const name of await lost.disk.list('')) await lost.disk.remove(name);
+    await cluster.elapseUntil(() => handBacksAt(returned).length + handBacksAt(first).length === 0);
+  });
+
+  it('merges nothing into a keyspace that a restore has replaced, and counts those keys', async () => {
+    await start();
+    await cutOff();
+    await putAll(lost, owned, 'cut off', { w: 1 });
+    await putAll(lost, owned, 'cut off', { w: 1, keyspace: 'carts' });
+    await untilRemoved();
+    const name = restoringName(1, 'ab');
+    for (const change of [
+      { kind: 'create', name, settings: {} },
+      { kind: 'rename', name, to: 'default', replaces: true },
+      { kind: 'drop', name: 'carts' },
+    ] as const) {
+      expect(await cluster.changeKeyspace(first, change)).toMatchObject({ outcome: 'changed' });
+    }
+    expect(handBacksAt(await rejoin())).toMatchObject([{ state: 'incomplete', merged: 0, unmerged: owned.length }]);
+    expect(new Set(await valuesOf(owned))).toEqual(new Set(['absent']));
+  });
+
+  it('does not leave in the middle, and hands both folders back after a second removal', async () => {
+    await start();
+    await cutOff();
+    await putAll(lost, ['first'], 'cut off', { w: 1 });
+    await untilRemoved();
+    const returned = await rejoinStuck();
+    await cluster.elapse(5000);
+    await cutOff(returned);
+    await putAll(returned, ['second'], 'cut off', { w: 1 });
+    await untilRemoved(returned);
+
+    const third = await rejoinStuck(returned);
+    await cluster.elapse(5000);
+    await cluster.changeMembers(first, { kind: 'leave', name: 'node-6' });
+    await cluster.elapse(20_000);
+    expect(first.node!.topology.member(third.id)).toBeDefined();
+    third.intercept = undefined;
+    await cluster.elapseUntil(() => first.node!.topology.member(third.id) === undefined);
+    expect(await valuesOf(['first', 'second'])).toEqual(['cut off', 'cut off']);
+  });
+
+  it('starts although its old folder cannot be read, and does not call that folder safe', async () => {
+    await start();
+    await cutOff();
+    await untilRemoved();
+    for (const name of await lost.disk.list('')) if (name.endsWith('.log')) await lost.disk.remove(name);
+    const returned = await rejoin();
+    expect(handBacksAt(returned)).toMatchObject([{ state: 'incomplete', unreadable: expect.any(String) as unknown }]);
+    await cluster.elapseUntil(() => returned.warned.includes('hand-back-incomplete'));
+  });
+});

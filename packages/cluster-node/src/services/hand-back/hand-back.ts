@@ -1,0 +1,158 @@
+/**
+ * A server whose member was removed by healing joins again as a new member. Its old folder may have the only copy of
+ * acknowledged writes: those at the level `one`, sloppy ones, and hints. The new member hands them back:
+ *
+ * 1. From the removal until the server joins again, the cluster keeps its tombstones (purge/purge-age.ts). From then on
+ *    this member refuses purge rounds, until it is done.
+ * 2. It offers each record of the folder to the present owners (folder-merge.ts, merge-record.ts).
+ * 3. It stores the result in the folder (hand-back-files.ts), and reports it until somebody deletes the folder.
+ */
+import { StorageError } from '@kv/lsm-storage/core';
+import { features } from '@kv/wire';
+import { type HandBackProgress, maxReportedFolders } from '@kv/wire/internal';
+import type { Uses } from '../../base/basics.ts';
+import type { StateOf } from '../../base/member-state.ts';
+import type { RemovedFolder } from '../../base/ports.ts';
+import { shorten } from '../../base/shorten.ts';
+import type { Handlers } from '../../cluster/calls/handler.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
+import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { Service } from '../../cluster/service.ts';
+import { FolderMerge, type FolderMergeParts } from './folder-merge.ts';
+import type { HandBackResult } from './hand-back-files.ts';
+import type { OpenedFolder } from './removed-store.ts';
+
+interface HandBackParts extends FolderMergeParts, Uses<'clock' | 'log' | 'self'> {
+  readonly handshake: Handshake;
+  readonly peers: PeerRequests;
+  readonly stateOf: StateOf;
+}
+
+export interface HandBackStatus extends HandBackProgress {
+  /** The name of the member on whose server the folder is. */
+  readonly member: string;
+}
+
+const retryEveryMs = 1000;
+const reportEveryMs = 5000;
+const reportLastsMs = 3 * reportEveryMs;
+
+export class HandBack implements Service {
+  readonly handlers: Handlers = {
+    'hand-back-report': {
+      serve: ({ folders }, _key, _reply, { from = '' }) =>
+        void this.#reports.set(from, { folders, at: this.#parts.clock.monotonicMs() }),
+    },
+  };
+  readonly #parts: HandBackParts;
+  readonly #running = new Map<RemovedFolder, FolderMerge>();
+  readonly #ended = new Map<RemovedFolder, HandBackResult>();
+  /** The last report of each other member. */
+  readonly #reports = new Map<string, { readonly folders: readonly HandBackProgress[]; readonly at: number }>();
+  readonly #paused: (() => void)[] = [];
+  #hasBegun = false;
+  #retryAt = 0;
+  #reportAt = 0;
+
+  constructor(parts: HandBackParts, folders: readonly OpenedFolder[]) {
+    this.#parts = parts;
+    const pause = (): Promise<void> => new Promise((resume) => this.#paused.push(resume));
+    for (const opened of folders) {
+      const { folder } = opened;
+      if (opened.state === 'open') this.#running.set(folder, new FolderMerge(parts, folder, opened.store, pause));
+      else if (opened.state === 'ended') this.#ended.set(folder, opened.result);
+      else this.#ended.set(folder, { merged: 0, unmerged: [], unreadable: opened.because });
+    }
+  }
+
+  /** True while a folder may have writes that the cluster would still accept. */
+  get isRunning(): boolean {
+    return this.#running.size > 0;
+  }
+
+  tick(): void {
+    if (this.#running.size + this.#ended.size === 0) return;
+    const now = this.#parts.clock.monotonicMs();
+    if (!this.#hasBegun) void this.#run();
+    if (now >= this.#retryAt) {
+      this.#retryAt = now + retryEveryMs;
+      for (const resume of this.#paused.splice(0)) resume();
+    }
+    if (now < this.#reportAt) return;
+    this.#reportAt = now + reportEveryMs;
+    this.#report();
+    for (const folder of this.#ended.keys()) void this.#forgetIfDeleted(folder);
+  }
+
+  /** The folders of all members, as far as this one has heard of them lately. */
+  status(): HandBackStatus[] {
+    const { clock, self, topology } = this.#parts;
+    const now = clock.monotonicMs();
+    for (const [id, { at }] of this.#reports) if (now - at > reportLastsMs) this.#reports.delete(id);
+    return [[self, { folders: this.#progress() }] as const, ...this.#reports].flatMap(([id, { folders }]) =>
+      folders.map((progress) => ({ member: topology().member(id)?.name ?? id, ...progress })),
+    );
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(Array.from(this.#running.values(), (merge) => merge.close()));
+  }
+
+  async #run(): Promise<void> {
+    this.#hasBegun = true;
+    for (const [folder, result] of this.#ended) this.#log(folder, result);
+    for (const [folder, merge] of this.#running) {
+      this.#parts.log.info('hand-back-started', { folder: folder.path });
+      await merge.run();
+      await merge.close();
+      this.#running.delete(folder);
+      this.#ended.set(folder, merge.result);
+      this.#log(folder, merge.result);
+      this.#report();
+    }
+  }
+
+  #log(folder: RemovedFolder, result: HandBackResult): void {
+    const { state, ...fields } = progressOf(folder, result);
+    const { log } = this.#parts;
+    if (state === 'complete') log.info('hand-back-complete', { ...fields, advice: 'the folder is safe to delete' });
+    else log.warn('hand-back-incomplete', { ...fields, advice: 'keep the folder, and see kv status' });
+  }
+
+  #progress(): HandBackProgress[] {
+    return [
+      ...Array.from(
+        this.#running,
+        ([folder, { result }]) => ({ ...progressOf(folder, result), state: 'running' }) as const,
+      ),
+      ...Array.from(this.#ended, ([folder, result]) => progressOf(folder, result)),
+    ];
+  }
+
+  #report(): void {
+    const { handshake, peers, self, stateOf, topology } = this.#parts;
+    const message = { type: 'hand-back-report', folders: this.#progress().slice(0, maxReportedFolders) } as const;
+    for (const { id } of topology().state.members) {
+      const listens = stateOf(id) === 'alive' && handshake.knowsFeature(id, features.release5, false);
+      if (listens && id !== self) peers.send(id, message);
+    }
+  }
+
+  async #forgetIfDeleted(folder: RemovedFolder): Promise<void> {
+    const isEmpty = await folder.fileSystem.list('').then(
+      (names) => names.length === 0,
+      (error: unknown) => error instanceof StorageError && error.code === 'NOT_FOUND',
+    );
+    if (isEmpty && this.#ended.delete(folder)) this.#report();
+  }
+}
+
+function progressOf({ path }: RemovedFolder, { merged, unmerged, unreadable }: HandBackResult): HandBackProgress {
+  return {
+    folder: shorten(path),
+    state: unmerged.length === 0 && unreadable === undefined ? 'complete' : 'incomplete',
+    merged,
+    unmerged: unmerged.reduce((sum, { keys }) => sum + keys, 0),
+    ...(unreadable !== undefined && { unreadable: shorten(unreadable) }),
+  };
+}

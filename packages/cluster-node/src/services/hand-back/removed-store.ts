@@ -1,0 +1,56 @@
+/** Opens the folders of removed members. That may block, so it happens before the member serves. */
+import { inlineJobs, StorageEngine, StorageError, type StoragePorts } from '@kv/lsm-storage/core';
+import type { Stamp } from '@kv/quorum';
+import { decodeTopologyRecord, systemKey, type TopologyState } from '@kv/wire';
+import type { RemovedFolder } from '../../base/ports.ts';
+import type { RecordKey } from '../../base/range.ts';
+import { RingTopology } from '../../cluster/topology/ring-topology.ts';
+import { readWatermarks } from '../../replica/ranges/watermarks.ts';
+import { type HandBackResult, readResult } from './hand-back-files.ts';
+
+export interface RemovedStore {
+  /** It is open only for reading. */
+  readonly engine: StorageEngine;
+  /** The last topology that the removed member knew. */
+  readonly topology: TopologyState;
+  /** Returns the watermark that the removed member knew. All owners had every write up to it. */
+  readonly watermarkOf: (recordKey: RecordKey) => Stamp;
+}
+
+export type OpenedFolder = { readonly folder: RemovedFolder } & (
+  | { readonly state: 'open'; readonly store: RemovedStore }
+  | { readonly state: 'ended'; readonly result: HandBackResult }
+  | { readonly state: 'unreadable'; readonly because: string }
+);
+
+/** Each record is read once, so a cache would not help. The writes in the old commit log come on top. */
+const memoryBudget = 8 * 1024 * 1024;
+
+/** Never rejects: a damaged folder must not keep the new member from starting. */
+export async function openRemovedFolder(
+  folder: RemovedFolder,
+  ports: Pick<StoragePorts, 'clock' | 'codec'>,
+): Promise<OpenedFolder> {
+  const { fileSystem } = folder;
+  let engine: StorageEngine | undefined;
+  try {
+    const result = await readResult(fileSystem);
+    if (result !== undefined) return { folder, state: 'ended', result };
+    const manifest = await folder.openManifest();
+    const options = { readOnly: true, memoryBudget };
+    engine = await StorageEngine.open({ ...ports, fileSystem, manifest, jobs: inlineJobs }, options);
+    const topology = new RingTopology(storedTopology(engine));
+    const watermarkOf = readWatermarks(engine, topology);
+    return { folder, state: 'open', store: { engine, topology: topology.state, watermarkOf } };
+  } catch (error) {
+    await engine?.close().catch(() => undefined);
+    return { folder, state: 'unreadable', because: (error as Error).message };
+  }
+}
+
+/** @throws StorageError CORRUPTION */
+export function storedTopology(engine: StorageEngine): TopologyState {
+  const record = engine.getSync(systemKey('topology'));
+  if (record === undefined) throw new StorageError('CORRUPTION', 'the store has no topology');
+  return decodeTopologyRecord(record);
+}
