@@ -24,6 +24,8 @@ export interface SimulatedClusterConfig {
   readonly unattended?: {
     /** The rack of each founder. */
     readonly racks: readonly string[];
+    /** The host of each founder. If it is empty, each has its own. */
+    readonly hosts: readonly string[];
     readonly options: Partial<ClusterNodeOptions>;
     /** A node has stopped, because the cluster has removed it. */
     readonly removed: (node: SimulatedNode, error: unknown) => void;
@@ -57,7 +59,7 @@ export class SimulatedCluster {
     this.#clocks = random.fork('clocks');
     this.#recruits = random.fork('recruits');
     const hasCentres = keyspaces.some(({ replicas }) => typeof replicas !== 'number');
-    this.topology = { ...drawTopology(random, names, options, hasCentres, unattended?.racks), keyspaces };
+    this.topology = { ...drawTopology(random, names, options, hasCentres, unattended), keyspaces };
     this.#operator = new Operator(world, { failed, left: (node) => this.dismiss(node), removed: unattended?.removed });
     this.#members = names.length;
     for (const member of this.topology.members) this.recruit(member);
@@ -78,11 +80,11 @@ export class SimulatedCluster {
     return this.#addresses;
   }
 
-  /** Draws the identity of a new member. */
-  drawMember(): Recruit {
+  /** Draws the identity of a new member. @param host default: a new one */
+  drawMember(host?: string): Recruit {
     this.#members += 1;
     const name = nameOf(this.#members);
-    return { id: drawUuid(this.#recruits), name, address: addressOfNode(name) };
+    return { id: drawUuid(this.#recruits), name, address: addressOfNode(name, host) };
   }
 
   /** Creates the member's node on a new machine. */
@@ -194,9 +196,16 @@ export function nameOf(node: number): string {
   return `node-${node}`;
 }
 
-/** The address of a node, by the name of its machine. The machine need not exist yet. */
-export function addressOfNode(name: string): string {
-  return `${name}:${7399 + Number(name.slice('node-'.length))}`;
+/**
+ * The address of a node, by the name of its machine. The machine need not exist yet.
+ * @param host for nodes that the cluster is to take for members of one machine
+ */
+export function addressOfNode(name: string, host: string = name): string {
+  return `${host}:${7399 + Number(name.slice('node-'.length))}`;
+}
+
+export function hostOf(address: string): string {
+  return address.slice(0, address.lastIndexOf(':'));
 }
 
 function drawTopology(
@@ -204,13 +213,13 @@ function drawTopology(
   names: readonly string[],
   options: ClusterOptions,
   hasCentres: boolean,
-  racks: readonly string[] = [],
+  { racks = [], hosts = [] }: Partial<Record<'racks' | 'hosts', readonly string[]>> = {},
 ): Omit<TopologyConfig, 'keyspaces'> {
   return {
     clusterId: drawUuid(random),
     partitions: options.partitions,
     members: names.map((name, index) => ({
-      ...{ id: drawUuid(random), name, address: addressOfNode(name) },
+      ...{ id: drawUuid(random), name, address: addressOfNode(name, hosts[index]) },
       ...(hasCentres && { dataCentre: centreOf(index, names.length) }),
       ...(racks[index] !== undefined && { rack: racks[index] }),
     })),

@@ -74,7 +74,7 @@ export class SimulatedNode {
   #hasBegun = false;
   /** The topology with which the node joined, unless it is a founding member. */
   #joined: TopologyState | undefined;
-  #manifest: Manifest | undefined;
+  readonly #manifests: Manifest[] = [];
   #send: ((address: string, frame: Uint8Array) => void) | undefined;
   #hints: HintStore | undefined;
   #losses: Losses | undefined;
@@ -181,9 +181,8 @@ export class SimulatedNode {
   crash(outcome: CrashOutcome): CrashLosses {
     this.#node = undefined;
     const losses = this.machine.crash(outcome);
-    // The dead node cannot close its manifest, and the database would stay in memory.
-    void this.#manifest?.close();
-    this.#manifest = undefined;
+    // The dead node cannot close its manifests, and the databases would stay in memory.
+    for (const manifest of this.#manifests.splice(0)) void manifest.close();
     return losses;
   }
 
@@ -260,6 +259,20 @@ export class SimulatedNode {
     return this.#node?.topology.member(id)?.address ?? '';
   }
 
+  async #openManifest(fileSystem: FileSystem): Promise<Manifest> {
+    const manifest = await openManifestImage(fileSystem);
+    // The image is in memory. A disk call simulates the round trip to the manifest's thread.
+    const read = manifest.page.bind(manifest);
+    const loadPage = (run: number, number: number): Promise<RunPage> =>
+      fileSystem.exists('manifest.db').then(() => read(run, number));
+    const page = (run: number, number: number): RunPage => {
+      this.#blocked('manifest.db');
+      return read(run, number);
+    };
+    this.#manifests.push(manifest);
+    return Object.assign(manifest, { page, loadPage });
+  }
+
   #ports(incarnation: Incarnation, send: (address: string, frame: Uint8Array) => void): ClusterNodePorts {
     const { codec, jobWaitMs, replacements, ended, knowsSpace } = this.config;
     const { space, options } = this.machine.disk;
@@ -278,18 +291,11 @@ export class SimulatedNode {
       log: { info: nothing, warn: nothing, error: nothing },
       fileSystem,
       ...(knowsSpace === true && { diskSpace }),
-      openManifest: async () => {
-        const manifest = await openManifestImage(fileSystem);
-        // The image is in memory. A disk call simulates the round trip to the manifest's thread.
-        const read = manifest.page.bind(manifest);
-        const loadPage = (run: number, number: number): Promise<RunPage> =>
-          fileSystem.exists('manifest.db').then(() => read(run, number));
-        const page = (run: number, number: number): RunPage => {
-          this.#blocked('manifest.db');
-          return read(run, number);
-        };
-        return (this.#manifest = Object.assign(manifest, { page, loadPage }));
-      },
+      openManifest: () => this.#openManifest(fileSystem),
+      removedFolders: this.machine.otherDisks.map((disk, index) => {
+        const files = this.machine.fileSystem(disk);
+        return { path: `removed-${index + 1}`, fileSystem: files, openManifest: () => this.#openManifest(files) };
+      }),
       jobs: new VirtualJobs(incarnation, random.fork('jobs'), jobWaitMs),
       codec,
       fatal: (error) => ended(this, 'stopped by itself', error),

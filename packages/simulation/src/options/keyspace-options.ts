@@ -29,6 +29,8 @@ export interface KeyspaceOptions {
   /** True if every second key has the same hash tag, which the watcher of a prefix follows. */
   readonly hasTag?: boolean;
   readonly keys: number;
+  /** The number of the first key, for a second workload in the same keyspace. Default 0. */
+  readonly firstKey?: number;
   /** Each operation picks one of these. Empty for a strong keyspace. */
   readonly quorums: readonly QuorumChoice[];
   readonly readShare: number;
@@ -70,7 +72,10 @@ export function configOf({
 export function keysOf(keyspace: KeyspaceOptions): string[] {
   const plain = `${keyspace.name}-`;
   const prefixes = [taggedPrefixOf(keyspace) ?? plain, plain];
-  return Array.from({ length: keyspace.keys }, (_, index) => `${prefixes[index % 2]}${index}`);
+  return Array.from(
+    { length: keyspace.keys },
+    (_, index) => `${prefixes[index % 2]}${index + (keyspace.firstKey ?? 0)}`,
+  );
 }
 
 export function taggedPrefixOf({ name, hasTag }: KeyspaceOptions): string | undefined {

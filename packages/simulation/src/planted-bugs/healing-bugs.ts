@@ -1,5 +1,6 @@
 /** Each of these bugs leaves out one rule of healing. */
-import { type HealingRules, healingRules } from '@kv/cluster-node/internal';
+import { type HealingRules, healingRules, mergeRecord } from '@kv/cluster-node/internal';
+import { maxStampMs } from '@kv/quorum';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 
 function withRule(name: string, wrong: string, replaced: Partial<HealingRules>): PlantedBug {
@@ -43,3 +44,38 @@ export const healsWithoutRoom: PlantedBug = withRule(
 export const forgetsRemoved: PlantedBug = withRule('forgets-removed', 'does not let a removed server join again', {
   remember: (state) => state,
 });
+
+export const awaitsNobody: PlantedBug = withRule(
+  'awaits-nobody',
+  'purges tombstones although a removed member may still hand writes back',
+  { remember: (state, members) => healingRules.remember(state, members, 0) },
+);
+
+export const handsNothingBack: PlantedBug = {
+  name: 'hands-nothing-back',
+  wrong: 'sets the files of a removed member aside, and gives the cluster none of their writes',
+  strategies: (defaults) => ({ ...defaults, mergeRecord: async () => 'known' }),
+};
+
+type Call = Parameters<typeof mergeRecord>[0]['peers']['call'];
+
+/** Owners let the repair of another owner pass their seal. */
+function asRepair(call: Call): Call {
+  return (request) => {
+    if (request.message.type !== 'replica-write') return call(request);
+    const { partition, key, meta, value } = request.message;
+    const watermark = { ms: maxStampMs, counter: 0 };
+    const message = { type: 'repair-write', partition, key, meta, value, watermark } as const;
+    return call({ ...request, message } as unknown as typeof request);
+  };
+}
+
+export const handsBackDeleted: PlantedBug = {
+  name: 'hands-back-deleted',
+  wrong: 'hands back records from below the watermark, whose keys may have been deleted since',
+  strategies: (defaults) => ({
+    ...defaults,
+    mergeRecord: ({ deadlineClock, topology, peers }, old) =>
+      mergeRecord({ deadlineClock, topology, peers: { call: asRepair((request) => peers.call(request)) } }, old),
+  }),
+};

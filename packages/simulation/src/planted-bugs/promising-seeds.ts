@@ -7,13 +7,14 @@ import { needsLeaps, purgesTombstones } from '../options/purge-options.ts';
 import type { FaultEpisode } from '../scenario/fault-plan.ts';
 import type { ScenarioName } from '../scenario/scenarios.ts';
 import { Simulation } from '../scenario/simulation.ts';
-import { drawRun, healAfterMs, type Incident } from '../unattended/draw.ts';
-import type { UnattendedRun } from '../unattended/unattended-run.ts';
+import { drawRun, healAfterMs, type Incident, longerThanRunMs } from '../unattended/draw.ts';
 import { plantedBug } from './all-planted-bugs.ts';
 
 /** The settings and faults of a seed. */
 type Drawn = Pick<Simulation, 'options' | 'plan'> &
-  Partial<Pick<Simulation, 'copiesMove' | 'focus' | 'hasRenames' | 'splits'> & Pick<UnattendedRun, 'incidents'>>;
+  Partial<
+    Pick<Simulation, 'copiesMove' | 'focus' | 'hasRenames' | 'splits'> & Omit<ReturnType<typeof drawRun>, 'options'>
+  >;
 type Condition = (drawn: Drawn) => boolean;
 
 const has =
@@ -109,7 +110,19 @@ const diesOnTime: Condition = ({ incidents = [] }) =>
     (each) =>
       each.kind === 'bit-rot' || (isLong(each) && !['disk-full', 'disk-slow', 'one-way-cut'].includes(each.kind)),
   );
-const hasNoRacks: Condition = ({ options }) => options.cluster.nodes < 6;
+const hasNoRacks: Condition = ({ racks = [] }) => racks.length === 0;
+const hasRacksOfTwo: Condition = ({ racks = [], hosts = [] }) => racks.length >= 6 && hosts.length === 0;
+/** A member is removed while it is cut off, and no other fault delays that or excuses a loss. */
+const isCutOffAndRemoved = [
+  hasSpareNodes(3, 1),
+  incident('partition', ({ at, until }) => until - at > 2.4 * healAfterMs),
+  ({ incidents = [] }: Drawn) =>
+    incidents.every(({ kind }) => kind !== 'death' && kind !== 'bit-rot') && incidents.filter(isLong).length < 3,
+];
+const awaitsRemoved =
+  (isSo: boolean): Condition =>
+  ({ awaitRemovedMs }) =>
+    (awaitRemovedMs === longerThanRunMs) === isSo;
 /** The machines of a rack have neighbouring numbers, the odd one first. */
 const hitsRack = ({ machines }: Incident): boolean =>
   ['node-1,node-2', 'node-3,node-4', 'node-5,node-6'].includes(machines.join());
@@ -128,6 +141,7 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'counts-hint-twice': [keyspace('eventual', ({ sloppy }) => sloppy), ownersMissWrites],
   'drops-last-segment': [losesPower],
   'expires-held-values': [({ options }) => options.clockSpreadMs <= 10],
+  'awaits-nobody': [...isCutOffAndRemoved, purgesSoon, awaitsRemoved(true)],
   'entry-after-record': [({ options }) => options.cluster.cacheBytes <= 4096],
   'erases-whole-bucket': halvesMove,
   'forgets-departures': [hasOneCopy, ({ copiesMove }) => copiesMove === true],
@@ -138,6 +152,8 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'forgets-seals': [purges],
   'halves-forget-losses': [splitsBetween(0, Infinity), rotsAtRest, readsFromRuns, hasNo('crash', 'wipe')],
   'halves-forget-seals': [purgesSoon, deletes, splitsBetween(20_000, 35_000), staysWhole],
+  'hands-back-deleted': [...isCutOffAndRemoved, purgesSoon, awaitsRemoved(false)],
+  'hands-nothing-back': isCutOffAndRemoved,
   'heals-without-room': [
     // Each of the three that are left gains copies, and gives none up.
     ({ options }) => options.cluster.nodes === 4,
@@ -198,10 +214,10 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
     incident('death', ({ machines }) => machines.length === 2),
   ],
   'removes-needed-owner': [
-    hasSpareNodes(3, 3),
+    hasRacksOfTwo,
     incident('outage', (each) => isLong(each) && each.machines.length === 2 && !hitsRack(each)),
   ],
-  'removes-rack': [hasSpareNodes(3, 3), incident('outage', (each) => isLong(each) && hitsRack(each))],
+  'removes-rack': [hasRacksOfTwo, incident('outage', (each) => isLong(each) && hitsRack(each))],
   'renumbers-no-cursor': [splitsBetween(10_000, 30_000), agreesSoon, keyspace('eventual', ({ keys }) => keys > 10)],
   'repairs-backwards': [repairs, staysWhole, ownersMissWrites],
   'restarts-without-whole': [purgesSoon, deletes, restartsAfterSplit, staysWhole],

@@ -6,6 +6,7 @@ import type { ClusterNode, PlacedTopology } from '@kv/cluster-node';
 import { RingTopology } from '@kv/cluster-node/internal';
 import { majority } from '@kv/quorum';
 import type { TopologyMember, TopologyState } from '@kv/wire';
+import { hostOf } from '../cluster/simulated-cluster.ts';
 import { healAfterMs } from './draw.ts';
 import type { Truth } from './truth.ts';
 
@@ -87,7 +88,8 @@ function findWeakRange({ id }: TopologyMember, { before, truth }: Removal): stri
 
 function findDownRack({ rack }: TopologyMember, { before, truth }: Removal): string | undefined {
   const mates = before.state.members.filter((member) => rack !== undefined && member.rack === rack);
-  const isDown = mates.length > 1 && mates.every(({ id }) => truth.unhealthyForMs(truth.nodeOf(id)) >= noticedAfterMs);
+  const machines = new Set(mates.map(({ address }) => hostOf(address)));
+  const isDown = machines.size > 1 && mates.every(({ id }) => truth.unhealthyForMs(truth.nodeOf(id)) >= noticedAfterMs);
   return isDown ? `all of the rack ${rack} is down` : undefined;
 }
 

@@ -11,6 +11,8 @@ export const scrubIntervalMs = 10_000;
 /** All incidents begin and end within this time. Only deaths and rot have lasting effects. */
 export const durationMs = 110_000;
 
+export const longerThanRunMs = 86_400_000;
+
 export const incidentKinds = [
   'death',
   'outage',
@@ -45,6 +47,10 @@ interface Layout {
   readonly copies: number;
   /** The rack of each founder. Empty if there are no racks. */
   readonly racks: readonly string[];
+  /** The host of each founder, if each rack is one machine with several members. Otherwise it is empty. */
+  readonly hosts: readonly string[];
+  /** For how long the cluster keeps its tombstones for a removed member. */
+  readonly awaitRemovedMs: number;
 }
 
 /** Returns everything that a seed decides in advance. */
@@ -54,16 +60,18 @@ export function drawRun(seed: number, without?: ReadonlySet<PlannedKind>): Layou
   return { ...layout, incidents: drawIncidents(random.fork('incidents'), layout, without) };
 }
 
-/** Every write needs a majority of its owners, so every one that is acknowledged must survive. */
+/** Every write of these keyspace options needs a majority of its owners, so it must survive even the loss of a disk. */
 function drawLayout(random: SeededRandom): Layout {
-  const shapes = [
+  const shapes: { nodes: number; copies: number; racks: string; areMachines?: boolean }[] = [
     ...[3, 4, 4, 5].map((nodes) => ({ nodes, copies: 3, racks: '' })),
-    ...['aabbcc', 'aabbccd'].map((racks) => ({ nodes: racks.length, copies: 3, racks })),
+    ...['aaabc', 'aabbcc', 'aabbccd'].map((racks) => ({ nodes: racks.length, copies: 3, racks })),
+    ...['aabcd', 'aabcd', 'aabbccd'].map((racks) => ({ nodes: racks.length, copies: 3, racks, areMachines: true })),
     ...[5, 7].map((nodes) => ({ nodes, copies: 5, racks: '' })),
   ];
-  const { nodes, copies, racks } = random.pick(shapes);
+  const { nodes, copies, racks, areMachines = false } = random.pick(shapes);
   const drawn = drawOptions(random.fork('options'), 'unattended');
-  const cluster = { ...drawn.cluster, nodes, partitions: random.pick([8, 8, 16]), repairIntervalMs: 60_000 };
+  const purge = random.pick([drawn.cluster.purge, { afterMs: 8000, intervalMs: 2000 }]);
+  const cluster = { ...drawn.cluster, nodes, purge, partitions: random.pick([8, 8, 16]), repairIntervalMs: 60_000 };
   const keyspaces = drawn.keyspaces.map((keyspace) => ({ ...keyspace, replicas: copies }));
   const options = {
     ...drawn,
@@ -72,14 +80,20 @@ function drawLayout(random: SeededRandom): Layout {
     leaps: [],
     workload: { ...drawn.workload, operations: 200, durationMs },
   };
-  return { options: withFocus(options, 'death'), copies, racks: racks.split('') };
+  return {
+    options: withFocus(options, 'death'),
+    copies,
+    racks: racks.split(''),
+    hosts: areMachines ? racks.split('').map((rack) => `machine-${rack}`) : [],
+    awaitRemovedMs: random.pick([1000, longerThanRunMs, longerThanRunMs]),
+  };
 }
 
 /** Each kind has its own random stream, so leaving one out changes no other. */
 function drawIncidents(random: SeededRandom, layout: Layout, without?: ReadonlySet<PlannedKind>): Incident[] {
   const incidents = incidentKinds.flatMap((kind) => {
     const stream = random.fork(kind);
-    const count = stream.pick(kind === 'death' || kind === 'outage' ? [0, 1, 1, 2] : [0, 0, 1, 2]);
+    const count = stream.pick(['death', 'outage', 'partition'].includes(kind) ? [0, 1, 1, 2] : [0, 0, 1, 2]);
     return without?.has(kind) === true ? [] : Array.from({ length: count }, () => drawIncident(kind, stream, layout));
   });
   return incidents.sort((a, b) => a.at - b.at);
@@ -93,13 +107,13 @@ function drawIncident(kind: Incident['kind'], random: SeededRandom, { options, r
   // Half of the incidents are over before healing is due, and the others last well beyond that.
   const until = at + healAfterMs * (random.chance(0.5) ? random.between(0.05, 1.3) : random.between(1.8, 3));
   const span = { kind, at, until };
+  const inRack = (rack: string): string[] => all.filter((_, index) => racks[index] === rack);
   switch (kind) {
     case 'death':
       return { ...span, until: at, machines: random.pick([one, one, two]) };
     case 'outage': {
-      const rack = random.pick(['a', 'b', 'c']);
-      const inRack = all.filter((_, index) => racks[index] === rack);
-      return { ...span, machines: random.pick(racks.length > 0 ? [one, two, inRack, inRack] : [one, one, two]) };
+      const rack = inRack(random.pick(['a', 'b', 'c']));
+      return { ...span, machines: random.pick(racks.length > 0 ? [one, two, rack, rack] : [one, one, two]) };
     }
     case 'disk-hang':
       return { ...span, machines: random.pick([one, one, all]), onlySyncs: random.chance(0.5) };
@@ -112,8 +126,11 @@ function drawIncident(kind: Incident['kind'], random: SeededRandom, { options, r
       return { ...span, machines: random.pick([one, two]), freeBytes: random.pick([0, 10_000, 10_000_000]) };
     case 'bit-rot':
       return { ...span, until: at, machines: one, bits: Math.round(random.logBetween(1, 20)) };
-    case 'partition':
-      return { ...span, machines: one };
+    case 'partition': {
+      // Both members of one machine, or two machines of one rack.
+      const neighbours = inRack('a').slice(0, 2);
+      return { ...span, machines: racks.length > 0 ? random.pick([one, neighbours, neighbours]) : one };
+    }
     case 'one-way-cut':
       return { ...span, machines: two };
   }

@@ -3,7 +3,7 @@
  * copies, so they wait until a majority of every range would survive them: beyond that no cluster can heal itself.
  */
 import type { ClusterNode } from '@kv/cluster-node';
-import { addressOfNode, nameOf, type SimulatedCluster } from '../cluster/simulated-cluster.ts';
+import { addressOfNode, hostOf, nameOf, type SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
 import { processCrash, totalPowerLoss } from '../world/disk/crash.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
@@ -35,6 +35,7 @@ export class Incidents {
   readonly #off = new Map<SimulatedNode, number>();
   readonly #full = new Map<SimulatedNode, number>();
   #active = 0;
+  #hasLostDisk = false;
   #endsAt = 0;
 
   constructor(dependencies: IncidentsDependencies) {
@@ -43,6 +44,11 @@ export class Incidents {
 
   get areActive(): boolean {
     return this.#active > 0;
+  }
+
+  /** True once a server has died for good, or its disk has rotted. */
+  get hasLostDisk(): boolean {
+    return this.#hasLostDisk;
   }
 
   /** The nodes whose rot is not yet found and healed. */
@@ -72,7 +78,9 @@ export class Incidents {
       return;
     }
     const nodes = servers.at(machines);
-    const ends = kind === 'one-way-cut' ? [this.#cutLink(nodes)] : nodes.map((node) => this.#afflict(node, incident));
+    const afflict = (node: SimulatedNode): (() => void) =>
+      kind === 'partition' ? this.#cutOff(node, nodes) : this.#afflict(node, incident);
+    const ends = kind === 'one-way-cut' ? [this.#cutLink(nodes)] : nodes.map(afflict);
     this.#active += 1;
     world.scheduler.after(until - at, () => {
       this.#active -= 1;
@@ -82,20 +90,8 @@ export class Incidents {
 
   /** Returns the function that ends it. */
   #afflict(node: SimulatedNode, { kind, onlySyncs = false, delayMs = Infinity, freeBytes = 0 }: Incident): () => void {
-    const { world, random, truth } = this.#dependencies;
-    const { machine, config } = node;
-    if (kind === 'partition') {
-      const block = { kind, holds: false };
-      for (let number = 1; number <= maxMachines; number += 1) {
-        world.network.block(block, config.address, addressOfNode(nameOf(number)));
-        world.network.block(block, addressOfNode(nameOf(number)), config.address);
-      }
-      truth.cutOff.set(block, node);
-      return () => {
-        truth.cutOff.delete(block);
-        world.network.lift(block);
-      };
-    }
+    const { world, random } = this.#dependencies;
+    const { machine } = node;
     world.faults.fired(kind);
     if (kind === 'outage') {
       if (machine.running) node.crash(random.pick([totalPowerLoss, processCrash]));
@@ -110,6 +106,27 @@ export class Incidents {
     const stall = { onlySyncs, delayMs };
     machine.disk.stalls.begin(stall);
     return () => machine.disk.stalls.end(stall);
+  }
+
+  /** @param side the nodes that still reach each other */
+  #cutOff(node: SimulatedNode, side: readonly SimulatedNode[]): () => void {
+    const { world, cluster, truth } = this.#dependencies;
+    const block = { kind: 'partition', holds: false } as const;
+    // A server that joins again keeps its host.
+    const hosts = [undefined, ...new Set([...cluster.addressOf.values()].map(hostOf))];
+    const later = Array.from({ length: maxMachines }, (_, index) => nameOf(index + 1))
+      .filter((name) => !cluster.allNodes.has(name))
+      .flatMap((name) => hosts.map((host) => addressOfNode(name, host)));
+    const others = [...cluster.allNodes.values()].filter((other) => !side.includes(other));
+    for (const address of [...others.map(({ config }) => config.address), ...later]) {
+      world.network.block(block, node.config.address, address);
+      world.network.block(block, address, node.config.address);
+    }
+    truth.cutOff.set(block, node);
+    return () => {
+      truth.cutOff.delete(block);
+      world.network.lift(block);
+    };
   }
 
   #cutLink([from, to]: readonly SimulatedNode[]): () => void {
@@ -131,7 +148,10 @@ export class Incidents {
     if (node === undefined || world.now >= this.#endsAt) return;
     if (2 * (this.#lossesBeside(node) + 1) > copies) {
       world.scheduler.after(retryMs, () => this.#destroy(founder, incident));
-    } else if (incident.kind === 'death') {
+      return;
+    }
+    this.#hasLostDisk = true;
+    if (incident.kind === 'death') {
       node.leaveOut();
       world.faults.fired('death');
     } else {

@@ -2,10 +2,11 @@
  * What happens around the cluster without a person. A server that healing has removed joins again when it learns of
  * that, and a provider starts a new server when the cluster says that it has too few.
  *
- * A server that joins again gets a new machine here. A real one sets its files aside, which leaves it as empty.
+ * A server that joins again gets a new simulated machine on the same host, with its old disk as the folder that it has
+ * set aside.
  */
 import { type ClusterNode, ClusterNodeError } from '@kv/cluster-node';
-import type { Recruit, SimulatedCluster } from '../cluster/simulated-cluster.ts';
+import { hostOf, type Recruit, type SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
@@ -52,7 +53,8 @@ export class Servers {
   /** Call it with the status of a member. */
   provide({ healing }: ReturnType<ClusterNode['status']>): void {
     const { cluster, copies } = this.#dependencies;
-    const usable = [...cluster.nodes.values()].filter(({ isOut }) => !isOut).length + this.#joining;
+    const hosts = [...cluster.nodes.values()].flatMap(({ isOut, config }) => (isOut ? [] : hostOf(config.address)));
+    const usable = new Set(hosts).size + this.#joining;
     const dead = [...this.#seats.values()].find(({ isOut }) => isOut);
     const isAsked = healing?.members.some(({ rule }) => rule === 'too-few-members') === true;
     if (isAsked && usable < copies && dead !== undefined && !this.areJoining) this.#add(dead, undefined);
@@ -60,9 +62,11 @@ export class Servers {
 
   #add(predecessor: SimulatedNode, formerly: string | undefined): void {
     const { cluster } = this.#dependencies;
-    const member = cluster.drawMember();
+    const member = cluster.drawMember(formerly && hostOf(predecessor.config.address));
+    const { disk, otherDisks } = predecessor.machine;
     this.#joining += 1;
     this.#ask(member, formerly, (node) => {
+      if (formerly !== undefined) node.machine.otherDisks.push(...otherDisks, disk);
       this.#joining -= 1;
       for (const [founder, each] of this.#seats) if (each === predecessor) this.#seats.set(founder, node);
     });
@@ -81,8 +85,8 @@ export class Servers {
       if (isOver || result.outcome !== 'changed') return;
       isOver = true;
       const node = cluster.recruit(member);
-      node.join(result.topology);
       joined(node);
+      node.join(result.topology);
     });
   }
 }

@@ -20,7 +20,7 @@ interface Observed {
 }
 
 export class Truth {
-  /** The nodes that reach no other node, by the fault that cuts them off. */
+  /** The nodes that reach no node beyond their machine or rack, by the fault that cuts them off. */
   readonly cutOff: Map<object, SimulatedNode> = new Map();
   /** The nodes that do not hear one other node, by the fault that cuts that link. */
   readonly halfDeaf: Map<object, SimulatedNode> = new Map();

@@ -9,7 +9,7 @@ import type { SimulatedClient } from '../cluster/simulated-client.ts';
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { readStoredCopies } from '../cluster/stored-copies.ts';
 import { isAcknowledged, type KeyspaceHistory, type StoredCopy, type Violation } from '../history/history.ts';
-import { configOf, keysOf } from '../options/keyspace-options.ts';
+import { configOf, type KeyspaceOptions, keysOf } from '../options/keyspace-options.ts';
 import { purgesTombstones } from '../options/purge-options.ts';
 import type { FaultEpisode } from '../scenario/fault-plan.ts';
 import { FinalReads } from '../scenario/final-reads.ts';
@@ -24,10 +24,11 @@ import { totalPowerLoss } from '../world/disk/crash.ts';
 import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { World } from '../world/world.ts';
 import { checkAnyCanFail, checkRemoval, type Finding } from './check-healing.ts';
-import { drawRun, durationMs, healAfterMs, type Incident, scrubIntervalMs } from './draw.ts';
+import { drawRun, durationMs, healAfterMs, type Incident, longerThanRunMs, scrubIntervalMs } from './draw.ts';
 import { Incidents } from './incidents.ts';
 import { Servers } from './servers.ts';
 import { Truth } from './truth.ts';
+import { WeakWrites } from './weak-writes.ts';
 
 const observeEveryMs = 500;
 /** The time for the repairs of the last reads to arrive. */
@@ -47,6 +48,9 @@ export class UnattendedRun {
   readonly #truth: Truth;
   readonly #servers: Servers;
   readonly #faults: Incidents;
+  readonly #weakWrites: WeakWrites;
+  /** True if the cluster stops waiting for a removed member before it can return. */
+  readonly #returnsAreLate: boolean;
   /** The first finding of each check. */
   readonly #findings = new Map<string, Violation>();
   /** The removals that have been judged, each as its epoch and member. */
@@ -56,14 +60,12 @@ export class UnattendedRun {
 
   constructor({ seed, without, bug, onTrace }: SeedSettings) {
     const random = new SeededRandom(`${seed}/unattended`);
-    const { options, copies, racks, incidents } = drawRun(seed, without);
+    const { options, copies, racks, hosts, awaitRemovedMs, incidents } = drawRun(seed, without);
     const { purge } = options.cluster;
     const clocks = () => [...this.#cluster.allNodes.values()].map(({ machine }) => machine.wallClock);
-    const recorder = new Recorder(
-      options.keyspaces,
-      clocks,
-      purgesTombstones(purge) ? { forgetsAfterMs: purge.afterMs } : {},
-    );
+    const recorderFor = (keyspaces: readonly KeyspaceOptions[]): Recorder =>
+      new Recorder(keyspaces, clocks, purgesTombstones(purge) ? { forgetsAfterMs: purge.afterMs } : {});
+    const recorder = recorderFor(options.keyspaces);
     const world = new World({ seed, network: options.network, operationsUnderWay: () => recorder.underWay, onTrace });
     const cluster = new SimulatedCluster(world, {
       options: options.cluster,
@@ -75,7 +77,8 @@ export class UnattendedRun {
       failed: (message) => this.#note({ check: 'node-failed', message }),
       unattended: {
         racks,
-        options: { removeDownAfterMs: healAfterMs, scrubIntervalMs },
+        hosts,
+        options: { removeDownAfterMs: healAfterMs, awaitRemovedMs, scrubIntervalMs },
         removed: (node, error) => this.#servers.onRemoved(node, error),
       },
     });
@@ -85,6 +88,7 @@ export class UnattendedRun {
     this.options = options;
     this.recorder = recorder;
     this.incidents = incidents;
+    this.#returnsAreLate = awaitRemovedMs < longerThanRunMs;
     this.#random = random;
     this.#cluster = cluster;
     this.#clients = makeClients({ ...shared, random }, options);
@@ -96,6 +100,13 @@ export class UnattendedRun {
       random: random.fork('faults'),
       servers: this.#servers,
       truth: this.#truth,
+    });
+    this.#weakWrites = new WeakWrites({
+      ...shared,
+      random: random.fork('weak'),
+      truth: this.#truth,
+      options,
+      recorderFor,
     });
   }
 
@@ -124,16 +135,28 @@ export class UnattendedRun {
       options.workload,
     );
     workload.begin();
+    this.#weakWrites.begin();
     this.#faults.begin(this.incidents);
     await world.run(durationMs);
-    await this.#until('operations did not end', limits.workload, () => workload.ended);
+    await this.#until('operations did not end', limits.workload, () => workload.ended && this.#weakWrites.ended);
     if (!(await this.#becomesWhole())) return [];
-    const finalReads = new FinalReads({ ...working, hasDamagedOwner: () => false }, options.keyspaces);
-    finalReads.begin();
-    await this.#until('not every key could be read from all its owners', limits.finalReads, () => finalReads.ended);
+    const finalReads = [
+      new FinalReads({ ...working, hasDamagedOwner: () => false }, options.keyspaces),
+      this.#weakWrites.finalReads(),
+    ];
+    for (const reads of finalReads) reads.begin();
+    const areRead = (): boolean => finalReads.every(({ ended }) => ended);
+    await this.#until('not every key could be read from all its owners', limits.finalReads, areRead);
+    await this.#checkWeakWrites();
     await world.run(settleMs);
     this.#isOver = true;
     return this.#inspectDisks();
+  }
+
+  async #checkWeakWrites(): Promise<void> {
+    const listed = await this.#await('the unmerged keys could not be read', this.#weakWrites.readUnmerged());
+    const unmerged = this.#returnsAreLate ? listed : new Set<string>();
+    this.#note(...this.#weakWrites.check({ hasLostDisk: this.#faults.hasLostDisk, unmerged }));
   }
 
   #observe(): void {
@@ -194,7 +217,12 @@ export class UnattendedRun {
     if (!this.#cluster.isStill) return `copies still move: ${running[0]?.plans.current().stalled?.because}`;
     const [rotten] = this.#faults.rotten;
     if (rotten !== undefined) return `the rot on ${rotten.machine.name} is not healed`;
-    const unsure = running.map((node) => node.status()).find(({ canLose }) => canLose.availability < 1);
+    const statuses = running.map((node) => node.status());
+    const handing = statuses.flatMap(({ handBacks = [] }) => handBacks).find(({ state }) => state === 'running');
+    if (handing !== undefined) return `${handing.member} is still handing writes back`;
+    const keeper = nodes.find(({ keepsHints }) => keepsHints);
+    if (keeper !== undefined) return `${keeper.machine.name} still keeps hints`;
+    const unsure = statuses.find(({ canLose }) => canLose.availability < 1);
     if (unsure !== undefined) return `${unsure.name} does not say that any node can fail`;
     const short = state.keyspaces.find(({ replicas }) => replicas !== this.options.keyspaces[0]?.replicas);
     return short && `${short.name} has ${short.replicas} copies`;

@@ -26,6 +26,8 @@ export interface MachineOptions {
 export class Machine {
   readonly name: string;
   readonly disk: SimulatedDisk;
+  /** Folders that it has taken over from other machines. They lose their unsynced data together with `disk`. */
+  readonly otherDisks: SimulatedDisk[] = [];
   readonly wallClock: WallClock;
   readonly #world: World;
   readonly #random: SeededRandom;
@@ -69,6 +71,7 @@ export class Machine {
     this.#incarnation = undefined;
     for (const endpoint of this.#endpoints) network.detach(endpoint);
     this.#endpoints = [];
+    for (const disk of this.otherDisks) disk.crash(this.#random.fork(`other-crash/${this.#incarnationCount}`), outcome);
     return this.disk.crash(this.#random.fork(`crash/${this.#incarnationCount}`), outcome);
   }
 
@@ -84,21 +87,21 @@ export class Machine {
     return new VirtualTimers(this.#world, this.#requireIncarnation(), this.name);
   }
 
-  /** Returns a file system for the current incarnation. */
-  fileSystem(): FileSystem {
+  /** Returns a file system for the current incarnation. @param disk its own, or one of `otherDisks` */
+  fileSystem(disk: SimulatedDisk = this.disk): FileSystem {
     const { scheduler, trace } = this.#world;
     const calls = new DiskCalls({
       scheduler,
       trace,
       random: this.#random.fork(`disk/${this.#incarnationCount}`),
-      options: this.disk.options,
-      stalls: this.disk.stalls,
+      options: disk.options,
+      stalls: disk.stalls,
       incarnation: this.#requireIncarnation(),
       owner: this.name,
       listener: (kind, path) => this.#diskListeners.forEach((listener) => listener(kind, path)),
       blocked: (path) => this.#blockedListener?.(path),
     });
-    return new SimulatedFileSystem(this.disk, calls);
+    return new SimulatedFileSystem(disk, calls);
   }
 
   /** Returns the random stream of the current incarnation. */
