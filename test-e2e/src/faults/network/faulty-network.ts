@@ -21,7 +21,7 @@ export class FaultyNetwork implements AsyncDisposable {
    * Puts a front before a member that is about to start. Returns `host:port`, where the member has to listen.
    * @param machine the address of the member's own machine, if each has one
    */
-  async front({ id, name, address }: LaunchedNode, machine?: string): Promise<string> {
+  async front({ id, name, address }: Pick<LaunchedNode, 'id' | 'name' | 'address'>, machine?: string): Promise<string> {
     this.#names.set(id, name);
     this.#takenPorts.add(Number(address.split(':')[1]));
     const behind = `${machine ?? '127.0.0.1'}:${await this.#takePort()}`;
