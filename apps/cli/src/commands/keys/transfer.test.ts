@@ -124,6 +124,16 @@ it('imports several files in their order, and names the file in each message', a
   expect((await shell('list files/ --values')).out).toMatch(/^files\/x:1\t.*"new"}\nfiles\/x:2\t.*"old"}\n$/);
 });
 
+it('warns when it exports a database of collections, and names kv backup', async () => {
+  await shell('keyspace create app --mode strong --replicas 1');
+  await shell('put ~catalogue 1 -k app');
+  expect(await shell('export -k app')).toMatchObject({ code: 0, err: '' });
+  await shell('put ~catalog {} -k app');
+  const { code, out, err } = await shell('export ~catalogue -k app');
+  expect([code, sorted(out).length]).toEqual([0, 1]);
+  expect(err).toMatch(/^keyspace app is a database of collections.*kv backup\n$/);
+});
+
 it('stores the values of a dump with their deadlines', async () => {
   const input = '[{"key":"port","value":"ODA4MA==","base64":true,"expiration":4102444800}]';
   expect(await shell('import - --format workers-kv --prefix dump/', { input })).toMatchObject({ code: 0, err: '' });

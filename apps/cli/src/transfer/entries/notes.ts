@@ -8,6 +8,7 @@ const meanings = {
   'end-mark': 'the line marks the end of the data, and is skipped',
   expired: 'the deadline has passed, and the record is skipped',
   list: 'the records are the items of a list, and the rest of the object is skipped',
+  incomplete: 'the dump is incomplete, so import its other pages too. This page says that more records follow',
   'repeated-key': 'an earlier record has the same key, and the last one counts',
   'padded-key': 'the key begins or ends with white space, which is kept',
   'total-row': 'the row looks like a total, and is stored like the others',
@@ -19,6 +20,7 @@ const meanings = {
   'other-format': 'the record is stored as it is, although it seems to need decoding',
   'no-expiry': 'the record has no time in the field of --expires, and gets no deadline from it',
   lease: 'the key has a lease, and the dump does not say when it ends: to let it expire, add --ttl',
+  'no-value': 'the key has no value, and gets an empty one: check that the dump was not made with --keys-only',
   'dropped-member': 'only the key, the value and the deadline are stored',
 } as const;
 

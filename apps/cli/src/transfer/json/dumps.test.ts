@@ -7,6 +7,7 @@ describe.each([
     '[\n\t{\n\t\t"key": "port",\n\t\t"flags": 0,\n\t\t"value": "ODA4MA=="\n\t},\n{"key":"e","flags":0,"value":""}]',
   ],
   ['consul', '[{"LockIndex":0,"Key":"port","Flags":0,"Value":"ODA4MA=="},{"Key":"e","Flags":0,"Value":null}]'],
+  ['consul', '[{"key":"port","value":"ODA4MA=="},{"KEY":"e","Flags":0}]'],
   ['workers-kv', '[{"key":"port","value":"ODA4MA==","base64":true},{"key":"e","value":""}]'],
   [
     'etcd',
@@ -27,6 +28,45 @@ describe.each([
   });
 });
 
+it('reads the wrapped lines and the folders of a file for Consul', async () => {
+  const input = '[{"key":"app/"},{"key":"app/port","value":"ODA4\\nMA==\\n"}]';
+  expect(await read(input, { format: 'consul', keys: [] })).toEqual(['app/=', 'app/port=8080']);
+});
+
+it('names both formats that a record fits, and how they differ', async () => {
+  expect(await read('[{"key":"port","value":"ODA4MA=="}]', { keys: [] })).toEqual([
+    expect.stringMatching(/in base64, write --format consul .* in plain text, write --format workers-kv/),
+  ]);
+});
+
+it.each(['{"key":"a","value":"YQ==","base64":false}', '{"key":"YQ==","value":"YQ==","mod_revision":1}', '{"key":"a"}'])(
+  'does not read %s as a record of Consul',
+  async (input) => {
+    expect(await read(input, { format: 'consul', keys: [] })).toEqual([expect.stringContaining('is not from Consul')]);
+  },
+);
+
+describe('one page of a dump', () => {
+  const [kvs, items] = ['"kvs":[{"key":"YQ==","mod_revision":1,"value":"YQ=="}]', '"Items":[{"id":{"S":"a"}}]'];
+  const firstPage = `{${items},"LastEvaluatedKey":{"id":{"S":"a"}}}`;
+
+  it.each([
+    ['etcd', `{${kvs},"more":true,"count":5000}`, 'more'],
+    ['etcd', `{${kvs},"more":false}`, undefined],
+    ['etcd', `{"header":{"more":true},${kvs}}`, undefined],
+    ['dynamodb', firstPage, 'LastEvaluatedKey'],
+    ['dynamodb', `{\n "NextToken" : "e30=",\n "Items": []\n}`, 'NextToken'],
+    ['dynamodb', `{${items},"LastEvaluatedKey": { },"NextToken":null}`, undefined],
+    ['dynamodb', `${firstPage}\n{${items}}`, undefined],
+    ['dynamodb', `{${items}}\n${firstPage}`, 'LastEvaluatedKey'],
+    ['json', '{"data":[{"id":1}],"has_more":true}', 'has_more'],
+    ['json', '{"data":[{"id":1,"more":true}],"next":""}', undefined],
+  ] as const)('of %s is called incomplete if it points to another: %j', async (format, input, member) => {
+    const notes = await notesOn(input, { format, keys: format === 'etcd' ? [] : ['id'] });
+    expect(notes.flatMap((note) => /incomplete.*"(.+)"$/.exec(note)?.[1] ?? [])).toEqual(member ? [member] : []);
+  });
+});
+
 it('keeps the deadlines of Workers KV, where a time to live wins', async () => {
   const input =
     '[{"key":"a","value":"1","expiration":4102444800},{"key":"b","value":"1","expiration":1,"expiration_ttl":3600}]';
@@ -38,7 +78,12 @@ it('keeps the deadlines of Workers KV, where a time to live wins', async () => {
 });
 
 it.each([
-  ['etcd', '{"kvs":[{"key":"YQ==","mod_revision":1,"lease":7587883271238117000}]}', 'the key has a lease'],
+  [
+    'etcd',
+    '{"kvs":[{"key":"YQ==","mod_revision":1,"value":"YQ==","lease":7587883271238117000}]}',
+    'the key has a lease',
+  ],
+  ['etcd', '{"kvs":[{"key":"YQ==","mod_revision":1}]}', '--keys-only'],
   ['consul', '[{"key":"a","flags":42,"value":""}]', 'skipped "flags"'],
   ['workers-kv', '[{"key":"a","value":"","metadata":{"a":1}}]', 'skipped "metadata"'],
 ] as const)('says what it cannot keep of %s', async (format, input, note) => {

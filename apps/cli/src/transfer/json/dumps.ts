@@ -22,10 +22,14 @@ export interface Dump {
   readonly list?: string;
   /** True if the user must name the fields of the key. */
   readonly needsKey?: boolean;
+  /** How it writes values. A hint says this if the record also fits another format. */
+  readonly values?: string;
   readonly matches: (record: JsonObject) => boolean;
   /** Gets only records that match. @throws Error */
   readonly entryOf: (record: JsonObject, context: Context) => ImportEntry;
 }
+
+const consulNames = ['key', 'flags', 'value', 'namespace', 'partition'];
 
 export const dumps = {
   /** An export to S3, or `aws dynamodb scan`. */
@@ -42,28 +46,36 @@ export const dumps = {
     title: 'etcd',
     list: 'kvs',
     matches: (record) => typeof record['key'] === 'string' && 'mod_revision' in record,
-    entryOf({ key, value = '', lease = 0 }, { source, notes }) {
+    entryOf({ key, value, lease = 0 }, { source, notes }) {
+      if (value === undefined) notes.add('no-value', source.line);
       if (Number(lease) !== 0) notes.add('lease', source.line);
-      return pair(source, fromBase64('key', key), fromBase64('value', value));
+      return pair(source, fromBase64('key', key), fromBase64('value', value ?? ''));
     },
   },
-  /** `consul kv export`, or `GET /v1/kv/?recurse`, whose names begin with capitals. */
+  /** The file of `consul kv export` and `consul kv import`, or `GET /v1/kv/?recurse`, whose names begin with capitals. */
   consul: {
     title: 'Consul',
-    matches: (record) =>
-      [
-        ['key', 'flags', 'value'],
-        ['Key', 'Flags', 'Value'],
-      ].some((names) => names.every((name) => name in record)),
+    values: 'base64',
+    matches(record) {
+      const names = Object.keys(record).map((name) => name.toLowerCase());
+      const key = anyCase(record, 'key');
+      if (key === undefined) return false;
+      // A file that was written by hand may lack the flags, or the value of a folder.
+      const isFolder = typeof key === 'string' && key.endsWith('/');
+      if (!names.includes('value') && !names.includes('flags') && !isFolder) return false;
+      return (names.includes('value') && names.includes('flags')) || names.every((name) => consulNames.includes(name));
+    },
     entryOf(record, context) {
-      const { key = record['Key'], value = record['Value'] } = record;
-      noteDropped(record, ['flags', 'Flags', 'Session', 'namespace', 'partition'], context);
+      const [key, value] = [anyCase(record, 'key'), anyCase(record, 'value')];
+      const dropped = Object.keys(record).filter((name) => /^(flags|session|namespace|partition)$/i.test(name));
+      noteDropped(record, dropped, context);
       return pair(context.source, textOf('key', key), fromBase64('value', value ?? ''));
     },
   },
   /** The file of `wrangler kv bulk put`. */
   'workers-kv': {
     title: 'Workers KV',
+    values: 'plain text',
     matches: (record) =>
       typeof record['key'] === 'string' &&
       typeof record['value'] === 'string' &&
@@ -98,12 +110,16 @@ export function dumpEntry({ title, matches, entryOf }: Dump, context: Context): 
   }
 }
 
-/** Names the option that decodes the record, if it looks like one of a dump. */
+/** Names every format that the record fits. Consul and Workers KV write the same members and mean other bytes, so only the user can choose. */
 export function adviceOnDump(source: TextRecord): string | undefined {
   try {
     const record = parseRecord(source, maxRecordMib);
-    const [name, dump] = Object.entries<Dump>(dumps).find(([, { matches }]) => matches(record)) ?? [];
-    return dump && `if it is from ${dump.title}, write --format ${name} ${dump.needsKey ? 'with' : 'without'} --key`;
+    const fitting = Object.entries<Dump>(dumps).filter(([, { matches }]) => matches(record));
+    const hints = fitting.map(([name, { title, values, needsKey }]) => {
+      const origin = fitting.length > 1 && values !== undefined ? `${title}, with values in ${values}` : title;
+      return `if it is from ${origin}, write --format ${name} ${needsKey ? 'with' : 'without'} --key`;
+    });
+    return hints.join('; ') || undefined;
   } catch (error) {
     if (error instanceof BadLine) return undefined;
     throw error;
@@ -120,13 +136,20 @@ function noteDropped(record: JsonObject, names: readonly string[], { source, not
   if (dropped.length > 0) notes.add('dropped-member', source.line, `skipped ${quotedNames(dropped)}`);
 }
 
+/** Consul reads names in any letter case. */
+function anyCase(record: JsonObject, name: string): unknown {
+  return Object.entries(record).find(([other]) => other.toLowerCase() === name)?.[1];
+}
+
 function textOf(name: string, value: unknown): string {
   if (typeof value === 'string') return value;
   throw new Error(`the ${name} is not text`);
 }
 
 function fromBase64(name: string, value: unknown): Uint8Array {
-  const bytes = Buffer.from(textOf(name, value), 'base64');
-  if (bytes.toString('base64') === value) return bytes;
+  // The command `base64` wraps its lines, and Consul accepts that.
+  const text = textOf(name, value).replaceAll(/[\r\n]/g, '');
+  const bytes = Buffer.from(text, 'base64');
+  if (bytes.toString('base64') === text) return bytes;
   throw new Error(`the ${name} is not base64`);
 }

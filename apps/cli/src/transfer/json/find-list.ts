@@ -48,7 +48,7 @@ async function outlineOf(input: Lookahead, fields: readonly string[]): Promise<O
   do {
     const list = members.step(head.charAt(at));
     if (list !== undefined && offsets.size < maxLists) offsets.set(list, at);
-    if (head[at] === ':' && ownNames.some((name) => members.names.has(name))) return undefined;
+    if (head[at] === ':' && ownNames.some((name) => members.starts.has(name))) return undefined;
     // The head is copied each time that it grows, so it grows in large steps.
     if (++at === head.length && members.depth > 0)
       head = await input.head(() => false, Math.min(4 * at, maxObjectLength));

@@ -26,12 +26,19 @@ export interface List {
   readonly notes: Notes;
 }
 
+/** The members by which etcd, DynamoDB and common web APIs say that another page follows. */
+const nextPageName = /^((has_?)?more|LastEvaluatedKey|(@odata\.)?next_?(page)?_?(token|cursor|link|url)?)$/i;
+/** The start of `true`, of a positive number, or of a text or an object that is not empty. */
+const nextPageValue = /^(t|[1-9]|"[^"]|\{")/;
+
 /** Reads the objects of JSON arrays, or objects that follow each other over several lines, as `jq` prints them. */
 export class JsonObjects implements RecordReader<TextRecord> {
   readonly #text: RecordText;
   readonly #list: List | undefined;
   /** Inside an object that holds the list. */
   #outer: { readonly line: number; readonly members: Members; hasList: boolean } | undefined;
+  /** The member by which the latest of these objects points to another page. */
+  #nextPage: { readonly line: number; readonly name: string } | undefined;
   #line = 1;
   /** The line on which the unfinished record began. */
   #firstLine = 1;
@@ -87,7 +94,10 @@ export class JsonObjects implements RecordReader<TextRecord> {
     if (members.depth > 0) return undefined;
     this.#outer = undefined;
     if (!outer.hasList) return new BadLine({ line, lastLine: this.#line }, `the object has no list ${quoted(name)}`);
-    const others = [...members.names].filter((other) => other !== name);
+    const [next] =
+      [...members.starts].find(([key, start]) => nextPageName.test(key) && nextPageValue.test(start)) ?? [];
+    this.#nextPage = next === undefined ? undefined : { line, name: next };
+    const others = [...members.starts.keys()].filter((other) => other !== name);
     if (others.length > 0) notes.add('list', line, `read ${quoted(name)}, skipped ${quotedNames(others)}`);
     return undefined;
   }
@@ -109,5 +119,7 @@ export class JsonObjects implements RecordReader<TextRecord> {
     if (this.#depth > 0) throw new BadLine({ line: this.#firstLine }, 'the input ends before this record does');
     const open = this.#isInArray ? 'array' : this.#outer && 'object';
     if (open) throw new BadLine({ line: this.#line }, `the input ends before the ${open} does: it may be cut off`);
+    const next = this.#nextPage;
+    if (next !== undefined) this.#list?.notes.add('incomplete', next.line, `it has ${quoted(next.name)}`);
   }
 }

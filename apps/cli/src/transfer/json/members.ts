@@ -1,10 +1,12 @@
 /** Follows the members of a JSON object, character by character, without keeping their values. */
 export class Members {
-  /** The names of its first members. */
-  readonly names = new Set<string>();
+  /** The names of its first members, each with the first two characters of its value that are not white space. */
+  readonly starts = new Map<string, string>();
   /** The open brackets and braces: 0 outside the object. */
   depth = 0;
   #name = '';
+  /** Undefined unless the value of `#name` has only just begun. */
+  #start: string | undefined;
   /** The beginning of the last string, with its escapes. */
   #string = '';
   #isInString = false;
@@ -12,6 +14,10 @@ export class Members {
 
   /** Returns the name of a member if this character opens its list. */
   step(character: string): string | undefined {
+    if (this.#start !== undefined && character.trim() !== '') {
+      this.starts.set(this.#name, (this.#start += character));
+      if (this.#start.length === 2) this.#start = undefined;
+    }
     if (this.#isInString) {
       this.#isInString = this.#isEscaped || character !== '"';
       this.#isEscaped = !this.#isEscaped && character === '\\';
@@ -21,7 +27,7 @@ export class Members {
       this.#string = '';
     } else if (character === ':' && this.depth === 1) {
       this.#name = unescaped(this.#string);
-      if (this.names.size < maxNames) this.names.add(this.#name);
+      if (this.starts.size < maxNames) this.starts.set(this.#name, (this.#start = ''));
     } else if (character === '}' || character === ']') this.depth -= 1;
     else if (character === '{') this.depth += 1;
     else if (character === '[' && ++this.depth === 2) return this.#name;
