@@ -8,10 +8,7 @@ const maxMembers = 1024;
 const bounds = z.string().transform((text, context) => {
   const [least, most] = (boundsForm.exec(text) ?? []).slice(1).map(Number);
   if (least !== undefined && most !== undefined && least <= most && most <= maxMembers) return { least, most };
-  context.addIssue({
-    code: 'custom',
-    message: `must be two numbers of members such as 3..6, got ${JSON.stringify(text)}`,
-  });
+  context.addIssue({ code: 'custom', message: 'must be two numbers of members such as 3..6' });
   return z.NEVER;
 });
 

@@ -154,8 +154,8 @@ describe('the configuration', () => {
       'there is no option "--frobnicate"',
       '--data needs a value',
       '--data (KV_DATA) is required',
-      '--create (KV_CREATE) must be true or false',
-      '--log-level (KV_LOG_LEVEL) must be one of trace, debug, info, warn, error, fatal, silent',
+      '--create (KV_CREATE) must be true or false, got "perhaps"',
+      `logLevel in ${file} must be one of trace, debug, info, warn, error, fatal, silent, got "loud"`,
       'there is no option unknownThing',
       '--topology (KV_TOPOLOGY) is required',
       '--node (KV_NODE) is required',
@@ -172,8 +172,48 @@ describe('the configuration', () => {
       '--listen (KV_LISTEN) must have the form host:port or [host]:port, got "somewhere"',
       '--allow-address (KV_ALLOW_ADDRESS) must be an IP address or a CIDR range, got "10.0.0.0/33"',
       '--allow-address (KV_ALLOW_ADDRESS) must be an IP address or a CIDR range, got "example"',
-      '--log-level (KV_LOG_LEVEL) must be one of trace, debug, info, warn, error, fatal, silent',
+      '--log-level (KV_LOG_LEVEL) must be one of trace, debug, info, warn, error, fatal, silent, got "loud"',
     ]);
+  });
+
+  it.each([
+    ['listen: 7400', 'must have the form host:port or [host]:port, got 7400'],
+    ['logFile: 1', 'must be text, so put it in quotes, got 1'],
+    ['logFile:', 'has no value: give it one, or remove its line'],
+    ['listen: [a:1, b:2]', 'must be one value of the form HOST:PORT, got a list'],
+    ['drain: 10', 'must have a unit: ms, s, m, h or d, got 10'],
+    ['autoscaleOutAfter: soon', 'must be a time of at most 1d, such as 60s, got "soon"'],
+    ['autoscale: 3', 'must be two numbers of members such as 3..6, got 3'],
+    ['requestBudget: true', 'must be a number of MiB, got true'],
+    ['memoryBudget: 2GB', 'must be a number of MiB, got "2GB"'],
+    ['memoryBudget: 8', 'must be at least 16 MiB, got 8'],
+    ['weight: 5000', 'must be a number from 0.01 to 1000, or disk, got 5000'],
+    ['redisScripts: false', 'must be on or off, got false'],
+    ['create: 2', 'must be true or false, got 2'],
+    ['cors: [example.com]', 'must be * or an origin such as https://example.com, got "example.com"'],
+  ])('names the file and the wrong value of "%s"', (line, fault) => {
+    const file = fileWith('value.yaml', line);
+    expect(faultsOf([...needed, '--config', file])).toEqual([`${line.split(':')[0]} in ${file} ${fault}`]);
+  });
+
+  it('never calls an option missing that has a value, and passes on no message of the schema library', () => {
+    for (const key of Object.keys(configSchema.shape)) {
+      for (const value of [7.5, true, null, [7], { a: 1 }, '?']) {
+        const faults = faultsOf(['--config', fileWith('kind.json', JSON.stringify({ [key]: value }))]);
+        expect(faults.filter((fault) => fault.startsWith(`${key} in `)).join()).not.toMatch(/required|Invalid|Too /);
+      }
+    }
+  });
+
+  it('tells how a file spells the name of a flag or variable', () => {
+    expect(faultsOf([...needed, '--config', fileWith('names.yaml', 'log-level: info\nKV_DATA: d')])).toEqual([
+      'there is no option log-level: in a file, write logLevel',
+      'there is no option KV_DATA: in a file, write data',
+    ]);
+  });
+
+  it('takes a log level in any letter case', () => {
+    expect(readConfig(needed, { KV_LOG_LEVEL: 'DEBUG' })).toMatchObject({ logLevel: 'debug' });
   });
 
   it('tells every fault of the topology file, of its form or of its sense', () => {
@@ -209,7 +249,7 @@ describe('the configuration', () => {
   it('refuses positional arguments and an empty text', () => {
     expect(faultsOf([...needed, 'start'])).toEqual(['there is no option "start"']);
     expect(faultsOf(['--topology=', '--node', 'node-1', '--data', 'd'])).toEqual([
-      '--topology (KV_TOPOLOGY) must not be empty',
+      '--topology (KV_TOPOLOGY) must not be empty, got ""',
     ]);
   });
 
@@ -227,7 +267,7 @@ describe('the configuration', () => {
     expect(readConfig([...needed, '--weight', '2.5'], {})).toMatchObject({ weight: 2.5 });
     expect(readConfig(needed, { KV_WEIGHT: 'disk' })).toMatchObject({ weight: 'disk' });
     expect(faultsOf([...needed, '--weight', 'heavy'])).toEqual([
-      '--weight (KV_WEIGHT) must be a number from 0.01 to 1000, or disk',
+      '--weight (KV_WEIGHT) must be a number from 0.01 to 1000, or disk, got "heavy"',
     ]);
   });
 

@@ -11,6 +11,7 @@ import { addressForm, addressRangeForm, isAddress, isAddressRange } from '../bas
 import { parseDuration } from '../base/duration.ts';
 import { decodeSavedText } from '../base/saved-text.ts';
 import { autoscalingOptions } from './autoscaling-options.ts';
+import { describeKindFault, withValue } from './faults.ts';
 import { type FlagOption, readFlags, type Warn } from './flags.ts';
 import { defaultMemoryBudget, memoryOptions } from './memory-budget.ts';
 import { redisOptions } from './redis-options.ts';
@@ -23,12 +24,9 @@ const text = z.string({ error: 'is required' }).min(1, { error: 'must not be emp
 const list = z
   .union([z.array(z.string()), z.string().transform((all) => all.split(','))], { error: 'must be a list of texts' })
   .transform((items) => items.map((item) => item.trim()).filter((item) => item !== ''));
-const ranges = z.array(z.string().refine(isAddressRange, { error: quoting(addressRangeForm) }));
+const ranges = z.array(z.string().refine(isAddressRange, { error: addressRangeForm }));
 
-function quoting(form: string): (issue: { readonly input?: unknown }) => string {
-  return ({ input }) => `${form}, got ${JSON.stringify(input)}`;
-}
-
+const logLevels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
 const originForm = 'must be * or an origin such as https://example.com';
 
 function isOrigin(text: string): boolean {
@@ -56,27 +54,30 @@ const options = z.strictObject({
     .optional()
     .meta({ value: 'FILE', description: 'JSON file that names the cluster, its members and keyspaces' }),
   join: text
-    .refine((all) => all.split(',').every(isAddress), { error: quoting(addressForm) })
+    .refine((all) => all.split(',').every(isAddress), { error: addressForm })
     .optional()
     .meta({
       value: 'HOST:PORT,…',
       description: 'join the cluster of these members, in place of a topology; give the same option at later starts',
     }),
-  address: text
-    .refine(isAddress, { error: quoting(addressForm) })
-    .optional()
-    .meta({
-      value: 'HOST:PORT',
-      description: 'where the other members reach this node; it may change from start to start',
-    }),
+  address: text.refine(isAddress, { error: addressForm }).optional().meta({
+    value: 'HOST:PORT',
+    description: 'where the other members reach this node; it may change from start to start',
+  }),
   rack: text
     .optional()
     .meta({ value: 'NAME', description: 'rack of a node that joins: copies of a key are in different racks' }),
   dataCentre: text.optional().meta({ value: 'NAME', description: 'data centre of a node that joins' }),
   weight: z
-    .union([z.literal('disk'), z.coerce.number().pipe(weightSchema)], {
-      error: 'must be a number from 0.01 to 1000, or disk',
-    })
+    .union(
+      [
+        z.literal('disk'),
+        z.coerce.number().refine((weight) => weightSchema.safeParse(weight).success, { abort: true }),
+      ],
+      {
+        error: 'must be a number from 0.01 to 1000, or disk',
+      },
+    )
     .optional()
     .meta({
       value: 'N|disk',
@@ -103,7 +104,7 @@ const options = z.strictObject({
     description: 'for one start of every node, after all data folders were restored from copies of different moments',
   }),
   listen: text
-    .refine(isAddress, { error: quoting(addressForm) })
+    .refine(isAddress, { error: addressForm })
     .optional()
     .meta({
       value: 'HOST:PORT',
@@ -137,7 +138,7 @@ const options = z.strictObject({
       description: 'refuse all tokens after this time without contact to a majority of the voters, such as 60s',
     }),
   cors: list
-    .pipe(z.array(z.string().refine(isOrigin, { error: quoting(originForm) })))
+    .pipe(z.array(z.string().refine(isOrigin, { error: originForm })))
     .default([])
     .meta({
       value: 'ORIGIN',
@@ -145,7 +146,7 @@ const options = z.strictObject({
         'answer web pages of this origin, `*` for all: a page may then do whatever the HTTP API and the SDK do',
     }),
   starter: text
-    .regex(/^http:\/\/127\.0\.0\.1:\d+$/, { error: quoting('must be http://127.0.0.1:PORT') })
+    .regex(/^http:\/\/127\.0\.0\.1:\d+$/, { error: 'must be http://127.0.0.1:PORT' })
     .optional()
     .meta({ value: 'ORIGIN', description: 'set by `kv start`: where the dashboard finds the buttons of "Try it"' }),
   ...memoryOptions,
@@ -195,9 +196,9 @@ const options = z.strictObject({
     .meta({ value: 'FILE', description: 'for drills: while this file exists, the node acts as if its disk hung' }),
   logFile: text.optional().meta({ value: 'FILE', description: 'append the log there instead of to standard output' }),
   logLevel: z
-    .enum(['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'], {
-      error: 'must be one of trace, debug, info, warn, error, fatal, silent',
-    })
+    .string()
+    .toLowerCase()
+    .pipe(z.enum(logLevels, { error: `must be one of ${logLevels.join(', ')}` }))
     .default('info')
     .meta({ value: 'LEVEL', description: 'how much to log' }),
 });
@@ -229,7 +230,7 @@ export const configSchema: typeof options = options
   )
   .refine(({ replace, join }) => replace === undefined || join !== undefined, given('replace', 'goes with --join'))
   .refine(
-    ({ autoscaleOutAfter = 0, autoscaleInAfter = autoscaleOutAfter }) => autoscaleInAfter >= autoscaleOutAfter,
+    ({ autoscaleOutAfter = 0, autoscaleInAfter = autoscaleOutAfter }) => !(autoscaleInAfter < autoscaleOutAfter),
     given('autoscaleInAfter', 'must not be shorter than --autoscale-out-after'),
   );
 
@@ -299,9 +300,27 @@ export function readConfig(args: readonly string[], environment: NodeJS.ProcessE
   if (flags.help) return 'help';
   const faults = [...flags.faults];
   const path = flags.config ?? environment['KV_CONFIG'];
-  const given = { ...readFile(path, faults), ...readEnvironment(environment), ...flags.options };
-  const checked = configSchema.safeParse(given);
-  for (const issue of checked.error?.issues ?? []) faults.push(describeIssue(issue));
+  const overrides = { ...readEnvironment(environment), ...flags.options };
+  const given = { ...readFile(path, faults), ...overrides };
+  const nameOf = (key: string): string =>
+    Object.hasOwn(given, key) && !Object.hasOwn(overrides, key)
+      ? `${key} in ${path}`
+      : `${flagOf(key)} (${variableOf(key)})`;
+  const ofWrongKind = new Set<string>();
+  for (const [key, schema] of Object.entries(configSchema.shape)) {
+    const fault = describeKindFault(schema, given[key]);
+    if (fault === undefined) continue;
+    faults.push(`${nameOf(key)} ${fault}`);
+    ofWrongKind.add(key);
+  }
+  const checked = configSchema.safeParse(given, { reportInput: true });
+  for (const issue of checked.error?.issues ?? []) {
+    const key = String(issue.path[0]);
+    // An issue of a list is about one item. Any other issue may have the converted value, which the user did not write.
+    const value = issue.path.length > 1 ? issue.input : given[key];
+    if (issue.code === 'unrecognized_keys') faults.push(...issue.keys.map(describeUnknown));
+    else if (!ofWrongKind.has(key)) faults.push(`${nameOf(key)} ${withValue(issue.message, value)}`);
+  }
   if (faults.length > 0 || checked.data === undefined) throw new ConfigError(faults, { cause: checked.error });
   const { nodesOnMachine, memoryBudget = defaultMemoryBudget(nodesOnMachine) } = checked.data;
   return { ...checked.data, memoryBudget };
@@ -335,10 +354,11 @@ function readFile(path: string | undefined, faults: string[]): Record<string, un
   return {};
 }
 
-function describeIssue(issue: z.core.$ZodIssue): string {
-  if (issue.code === 'unrecognized_keys') return `there is no option ${issue.keys.join(', ')}`;
-  const key = String(issue.path[0]);
-  return `${flagOf(key)} (${variableOf(key)}) ${issue.message}`;
+/** People write the name of a flag or a variable into the file. */
+function describeUnknown(name: string): string {
+  const letters = name.toLowerCase().replaceAll(/^kv_|[-_]/g, '');
+  const meant = Object.keys(configSchema.shape).find((key) => key.toLowerCase() === letters);
+  return `there is no option ${name}${meant === undefined ? '' : `: in a file, write ${meant}`}`;
 }
 
 function isSwitchOption(key: string): boolean {

@@ -13,7 +13,7 @@ type RedisOptions = Record<'redis' | 'redisDatabases', z.ZodOptional<z.ZodString
 export const redisOptions: RedisOptions = {
   redis: z
     .string({ error: addressForm })
-    .refine(isAddress, { error: ({ input }) => `${addressForm}, got ${JSON.stringify(input)}` })
+    .refine(isAddress, { error: addressForm })
     .optional()
     .meta({ value: 'HOST:PORT', description: 'also serve Redis clients on this address' }),
   redisDatabases: z

@@ -1,0 +1,31 @@
+/** Says what is wrong with the value of one option. */
+import type { z } from 'zod';
+
+const maxShownLength = 100;
+
+/** Adds the value to a message that says what it must be. Other messages are about a missing option, a file or a combination. */
+export function withValue(message: string, value: unknown): string {
+  if (value === undefined || !message.startsWith('must ')) return message;
+  const shown = typeof value === 'number' ? String(value) : JSON.stringify(value);
+  return `${message}, got ${shown.length > maxShownLength ? `${shown.slice(0, maxShownLength)}…` : shown}`;
+}
+
+/**
+ * Flags and variables are text, but a file can give any kind of value. A schema would call it missing, or take `true` for the number 1.
+ * Returns undefined if the schema can judge the value.
+ */
+export function describeKindFault(schema: z.ZodType, value: unknown): string | undefined {
+  if (value === undefined || typeof value === 'string') return undefined;
+  if (value === null) return 'has no value: give it one, or remove its line';
+  const { value: form } = (schema.meta() ?? {}) as { value?: string };
+  const [isSwitch, isList] = [form === undefined, Array.isArray(schema.safeParse(undefined).data)];
+  if (isSwitch || (isList && Array.isArray(value))) return undefined;
+  if (typeof value !== 'number' && typeof value !== 'boolean') {
+    return `must be ${isList ? 'a list of' : 'one value of the form'} ${form}, got ${Array.isArray(value) ? 'a list' : 'an object'}`;
+  }
+  if (typeof value === 'number' && schema.safeParse(value).success) return undefined;
+  // In quotes the number would count as milliseconds, and most people mean seconds.
+  if (typeof value === 'number' && form === 'TIME') return withValue('must have a unit: ms, s, m, h or d', value);
+  const [issue] = schema.safeParse(String(value)).error?.issues ?? [];
+  return withValue(issue?.message ?? 'must be text, so put it in quotes', value);
+}
