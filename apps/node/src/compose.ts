@@ -14,6 +14,7 @@ import { serverDiskPorts } from '@kv/member-host/disk';
 import { KeptLog } from './backups/kept-log.ts';
 import { LastBackup } from './backups/last-backup.ts';
 import { StorageCopy } from './backups/storage-copy.ts';
+import { measureProcess } from './base/measure-process.ts';
 import { StartError } from './base/start-error.ts';
 import type { Founder } from './bootstrap/founder.ts';
 import { openFounder } from './bootstrap/open-founder.ts';
@@ -261,6 +262,7 @@ class Node implements RunningNode {
         events.diskStalled?.(reason);
       },
       release: readRelease(),
+      measureProcess,
       autoscaler: scalingPorts(config),
       // If the write fails, the member learns the id again at its next start.
       storeFounding: (learned: string) => void this.#founder.learned(learned).catch(() => undefined),

@@ -80,6 +80,15 @@ export interface MemberFigures {
   readonly hints: { readonly count: number; readonly bytes: number };
   /** Absent if it shares no range with another owner. */
   readonly repairDebtMs?: number;
+  /** Absent if the member or the answering node runs a release before 0.5.0. */
+  readonly process?: {
+    /** Of all threads, since the start. */
+    readonly processorMs: number;
+    /** Resident memory. */
+    readonly memoryBytes: number;
+    /** The memory of the machine or container. */
+    readonly memoryLimitBytes: number;
+  };
 }
 
 export interface ShownKey {

@@ -1,8 +1,8 @@
 /** The memory budgets of the storage and of watches: their options, and their defaults, which follow the memory that the process may use. */
-import os from 'node:os';
 import v8 from 'node:v8';
 import type { Log } from '@kv/cluster-node';
 import { z } from 'zod';
+import { memoryLimitBytes } from '../base/measure-process.ts';
 
 const mebibyte = 1024 * 1024;
 const leastMib = 16;
@@ -97,9 +97,7 @@ export function checkMemoryBudget(config: MemoryConfig, log: Pick<Log, 'warn'>):
   }
 }
 
-/** One node's share, in MiB, of the machine, or of the control group (a container, a unit of systemd) if that has a lower limit. */
+/** One node's share, in MiB. */
 function availableMemory(nodesOnMachine: number): number {
-  // Without a limit, versions of Node.js answer undefined, 0 or 2^64.
-  const bytes = Math.min(os.totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
-  return Math.floor(bytes / mebibyte / nodesOnMachine);
+  return Math.floor(memoryLimitBytes() / mebibyte / nodesOnMachine);
 }

@@ -4,7 +4,7 @@
  */
 import type { Random } from '@kv/gossip';
 import type { Codec, FileSystem, Jobs, Manifest } from '@kv/lsm-storage/core';
-import type { FramePool } from '@kv/wire';
+import type { ActivityReport, FramePool } from '@kv/wire';
 import type { ScalingPorts } from './scaling-ports.ts';
 
 export interface Clock {
@@ -115,6 +115,8 @@ export interface ClusterNodePorts {
   readonly codec: Codec;
   /** The release of the program, at most 64 bytes. The member names it when it reports its activity. */
   readonly release?: string;
+  /** Measures the process for these reports, in whole numbers. */
+  readonly measureProcess?: () => NonNullable<ActivityReport['process']>;
   /** Without it, the cluster makes no scaling decisions. */
   readonly autoscaler?: ScalingPorts;
   /**

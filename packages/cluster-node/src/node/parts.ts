@@ -209,7 +209,7 @@ export class Parts extends PartsBase implements Basics {
   readonly scrubber: Scrubber = new Scrubber(this);
   readonly rebalancer: Rebalancer = new Rebalancer(this);
   readonly scaling: Scaling = new Scaling(this, this.inputs.ports.autoscaler);
-  readonly activity: ActivityReports = new ActivityReports(this, this.inputs.ports.release);
+  readonly activity: ActivityReports = new ActivityReports(this, this.inputs.ports);
   readonly history: HistoryReports = new HistoryReports(this);
   readonly plans: MovePlans = new MovePlans(this);
   readonly splitter: Splitter = new Splitter(this);

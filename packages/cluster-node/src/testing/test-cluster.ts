@@ -328,6 +328,7 @@ export class TestCluster {
       })),
       jobs: inlineJobs,
       codec: noCodec,
+      measureProcess: () => ({ processorMs: 1, memoryBytes: 2, memoryLimitBytes: 3 }),
       fatal: (error) => (member.fatal = error),
     };
   }

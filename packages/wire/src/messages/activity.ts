@@ -1,7 +1,7 @@
 /** The reports in which a member tells another one what it has done in the last seconds, and in the last hour. */
 import type { Receipt } from '@kv/quorum';
 import { shortBytes, text } from '../layout/byte-strings.ts';
-import { list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
+import { list, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
 import { boolean, choice, microseconds, u16, u32, u48, u64, u8 } from '../layout/scalars.ts';
 import { receipt } from './receipt.ts';
 
@@ -31,6 +31,8 @@ export interface ActivityReport {
   readonly work: WorkCounts;
   readonly traffic: readonly TrafficCounts[];
   readonly samples?: ActivitySamples;
+  /** Only for members with the feature `release5`. */
+  readonly process?: { readonly processorMs: number; readonly memoryBytes: number; readonly memoryLimitBytes: number };
 }
 
 export interface WorkCounts {
@@ -189,6 +191,7 @@ export const activityMessages: MessageLayouts<ActivityMessage> = {
       work,
       traffic: list(traffic, 3072),
       samples: optional(samples),
+      process: trailing(struct({ processorMs: u64, memoryBytes: u64, memoryLimitBytes: u64 })),
     },
   ],
   'history-request': [112, { span: choice<HistorySpan>({ '5m': 1, '1h': 2 }) }],

@@ -61,6 +61,11 @@ export const activityMessages: {
         few,
       ),
     },
-    { disk: record({ free: safe, total: safe }), repairDebtMs: safe, samples },
+    {
+      disk: record({ free: safe, total: safe }),
+      repairDebtMs: safe,
+      samples,
+      process: record({ processorMs: safe, memoryBytes: safe, memoryLimitBytes: safe }),
+    },
   ),
 };

@@ -152,3 +152,9 @@ it('a member of an older release is not asked', async () => {
   expect(statesIn(await collect())).toEqual(['reported', 'reported', 'too-old']);
   expect(requests).toBe(1);
 });
+
+it('a member reports its process only to members that can read this', async () => {
+  const hello = a.node!.hello('node');
+  c.node!.checkHello({ ...hello, features: hello.features & ~features.release5 });
+  expect(reportsIn(await collect()).map(({ process }) => process?.memoryBytes)).toEqual([2, 2, undefined]);
+});

@@ -2,6 +2,7 @@
 import { type ActivityReport, features } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import type { StateOf } from '../../base/member-state.ts';
+import type { ClusterNodePorts } from '../../base/ports.ts';
 import type { Handlers } from '../../cluster/calls/handler.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
@@ -20,6 +21,8 @@ interface ActivityParts extends Uses<'clock' | 'corrected' | 'engine' | 'failure
   readonly topology: () => PlacedTopology;
   readonly traffic: TrafficMeter;
 }
+
+type Program = Pick<ClusterNodePorts, 'release' | 'measureProcess'>;
 
 export interface CollectedActivity {
   /** When the members were asked, in milliseconds since 1970. */
@@ -50,10 +53,16 @@ const usableMs = 3000;
 
 export class ActivityReports implements Service {
   readonly handlers: Handlers = {
-    'activity-request': { serve: ({ samples }, _, reply) => reply(this.#sharedReport(samples)) },
+    'activity-request': {
+      serve: ({ samples }, _, reply, { from }) => {
+        const { process, ...report } = this.#sharedReport(samples);
+        const isCurrent = from === undefined || this.#parts.handshake.knowsFeature(from, features.release5, false);
+        reply(isCurrent && process !== undefined ? { ...report, process } : report);
+      },
+    },
   };
   readonly #parts: ActivityParts;
-  readonly #release: string;
+  readonly #program: Program;
   readonly #startedAt: number;
   /** The last answer of each member, with the monotonic time of its arrival. */
   readonly #answers = new Map<string, { readonly at: number; readonly report: ActivityReport }>();
@@ -64,10 +73,9 @@ export class ActivityReports implements Service {
   #samplesWantedUntil = Number.NEGATIVE_INFINITY;
   #ownReport: { readonly at: number; readonly report: ActivityReport } | undefined;
 
-  /** @param release the release that this member runs */
-  constructor(parts: ActivityParts, release = '') {
+  constructor(parts: ActivityParts, program: Program) {
     this.#parts = parts;
-    this.#release = release;
+    this.#program = program;
     this.#startedAt = parts.clock.monotonicMs();
   }
 
@@ -151,10 +159,11 @@ export class ActivityReports implements Service {
     const { runBytes, valueBytes, segmentBytes } = engine.stats();
     const disk = failures.freeSpace.space;
     const debt = repairer.debt();
+    const process = this.#program.measureProcess?.();
     const kept = hints.ledger.totals();
     return {
       type: 'activity-report',
-      release: this.#release,
+      release: this.#program.release ?? '',
       uptimeMs: Math.floor(clock.monotonicMs() - this.#startedAt),
       storedBytes: runBytes + valueBytes + segmentBytes,
       ...(disk !== undefined && { disk: { free: wholeBytes(disk.free), total: wholeBytes(disk.total) } }),
@@ -163,6 +172,7 @@ export class ActivityReports implements Service {
         bytes: kept.reduce((sum, { bytes }) => sum + bytes, 0),
       },
       ...(debt !== undefined && { repairDebtMs: Math.floor(debt.ageMs) }),
+      ...(process !== undefined && { process }),
       ...traffic.recent(),
       ...(samples && { samples: traffic.samples() }),
     };

@@ -37,6 +37,9 @@ const reportedMember = z.object({
   }),
   hints: z.object({ count: amount, bytes: amount }).meta({ description: 'The hints that it keeps for others.' }),
   repairDebtMs: amount.optional(),
+  process: z.object({ processorMs: amount, memoryBytes: amount, memoryLimitBytes: amount }).optional().meta({
+    description: 'Processor time since the start, resident memory, and the memory of the machine or container.',
+  }),
 });
 
 const missingMember = z.object({

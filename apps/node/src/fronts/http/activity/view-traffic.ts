@@ -42,7 +42,7 @@ export function rounded(value: number): number {
 }
 
 function viewMember(report: ActivityReport, nameOf: (keyspaceId: number) => string | undefined): MemberFigures {
-  const { release, uptimeMs, storedBytes, disk, hints, repairDebtMs, work } = report;
+  const { release, uptimeMs, storedBytes, disk, hints, repairDebtMs, work, process } = report;
   const all = new TrafficSum();
   const keyspaces = new Map<string, Rates>();
   for (const counts of report.traffic) {
@@ -70,6 +70,7 @@ function viewMember(report: ActivityReport, nameOf: (keyspaceId: number) => stri
       diskWrittenBytesPerSecond: rate(work.diskWrittenBytes),
     },
     hints,
+    ...(process !== undefined && { process }),
     ...(repairDebtMs !== undefined && { repairDebtMs }),
   };
 }

@@ -1,0 +1,18 @@
+/** Measures the processor time and the memory of this process. */
+import os from 'node:os';
+import type { ActivityReport } from '@kv/wire';
+
+export function measureProcess(): NonNullable<ActivityReport['process']> {
+  const { user, system } = process.cpuUsage();
+  return {
+    processorMs: Math.round((user + system) / 1000),
+    memoryBytes: process.memoryUsage.rss(),
+    memoryLimitBytes: memoryLimitBytes(),
+  };
+}
+
+/** The memory of the machine, or of the control group (a container, a unit of systemd) if that has a lower limit. */
+export function memoryLimitBytes(): number {
+  // Without a limit, versions of Node.js answer undefined, 0 or 2^64.
+  return Math.min(os.totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
+}
