@@ -115,6 +115,12 @@ export class Keys {
     return { values: await valuesOf(answer), context, receipt: receiptOf(answer) };
   }
 
+  /** Lists the key, for a token that may not read it. */
+  async isListed(key: Bytes, signal: AbortSignal): Promise<boolean> {
+    const { keys } = await this.list(key, undefined, signal);
+    return keys.some(({ id }) => id === toBase64url(key));
+  }
+
   async write(key: Bytes, { seen, w, to }: Change): Promise<Written> {
     const headers = { ...(seen && this.#conditionOf(seen)), ...(to && { 'content-type': to.contentType }) };
     const asking = to === undefined ? { method: 'DELETE' as const } : { method: 'PUT' as const, body: to.bytes };

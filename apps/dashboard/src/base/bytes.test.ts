@@ -22,6 +22,11 @@ describe('a key', () => {
     expect(showKey(Uint8Array.of(0x61, 0xff, 0))).toBe('a\\xff\\x00');
   });
 
+  it('keeps the joiners of emoji and of Persian, and shows those between Latin letters', () => {
+    for (const key of ['👩🏽\u200d💻', 'می\u200cروم']) expect(showKey(bytesOf(key))).toBe(key);
+    expect(showKey(bytesOf('a\u200db'))).toBe('a\\u{200d}b');
+  });
+
   it('is left out if its link is damaged', () => {
     expect(parseRoute('#/keys?key64=%25').key).toBeUndefined();
   });

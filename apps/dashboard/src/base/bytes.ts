@@ -29,8 +29,11 @@ export const hexOf = (byte: number): string => byte.toString(16).padStart(2, '0'
 
 export const isPrintable = (byte: number): boolean => byte >= 0x20 && byte < 0x7f;
 
+/** Joiners shape emoji and the letters of some scripts, so they are visible there. */
+const shaped = String.raw`[\p{Extended_Pictographic}\p{Emoji_Modifier}\uFE0F\p{sc=Arabic}\p{sc=Devanagari}\p{sc=Bengali}\p{sc=Malayalam}\p{sc=Sinhala}]`;
+const joiner = String.raw`(?<=${shaped})[\u200C\u200D]${shaped}`;
 /** A space is invisible only at either end of a key. */
-const invisible = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]|^\s|\s$/gu;
+const invisible = new RegExp(String.raw`(?!${joiner})[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]|^\s|\s$`, 'gu');
 
 /** Escapes invisible characters and those that turn the text around, so that one key cannot pass for another. */
 export function showKey(key: Bytes): string {

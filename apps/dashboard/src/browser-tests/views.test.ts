@@ -25,7 +25,7 @@ const open = (view: string, query = {}) =>
 const button = (name: string) => page.getByRole('button', { name, exact: true });
 const region = (name: string) => page.getByRole('region', { name, exact: true });
 const shows = (text: string | RegExp) => page.getByText(text).first().waitFor();
-const listed = () => page.getByRole('list', { name: 'Keys' }).locator('.name').allTextContents();
+const listed = () => page.getByRole('list', { name: 'Keys' }).locator('.key-name').allTextContents();
 const numberIn = async (card: string, label: string) =>
   Number((await region(card).locator(`dt:has-text("${label}") + dd`).innerText()).replaceAll(',', ''));
 
@@ -98,6 +98,8 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await expect
         .poll(() => put('default', 'a', 'b').then(() => numberIn('Operations', 'Writes')), patiently)
         .toBeGreaterThan(0);
+      await region('The member').getByText(/^\d+ % of a core$/).waitFor();
+      await region('The member').getByText(/^[\d.]+ MB of [\d.]+ [GT]B$/).waitFor();
       await region('Busiest keyspaces').getByRole('link', { name: 'default' }).waitFor();
       expect(await findFlaws(page)).toEqual([]);
       await open('member', { member: 'node-9' });
@@ -309,6 +311,36 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await expect.poll(listed, patiently).toEqual(['rate']);
     });
 
+    it('shows where long keys differ, and the value of the longest key without scrolling', async () => {
+      const tenant = `tenant:${'550e8400-e29b-41d4-a716-446655440000'.repeat(2)}`;
+      for (const user of [1, 2]) await put('default', `${tenant}:user:${user}`, '');
+      const longest = 'z'.repeat(4096);
+      await put('default', longest, 'in sight');
+      await open('keys', { prefix: 'tenant:', key: longest });
+      const end = page.getByRole('link', { name: `${tenant}:user:2` }).getByText('user:2', { exact: true });
+      expect(await end.evaluate((part) => part.scrollWidth - part.clientWidth)).toBe(0);
+      expect(await page.locator('.key-name').evaluateAll((all) => all.map((row) => row.scrollWidth - row.clientWidth))).toEqual([0, 0]);
+      expect((await page.getByText('in sight').boundingBox())!.y).toBeLessThan(400);
+      expect(await findFlaws(page)).toEqual([]);
+    });
+
+    it('warns before it edits or deletes a key of a database of collections', async () => {
+      const warning = page.getByText('This keyspace is a database of collections');
+      await put('bank', 'users/1', '{}');
+      await open('keys', { keyspace: 'bank', key: 'users/1' });
+      await button('Edit').click();
+      await button('Save').waitFor();
+      expect(await warning.count()).toBe(0);
+      await put('bank', '~catalog', '{}');
+      await page.reload();
+      await button('Edit').click();
+      await warning.waitFor();
+      await button('Cancel').click();
+      await button('Delete').click();
+      await page.getByRole('dialog').locator(warning).waitFor();
+      await button('Go back').click();
+    });
+
     it('shows siblings, and merges them', async () => {
       for (const item of ['milk', 'eggs']) await put('carts', 'cart', item);
       await open('keys', { keyspace: 'carts', key: 'cart' });
@@ -397,7 +429,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
     });
   });
 
-  describe('50 members and a million keys', { tags: 'thorough' }, () => {
+  describe('50 members, 200 keyspaces and a million keys', { tags: 'thorough' }, () => {
     it('need few elements and few requests', async () => {
       const { page: large } = await openPage(browser);
       const asked = await mockLargeCluster(large);
@@ -405,6 +437,12 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await large.getByText('49 of 50 up').waitFor();
       await large.getByText('Earlier figures of node-7 are missing.').waitFor();
       expect(await large.getByRole('rowheader', { name: /^(berlin|paris) · rack r\d/ }).count()).toBe(6);
+      const keyspaces = large.getByRole('region', { name: 'Keyspaces' }).getByRole('link');
+      expect(await keyspaces.count()).toBe(12);
+      await large.getByRole('button', { name: 'Show all 200' }).click();
+      await keyspaces.nth(199).waitFor();
+      await large.getByRole('searchbox', { name: 'Filter the keyspaces' }).fill('T-199');
+      await expect.poll(() => keyspaces.allTextContents(), patiently).toEqual(['tenant-199']);
       await large.getByRole('link', { name: 'node-7', exact: true }).click();
       await large.getByText('The member does not report.').waitFor();
       await large.getByRole('region', { name: 'Health' }).getByText('node-7 is down.').waitFor();
@@ -415,7 +453,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await large.getByText('order:0000099').waitFor();
       await large.getByRole('button', { name: 'Next page' }).click();
       await large.getByText('order:0000199').waitFor();
-      expect(await large.locator('*').count()).toBeLessThan(700);
+      expect(await large.locator('*').count()).toBeLessThan(700 + 199);
       expect(asked.filter((path) => /ring|plan|keys$/.test(path))).toHaveLength(4);
       await large.close();
     });

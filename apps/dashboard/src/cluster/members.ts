@@ -9,6 +9,8 @@ export interface Member extends Omit<StatusMember, 'state'> {
   readonly state: MemberState;
   /** Undefined if it did not report. */
   readonly figures: MemberFigures | undefined;
+  /** How many cores its process kept busy between its last two reports. */
+  readonly busyCores: number | undefined;
   /** It runs a release that reports no figures. */
   readonly isOld: boolean;
   /** True from its stepping back up to the first look that finds it up, unless it restarts. Gossip may still suspect it for a moment after its return. */
@@ -26,15 +28,25 @@ export function membersOf(
     const isSilent = report?.state === 'silent' || report?.state === 'down';
     const hasSteppedBack = member.state === 'down' && member.health !== undefined;
     const earlier = before.find(({ id, generation }) => id === member.id && generation === member.generation);
+    const figures = report?.state === 'reported' ? report : undefined;
     return {
       ...member,
       hasSteppedBack: hasSteppedBack || (earlier?.hasSteppedBack === true && earlier.state !== 'up'),
       state: hasSteppedBack ? 'stepped-back' : member.state !== 'alive' ? member.state : isSilent ? 'silent' : 'up',
-      figures: report?.state === 'reported' ? report : undefined,
+      figures,
+      busyCores: busyCoresSince(earlier, figures),
       isOld: report?.state === 'too-old',
     };
   });
   return members.sort((a, b) => byName(a.name, b.name));
+}
+
+function busyCoresSince(earlier: Member | undefined, now: MemberFigures | undefined): number | undefined {
+  const before = earlier?.figures;
+  if (before?.process === undefined || now?.process === undefined) return undefined;
+  const elapsedMs = now.uptimeMs - before.uptimeMs;
+  // Callers share reports, so the same one can come twice.
+  return elapsedMs > 0 ? (now.process.processorMs - before.process.processorMs) / elapsedMs : earlier?.busyCores;
 }
 
 export function sumOf(members: readonly Member[], figure: (figures: MemberFigures) => number): number {

@@ -1,4 +1,4 @@
-/** Answers a page's requests in place of its node, as a cluster of 50 members with a million keys would. */
+/** Answers a page's requests in place of its node, as a cluster of 50 members with 200 keyspaces and a million keys would. */
 import type { Page } from 'playwright-core';
 
 const keyCount = 1_000_000;
@@ -46,7 +46,7 @@ const answers: Readonly<Record<string, (query: URLSearchParams) => object>> = {
       ready: true,
       partitions: partitions.length,
       members,
-      keyspaces: [keyspace],
+      keyspaces: [keyspace, ...Array.from({ length: 199 }, (_, at) => ({ ...keyspace, name: `tenant-${at + 1}` }))],
       lostRanges: 0,
     },
     ...{ canLose: { data: 1, availability: 0 }, scaling: { members: 50, wanted: 50 } },

@@ -8,7 +8,7 @@ import { leave, type Route, useLeaveGuard } from '../../base/route.ts';
 import { Confirm } from '../../parts/confirm.tsx';
 import { Failure } from '../../parts/layout.tsx';
 import { applyEdit, withPlainLineEnds } from './line-ends.ts';
-import { indentJson, isJson, isJsonType, readableText } from './value-forms.ts';
+import { indentJson, isJson, isJsonType, editableText } from './value-forms.ts';
 
 interface Props {
   /** The value with which the editor begins. Undefined for a new key. */
@@ -24,7 +24,7 @@ interface Props {
 export function Editor({ value, rule, route, onSave, onClose }: Props): VNode {
   const [first] = useState(value ?? { bytes: bytesOf(''), contentType: 'text/plain; charset=utf-8' });
   const [bytes, setBytes] = useState<Bytes>(first.bytes);
-  const [text, setText] = useState(() => readableText(bytes));
+  const [text, setText] = useState(() => editableText(bytes));
   const [contentType, setContentType] = useState(first.contentType);
   const [ttl, setTtl] = useState('');
   const [leaving, setLeaving] = useState<{ readonly proceed: () => void } | undefined>(undefined);
@@ -44,7 +44,7 @@ export function Editor({ value, rule, route, onSave, onClose }: Props): VNode {
     if (file.size > 2 ** 20) throw new Error(`a value has at most 1 MiB, and this file has ${formatBytes(file.size)}`);
     const content = new Uint8Array(await file.arrayBuffer());
     setBytes(content);
-    setText(readableText(content));
+    setText(editableText(content));
     setContentType(file.type || 'application/octet-stream');
   };
   const submit = (event: Event): void => {
@@ -59,7 +59,7 @@ export function Editor({ value, rule, route, onSave, onClose }: Props): VNode {
   return (
     <form ref={form} class="stack" aria-label="Edit the value" onSubmit={submit}>
       {text === undefined ? (
-        <p class="muted">These {formatBytes(bytes.length)} are not text. Choose a file to replace them.</p>
+        <p class="muted">These {formatBytes(bytes.length)} cannot be edited as text. Choose a file to replace them.</p>
       ) : (
         <textarea
           aria-label="Value"

@@ -15,6 +15,7 @@ import { Badge, Card, Empty, Failure, Loading, Notice } from '../../parts/layout
 import { ReceiptView } from '../../parts/receipt-view.tsx';
 import { Editor } from './editor.tsx';
 import { OtherValues } from './other-values.tsx';
+import { useIsDatabase } from './use-is-database.ts';
 import { useLive } from './use-live.ts';
 import { ValueView } from './value-view.tsx';
 
@@ -44,6 +45,9 @@ const rules = {
   eventual: 'The last write wins, also over changes that you have not seen.',
 };
 
+const databaseWarning =
+  'This keyspace is a database of collections. A change here bypasses its schemas, indexes and queues, and can break them. Use your program instead.';
+
 /** Stands for a key that the token may not read. */
 const unseen: Entry = { values: [], context: undefined, receipt: undefined };
 
@@ -57,11 +61,14 @@ export function KeyDetail(props: Props): VNode {
   const heading = useRef<HTMLHeadingElement>(null);
   const deleting = useAction();
   const live = useLive(session.connection, allows('get') ? keys.watchPath(name) : undefined);
-  const { value: entry, error } = useLoad(
+  const database = useIsDatabase(keys, keyspace, session.caller);
+  const { value: read, error } = useLoad(
     async (signal) => (allows('get') ? keys.read(name, quorums.r, signal) : unseen),
     [quorums.r, reads],
     [live.changes, cluster.returns],
   );
+  // No edit may begin before its warning can be shown.
+  const entry = database.isLoading ? undefined : read;
   const endIntent = (): void => {
     setIntent(undefined);
     heading.current?.focus();
@@ -106,7 +113,7 @@ export function KeyDetail(props: Props): VNode {
           <a class="button quiet back" aria-label="Back to the list" href={linkTo({ ...route, key: undefined })}>
             <Icon name="left" />
           </a>
-          <h2 ref={heading} class="mono" tabIndex={-1}>
+          <h2 ref={heading} class="mono whole-key" tabIndex={name.length > 64 ? 0 : -1}>
             {showKey(name)}
           </h2>
           {live.isLive && <Badge tone="good">Live</Badge>}
@@ -134,6 +141,7 @@ export function KeyDetail(props: Props): VNode {
           )}
           {intent?.type === 'edit' ? (
             <>
+              {database.value && <Notice tone="warning">{databaseWarning}</Notice>}
               <Editor
                 value={intent.value}
                 rule={rules[kindOf(keyspace)]}
@@ -180,7 +188,9 @@ export function KeyDetail(props: Props): VNode {
             if (isConfirmed) deleting.run(() => write({ seen: intent.seen }));
           }}
         >
-          <span class="mono">{showKey(name)}</span> in {keyspace.name} loses its value. You cannot undo this.
+          <span class="mono whole-key">{showKey(name)}</span>
+          This key of {keyspace.name} loses its value. You cannot undo this.{' '}
+          {database.value && <strong>{databaseWarning}</strong>}
         </Confirm>
       )}
     </div>

@@ -1,15 +1,17 @@
 /** One page of keys at a time, so the page is as quick with a million keys as with ten. */
 import type { VNode } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useMemo, useState } from 'preact/hooks';
 import { type Keys, type Page, type Place, pageSize } from '../../api/keys.ts';
 import { may, prefixesFor } from '../../api/rights.ts';
 import type { Keyspace } from '../../api/types.ts';
 import { bytesOf, showKey, textOf, toBase64url } from '../../base/bytes.ts';
 import { formatBytes, formatCount, plural } from '../../base/format.ts';
 import { pause, useFocusCount, useLoad } from '../../base/hooks.ts';
+import { splitKeys } from '../../base/key-parts.ts';
 import { linkTo, type Route } from '../../base/route.ts';
 import type { ViewProps } from '../../cluster/view-props.ts';
 import { Icon } from '../../parts/icon.tsx';
+import { KeyName } from '../../parts/key-name.tsx';
 import { Badge, Empty, Failure, Loading } from '../../parts/layout.tsx';
 import { useLive } from './use-live.ts';
 
@@ -129,6 +131,7 @@ interface RowsProps {
 }
 
 function Rows({ page: { keys }, prefix, number, route }: RowsProps): VNode {
+  const parts = useMemo(() => splitKeys(keys.map(({ key }) => showKey(key))), [keys]);
   if (keys.length === 0 && number > 0) return <Empty icon="keys" title="There are no more keys" />;
   if (keys.length === 0) {
     return (
@@ -150,7 +153,7 @@ function Rows({ page: { keys }, prefix, number, route }: RowsProps): VNode {
               tabIndex={listed === tabStop ? 0 : -1}
               aria-current={id === openId ? 'true' : undefined}
             >
-              <span class="mono name">{showKey(key)}</span>
+              <KeyName parts={parts.get(showKey(key)) ?? []} />
               {expires && (
                 <span class="muted" role="img" aria-label="expires" title="It has a time to live">
                   <Icon name="clock" />

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { bytesOf } from '../../base/bytes.ts';
-import { formsOf, hexDump, indentJson } from './value-forms.ts';
+import { formsOf, hexDump, indentJson, readableText, withVisibleControls } from './value-forms.ts';
 
 const indented = (json: string) =>
   indentJson(json)
@@ -13,12 +13,27 @@ describe('a value', () => {
     ['application/json', '12', ['JSON', 'Text', 'Bytes']],
     ['application/json', '{"a":', ['Text', 'Bytes']],
     ['application/octet-stream', '{"a":1}', ['JSON', 'Text', 'Bytes']],
-    ['text/plain', 'a\0b', ['Bytes']],
+    ['text/plain', 'a\0b', ['Text', 'Bytes']],
+    ['application/octet-stream', '\b\x01a', ['Bytes']],
+    ['application/octet-stream', '\x1b[31mno\x1b[0m\f', ['Text', 'Bytes']],
+    ['application/octet-stream', 'O:4:"User":1:{s:7:"\0*\0name";s:3:"Ada";}', ['Text', 'Bytes']],
     ['IMAGE/PNG', '\0', ['Image', 'Bytes']],
     ['image/svg+xml', '<svg/>', ['Text', 'Bytes']],
     ['image/png, text/html', '<p>', ['Text', 'Bytes']],
   ])('of type %s with %j is shown as %j', (contentType, text, forms) => {
     expect(formsOf({ bytes: bytesOf(text), contentType })).toEqual(forms);
+  });
+
+  it.each([
+    ['text/plain; charset=ISO-8859-1', 'latin1'],
+    ['application/xml;charset="utf-16le"', 'utf16le'],
+    ['text/plain; charset=klingon', 'utf8'],
+  ] as const)('of type %s is decoded as %s', (contentType, encoding) => {
+    expect(readableText({ bytes: new Uint8Array(Buffer.from('Größe', encoding)), contentType })).toBe('Größe');
+  });
+
+  it('shows its control characters', () => {
+    expect(withVisibleControls('a\0\x1b\x85\t\r\n')).toBe('a\\x00\\x1b\\x85\t\r\n');
   });
 
   it('is indented as JSON.stringify does it', () => {

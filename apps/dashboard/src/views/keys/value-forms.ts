@@ -17,10 +17,34 @@ export function imageTypeOf(contentType: string): string | undefined {
   return /^image\/(png|jpeg|gif|webp|avif|bmp)(?=\s*(;|$))/.exec(contentType.toLowerCase())?.[0];
 }
 
+/** Control characters, except white space and the escape that begins a colour in a log. */
+// oxlint-disable-next-line no-control-regex
+const binaryControls = /[^\P{Cc}\t-\r\x1b]/gu;
+
 /** Returns undefined unless the value is UTF-8 without the control characters of binary data. */
-export function readableText(bytes: Bytes): string | undefined {
+export function editableText(bytes: Bytes): string | undefined {
   const text = textOf(bytes);
-  return text === undefined || /[^\P{Cc}\t\n\r]/u.test(text) ? undefined : text;
+  return text?.search(binaryControls) === -1 ? text : undefined;
+}
+
+/** Decodes the value in the charset of its type, or else as UTF-8. Returns undefined for binary data. */
+export function readableText({ bytes, contentType }: Pick<Value, 'bytes' | 'contentType'>): string | undefined {
+  const text = inCharset(bytes, /;\s*charset="?([\w-]+)/i.exec(contentType)?.[1]) ?? textOf(bytes);
+  if (text === undefined || /^text\//i.test(contentType)) return text;
+  return text.replaceAll(binaryControls, '').length >= 0.9 * text.length ? text : undefined;
+}
+
+function inCharset(bytes: Bytes, charset: string | undefined): string | undefined {
+  try {
+    return new TextDecoder(charset, { fatal: true, ignoreBOM: true }).decode(bytes);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Escapes control characters, which a browser would hide. */
+export function withVisibleControls(text: string): string {
+  return text.replaceAll(/[^\P{Cc}\t\n\r]/gu, (control) => `\\x${hexOf(control.charCodeAt(0))}`);
 }
 
 export function isJson(text: string): boolean {
@@ -37,7 +61,7 @@ export const isJsonType = (contentType: string): boolean => /^[^;]*[/+]json\s*(;
 /** The best form first. */
 export function formsOf({ bytes, contentType }: Pick<Value, 'bytes' | 'contentType'>): Form[] {
   const image: Form[] = imageTypeOf(contentType) === undefined ? [] : ['Image'];
-  const text = readableText(bytes);
+  const text = readableText({ bytes, contentType });
   if (text === undefined) return [...image, 'Bytes'];
   const mayBeJson = text.length <= longestJson && (isJsonType(contentType) || /^\s*[[{]/.test(text));
   return [...image, ...(mayBeJson && isJson(text) ? (['JSON'] as const) : []), 'Text', 'Bytes'];

@@ -1,10 +1,18 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import type { Value } from '../../api/keys.ts';
-import { type Bytes, textOf } from '../../base/bytes.ts';
+import type { Bytes } from '../../base/bytes.ts';
 import { formatBytes, formatDuration } from '../../base/format.ts';
 import { Facts } from '../../parts/layout.tsx';
-import { type Form, formsOf, hexDump, imageTypeOf, indentJson } from './value-forms.ts';
+import {
+  type Form,
+  formsOf,
+  hexDump,
+  imageTypeOf,
+  indentJson,
+  readableText,
+  withVisibleControls,
+} from './value-forms.ts';
 
 const dumpedBytes = 4096;
 const shownLetters = 100_000;
@@ -64,7 +72,7 @@ function Content({ value, form }: { readonly value: Value; readonly form: Form }
   const { bytes } = value;
   if (bytes.length === 0) return <p class="body muted">The value is empty.</p>;
   if (form === 'Image') return <Image value={value} />;
-  const { shown, isCut } = form === 'Bytes' ? dumpOf(bytes) : textIn(bytes, form);
+  const { shown, isCut } = form === 'Bytes' ? dumpOf(bytes) : textIn(value, form);
   return (
     <>
       <pre class={form === 'Bytes' ? '' : 'wrapped'} tabIndex={0} role="region" aria-label={`Value ${value.version}`}>
@@ -84,9 +92,10 @@ function dumpOf(bytes: Bytes): Shown {
   return { shown: hexDump(bytes.subarray(0, dumpedBytes)), isCut: bytes.length > dumpedBytes };
 }
 
-function textIn(bytes: Bytes, form: Form): Shown {
-  const text = textOf(bytes) ?? '';
-  if (form === 'Text') return { shown: text.slice(0, shownLetters), isCut: text.length > shownLetters };
+function textIn(value: Value, form: Form): Shown {
+  const text = readableText(value) ?? '';
+  if (form === 'Text')
+    return { shown: withVisibleControls(text.slice(0, shownLetters)), isCut: text.length > shownLetters };
   const pieces = indentJson(text).map((piece) =>
     piece.kind === 'plain' ? piece.text : <span class={piece.kind}>{piece.text}</span>,
   );

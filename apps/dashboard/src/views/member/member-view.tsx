@@ -31,7 +31,7 @@ export function MemberView(props: ClusterViewProps): VNode {
 }
 
 function Details({ member, ...props }: ClusterViewProps & { readonly member: Member }): VNode {
-  const { name, address, dataCentre, rack, share, voter, health, figures, isOld } = member;
+  const { name, address, dataCentre, rack, share, voter, health, figures, busyCores, isOld } = member;
   const [live, setLive] = useState<readonly Sample[]>([]);
   useEffect(() => {
     // A sample without figures keeps the legend from showing the last ones of a member that has stopped.
@@ -45,6 +45,10 @@ function Details({ member, ...props }: ClusterViewProps & { readonly member: Mem
     ...(rack && { Rack: rack }),
     Release: figures?.version ?? (isOld ? 'older' : '–'),
     'Running for': orDash(figures?.uptimeMs, formatDuration),
+    Processor: orDash(busyCores, (cores) => `${formatCount(100 * cores)} % of a core`),
+    Memory: figures?.process
+      ? `${formatBytes(figures.process.memoryBytes)} of ${formatBytes(figures.process.memoryLimitBytes)}`
+      : '–',
     'Share of the copies': formatShare(share),
     Voter: voter ? 'Yes' : 'No',
   };

@@ -1,24 +1,13 @@
 import type { VNode } from 'preact';
 import type { Status } from '../../api/types.ts';
-import {
-  asSentence,
-  formatBytes,
-  formatCount,
-  formatDuration,
-  formatLatency,
-  formatRate,
-  orDash,
-  plural,
-} from '../../base/format.ts';
-import { linkTo } from '../../base/route.ts';
+import { asSentence, formatBytes, formatCount, formatDuration, plural } from '../../base/format.ts';
 import { type Member, sumOf } from '../../cluster/members.ts';
 import type { ClusterViewProps } from '../../cluster/view-props.ts';
 import { Charts } from '../../parts/charts.tsx';
 import { HealthBanner } from '../../parts/health-banner.tsx';
-import { kindOf } from '../../parts/keyspace.tsx';
 import { Badge, Card, Facts } from '../../parts/layout.tsx';
-import { NewKeyspace } from '../../parts/new-keyspace.tsx';
 import { Rebalance } from '../../parts/rebalance.tsx';
+import { KeyspaceTable } from './keyspace-table.tsx';
 import { MemberTable } from './member-table.tsx';
 
 export function Overview(props: ClusterViewProps): VNode {
@@ -31,7 +20,7 @@ export function Overview(props: ClusterViewProps): VNode {
       <div class="columns">
         <div class="stack wide">
           <MemberTable members={cluster.members} />
-          <Keyspaces {...props} />
+          <KeyspaceTable {...props} />
         </div>
         <div class="stack wide">
           <Repair members={cluster.members} />
@@ -39,54 +28,6 @@ export function Overview(props: ClusterViewProps): VNode {
         </div>
       </div>
     </>
-  );
-}
-
-function Keyspaces(props: ClusterViewProps): VNode {
-  const { keyspaces, cluster, status } = props;
-  const traffic = new Map(cluster.activity?.keyspaces.map(({ name, total }) => [name, total]));
-  return (
-    <Card title="Keyspaces" aside={<NewKeyspace {...props} />}>
-      <table>
-        <thead>
-          <tr>
-            <th>Name</th>
-            <th>Kind</th>
-            <th class="number optional">Copies</th>
-            <th class="number">Keys</th>
-            <th class="number">Size</th>
-            <th class="number optional">Time to live</th>
-            <th class="number">Ops/s</th>
-            <th class="number optional">p99</th>
-          </tr>
-        </thead>
-        <tbody>
-          {keyspaces.map((keyspace) => {
-            const { name, replicas, ttlMs } = keyspace;
-            const { perSecond, p99Ms } = traffic.get(name) ?? {};
-            const size = status.estimatedSizes?.find((each) => each.keyspace === name);
-            return (
-              <tr key={name}>
-                <th scope="row">
-                  <a href={linkTo({ view: 'keys', keyspace: name })}>{name}</a>
-                </th>
-                <td>{kindOf(keyspace)}</td>
-                <td class="number optional">{replicas}</td>
-                <td class="number">{orDash(size?.keys, formatCount)}</td>
-                <td class="number">{orDash(size?.bytes, formatBytes)}</td>
-                <td class="number optional">{orDash(ttlMs, formatDuration)}</td>
-                <td class="number">{orDash(perSecond, formatRate)}</td>
-                <td class="number optional">{orDash(p99Ms, formatLatency)}</td>
-              </tr>
-            );
-          })}
-        </tbody>
-      </table>
-      <p class="footnote">
-        Each keyspace has {formatCount(status.partitions)} partitions. Keys and sizes are estimates. The size is what
-        one copy takes in storage.
-      </p>
-    </Card>
   );
 }
 

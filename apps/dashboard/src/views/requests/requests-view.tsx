@@ -2,11 +2,13 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { ClusterActivity, ShownKey, SlowRequest } from '../../api/types.ts';
-import { bytesOf, fromBase64, showKey } from '../../base/bytes.ts';
+import { type Bytes, bytesOf, fromBase64, showKey } from '../../base/bytes.ts';
 import { formatClock, formatLatency, formatRate, formatShare } from '../../base/format.ts';
+import { splitKeys } from '../../base/key-parts.ts';
 import { linkTo } from '../../base/route.ts';
 import type { ClusterViewProps } from '../../cluster/view-props.ts';
 import { Icon } from '../../parts/icon.tsx';
+import { KeyName } from '../../parts/key-name.tsx';
 import { Card, Empty, Loading } from '../../parts/layout.tsx';
 import { MemberLink } from '../../parts/member.tsx';
 import { ReceiptView } from '../../parts/receipt-view.tsx';
@@ -50,6 +52,7 @@ export function RequestsView({ cluster }: ClusterViewProps): VNode {
 function HotKeys({ activity }: { readonly activity: ClusterActivity }): VNode {
   const { total } = activity;
   const hotKeys = activity.hotKeys?.filter(({ perSecond }) => perSecond >= minHotPerSecond) ?? [];
+  const parts = partsOf(hotKeys);
   return (
     <Card title="Hot keys" aside="last five seconds, estimated">
       {hotKeys.length === 0 ? (
@@ -69,7 +72,7 @@ function HotKeys({ activity }: { readonly activity: ClusterActivity }): VNode {
           <tbody>
             {hotKeys.map((hot, at) => (
               <tr key={at}>
-                <KeyCell of={hot} />
+                <KeyCell of={hot} parts={parts} />
                 <td class="number">{formatRate(hot.perSecond)}</td>
                 <td class="number">{formatRate(hot.writesPerSecond)}</td>
                 <td class="number">{formatShare(hot.perSecond / Math.max(hot.perSecond, total.perSecond))}</td>
@@ -89,6 +92,7 @@ interface SlowProps {
 }
 
 function SlowRequests({ requests, opened, onOpen }: SlowProps): VNode {
+  const parts = partsOf(requests);
   return (
     <Card title="Slowest requests" aside="last minute">
       {requests.length === 0 ? (
@@ -111,7 +115,7 @@ function SlowRequests({ requests, opened, onOpen }: SlowProps): VNode {
             return (
               <tbody key={at}>
                 <tr>
-                  <KeyCell of={request} isPrefix={operation === 'scan'} />
+                  <KeyCell of={request} parts={parts} isPrefix={operation === 'scan'} />
                   <td>
                     {operation} <span class="muted">{outcome}</span>
                   </td>
@@ -149,26 +153,37 @@ function SlowRequests({ requests, opened, onOpen }: SlowProps): VNode {
 
 interface KeyProps {
   readonly of: ShownKey & { readonly keyspace: string };
+  /** Of all keys in the table. */
+  readonly parts: ReadonlyMap<string, readonly string[]>;
   readonly isPrefix?: boolean;
 }
 
-function KeyCell({ of: { keyspace, key, encoding, truncated }, isPrefix }: KeyProps): VNode {
-  const bytes = encoding === undefined ? bytesOf(key ?? '') : fromBase64(key ?? '');
-  const text = showKey(bytes);
+function KeyCell({ of: shown, parts: all, isPrefix }: KeyProps): VNode {
+  const { keyspace, key, truncated } = shown;
+  const bytes = bytesIn(shown);
+  const parts = all.get(showKey(bytes)) ?? [];
   return (
-    <th scope="row" class="key" title={text}>
-      <span class="muted">{keyspace} / </span>
+    <th scope="row" class="key">
+      <span class="muted">{keyspace}</span>
       {key === undefined ? (
-        <span class="muted" title="Your token may not list this key.">
+        <div class="muted" title="Your token may not list this key.">
           hidden
-        </span>
+        </div>
       ) : truncated || isPrefix ? (
-        <span class="mono">{text}…</span>
+        <KeyName parts={[...parts.slice(0, -1), `${parts.at(-1) ?? ''}…`]} />
       ) : (
-        <a class="mono" href={linkTo({ view: 'keys', keyspace, key: bytes })}>
-          {text}
+        <a href={linkTo({ view: 'keys', keyspace, key: bytes })}>
+          <KeyName parts={parts} />
         </a>
       )}
     </th>
   );
+}
+
+function bytesIn({ key = '', encoding }: ShownKey): Bytes {
+  return encoding === undefined ? bytesOf(key) : fromBase64(key);
+}
+
+function partsOf(keys: readonly ShownKey[]): Map<string, string[]> {
+  return splitKeys(keys.map((key) => showKey(bytesIn(key))));
 }
