@@ -66,7 +66,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard of a node with a certificat
     expect(await page.getByRole('button', { name: 'New keyspace' }).count()).toBe(0);
     await administer('GET', '/v1/keyspaces/default/keys/theirs:1');
     await page.getByRole('link', { name: 'Requests' }).click();
-    await shows('default / hidden');
+    await page.getByRole('rowheader', { name: 'default hidden' }).first().waitFor();
     expect(await page.content()).not.toContain('theirs');
     await page.getByRole('link', { name: 'Keys', exact: true }).click();
     await shows('Your token may not use any keyspace');

@@ -98,8 +98,12 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await expect
         .poll(() => put('default', 'a', 'b').then(() => numberIn('Operations', 'Writes')), patiently)
         .toBeGreaterThan(0);
-      await region('The member').getByText(/^\d+ % of a core$/).waitFor();
-      await region('The member').getByText(/^[\d.]+ MB of [\d.]+ [GT]B$/).waitFor();
+      await region('The member')
+        .getByText(/^\d+ % of a core$/)
+        .waitFor();
+      await region('The member')
+        .getByText(/^[\d.]+ MB of [\d.]+ [GT]B$/)
+        .waitFor();
       await region('Busiest keyspaces').getByRole('link', { name: 'default' }).waitFor();
       expect(await findFlaws(page)).toEqual([]);
       await open('member', { member: 'node-9' });
@@ -319,7 +323,9 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await open('keys', { prefix: 'tenant:', key: longest });
       const end = page.getByRole('link', { name: `${tenant}:user:2` }).getByText('user:2', { exact: true });
       expect(await end.evaluate((part) => part.scrollWidth - part.clientWidth)).toBe(0);
-      expect(await page.locator('.key-name').evaluateAll((all) => all.map((row) => row.scrollWidth - row.clientWidth))).toEqual([0, 0]);
+      expect(
+        await page.locator('.key-name').evaluateAll((all) => all.map((row) => row.scrollWidth - row.clientWidth)),
+      ).toEqual([0, 0]);
       expect((await page.getByText('in sight').boundingBox())!.y).toBeLessThan(400);
       expect(await findFlaws(page)).toEqual([]);
     });

@@ -21,9 +21,7 @@ export function KeyName({ parts }: { readonly parts: readonly string[] }): VNode
       {parts.map((part, at) => (
         <span
           key={at}
-          style={
-            at === widths.length ? last : part.length > leastWidth ? { minWidth: least } : { flex: 'none' }
-          }
+          style={at === widths.length ? last : part.length > leastWidth ? { minWidth: least } : { flex: 'none' }}
         >
           {part}
         </span>
