@@ -1,13 +1,13 @@
 /** Opens a database: stores its declaration in the catalog, and joins its parts. */
 import type { KvClient } from '@kv/client-sdk';
-import { checkInteger, checkName, checkOptions } from './base/checks.ts';
+import { checkInteger, checkName, checkOptions, checkType } from './base/checks.ts';
 import { CollectionError } from './base/errors.ts';
 import { maxDelayMs, type Ports, realPorts } from './base/ports.ts';
-import { resultKey } from './format/keys.ts';
+import { repairKey, resultKey } from './format/keys.ts';
 import { fromJson, toJson } from './format/values.ts';
 import type { Attempt } from './store/attempt.ts';
-import type { CatalogParts } from './store/catalog.ts';
-import type { Part, Problem } from './store/part.ts';
+import type { CatalogParts, CatalogState } from './store/catalog.ts';
+import type { Part, Problem, RepairReport } from './store/part.ts';
 import { Store } from './store/store.ts';
 import { transact } from './store/transact.ts';
 
@@ -17,7 +17,7 @@ export type Declaration = Readonly<Record<string, Part>>;
 export interface DatabaseOptions {
   /** How long a transaction runs again after conflicts, and a query waits for a new index, in milliseconds. Default 10,000. */
   readonly timeoutMs?: number | undefined;
-  /** Gets the errors of the work in the background: of jobs, workers and new indexes. Default: `console.error`. */
+  /** Gets the errors that no call throws: of jobs, workers, new indexes, and records that a page leaves out. Default: `console.error`. */
   readonly onError?: ((error: unknown) => void) | undefined;
   /** Replaces the clock, the timers and the randomness, for a simulator. */
   readonly ports?: Ports | undefined;
@@ -35,9 +35,10 @@ export type Transaction<Parts extends Declaration> = {
   readonly [Name in keyof Parts]: Parts[Name] extends Part<unknown, infer Calls> ? Calls : never;
 };
 
-export type Database<Parts extends Declaration> = DatabaseCalls<Parts> & {
-  readonly [Name in keyof Parts]: Parts[Name] extends Part<infer Calls> ? Calls : never;
-};
+export type Database<Parts extends Declaration> = DatabaseCalls<Parts> &
+  Omit<LaterCalls, keyof Parts> & {
+    readonly [Name in keyof Parts]: Parts[Name] extends Part<infer Calls> ? Calls : never;
+  };
 
 interface DatabaseCalls<Parts extends Declaration> extends AsyncDisposable {
   /**
@@ -49,12 +50,21 @@ interface DatabaseCalls<Parts extends Declaration> extends AsyncDisposable {
     run: (tx: Transaction<Parts>) => Result | Promise<Result>,
     options?: TransactionOptions,
   ): Promise<Result>;
-  /** Waits until all declared indexes are complete. @throws CollectionError INDEX_NOT_READY, naming the records that prevent it */
+  /** Waits until all declared indexes are complete. @throws CollectionError INDEX_NOT_READY, naming the records that prevent it; OUTDATED */
   ready(): Promise<void>;
   /** Waits for {@link ready}, and compares all records with their indexes. Other programs may write meanwhile. */
   verify(): Promise<Problem[]>;
   /** Stops the workers and the filling of indexes, and waits for running jobs. It leaves the client open. */
   close(): Promise<void>;
+}
+
+/** Release 0.4.0 allowed these names for parts, so a part with such a name takes the place of the call. */
+interface LaterCalls {
+  /**
+   * Rebuilds the indexes from the records: adds missing entries, and removes stray ones. Other programs may write meanwhile.
+   * If it is interrupted, a call within a day continues its work.
+   */
+  repair(): Promise<RepairReport>;
 }
 
 const methods = ['transaction', 'ready', 'verify', 'close'];
@@ -71,8 +81,14 @@ export async function openDatabase<Parts extends Declaration>(
   options: DatabaseOptions = {},
 ): Promise<Database<Parts>> {
   checkOptions(options, ['timeoutMs', 'onError', 'ports']);
-  const { timeoutMs = 10_000, onError = logError, ports = realPorts } = options;
+  const { timeoutMs = 10_000, onError, ports = realPorts } = options;
   checkInteger('timeoutMs', timeoutMs, 1, maxDelayMs);
+  if (onError !== undefined) checkType('onError', onError, 'function');
+  if (typeof (kv as Partial<KvClient> | undefined)?.keyspace !== 'function') {
+    throw new CollectionError('INVALID_ARGUMENT', 'the first argument is a client: await connect() or openKv() first');
+  }
+  checkType("the database's name", name, 'string');
+  checkType('the declaration', declaration, 'object', 'INVALID_DECLARATION');
   for (const [partName, part] of Object.entries<Partial<Part> | undefined>(declaration)) {
     checkName(partName, methods);
     if (typeof part?.declare === 'function') continue;
@@ -87,6 +103,7 @@ export async function openDatabase<Parts extends Declaration>(
     Object.fromEntries(parts.map((part) => [part.partName, part.within(attempt)])) as Transaction<Parts>;
   const calls: DatabaseCalls<Parts> = {
     async transaction(run, given = {}) {
+      checkType('a transaction', run, 'function');
       checkOptions(given, ['idempotencyKey', 'timeoutMs']);
       checkInteger('timeoutMs', given.timeoutMs ?? timeoutMs, 1, maxDelayMs);
       const work = (attempt: Attempt): ReturnType<typeof run> => run(within(attempt));
@@ -96,6 +113,7 @@ export async function openDatabase<Parts extends Declaration>(
       return await transact(store, (attempt) => once(attempt, key, work), given.timeoutMs);
     },
     async ready() {
+      checkParts(await store.catalog.load(), declaration);
       for (const part of parts) await part.ready?.();
     },
     async verify() {
@@ -110,7 +128,25 @@ export async function openDatabase<Parts extends Declaration>(
     },
     [Symbol.asyncDispose]: () => calls.close(),
   };
-  return { ...Object.fromEntries(parts.map((part) => [part.partName, part.calls])), ...calls } as Database<Parts>;
+  const repair = async (): Promise<RepairReport> => {
+    const reports: RepairReport[] = [];
+    for (const part of parts) if (part.repair !== undefined) reports.push(await part.repair());
+    // The progress of each collection stays until all are done, so a call that continues skips the finished ones.
+    for (const part of parts) if (part.repair !== undefined) await store.keyspace.delete(repairKey(part.partName));
+    const repaired = reports.reduce((sum, report) => sum + report.repaired, 0);
+    return { repaired, remaining: reports.flatMap(({ remaining }) => remaining) };
+  };
+  const named = Object.fromEntries(parts.map((part) => [part.partName, part.calls]));
+  return { repair, ...named, ...calls } as Database<Parts>;
+}
+
+/** @throws CollectionError OUTDATED, if the catalog has lost one of the declared parts */
+function checkParts({ parts }: CatalogState, declaration: Declaration): void {
+  for (const [name, part] of Object.entries(declaration)) {
+    if (parts[name]?.kind === part.declare(name, undefined).kind) continue;
+    const message = `${name} was dropped or restored since this program opened the database: open it again`;
+    throw new CollectionError('OUTDATED', message, { collection: name });
+  }
 }
 
 /** Parts that only other programs declare stay in the catalog. */
@@ -139,9 +175,4 @@ async function once<Result>(
   const result = await work(attempt);
   attempt.set(key, toJson({ result }), { ttlMs: resultTtlMs });
   return result;
-}
-
-function logError(error: unknown): void {
-  // oxlint-disable-next-line no-console -- No caller awaits this work, and its errors must not vanish.
-  console.error(error);
 }

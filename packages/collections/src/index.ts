@@ -21,9 +21,11 @@ export {
   type Transaction,
   type TransactionOptions,
 } from './database.ts';
-export type { DeadLetter, EnqueueOptions } from './queues/jobs.ts';
-export { type Queue, queue, type QueueInTransaction, type QueueOptions } from './queues/queue.ts';
-export type { JobContext, QueueWorker, WorkOptions } from './queues/worker.ts';
+export type { DeadLetter, QueuedJob } from './queues/jobs.ts';
+export { type EnqueueOptions, type Queue, queue, type QueueInTransaction, type QueueOptions } from './queues/queue.ts';
+export type { JobContext } from './queues/run.ts';
+export type { QueueStats } from './queues/stats.ts';
+export type { QueueWorker, WorkOptions } from './queues/worker.ts';
 export { collection } from './records/collection.ts';
 export type {
   Collection,
@@ -33,8 +35,9 @@ export type {
   IndexOptions,
   QueryOptions,
   RecordOf,
+  RecordPage,
   UniqueIndex,
   WriteOptions,
 } from './records/types.ts';
 export type { Page, PageOptions } from './store/pages.ts';
-export type { Part, Problem } from './store/part.ts';
+export type { Part, Problem, RepairReport } from './store/part.ts';

@@ -1,11 +1,24 @@
 /** Checks of arguments, for callers without TypeScript. A check that fails throws a CollectionError. */
-import { CollectionError, quote } from './errors.ts';
+import { CollectionError, type CollectionErrorCode, quote } from './errors.ts';
 
 /** A misspelt option would otherwise be ignored silently. */
 export function checkOptions(options: object, names: readonly string[]): void {
+  checkType('the options', options, 'object');
   const unknown = Object.keys(options).find((name) => !names.includes(name));
   if (unknown === undefined) return;
   throw new CollectionError('INVALID_ARGUMENT', `there is no option ${unknown}: there is ${names.join(', ')}`);
+}
+
+/** An `object` is neither null nor a list. */
+export function checkType(
+  name: string,
+  given: unknown,
+  type: 'boolean' | 'function' | 'list' | 'object' | 'string',
+  code: CollectionErrorCode = 'INVALID_ARGUMENT',
+): void {
+  const found = given === null ? 'null' : Array.isArray(given) ? 'list' : typeof given;
+  if (found === type) return;
+  throw new CollectionError(code, `${name} must be ${type === 'object' ? 'an' : 'a'} ${type}, got ${found}`);
 }
 
 export function checkInteger(name: string, given: number, min: number = -Infinity, max: number = Infinity): void {

@@ -56,13 +56,3 @@ export function sleep({ timers }: Ports, ms: number, signal: AbortSignal): Promi
 export function randomBelow({ random }: Ports, count: number): number {
   return Math.floor(random.next() * count);
 }
-
-/** Returns a UUID of version 7, so ids sort by the millisecond of their creation. */
-export function newId({ clock, random }: Ports): string {
-  const time = Math.floor(clock.wallMs()).toString(16).padStart(12, '0');
-  const bytes = random
-    .bytes(10)
-    .map((byte, at) => (at === 0 ? 0x70 | (byte & 15) : at === 2 ? 0x80 | (byte & 63) : byte));
-  const rest = Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
-  return (time + rest).replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
-}

@@ -10,6 +10,7 @@ const maxKeyBytes = 4096;
 export const catalogKey = '~catalog';
 export const guardKey = (number: number): string => `~guard/${number}`;
 export const fillKey = (collection: string): string => `~fill/${collection}`;
+export const repairKey = (collection: string): string => `~repair/${collection}`;
 export const fillLockKey = (collection: string): string => `~fill-lock/${collection}`;
 
 export function resultKey(idempotencyKey: string): string {
@@ -32,12 +33,15 @@ export function idIn(key: string): string {
 /** Begins the keys of all indexes of a collection. */
 export const entriesPrefixOf = (collection: string): string => `${collection}.`;
 
+/** The entries and then the records of a collection are the keys between {@link entriesPrefixOf} and this one. */
+export const afterCollection = (collection: string): string => `${collection}0`;
+
 /** The value of an index entry. The id is escaped, because a stored text cannot have half a surrogate pair. */
 export const entryValueOf: (id: string) => string = escapeText;
 
 /** Returns the id of the record that an entry points to, or undefined if there is no entry. */
 export function holderIn(entryValue: unknown): string | undefined {
-  return typeof entryValue === 'string' ? unescapeText(entryValue) : undefined;
+  return typeof entryValue === 'string' && entryValue !== '' ? unescapeText(entryValue) : undefined;
 }
 
 export function indexIn(entryKey: string): string {
@@ -118,6 +122,10 @@ export function jobKey(queue: string, shard: number, dueAt: number, id = ''): st
 
 export function dueAtIn(key: string): number {
   return parseInt(key.slice(key.indexOf('}') + 1), 10);
+}
+
+export function idOfJob(key: string): string {
+  return idIn(key.slice(key.indexOf('}')));
 }
 
 /** Names a key in the user's terms. Messages go into logs, so it leaves out indexed values and idempotency keys. */

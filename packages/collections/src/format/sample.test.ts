@@ -1,4 +1,4 @@
-/** testdata/format-1.json has every key of a database, as release 0.4.0 wrote them. Never change it. */
+/** The samples in testdata have every key of a database, as releases 0.4.0 and 0.5.0 wrote them. Never change them. */
 import { readFileSync } from 'node:fs';
 import { expect, it, vi } from 'vitest';
 import { z } from 'zod';
@@ -31,8 +31,9 @@ const order = {
   weight: 1.5,
   paid: true,
 };
-const path = new URL('../../testdata/format-1.json', import.meta.url);
-const sample = () => JSON.parse(readFileSync(path, 'utf8')) as Record<string, unknown>;
+const [earlier, latest] = ['format-1.json', 'format-1-of-0.5.0.json'];
+const sample = (name: string) =>
+  JSON.parse(readFileSync(new URL(`../../testdata/${name}`, import.meta.url), 'utf8')) as Record<string, unknown>;
 
 it('writes what the sample has', async () => {
   const ports = {
@@ -55,12 +56,12 @@ it('writes what the sample has', async () => {
     { idempotencyKey: 'request 1' },
   );
   const written = await all(store.raw.scan({ order: 'ascending' }));
-  expect(Object.fromEntries(written.map(({ key, value }) => [key, value]))).toEqual(sample());
+  expect(Object.fromEntries(written.map(({ key, value }) => [key, value]))).toEqual(sample(latest));
 });
 
-it('reads and changes the sample, whose keys were imported one by one', async () => {
+it.each([earlier, latest])('reads and changes %s, whose keys were imported one by one', async (name) => {
   await store.kv.keyspaces.create(store.raw.name, { mode: 'strong' });
-  await store.raw.setMany(Object.entries(sample()));
+  await store.raw.setMany(Object.entries(sample(name)));
   const db = await store.open(declaration);
   expect(await db.users.email.get('ada@example.com')).toEqual(ada);
   expect(await all(db.orders.byCustomer.list(ada.id))).toEqual([order]);
@@ -68,6 +69,7 @@ it('reads and changes the sample, whose keys were imported one by one', async ()
   expect(await db.stock.get('tea')).toBe(35);
   expect(await db.transaction(() => 'second', { idempotencyKey: 'request 1' })).toBe('first');
   expect((await db.mail.deadLetters()).items).toMatchObject([{ job: 'hopeless', error: 'no such address' }]);
+  expect(await db.mail.get('welcome ada')).toMatchObject({ job: 'welcome', state: 'waiting' });
   expect(await new Promise((resolve) => db.mail.work(resolve))).toBe('welcome');
   await db.orders.patch('first', { customer: 'grace' });
   expect(await db.verify()).toEqual([]);

@@ -1,29 +1,124 @@
-/** Decides what is stored for a value that a schema has accepted. */
+/**
+ * Decides what is stored for a value that a schema has accepted. The schema runs again at each read, and must then return
+ * the same output. So defaults are stored, because one such as the present time would differ. Fields that the schema does
+ * not declare are not stored, because they would appear when a later schema declares them.
+ *
+ * Most schemas read their output back unchanged, and then the output is stored. For one that converts its input, the
+ * input is stored. A Standard Schema does not tell which fields it declares, so this module asks it with trial values.
+ */
 import type { StandardSchema } from '@kv/client-sdk';
-import { fromJson, isFields, toJson } from './values.ts';
+import { stepsOf } from '../base/schema.ts';
+import { differences, fieldsBelow, type Path, replaced, startsWith, valueAt } from './paths.ts';
+import { type Fields, fromJson, isFields, toJson } from './values.ts';
+
+export interface StoredForm<Output> {
+  /** As JSON. */
+  readonly json: unknown;
+  /** What a read returns. It differs from the first output only if the schema makes a value that it cannot read back. */
+  readonly output: Output;
+}
+
+/** The schema's output, or else the paths of its complaints. */
+type Trial<Output> = { readonly output: Output } | { readonly refused: readonly Path[] };
+
+/** No declared field takes this value, unless it takes any, and then the value shows in the output. */
+const foreign = Symbol('not a value of any field');
 
 /**
- * Returns the first of these forms that the schema reads back as its output, as JSON:
- *
- * 1. The output. So fields that the schema removes are not stored.
- * 2. The input with the output's defaults, for a schema that converts its input.
- * 3. The input.
- *
- * Defaults must be stored, because one such as the present time would differ at each read.
  * @param input as JSON
+ * @param kept the fields of the input that come from the stored record. Nothing is removed from them.
  */
-export async function storedForm(schema: StandardSchema, input: unknown, output: unknown): Promise<unknown> {
-  for (const formOf of [() => output, () => withDefaults(fromJson(input), output)]) {
-    try {
-      const json = toJson(formOf());
-      if (JSON.stringify(json) === JSON.stringify(input)) return input;
-      const again = await schema['~standard'].validate(fromJson(json));
-      if (again.issues === undefined && textOf(again.value) === textOf(output)) return json;
-    } catch {
-      // This form cannot be stored, or the schema cannot take it.
+export async function storedForm<Output>(
+  schema: StandardSchema<unknown, Output>,
+  input: unknown,
+  output: Output,
+  kept?: Fields,
+): Promise<StoredForm<Output>> {
+  const whole = jsonOf(kept === undefined ? output : { ...output, ...(withDefaults(kept, output) as Fields) });
+  if (JSON.stringify(whole) === JSON.stringify(input)) return { json: input, output };
+  if (whole !== undefined && (await yields(schema, fromJson(whole), output))) return { json: whole, output };
+
+  const given = fromJson(input);
+  const completed = await withReadableDefaults(schema, given, output);
+  const read = await trial(schema, completed);
+  if ('refused' in read) return { json: input, output };
+  const unstable = differences(output, read.output);
+  const suspects = differences(given, output)
+    .flatMap((path) => fieldsBelow(completed, path))
+    .filter((path) => !unstable.some((start) => startsWith(path, start)))
+    .filter((path) => kept === undefined || valueAt(kept, path) === undefined);
+  const undeclared = await accepted(suspects, async (paths) => {
+    for (const value of [foreign, undefined]) {
+      const result = await trial(
+        schema,
+        replaced(completed, paths, () => value),
+      );
+      if ('refused' in result) return result.refused;
+      const changed = differences(output, result.output).filter((path) => !unstable.some((at) => startsWith(path, at)));
+      if (changed.length > 0) return changed;
     }
+    return undefined;
+  });
+  return { json: toJson(replaced(completed, undeclared, () => undefined)), output: read.output };
+}
+
+/** Returns true if the schema turns the value into this output. */
+export async function yields(schema: StandardSchema, value: unknown, output: unknown): Promise<boolean> {
+  const result = await trial(schema, value);
+  return 'output' in result && differences(result.output, output).length === 0;
+}
+
+/** Runs the schema on a value that it may not expect, so an exception counts as a refusal. */
+export async function trial<Output>(schema: StandardSchema<unknown, Output>, value: unknown): Promise<Trial<Output>> {
+  try {
+    // A schema may change its input.
+    const result = await schema['~standard'].validate(copyOf(value));
+    if (result.issues === undefined) return { output: result.value };
+    return { refused: result.issues.map((issue) => stepsOf(issue).map(String)) };
+  } catch {
+    return { refused: [] };
   }
-  return input;
+}
+
+/** Adds the fields that only the output has, if the schema reads them back as they are. */
+async function withReadableDefaults(schema: StandardSchema, input: unknown, output: unknown): Promise<unknown> {
+  const adding = (paths: readonly Path[]): unknown => replaced(input, paths, (path) => valueAt(output, path));
+  const missing = differences(input, output).filter(
+    (path) => valueAt(input, path) === undefined && jsonOf(valueAt(output, path)) !== undefined,
+  );
+  const read = await trial(schema, input);
+  // An added field must not change what the input alone determines.
+  const open = [...missing, ...('output' in read ? differences(output, read.output) : [])];
+  const readable = await accepted(missing, async (paths) => {
+    const result = await trial(schema, adding(paths));
+    if ('refused' in result) return result.refused;
+    const changed = differences(output, result.output).filter(
+      (path) => paths.some((at) => startsWith(path, at)) || !open.some((at) => startsWith(path, at)),
+    );
+    return changed.length > 0 ? changed : undefined;
+  });
+  return adding(readable);
+}
+
+/**
+ * Returns the paths that pass a test together. It drops those that a failed test names, and otherwise halves the list.
+ * @param test returns undefined if all paths pass, or else the paths at which something went wrong
+ */
+async function accepted(
+  paths: readonly Path[],
+  test: (paths: readonly Path[]) => Promise<readonly Path[] | undefined>,
+  earlier: readonly Path[] = [],
+): Promise<readonly Path[]> {
+  if (paths.length === 0) return earlier;
+  const all = [...earlier, ...paths];
+  const faults = await test(all);
+  if (faults === undefined) return all;
+  if (paths.length === 1) return earlier;
+  const named = new Set(faults.map((path) => JSON.stringify(path)));
+  const others = paths.filter((path) => !named.has(JSON.stringify(path)));
+  if (others.length < paths.length) return await accepted(others, test, earlier);
+  const half = paths.length >> 1;
+  return await accepted(paths.slice(half), test, await accepted(paths.slice(0, half), test, earlier));
 }
 
 /** Adds the fields that only the output has, at any depth. */
@@ -34,7 +129,17 @@ function withDefaults(input: unknown, output: unknown): unknown {
   return { ...output, ...Object.fromEntries(given) };
 }
 
-/** Unlike `toJson`, it takes instances of any class, which a schema may return. */
-function textOf(output: unknown): string {
-  return JSON.stringify(output, (_, value: unknown) => (typeof value === 'bigint' ? `${value}n` : value));
+function copyOf(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(copyOf);
+  if (!isFields(value)) return value instanceof Date ? new Date(value) : value;
+  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, copyOf(field)]));
+}
+
+/** Returns undefined for a value that cannot be stored. */
+function jsonOf(value: unknown): unknown {
+  try {
+    return toJson(value);
+  } catch {
+    return undefined;
+  }
 }

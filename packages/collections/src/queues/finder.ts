@@ -11,7 +11,8 @@ import { dueAtIn, jobKey, shardCount, shardPrefixOf, signalKey } from '../format
 import { allRows } from '../store/pages.ts';
 import type { Store } from '../store/store.ts';
 import type { Floors } from './floors.ts';
-import type { Placed, StoredJob } from './jobs.ts';
+import { isSuspect, type Quarantine, quarantineOf } from './quarantine.ts';
+import type { Located, Placed, StoredJob } from './stored.ts';
 
 /** All times are milliseconds since 1970. */
 interface Shard {
@@ -24,6 +25,8 @@ interface Shard {
   restsUntil: number;
   /** True if another worker has taken a job that the last scan found. */
   isContested: boolean;
+  /** When the first suspect is due that a scan has passed over, because another suspect was running. */
+  skippedFrom: number;
 }
 
 export interface Candidate extends Placed {
@@ -47,6 +50,7 @@ export class JobFinder {
   readonly #leaseMs: number;
   readonly #stopped: AbortSignal;
   readonly #shards: Shard[];
+  readonly #quarantine: Quarantine;
   /** The keys that this worker is leasing or running. */
   readonly #taken = new Set<string>();
   #idle = new AbortController();
@@ -58,9 +62,23 @@ export class JobFinder {
     this.#leaseMs = leaseMs;
     this.#stopped = stopped;
     this.#shards = Array.from({ length: shardCount }, (_, number) => {
-      return { number, from: Infinity, scanAt: Infinity, sweepAt: Infinity, restsUntil: 0, isContested: false };
+      return {
+        number,
+        from: Infinity,
+        scanAt: Infinity,
+        sweepAt: Infinity,
+        restsUntil: 0,
+        isContested: false,
+        skippedFrom: Infinity,
+      };
     });
-    stopped.addEventListener('abort', () => this.#idle.abort());
+    this.#quarantine = quarantineOf(store);
+    const revisit = (): void => this.#revisitSuspects();
+    this.#quarantine.listeners.add(revisit);
+    stopped.addEventListener('abort', () => {
+      this.#quarantine.listeners.delete(revisit);
+      this.#idle.abort();
+    });
   }
 
   /** Visits the shards in turn, until the worker stops. It never throws. */
@@ -87,6 +105,8 @@ export class JobFinder {
       shard.isContested = false;
       for (const candidate of rotated(found, start)) {
         if (shard.isContested || this.#stopped.aborted) break;
+        if (this.#skips(shard, candidate)) continue;
+        this.#quarantine.isTaken ||= isSuspect(candidate.stored);
         this.#taken.add(candidate.key);
         yield candidate;
       }
@@ -140,13 +160,13 @@ export class JobFinder {
         const stored = value as StoredJob;
         const busyUntil = this.#taken.has(key) ? now + this.#leaseMs : stored.leasedUntil;
         if (busyUntil > now) shard.sweepAt = Math.min(shard.sweepAt, busyUntil);
-        else
+        else if (!this.#skips(shard, { key, stored }))
           found.push({
             key,
             stored,
             version,
             shard: shard.number,
-            release: (wasLeased) => this.#release(shard, key, wasLeased),
+            release: (wasLeased) => this.#release(shard, { key, stored }, wasLeased),
           });
       }
       if (found.length > 0) break;
@@ -154,9 +174,25 @@ export class JobFinder {
     return found;
   }
 
-  #release(shard: Shard, key: string, wasLeased: boolean): void {
+  #skips(shard: Shard, { key, stored }: Located): boolean {
+    const skips = this.#quarantine.isTaken && isSuspect(stored);
+    if (skips) shard.skippedFrom = Math.min(shard.skippedFrom, dueAtIn(key));
+    return skips;
+  }
+
+  #revisitSuspects(): void {
+    for (const shard of this.#shards.filter(({ skippedFrom }) => skippedFrom < Infinity)) {
+      Object.assign(shard, { from: Math.min(shard.from, shard.skippedFrom), scanAt: 0, skippedFrom: Infinity });
+      this.#idle.abort();
+    }
+  }
+
+  #release(shard: Shard, { key, stored }: Located, wasLeased: boolean): void {
     this.#taken.delete(key);
     shard.isContested ||= !wasLeased;
+    if (!isSuspect(stored)) return;
+    this.#quarantine.isTaken = false;
+    for (const listener of this.#quarantine.listeners) listener();
   }
 }
 

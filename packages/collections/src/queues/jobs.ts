@@ -5,21 +5,36 @@
 import type { StandardSchema } from '@kv/client-sdk';
 import { fitsInto } from '../base/checks.ts';
 import { CollectionError, isKvError, messageOf, quote } from '../base/errors.ts';
+import { newId } from '../base/ids.ts';
 import { validate } from '../base/schema.ts';
-import { deadLettersOf, jobKey, keyOf, prefixOf, shardCount } from '../format/keys.ts';
+import { deadLettersOf, dueAtIn, jobKey, keyOf, prefixOf, shardCount } from '../format/keys.ts';
 import { storedForm } from '../format/stored-form.ts';
 import { fromJson } from '../format/values.ts';
 import type { Attempt } from '../store/attempt.ts';
 import { type Page, type PageOptions, readPage } from '../store/pages.ts';
 import type { Store } from '../store/store.ts';
 import { transact } from '../store/transact.ts';
+import { Directory, type Place } from './directory.ts';
 import { Floors } from './floors.ts';
+import type { Located, Placed, StoredJob, StoredLetter } from './stored.ts';
 
-export interface EnqueueOptions {
-  /** How long the job waits before it runs, in milliseconds. Default 0. */
-  readonly delayMs?: number | undefined;
-  /** While a job with this id waits or runs, the call adds no other one. Default: a new UUID. */
-  readonly id?: string | undefined;
+/** A job that waits or runs. */
+export interface QueuedJob<Job> {
+  readonly id: string;
+  readonly job: Job;
+  /** A job that is delayed is `waiting` too. */
+  readonly state: 'waiting' | 'running';
+  readonly dueAt: Date;
+  /** How often it has begun to run. */
+  readonly attempts: number;
+}
+
+/** A checked call of `enqueue`. */
+export interface NewJob extends Pick<StoredJob, 'id' | 'named'> {
+  /** As JSON. */
+  readonly input: unknown;
+  readonly delayMs: number;
+  readonly replace: boolean;
 }
 
 /** A job that has failed too often. */
@@ -33,29 +48,7 @@ export interface DeadLetter {
   readonly failedAt: Date;
 }
 
-export interface StoredJob {
-  readonly id: string;
-  /** As JSON. */
-  readonly job: unknown;
-  /** True if the enqueuer chose the id. Another key then reserves it. */
-  readonly named: boolean;
-  /** Rises with each lease, and so identifies it. */
-  readonly attempts: number;
-  /** The attempts that ended with an error. The others were interrupted. */
-  readonly failures: number;
-  /** In milliseconds since 1970; 0 if there is no lease. */
-  readonly leasedUntil: number;
-}
-
-type StoredLetter = Omit<StoredJob, 'failures' | 'leasedUntil'> & { readonly error: string; readonly failedAt: number };
-
-/** A job, as it was read or leased. */
-export interface Placed {
-  readonly key: string;
-  readonly stored: StoredJob;
-  readonly version: string;
-}
-
+const unstarted = { attempts: 0, failures: 0, leasedUntil: 0 };
 const maxErrorLength = 1000;
 /** It leaves room in an atomic change for the keys and the error that a worker adds. Otherwise a failed job could never be moved. */
 const maxJobBytes = 1_000_000;
@@ -63,29 +56,50 @@ const maxJobBytes = 1_000_000;
 export class Jobs<Job> {
   readonly name: string;
   readonly floors: Floors;
+  readonly #directory: Directory;
   readonly #store: Store;
   readonly #schema: StandardSchema<unknown, Job>;
 
   constructor(store: Store, name: string, schema: StandardSchema<unknown, Job>) {
     this.name = name;
     this.floors = new Floors(store, name);
+    this.#directory = new Directory(store, name, this.floors);
     this.#store = store;
     this.#schema = schema;
   }
 
-  /** @param input as JSON. @throws CollectionError SCHEMA, TOO_LARGE */
-  async enqueue(
-    attempt: Attempt,
-    { id, named }: Pick<StoredJob, 'id' | 'named'>,
-    input: unknown,
-    delayMs: number,
-  ): Promise<void> {
-    const job = await storedForm(this.#schema, input, await this.decode({ id, job: input }));
+  newId(attempt: Attempt, delayMs: number): string {
+    return this.#directory.newId(attempt.lane % shardCount, delayMs);
+  }
+
+  /** @throws CollectionError SCHEMA, TOO_LARGE */
+  async enqueue(attempt: Attempt, { id, named, input, delayMs, replace }: NewJob): Promise<void> {
+    const { json: job } = await storedForm(this.#schema, input, await this.decode({ id, job: input }));
     if (!fitsInto(maxJobBytes, JSON.stringify(job))) {
       const message = `a job for ${this.name} has at most ${maxJobBytes} bytes`;
       throw new CollectionError('TOO_LARGE', message, { collection: this.name, id });
     }
-    await this.#add(attempt, { id, named, job }, delayMs);
+    if (replace) await this.cancel(attempt, id);
+    if (named && (await this.#directory.isReserved(attempt, id))) return;
+    const place = (named ? undefined : this.#directory.placeIn(id)) ?? this.#placeAfter(attempt, delayMs);
+    await this.#put(attempt, { id, job, named, ...unstarted }, place);
+  }
+
+  /** @throws CollectionError SCHEMA */
+  async get(attempt: Attempt, id: string): Promise<QueuedJob<Job> | undefined> {
+    const found = await this.#directory.find(attempt, id);
+    if (found === undefined) return undefined;
+    const { attempts, leasedUntil } = found.stored;
+    const state = leasedUntil > this.#now() ? 'running' : 'waiting';
+    return { id, job: await this.decode(found.stored), state, dueAt: new Date(dueAtIn(found.key)), attempts };
+  }
+
+  /** Returns false if there is no such job. */
+  async cancel(attempt: Attempt, id: string): Promise<boolean> {
+    const found = await this.#directory.find(attempt, id);
+    if (found !== undefined) attempt.delete(found.key);
+    if (await this.#directory.isReserved(attempt, id)) this.#directory.release(attempt, id);
+    return found !== undefined;
   }
 
   /** @throws CollectionError SCHEMA */
@@ -95,7 +109,12 @@ export class Jobs<Job> {
 
   /** Returns the leased job, or undefined if its key no longer has this version. */
   async lease({ key, stored, version }: Placed, leasedUntil: number): Promise<Placed | undefined> {
-    const leased = { ...stored, attempts: stored.attempts + 1, leasedUntil };
+    const leased = {
+      ...stored,
+      attempts: stored.attempts + 1,
+      leasedUntil,
+      token: stored.token ?? newId(this.#store.ports),
+    };
     try {
       const written = await this.#store.keyspace.set(key, leased, { ifMatch: version, ttlMs: 0 });
       return { key, stored: leased, version: written.version };
@@ -110,34 +129,45 @@ export class Jobs<Job> {
     return this.#whileLeased(leased, (attempt) => attempt.set(leased.key, { ...leased.stored, leasedUntil }));
   }
 
-  async finish(leased: Placed): Promise<boolean> {
+  /** Removes the job, also if its lease is lost, and another worker runs it, has postponed it or has given it up. */
+  async finish(leased: Placed): Promise<void> {
+    const { id, named, token } = leased.stored;
     try {
       // Most jobs have one key, and end before their lease is renewed.
-      if (!leased.stored.named) {
-        await this.#store.keyspace.delete(leased.key, { ifMatch: leased.version });
-        return true;
-      }
+      if (!named) return void (await this.#store.keyspace.delete(leased.key, { ifMatch: leased.version }));
     } catch (error) {
       if (!isKvError(error, 'CONFLICT')) throw error;
     }
-    return await this.#whileLeased(leased, (attempt) => this.#remove(attempt, leased));
+    await transact(this.#store, async (attempt) => {
+      const present = (await attempt.read(leased.key))?.value as StoredJob | undefined;
+      const found = present ? { key: leased.key, stored: present } : await this.#directory.find(attempt, id);
+      if (found !== undefined && found.stored.token === token) return this.#remove(attempt, found);
+      const letter = (await attempt.read(this.#letterKey(id)))?.value as StoredLetter | undefined;
+      if (letter?.token === token) attempt.delete(this.#letterKey(id));
+    });
   }
 
   /** Ends the lease, and makes the job due after the delay. */
   postpone(leased: Placed, failures: number, delayMs: number): Promise<boolean> {
-    return this.#whileLeased(leased, (attempt) => {
+    return this.#whileLeased(leased, async (attempt) => {
+      // The id no longer says where the job is, so it needs a reservation. A program may have given the id to another job.
+      const named = leased.stored.named || !(await this.#directory.isReserved(attempt, leased.stored.id));
       attempt.delete(leased.key);
-      return this.#place(attempt, { ...leased.stored, failures, leasedUntil: 0 }, delayMs);
+      await this.#put(
+        attempt,
+        { ...leased.stored, named, failures, leasedUntil: 0 },
+        this.#placeAfter(attempt, delayMs),
+      );
     });
   }
 
   /** Makes the job a dead letter. */
   giveUp(leased: Placed, cause: unknown): Promise<boolean> {
-    const { id, job, named, attempts } = leased.stored;
+    const { id, job, named, attempts, token } = leased.stored;
     const [error, failedAt] = [messageOf(cause).slice(0, maxErrorLength), this.#now()];
     return this.#whileLeased(leased, (attempt) => {
       this.#remove(attempt, leased);
-      attempt.set(this.#letterKey(id), { id, job, named, attempts, error, failedAt } satisfies StoredLetter);
+      attempt.set(this.#letterKey(id), { id, job, named, attempts, token, error, failedAt } satisfies StoredLetter);
     });
   }
 
@@ -158,10 +188,12 @@ export class Jobs<Job> {
       if (letter === undefined) {
         throw new CollectionError('NOT_FOUND', `${collection} has no dead letter ${quote(id)}`, { collection, id });
       }
+      if (await this.#directory.isReserved(attempt, id)) {
+        const message = `${collection} has another job ${quote(id)}: retry the dead letter later, or discard it`;
+        throw new CollectionError('DUPLICATE', message, { collection, id });
+      }
       attempt.delete(this.#letterKey(id));
-      if (await this.#add(attempt, letter, 0)) return;
-      const message = `${collection} has another job ${quote(id)}: retry the dead letter later, or discard it`;
-      throw new CollectionError('DUPLICATE', message, { collection, id });
+      await this.#put(attempt, { id, job: letter.job, named: true, ...unstarted }, this.#placeAfter(attempt, 0));
     });
   }
 
@@ -169,36 +201,26 @@ export class Jobs<Job> {
     await this.#store.keyspace.delete(this.#letterKey(id));
   }
 
-  /** Returns false if another job has this id. */
-  async #add(
-    attempt: Attempt,
-    { id, named, job }: Pick<StoredJob, 'id' | 'named' | 'job'>,
-    delayMs: number,
-  ): Promise<boolean> {
-    if (named) {
-      if ((await attempt.read(keyOf(this.name, id))) !== undefined) return false;
-      attempt.set(keyOf(this.name, id), true);
-    }
-    await this.#place(attempt, { id, job, named, attempts: 0, failures: 0, leasedUntil: 0 }, delayMs);
-    return true;
+  #placeAfter({ lane }: Attempt, delayMs: number): Place {
+    return { shard: lane % shardCount, dueAt: this.#now() + delayMs };
   }
 
-  #place(attempt: Attempt, stored: StoredJob, delayMs: number): Promise<void> {
-    const [shard, dueAt] = [attempt.lane % shardCount, this.#now() + delayMs];
-    attempt.set(jobKey(this.name, shard, dueAt, stored.id), stored);
-    return this.floors.admit(attempt, shard, dueAt);
+  #put(attempt: Attempt, stored: StoredJob, place: Place): Promise<void> {
+    attempt.set(jobKey(this.name, place.shard, place.dueAt, stored.id), stored);
+    if (stored.named) this.#directory.reserve(attempt, stored.id, place);
+    return this.floors.admit(attempt, place.shard, place.dueAt);
   }
 
-  #remove(attempt: Attempt, { key, stored }: Placed): void {
+  #remove(attempt: Attempt, { key, stored }: Located): void {
     attempt.delete(key);
-    if (stored.named) attempt.delete(keyOf(this.name, stored.id));
+    if (stored.named) this.#directory.release(attempt, stored.id);
   }
 
   /** It reads the job first, so it is safe to repeat after an unknown outcome. Returns false if the lease is over. */
   #whileLeased({ key, stored }: Placed, change: (attempt: Attempt) => void | Promise<void>): Promise<boolean> {
     return transact(this.#store, async (attempt) => {
       const present = (await attempt.read(key))?.value as StoredJob | undefined;
-      const isLeased = present?.attempts === stored.attempts;
+      const isLeased = present?.attempts === stored.attempts && present.token === stored.token;
       if (isLeased) await change(attempt);
       return isLeased;
     });

@@ -1,39 +1,15 @@
 import { type KvClient, KvError, type ScanBounds } from '@kv/client-sdk';
 import { openKv } from '@kv/embedded';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { realPorts } from '../base/ports.ts';
 import { type Database, type JobContext, openDatabase, queue } from '../index.ts';
 import { fixture, hooked, outcomeOf } from '../testing/fixture.ts';
+import { aborted, manualTime, until } from '../testing/time.ts';
 
 const store = fixture();
 const mail = queue(z.string(), { backoffMs: [10, 20] });
-const until = (isDone: () => unknown) => vi.waitUntil(isDone, { timeout: 60_000, interval: 5 });
 const whenEmpty = () => until(async () => (await store.keys('mail.due')).length === 0);
-const aborted = (signal: AbortSignal) => new Promise((resolve) => signal.addEventListener('abort', resolve));
-
-/** Time that passes only when the test says so. */
-function manualTime() {
-  let now = Date.UTC(2026, 0, 1);
-  const timers = new Set<{ at: number; run: () => void }>();
-  const set = (delayMs: number, run: () => void) => {
-    // The pauses after a conflict pass by themselves.
-    if (delayMs < 500) return realPorts.timers.set(delayMs, run);
-    const timer = { at: now + delayMs, run };
-    timers.add(timer);
-    return { cancel: () => void timers.delete(timer) };
-  };
-  return {
-    ports: { ...realPorts, clock: { wallMs: () => now, monotonicMs: () => 0 }, timers: { set } },
-    /** Waits for a timer that ends within this time, and lets the time pass. */
-    async pass(ms: number) {
-      await until(() => [...timers].some(({ at }) => at <= now + ms));
-      now += ms;
-      for (const timer of [...timers]) if (timer.at <= now && timers.delete(timer)) timer.run();
-    },
-    nextInMs: () => Math.min(...[...timers].map(({ at }) => at - now)),
-  };
-}
 
 describe('a job', () => {
   it('runs once among several workers, within their concurrency, and leaves no key behind', async () => {

@@ -1,8 +1,8 @@
 /** Declares a queue, and gives it its calls. */
 import type { SchemaInput, SchemaOutput, StandardSchema } from '@kv/client-sdk';
-import { checkInteger, checkOptions } from '../base/checks.ts';
+import { checkInteger, checkOptions, checkType } from '../base/checks.ts';
 import { CollectionError } from '../base/errors.ts';
-import { maxDelayMs, newId, onAbort } from '../base/ports.ts';
+import { maxDelayMs, onAbort } from '../base/ports.ts';
 import { checkSchema } from '../base/schema.ts';
 import { toJson } from '../format/values.ts';
 import type { Attempt } from '../store/attempt.ts';
@@ -10,7 +10,8 @@ import type { Page, PageOptions } from '../store/pages.ts';
 import type { OpenPart, Part } from '../store/part.ts';
 import type { Store } from '../store/store.ts';
 import { transact } from '../store/transact.ts';
-import { type DeadLetter, type EnqueueOptions, Jobs } from './jobs.ts';
+import { type DeadLetter, Jobs, type QueuedJob } from './jobs.ts';
+import { type QueueStats, statsOf } from './stats.ts';
 import { type Handler, type QueueWorker, Worker, type WorkerSettings, type WorkOptions } from './worker.ts';
 
 export interface QueueOptions {
@@ -18,14 +19,34 @@ export interface QueueOptions {
   readonly backoffMs?: readonly number[] | undefined;
   /** How long the job of a dead worker waits for another one, in milliseconds. A live worker renews its lease. Default 30,000. */
   readonly leaseMs?: number | undefined;
+  /** How long a handler may run, in milliseconds. Then its signal aborts, and the attempt has failed. Default: no limit. */
+  readonly timeoutMs?: number | undefined;
+}
+
+export interface EnqueueOptions {
+  /** How long the job waits before it runs, in milliseconds. Default 0; less than 0 means now too. */
+  readonly delayMs?: number | undefined;
+  /** While a job with this id waits or runs, the call adds no other one. Default: a new UUID. */
+  readonly id?: string | undefined;
+  /** True cancels the job that has this `id`, and adds the new one in the same step. Default false. */
+  readonly replace?: boolean | undefined;
+}
+
+interface JobCalls<Job> {
+  /** Returns the job with this id, if it waits or runs. @throws CollectionError SCHEMA */
+  get(id: string): Promise<QueuedJob<Job> | undefined>;
+  /** Removes the job with this id, and returns true if there was one. If it runs, its signal aborts within a third of the lease. */
+  cancel(id: string): Promise<boolean>;
 }
 
 /** Every job runs at least once, in no fixed order. */
-export interface Queue<Job, Input = Job> {
+export interface Queue<Job, Input = Job> extends JobCalls<Job> {
   /** Returns the id of the job. @throws CollectionError SCHEMA, TOO_LARGE */
   enqueue(job: Input, options?: EnqueueOptions): Promise<string>;
   /** Runs jobs until the worker is stopped. A job is done when the handler returns, and has failed if it throws. */
   work(handler: Handler<Job>, options?: WorkOptions): QueueWorker;
+  /** Measures the queue. It reads only a sample of a long one. */
+  stats(): Promise<QueueStats>;
   /** Returns a page of the jobs that have failed too often, in the order of their ids. */
   deadLetters(options?: PageOptions): Promise<Page<DeadLetter>>;
   /** Enqueues a dead letter again. @throws CollectionError NOT_FOUND, and DUPLICATE while another job has its id */
@@ -34,7 +55,7 @@ export interface Queue<Job, Input = Job> {
   discard(id: string): Promise<void>;
 }
 
-export interface QueueInTransaction<Input> {
+export interface QueueInTransaction<Input, Job = unknown> extends JobCalls<Job> {
   /** Returns the id of the job, which exists only if the transaction commits. */
   enqueue(job: Input, options?: EnqueueOptions): string;
 }
@@ -46,35 +67,45 @@ const maxJobDelayMs = 100 * 365 * 86_400_000;
 export function queue<Schema extends StandardSchema>(
   schema: Schema,
   options: QueueOptions = {},
-): Part<Queue<SchemaOutput<Schema>, SchemaInput<Schema>>, QueueInTransaction<SchemaInput<Schema>>> {
+): Part<
+  Queue<SchemaOutput<Schema>, SchemaInput<Schema>>,
+  QueueInTransaction<SchemaInput<Schema>, SchemaOutput<Schema>>
+> {
   checkSchema(schema);
-  checkOptions(options, ['backoffMs', 'leaseMs']);
-  const { backoffMs = [1000, 5000, 30_000, 300_000, 1_800_000], leaseMs = 30_000 } = options;
+  checkOptions(options, ['backoffMs', 'leaseMs', 'timeoutMs']);
+  const { backoffMs = [1000, 5000, 30_000, 300_000, 1_800_000], leaseMs = 30_000, timeoutMs } = options;
+  checkType('backoffMs', backoffMs, 'list');
   for (const ms of backoffMs) checkInteger('each backoffMs', ms, 0, maxJobDelayMs);
   checkInteger('leaseMs', leaseMs, 100, maxDelayMs);
+  if (timeoutMs !== undefined) checkInteger('timeoutMs', timeoutMs, 1, maxDelayMs);
   return {
     declare: () => ({ kind: 'queue' }),
-    open: (store, name) => open(store, new Jobs(store, name, schema), { backoffMs, leaseMs }),
+    open: (store, name) => open(store, new Jobs(store, name, schema), { backoffMs, leaseMs, timeoutMs }),
   };
 }
 
 function open<Job>(
   store: Store,
   jobs: Jobs<Job>,
-  settings: Pick<WorkerSettings<Job>, 'backoffMs' | 'leaseMs'>,
-): OpenPart<Queue<Job, unknown>, QueueInTransaction<unknown>> {
+  settings: Pick<WorkerSettings<Job>, 'backoffMs' | 'leaseMs' | 'timeoutMs'>,
+): OpenPart<Queue<Job, unknown>, QueueInTransaction<unknown, Job>> {
   const workers = new Set<Worker<Job>>();
   const stopAll = (): Promise<unknown> => Promise.all([...workers].map((worker) => worker.stop()));
   onAbort(store.closed, () => void stopAll());
-  const within = (attempt: Attempt): QueueInTransaction<unknown> => ({
+  const within = (attempt: Attempt): QueueInTransaction<unknown, Job> => ({
     enqueue(job, options = {}) {
-      checkOptions(options, ['delayMs', 'id']);
-      const { delayMs = 0, id = newId(store.ports) } = options;
-      checkInteger('delayMs', delayMs, 0, maxJobDelayMs);
-      const [input, named] = [toJson(job), options.id !== undefined];
-      void attempt.step(() => jobs.enqueue(attempt, { id, named }, input, delayMs));
+      checkOptions(options, ['delayMs', 'id', 'replace']);
+      const { delayMs: given = 0, replace = false } = options;
+      checkInteger('delayMs', given, -Infinity, maxJobDelayMs);
+      checkType('replace', replace, 'boolean');
+      const [input, named, delayMs] = [toJson(job), options.id !== undefined, Math.max(0, given)];
+      if (replace && !named) throw new CollectionError('INVALID_ARGUMENT', 'replace needs the id of the job');
+      const { id = jobs.newId(attempt, delayMs) } = options;
+      void attempt.step(() => jobs.enqueue(attempt, { id, named, input, delayMs, replace }));
       return id;
     },
+    get: (id) => attempt.lookup(() => jobs.get(attempt, id)),
+    cancel: (id) => attempt.step(() => jobs.cancel(attempt, id)),
   });
   const calls: Queue<Job, unknown> = {
     enqueue: (job, options) => transact(store, (attempt) => within(attempt).enqueue(job, options)),
@@ -83,12 +114,15 @@ function open<Job>(
       checkOptions(options, ['concurrency']);
       const { concurrency = 1 } = options;
       checkInteger('concurrency', concurrency, 1, 1000);
-      if (store.closed.aborted) throw new CollectionError('INVALID_ARGUMENT', 'the database was closed');
+      store.checkOpen();
       const worker = new Worker(store, jobs, { ...settings, handler, concurrency });
       workers.add(worker);
       void worker.ended.then(() => workers.delete(worker));
       return worker;
     },
+    get: (id) => transact(store, (attempt) => within(attempt).get(id)),
+    cancel: (id) => transact(store, (attempt) => within(attempt).cancel(id)),
+    stats: () => statsOf(store, jobs.name, jobs.floors),
     deadLetters: (options = {}) => jobs.deadLetters(options),
     retry: (id) => jobs.retry(id),
     discard: (id) => jobs.discard(id),

@@ -1,18 +1,12 @@
 /** Runs the jobs of a queue: leases each one, renews its lease, and stores how it has ended. */
-import { checkOptions } from '../base/checks.ts';
+import { checkOptions, checkType } from '../base/checks.ts';
 import { CollectionError, messageOf, quote } from '../base/errors.ts';
 import { randomBelow, sleep } from '../base/ports.ts';
 import type { Store } from '../store/store.ts';
 import { type Candidate, JobFinder } from './finder.ts';
-import type { Jobs, Placed } from './jobs.ts';
-
-export interface JobContext {
-  readonly id: string;
-  /** 1 for the first run. */
-  readonly attempt: number;
-  /** Aborts when the lease is lost, so that another worker may run the job, and at `stop({ abort: true })`. */
-  readonly signal: AbortSignal;
-}
+import type { Jobs } from './jobs.ts';
+import { type Ending, type JobContext, Run } from './run.ts';
+import { interruptionsOf, type Placed } from './stored.ts';
 
 export type Handler<Job> = (job: Job, context: JobContext) => unknown;
 
@@ -22,7 +16,10 @@ export interface WorkOptions {
 }
 
 export interface QueueWorker extends AsyncDisposable {
-  /** Takes no more jobs, and waits for those that run. With `abort`, their signals abort; a job that then throws is due again at once. */
+  /**
+   * Takes no more jobs, and waits for those that run. With `abort`, their signals abort; a job that then throws, or does not
+   * end within 5 s, is due again at once. A call inside a handler does not wait for the jobs whose handlers have called it.
+   */
   stop(options?: { readonly abort?: boolean | undefined }): Promise<void>;
 }
 
@@ -30,6 +27,7 @@ export interface WorkerSettings<Job> {
   readonly handler: Handler<Job>;
   readonly concurrency: number;
   readonly leaseMs: number;
+  readonly timeoutMs: number | undefined;
   readonly backoffMs: readonly number[];
 }
 
@@ -37,6 +35,8 @@ export interface WorkerSettings<Job> {
 const maxInterruptions = 10;
 /** The floor of a shard is raised once in about this many jobs. It is drawn at random, because a worker may run only a few jobs. */
 const jobsPerRaise = 64;
+/** How long `stop({ abort: true })` waits for a handler, unless the lease is shorter. Docker kills a process after 10 s. */
+const graceMs = 5000;
 
 export class Worker<Job> implements QueueWorker {
   /** Resolves when the worker has stopped, and its jobs have ended. */
@@ -45,8 +45,8 @@ export class Worker<Job> implements QueueWorker {
   readonly #jobs: Jobs<Job>;
   readonly #settings: WorkerSettings<Job>;
   readonly #stopping = new AbortController();
-  /** One for each running job. */
-  readonly #running = new Set<AbortController>();
+  /** The jobs that this worker has taken, each with the promise that its ending is stored. */
+  readonly #running = new Map<Run, Promise<unknown>>();
 
   constructor(store: Store, jobs: Jobs<Job>, settings: WorkerSettings<Job>) {
     this.#store = store;
@@ -54,51 +54,63 @@ export class Worker<Job> implements QueueWorker {
     this.#settings = settings;
     const candidates = new JobFinder(store, jobs, settings.leaseMs, this.#stopping.signal).candidates();
     const runAll = async (): Promise<void> => {
-      for await (const candidate of candidates) await this.#take(candidate);
+      for await (const candidate of candidates) {
+        const run = new Run(store.ports);
+        const taking = this.#take(candidate, run);
+        this.#running.set(run, taking);
+        await taking;
+        this.#running.delete(run);
+      }
     };
     this.ended = Promise.all(Array.from({ length: settings.concurrency }, runAll));
   }
 
   async stop(options: { readonly abort?: boolean | undefined } = {}): Promise<void> {
     checkOptions(options, ['abort']);
+    const { abort = false } = options;
+    checkType('abort', abort, 'boolean');
     this.#stopping.abort();
-    if (options.abort === true) for (const running of this.#running) running.abort();
-    await this.ended;
+    if (abort) for (const run of this.#running.keys()) run.interrupt(Math.min(graceMs, this.#settings.leaseMs));
+    const caller = Run.calling();
+    if (caller === undefined) return void (await this.ended);
+    // A handler would wait for itself, and two handlers for each other.
+    caller.noteStop();
+    await Promise.all([...this.#running].map(([run, taking]) => Promise.race([taking, run.hasCalledStop])));
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();
   }
 
-  async #take(candidate: Candidate): Promise<void> {
-    const running = new AbortController();
-    this.#running.add(running);
+  async #take(candidate: Candidate, run: Run): Promise<void> {
     const leased = await this.#persist(() => this.#jobs.lease(candidate, this.#leaseEnd()));
-    if (leased !== undefined) await this.#persist(await this.#run(leased, running));
-    this.#running.delete(running);
+    const ending = leased && (await this.#run(leased, run));
+    run.end();
+    if (ending !== undefined) await this.#persist(ending);
     candidate.release(leased !== undefined);
     if (leased === undefined || randomBelow(this.#store.ports, jobsPerRaise) > 0) return;
     await this.#jobs.floors.raise(candidate.shard).catch((error: unknown) => this.#store.report(error));
   }
 
   /** Runs the job, and returns the change that stores how it has ended. */
-  async #run(leased: Placed, running: AbortController): Promise<() => Promise<unknown>> {
-    const jobs = this.#jobs;
-    const { id, attempts, failures } = leased.stored;
-    if (attempts - failures > maxInterruptions) {
+  async #run(leased: Placed, run: Run): Promise<() => Promise<unknown>> {
+    const [jobs, { handler, timeoutMs, backoffMs }] = [this.#jobs, this.#settings];
+    const { id, attempts: attempt, failures } = leased.stored;
+    if (interruptionsOf(leased.stored) > maxInterruptions) {
       return this.#failed(leased, new Error(`it was interrupted ${maxInterruptions} times`), undefined);
     }
     const done = new AbortController();
-    void this.#keepLease(leased, running, done.signal);
-    try {
-      await this.#settings.handler(await jobs.decode(leased.stored), { id, attempt: attempts, signal: running.signal });
-      return () => jobs.finish(leased);
-    } catch (error) {
-      if (running.signal.aborted) return () => jobs.postpone(leased, failures, 0);
-      return this.#failed(leased, error, this.#settings.backoffMs[failures]);
-    } finally {
-      done.abort();
-    }
+    void this.#keepLease(leased, run, done.signal);
+    const handle = async (signal: AbortSignal): Promise<unknown> =>
+      await handler(await jobs.decode(leased.stored), { id, attempt, signal });
+    const { ending, handled } = await run.execute(handle, timeoutMs);
+    done.abort();
+    const finish = (): Promise<void> => jobs.finish(leased);
+    if (ending.type === 'done') return finish;
+    // A job is done when its handler returns, also after the worker has stopped waiting for it.
+    void handled.then(({ type }: Ending) => (type === 'done' ? this.#persist(finish) : undefined));
+    if (ending.type === 'interrupted') return () => jobs.postpone(leased, failures, 0);
+    return this.#failed(leased, ending.cause, backoffMs[failures]);
   }
 
   /** @param delayMs the pause before the next attempt; undefined after the last attempt */
@@ -112,17 +124,17 @@ export class Worker<Job> implements QueueWorker {
   }
 
   /** Renews the lease until the job is done. It aborts the job if the lease ends first. */
-  async #keepLease(leased: Placed, running: AbortController, done: AbortSignal): Promise<void> {
+  async #keepLease(leased: Placed, run: Run, done: AbortSignal): Promise<void> {
     const { ports } = this.#store;
     let { leasedUntil } = leased.stored;
     const renew = async (): Promise<void> => {
       const end = this.#leaseEnd();
       if (await this.#jobs.renew(leased, end)) leasedUntil = end;
-      else if (!done.aborted) running.abort();
+      else if (!done.aborted) run.abort();
     };
     const awaitEnd = async (): Promise<void> => {
       while (await sleep(ports, Math.max(0, leasedUntil - ports.clock.wallMs()), done)) {
-        if (ports.clock.wallMs() >= leasedUntil) return running.abort();
+        if (ports.clock.wallMs() >= leasedUntil) return run.abort();
       }
     };
     void awaitEnd();

@@ -1,18 +1,21 @@
 /** Declares a collection, and gives it its calls. */
 import type { SchemaInput } from '@kv/client-sdk';
-import { checkInteger, checkOptions } from '../base/checks.ts';
+import { checkInteger, checkOptions, checkType } from '../base/checks.ts';
 import { CollectionError } from '../base/errors.ts';
-import { newId } from '../base/ports.ts';
+import { newId } from '../base/ids.ts';
 import { idIn, keyOf, prefixOf } from '../format/keys.ts';
-import { type Fields, isFields, toJson } from '../format/values.ts';
+import { type Fields, isFields } from '../format/values.ts';
 import type { Attempt, Expiry } from '../store/attempt.ts';
-import { allItems, readPage } from '../store/pages.ts';
+import { allItems, readPage, type Row } from '../store/pages.ts';
 import type { OpenPart, Part } from '../store/part.ts';
 import type { Store } from '../store/store.ts';
 import { transact } from '../store/transact.ts';
 import { declare, type Item, type Options, readDeclaration } from './declaration.ts';
+import { Draft } from './encoding.ts';
 import { Filler } from './filler.ts';
 import { IndexReader } from './queries.ts';
+import { repair } from './repair.ts';
+import { Skipped } from './skipped.ts';
 import { Table } from './table.ts';
 import type {
   Collection,
@@ -64,7 +67,11 @@ function open(store: Store, table: Table): OpenPart {
       });
       return { ...callsWithin(store, table, attempt), ...Object.fromEntries(lookups) };
     },
-    ready: () => filler.fill(),
+    async ready() {
+      await filler.fill();
+      table.checkDeclared(store.catalog.state);
+    },
+    repair: () => repair(store, table),
     verify: () => verify(store, table),
     ended: () => filler.ended(),
   };
@@ -81,19 +88,34 @@ function callsOf(store: Store, table: Table): RecordCalls<Item, Fields> {
       const stored = await keyspace.get(keyOf(name, id));
       return stored === undefined ? undefined : await table.decode(id, stored);
     },
-    insert: (record, options) => alone((within) => within.insert(record, options)),
+    async insert(record, options) {
+      const [draft, expiry] = [new Draft(table, checkedFields(record)), newExpiryOf(table, options)];
+      // The id is drawn before any wait, so calls that are not awaited get their ids in order.
+      const fresh = newId(store.ports);
+      await draft.verdict;
+      const id = draft.id ?? fresh;
+      await transact(store, (attempt) => new RecordWriter(table, attempt).insert(id, draft, expiry));
+      return id;
+    },
     put: (id, record, options) => alone((within) => within.put(id, record, options)),
     patch: (id, changes, options) => alone((within) => within.patch(id, changes, options)),
     delete: (id) => alone((within) => within.delete(id)),
-    page: (options = {}) =>
-      readPage(store, { prefix: prefixOf(name) }, options, (rows) =>
-        Promise.all(rows.map(({ key, value }) => table.decode(idIn(key), value))),
-      ),
+    async page(options = {}) {
+      const skipped = new Skipped(store, table);
+      const recordsOf = async ({ key, value }: Row): Promise<Item[]> =>
+        await table.decode(idIn(key), value).then(
+          (record) => [record],
+          (error: unknown) => skipped.add(idIn(key), error),
+        );
+      const itemsOf = async (rows: Row[]): Promise<Item[]> => (await Promise.all(rows.map(recordsOf))).flat();
+      return skipped.in(await readPage(store, { prefix: prefixOf(name) }, options, itemsOf));
+    },
     list(options = {}) {
       checkOptions(options, ['order']);
       return allItems((cursor) => calls.page({ ...options, cursor }));
     },
-    watch(id, options) {
+    watch(id, options = {}) {
+      checkType('the options', options, 'object');
       const entries = keyspace.watch(keyOf(name, id), options);
       const records = (async function* () {
         for await (const entry of entries) yield entry.found ? await table.decode(id, entry.value) : undefined;
@@ -108,20 +130,19 @@ function callsOf(store: Store, table: Table): RecordCalls<Item, Fields> {
 }
 
 /** The calls copy their arguments at once, and take effect in the order in which they were made. */
-function callsWithin({ ports }: Store, table: Table, attempt: Attempt): RecordCallsInTransaction<Item, Fields> {
+function callsWithin(store: Store, table: Table, attempt: Attempt): RecordCallsInTransaction<Item, Fields> {
   const writer = new RecordWriter(table, attempt);
-  const { ttlMs } = table.declared;
   return {
     get: (id) => attempt.lookup(() => writer.get(id)),
     insert(record, options) {
-      const [input, expiry] = [toJson(checkedFields(record)), expiryOf(options) ?? { ttlMs }];
-      const id = record.id ?? newId(ports);
-      void attempt.step(() => writer.insert(id, input, expiry));
+      const [draft, expiry] = [new Draft(table, checkedFields(record)), newExpiryOf(table, options)];
+      const id = draft.id ?? newId(store.ports);
+      void attempt.step(() => writer.insert(id, draft, expiry));
       return id;
     },
     put(id, record, options) {
-      const [input, expiry] = [toJson(checkedFields(record)), expiryOf(options) ?? { ttlMs }];
-      void attempt.step(() => writer.put(id, input, expiry));
+      const [draft, expiry] = [new Draft(table, checkedFields(record)), newExpiryOf(table, options)];
+      void attempt.step(() => writer.put(id, draft, expiry));
     },
     patch(id, changes, options) {
       const own =
@@ -133,6 +154,10 @@ function callsWithin({ ports }: Store, table: Table, attempt: Attempt): RecordCa
     },
     delete: (id) => void attempt.step(() => writer.delete(id)),
   };
+}
+
+function newExpiryOf({ declared }: Table, options: WriteOptions | undefined): Expiry {
+  return expiryOf(options) ?? { ttlMs: declared.ttlMs };
 }
 
 function expiryOf(options: WriteOptions = {}): Expiry | undefined {

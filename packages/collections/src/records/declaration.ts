@@ -1,5 +1,5 @@
 /** The declaration of a collection, and how it is merged with those of other programs in the catalog. */
-import { checkInteger, checkName, checkOptions } from '../base/checks.ts';
+import { checkInteger, checkName, checkOptions, checkType } from '../base/checks.ts';
 import { CollectionError } from '../base/errors.ts';
 import { checkSchema } from '../base/schema.ts';
 import { type Fields, isFields } from '../format/values.ts';
@@ -42,11 +42,13 @@ export function readDeclaration(schema: RecordSchema, options: Options): Declare
   const { ttlMs = 0, version = 1, migrate = (stored) => stored } = options;
   checkInteger('ttlMs', ttlMs, 0);
   checkInteger('version', version, 1);
+  checkType('migrate', migrate, 'function', 'INVALID_DECLARATION');
   const indexes = new Map<string, DeclaredIndex>();
   for (const [group, unique] of [
     [options.indexes, false],
     [options.unique, true],
   ] as const) {
+    checkType(unique ? 'unique' : 'indexes', group ?? {}, 'object', 'INVALID_DECLARATION');
     for (const [name, index] of Object.entries(group ?? {})) {
       checkName(name, methods);
       if (indexes.has(name)) throw new CollectionError('INVALID_DECLARATION', `two indexes have the name ${name}`);
@@ -60,6 +62,8 @@ function readIndex(name: string, index: Index, unique: boolean): DeclaredIndex {
   const options = (isFields(index) ? index : { by: index }) as Exclude<Index, IndexBy>;
   checkOptions(options, ['by', 'spread', 'stable']);
   const { by, spread = false, stable = false } = options;
+  for (const [option, given] of Object.entries({ spread, stable }))
+    checkType(option, given, 'boolean', 'INVALID_DECLARATION');
   if (typeof by === 'function')
     return { shape: { fields: null, unique, spread }, stable, valuesOf: (record) => listOf(by(record)) };
   const fields = [by].flat();
@@ -94,7 +98,7 @@ export function declare(
   const indexes: Record<string, CatalogIndex> = isSameVersion ? { ...stored.indexes } : {};
   for (const [index, { shape, stable }] of own) {
     const known = stored?.indexes[index];
-    const isKept = known !== undefined && textOf(known) === textOf(shape);
+    const isKept = known !== undefined && isSameShape(known, shape);
     if (known !== undefined && !isKept && isSameVersion) refuse(index, 'is stored with another definition');
     // A higher version may give records other values, and then their entries are wrong until the index is filled again.
     indexes[index] = isKept
@@ -108,6 +112,7 @@ export function declare(
   return { kind: 'collection', version, indexes, revision: (stored?.revision ?? 0) + 1, filled: isEmpty };
 }
 
-function textOf({ fields, unique, spread }: IndexShape): string {
-  return JSON.stringify([fields, unique, spread]);
+export function isSameShape(a: IndexShape, b: IndexShape | undefined): boolean {
+  if (a.unique !== b?.unique || a.spread !== b.spread) return false;
+  return a.fields?.length === b.fields?.length && (a.fields ?? []).every((field, at) => field === b.fields?.[at]);
 }

@@ -1,15 +1,16 @@
 /** Finds records through an index. A scan is no snapshot, so each entry is compared with its record. */
 import { checkOptions } from '../base/checks.ts';
 import { CollectionError } from '../base/errors.ts';
-import { guardKey, holderIn, IndexKeys, keyOf } from '../format/keys.ts';
+import { holderIn, IndexKeys, keyOf } from '../format/keys.ts';
 import type { Attempt } from '../store/attempt.ts';
-import type { CatalogIndex } from '../store/catalog.ts';
-import { allItems, type Page, readPage, type Row } from '../store/pages.ts';
+import type { CatalogIndex, CatalogState } from '../store/catalog.ts';
+import { allItems, readPage, type Row } from '../store/pages.ts';
 import type { Store } from '../store/store.ts';
 import { type Item, listOf } from './declaration.ts';
 import type { Filler } from './filler.ts';
+import { Skipped } from './skipped.ts';
 import type { Table } from './table.ts';
-import type { QueryOptions } from './types.ts';
+import type { QueryOptions, RecordPage } from './types.ts';
 import { RecordWriter } from './writes.ts';
 
 export class IndexReader {
@@ -25,10 +26,12 @@ export class IndexReader {
     this.#name = name;
   }
 
-  async page(equal: unknown, { range = {}, ...options }: QueryOptions<unknown> = {}): Promise<Page<Item>> {
-    const index = await this.#filler.ready(this.#name);
+  async page(equal: unknown, given: QueryOptions<unknown> = {}): Promise<RecordPage<Item>> {
+    checkOptions(given, ['order', 'limit', 'cursor', 'range']);
+    const { range = {}, ...options } = given;
+    const [index, skipped] = [await this.#filler.ready(this.#name), new Skipped(this.#store, this.#table)];
     const bounds = this.#keysOf(index).bounds(this.#checked(index, equal), range);
-    return await readPage(this.#store, bounds, options, (rows) => this.#recordsOf(index, rows));
+    return skipped.in(await readPage(this.#store, bounds, options, (rows) => this.#recordsOf(index, rows, skipped)));
   }
 
   list(equal: unknown, options: QueryOptions<unknown> = {}): AsyncGenerator<Item, void> {
@@ -45,7 +48,7 @@ export class IndexReader {
   /** The commit checks the index entry, or that the entry is still absent. */
   async getWithin(attempt: Attempt, equal: unknown): Promise<Item | undefined> {
     const [index, key] = await this.#uniqueKey(equal);
-    this.#table.in(attempt.catalog());
+    this.#checkServes(index, attempt.catalog());
     const id = holderIn((await attempt.read(key))?.value);
     const record = id === undefined ? undefined : await new RecordWriter(this.#table, attempt).get(id);
     return record && this.#table.entryKey(this.#name, index, record) === key ? record : undefined;
@@ -59,21 +62,41 @@ export class IndexReader {
     return [index, this.#keysOf(index).beginning(values)];
   }
 
-  /** It also reads a guard to notice a higher version, which may have removed entries before the scan reached them. */
-  async #recordsOf(index: CatalogIndex, rows: readonly Pick<Row, 'key' | 'value'>[]): Promise<Item[]> {
+  /**
+   * It also reads a guard to notice a higher version or a restore, which may have removed entries before the scan reached them.
+   * @param skipped takes the unreadable records. Without it, such a record fails the call.
+   */
+  async #recordsOf(
+    index: CatalogIndex,
+    rows: readonly Pick<Row, 'key' | 'value'>[],
+    skipped?: Skipped,
+  ): Promise<Item[]> {
     const [table, { keyspace, catalog }] = [this.#table, this.#store];
     const matching = async (key: string, id: string | undefined): Promise<Item[]> => {
-      if (id === undefined) return [];
-      const stored = await keyspace.get(keyOf(table.name, id));
-      const record = stored === undefined ? undefined : await table.decode(id, stored);
-      return record !== undefined && table.entryKey(this.#name, index, record) === key ? [record] : [];
+      const stored = id === undefined ? undefined : await keyspace.get(keyOf(table.name, id));
+      if (id === undefined || stored === undefined) return [];
+      try {
+        const record = await table.decode(id, stored);
+        return table.entryKey(this.#name, index, record) === key ? [record] : [];
+      } catch (error) {
+        if (skipped === undefined) throw error;
+        return skipped.add(id, error);
+      }
     };
-    const [revision, ...found] = await Promise.all([
-      keyspace.get(guardKey(this.#store.nextLane())),
+    const [present, ...found] = await Promise.all([
+      catalog.refresh(this.#store.nextLane()),
       ...rows.map(({ key, value }) => matching(key, holderIn(value))),
     ]);
-    table.in(revision === catalog.state.revision ? catalog.state : await catalog.load());
+    this.#checkServes(index, present);
     return found.flat();
+  }
+
+  /** @throws CollectionError INDEX_NOT_READY, OUTDATED */
+  #checkServes({ since }: CatalogIndex, catalog: CatalogState): void {
+    if (this.#filler.complete(catalog, this.#name).since === since) return;
+    const [collection, index] = [this.#table.name, this.#name];
+    const message = `index ${index} of ${collection} was restored during the query: repeat the query`;
+    throw new CollectionError('INDEX_NOT_READY', message, { collection, index });
   }
 
   #keysOf(index: CatalogIndex): IndexKeys {

@@ -1,11 +1,10 @@
-/** Converts between the records of one collection and what is stored for them, and computes their index entries. */
+/** Reads the stored records of one collection, and computes their index entries. */
 import { CollectionError, quote } from '../base/errors.ts';
 import { validate } from '../base/schema.ts';
 import { IndexKeys } from '../format/keys.ts';
-import { storedForm } from '../format/stored-form.ts';
-import { type Fields, fromJson, toJson } from '../format/values.ts';
+import { type Fields, fromJson } from '../format/values.ts';
 import type { CatalogCollection, CatalogIndex, CatalogState } from '../store/catalog.ts';
-import type { Declared, Item } from './declaration.ts';
+import { type Declared, isSameShape, type Item } from './declaration.ts';
 
 export interface StoredRecord {
   readonly version: number;
@@ -15,9 +14,10 @@ export interface StoredRecord {
   readonly entries: readonly string[];
 }
 
-/** A record, and what is stored for it. */
-export interface Encoded extends Omit<StoredRecord, 'entries'> {
-  readonly record: Item;
+/** A value that was not written as a record lists no entries, so it can still be replaced or deleted. */
+export function entriesIn(stored: unknown): readonly string[] {
+  const entries = (stored as Partial<StoredRecord> | null | undefined)?.entries;
+  return Array.isArray(entries) ? (entries as string[]) : [];
 }
 
 export interface IndexEntry {
@@ -35,21 +35,15 @@ export class Table {
     this.declared = declared;
   }
 
-  /** @param input as JSON. @throws CollectionError SCHEMA */
-  async encode(id: string, input: unknown): Promise<Encoded> {
-    const { schema, version } = this.declared;
-    const output = await validate(schema, fromJson(input), `a record for ${this.name}`, { collection: this.name, id });
-    return { version, fields: await storedForm(schema, input, output), record: { ...output, id } };
-  }
-
   /** @throws CollectionError SCHEMA, OUTDATED */
   async decode(id: string, stored: unknown): Promise<Item> {
+    return { ...(await this.outputOf(id, stored)), id };
+  }
+
+  /** Returns what the schema makes of a stored record. Its `id` may differ from the record's. */
+  async outputOf(id: string, stored: unknown): Promise<{ readonly id?: string | undefined }> {
     const subject = `the stored record ${quote(id)} of ${this.name}`;
-    const output = await validate(this.declared.schema, this.fieldsOf(id, stored), subject, {
-      collection: this.name,
-      id,
-    });
-    return { ...output, id };
+    return await validate(this.declared.schema, this.fieldsOf(id, stored), subject, { collection: this.name, id });
   }
 
   /** Returns the migrated fields, with those that the schema does not know. @throws CollectionError OUTDATED */
@@ -62,27 +56,30 @@ export class Table {
     return version === own ? read : (this.declared.migrate(read, version) as Fields);
   }
 
-  /** Fields that the changes do not name keep their stored form, so the fields of newer programs survive at any depth. */
-  async patched(id: string, stored: unknown, changes: Fields): Promise<Encoded> {
-    const before = this.fieldsOf(id, stored);
-    const { version, fields } = await this.encode(id, toJson({ ...before, ...changes }));
-    const untouched = Object.entries(before).filter(
-      ([name, value]) => value !== undefined && !Object.hasOwn(changes, name),
-    );
-    const next = { version, fields: toJson({ ...(fromJson(fields) as Fields), ...Object.fromEntries(untouched) }) };
-    return { ...next, record: await this.decode(id, next) };
+  /** Returns the collection in the catalog. @throws CollectionError OUTDATED, unless it has the version and the indexes of this program */
+  in(catalog: CatalogState): CatalogCollection {
+    const stored = this.checkDeclared(catalog);
+    const { version } = this.declared;
+    if (stored.version === version) return stored;
+    throw this.#outdated(`${this.name} has version ${stored.version}, and this program ${version}`);
   }
 
-  /** Returns the collection in the catalog. @throws CollectionError OUTDATED, unless it has the version of this program */
-  in({ parts }: CatalogState): CatalogCollection {
+  /** @throws CollectionError OUTDATED, if the catalog has lost a part of this program's declaration */
+  checkDeclared({ parts }: CatalogState): CatalogCollection {
     const stored = parts[this.name];
-    const { version } = this.declared;
-    if (stored?.kind !== 'collection' || stored.version < version) {
-      throw this.#outdated(`${this.name} was dropped or restored since this program opened the database`);
+    const { version, indexes } = this.declared;
+    const why = 'was dropped or restored since this program opened the database: open it again';
+    if (stored?.kind !== 'collection' || stored.version < version) throw this.#outdated(`${this.name} ${why}`);
+    for (const [index, { shape }] of stored.version === version ? indexes : []) {
+      if (!isSameShape(shape, stored.indexes[index]))
+        throw this.#outdated(`index ${index} of ${this.name} ${why}`, index);
     }
-    if (stored.version > version)
-      throw this.#outdated(`${this.name} has version ${stored.version}, and this program ${version}`);
     return stored;
+  }
+
+  duplicate(index: string, holder: string): CollectionError {
+    const message = `the unique index ${index} of ${this.name} has this value already, for record ${quote(holder)}`;
+    return new CollectionError('DUPLICATE', message, { collection: this.name, index, id: holder });
   }
 
   /** Returns the entries that the record must have, also in indexes of other programs. @throws CollectionError OUTDATED */

@@ -48,6 +48,11 @@ export interface QueryOptions<Value> extends PageOptions {
   readonly range?: Range<Value> | undefined;
 }
 
+export interface RecordPage<Item> extends Page<Item> {
+  /** The ids of the records that were left out because they no longer fit the declaration. Absent if there are none. */
+  readonly unreadable?: string[];
+}
+
 type Values = readonly unknown[];
 
 /** The types of an index's values, as a tuple. */
@@ -73,7 +78,7 @@ export interface Index<Item, All extends Values> {
   page<const Given extends Equal<All>>(
     equal: Given,
     options?: QueryOptions<NextValue<All, Given>>,
-  ): Promise<Page<Item>>;
+  ): Promise<RecordPage<Item>>;
   /** Iterates over the records of all pages. */
   list<const Given extends Equal<All>>(
     equal: Given,
@@ -94,7 +99,7 @@ type Changes<Item, Input> = Partial<Input> | ((record: Item) => Partial<Input>);
 /** Each write is a transaction of its own. @throws CollectionError SCHEMA, DUPLICATE, OUTDATED; KvError */
 export interface RecordCalls<Item, Input> {
   get(id: string): Promise<Item | undefined>;
-  /** Stores a new record, and returns its id: its own, or else a new UUID. */
+  /** Stores a new record, and returns its id: the one in the schema's output, its own, or else a new UUID. */
   insert(record: NewRecord<Input>, options?: WriteOptions): Promise<string>;
   /** Stores the record, whether or not there is one with this id. */
   put(id: string, record: Input, options?: WriteOptions): Promise<void>;
@@ -103,7 +108,7 @@ export interface RecordCalls<Item, Input> {
   /** Removes the record, if there is one. */
   delete(id: string): Promise<void>;
   /** Returns a page of all records, in the order of their ids. */
-  page(options?: PageOptions): Promise<Page<Item>>;
+  page(options?: PageOptions): Promise<RecordPage<Item>>;
   /** Iterates over the records of all pages. */
   list(options?: Pick<PageOptions, 'order'>): AsyncGenerator<Item, void>;
   /** Iterates over the states of a record: the present one, and then newer ones. Yields undefined for an absent record. */

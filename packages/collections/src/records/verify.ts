@@ -38,10 +38,14 @@ export async function verify(store: Store, table: Table): Promise<Problem[]> {
       const entries = await entriesOf(read, stored, id);
       if (entries === undefined) return [{ type: 'unreadable', collection, id }];
       const complete = entries.filter(({ index }) => stored.indexes[index]?.ready);
-      const holders = await Promise.all(complete.map(({ key }) => read(key)));
-      return complete
-        .filter((_, at) => holderIn(holders[at]) !== id)
-        .map(({ index }) => ({ type: 'missing', collection, id, index }));
+      const problemsOf = async ({ key, index }: IndexEntry): Promise<Problem[]> => {
+        const holder = holderIn(await read(key));
+        if (holder === id) return [];
+        const isHeld =
+          holder !== undefined && (await entriesOf(read, stored, holder))?.some((entry) => entry.key === key);
+        return [{ type: 'missing', collection, id, index, ...(isHeld === true && { duplicateOf: holder }) }];
+      };
+      return (await Promise.all(complete.map(problemsOf))).flat();
     };
   const ofEntry =
     (key: string): Check =>

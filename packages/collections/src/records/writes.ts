@@ -1,11 +1,20 @@
 /** Reads and writes the records of one collection within an attempt. A record and its index entries change together. */
-import { CollectionError, quote } from '../base/errors.ts';
-import { entryValueOf, holderIn, keyOf } from '../format/keys.ts';
-import type { Fields } from '../format/values.ts';
+import { CollectionError, isCollectionError, quote } from '../base/errors.ts';
+import { entryValueOf, holderIn, indexIn, keyOf } from '../format/keys.ts';
+import { differences } from '../format/paths.ts';
+import { type Fields, fromJson } from '../format/values.ts';
 import type { Attempt, Expiry, Found } from '../store/attempt.ts';
-import type { CatalogIndex } from '../store/catalog.ts';
+import type { CatalogCollection } from '../store/catalog.ts';
 import type { Item } from './declaration.ts';
-import type { Encoded, IndexEntry, StoredRecord, Table } from './table.ts';
+import { type Draft, type Encoded, encodeAt, encodeNew, encodePatch } from './encoding.ts';
+import { entriesIn, type IndexEntry, type StoredRecord, type Table } from './table.ts';
+
+export interface Reindexed {
+  /** The number of entries that were written or removed. */
+  readonly repaired: number;
+  /** The unique indexes in which another record has the same values. */
+  readonly duplicates: readonly { readonly index: string; readonly holder: string }[];
+}
 
 export class RecordWriter {
   readonly #table: Table;
@@ -21,20 +30,24 @@ export class RecordWriter {
     return found && (await this.#table.decode(id, found.value));
   }
 
-  /** @param input as JSON */
-  async insert(id: string, input: unknown, expiry: Expiry): Promise<void> {
+  async insert(id: string, draft: Draft, expiry: Expiry): Promise<void> {
     const { name: collection } = this.#table;
-    const encoded = await this.#table.encode(id, input);
-    await this.#attempt.claim(keyOf(collection, id), (stored) => {
-      if (stored === undefined) return;
-      throw new CollectionError('DUPLICATE', `${collection} has a record ${quote(id)} already`, { collection, id });
-    });
+    const encoded = await encodeNew(this.#table, id, draft);
+    const given = draft.input['id'];
+    // A record may be stored under the id as it was given, from a time when the schema did not change it.
+    for (const each of typeof given === 'string' && given !== '' && given !== id ? [id, given] : [id]) {
+      await this.#attempt.claim(keyOf(collection, each), (stored) => {
+        if (stored === undefined) return;
+        const message = `${collection} has a record ${quote(each)} already`;
+        throw new CollectionError('DUPLICATE', message, { collection, id: each });
+      });
+    }
     await this.#write(undefined, encoded, expiry);
   }
 
-  async put(id: string, input: unknown, expiry: Expiry): Promise<void> {
-    const encoded = await this.#table.encode(id, input);
-    await this.#write(await this.#read(id), encoded, expiry);
+  async put(id: string, draft: Draft, expiry: Expiry): Promise<void> {
+    const before = await this.#read(id);
+    await this.#write(before, await encodeAt(this.#table, id, draft, before?.value), expiry);
   }
 
   /** @param expiry undefined keeps the deadline */
@@ -44,11 +57,7 @@ export class RecordWriter {
     const before = await this.#read(id);
     if (before === undefined) throw new CollectionError('NOT_FOUND', `${table.name} has no record ${quote(id)}`, names);
     const fields = typeof changes === 'function' ? changes(await table.decode(id, before.value)) : changes;
-    if ((fields['id'] ?? id) !== id) {
-      const message = 'a patch cannot change an id: delete the record, and insert it with the new one';
-      throw new CollectionError('INVALID_ARGUMENT', message, names);
-    }
-    const encoded = await table.patched(id, before.value, fields);
+    const encoded = await encodePatch(table, id, before.value, fields);
     await this.#write(before, encoded, expiry ?? before.expiry);
     return encoded.record;
   }
@@ -56,80 +65,123 @@ export class RecordWriter {
   async delete(id: string): Promise<void> {
     const before = await this.#read(id);
     if (before === undefined) return;
-    this.#table.in(this.#attempt.catalog());
-    for (const key of entriesIn(before)) await this.#removeEntry(key, id, before);
+    this.#collection();
+    for (const key of entriesIn(before.value)) await this.#removeEntry(key, id);
     this.#attempt.delete(keyOf(this.#table.name, id));
   }
 
-  /** Gives the record the entries that the catalog asks for, and leaves its fields as they are. */
-  async reindex(id: string): Promise<void> {
+  /** Gives the record the entries that its fields ask for. It reads each entry, and so also mends damage. */
+  async reindex(id: string): Promise<Reindexed> {
+    const [table, attempt, collection] = [this.#table, this.#attempt, this.#collection()];
     const before = await this.#read(id);
-    if (before === undefined) return;
-    const record = await this.#table.decode(id, before.value);
-    await this.#write(before, { ...(before.value as StoredRecord), record }, before.expiry);
+    if (before === undefined) return { repaired: 0, duplicates: [] };
+    const { version, fields, record } = await this.#settled(id, before);
+    const wanted = table.entriesOf(collection, record);
+    const [entries, duplicates]: [string[], Reindexed['duplicates'][number][]] = [[], []];
+    let repaired = 0;
+    for (const key of entriesIn(before.value)) {
+      if (wanted.some((entry) => entry.key === key) || (await this.#holderOf(key)) !== id) continue;
+      attempt.delete(key);
+      repaired += 1;
+    }
+    for (const { key, index } of wanted) {
+      const holder = await this.#holderOf(key);
+      if (holder !== undefined && holder !== id && !(await this.removeIfStray(key))) {
+        duplicates.push({ index, holder });
+        continue;
+      }
+      entries.push(key);
+      if (holder === id && (await attempt.read(key))?.expiry.expiresAt === before.expiry.expiresAt) continue;
+      attempt.set(key, entryValueOf(id), before.expiry);
+      repaired += 1;
+    }
+    const next: StoredRecord = { version, fields, entries };
+    if (differences(next, before.value).length > 0) attempt.set(keyOf(table.name, id), next, before.expiry);
+    return { repaired, duplicates };
+  }
+
+  /** Removes an entry that its record does not match, and returns true if it did. An unreadable record keeps its entries. */
+  async removeIfStray(key: string): Promise<boolean> {
+    const [table, attempt, { indexes }] = [this.#table, this.#attempt, this.#collection()];
+    if ((await attempt.read(key)) === undefined) return false;
+    const holder = await this.#holderOf(key);
+    const found = holder === undefined ? undefined : await this.#read(holder);
+    if (holder !== undefined && found !== undefined) {
+      const [index, listed] = [indexIn(key), entriesIn(found.value)];
+      const stored = indexes[index];
+      try {
+        if (stored !== undefined && table.entryKey(index, stored, await table.decode(holder, found.value)) === key)
+          return false;
+      } catch (error) {
+        if (isCollectionError(error, 'OUTDATED')) throw error;
+        return false;
+      }
+      const rest = { ...(found.value as StoredRecord), entries: listed.filter((each) => each !== key) };
+      if (listed.includes(key)) attempt.set(keyOf(table.name, holder), rest, found.expiry);
+    }
+    attempt.delete(key);
+    return true;
+  }
+
+  /** Returns the record as it is stored, but with its defaults if a new entry may depend on one. */
+  async #settled(id: string, { value }: Found): Promise<Encoded> {
+    const [table, collection] = [this.#table, this.#collection()];
+    const [record, fields] = [await table.decode(id, value), table.fieldsOf(id, value)];
+    const mayNeedDefault = ({ key, index }: IndexEntry): boolean =>
+      !entriesIn(value).includes(key) &&
+      (collection.indexes[index]?.fields?.some((field) => field !== 'id' && fields[field] === undefined) ?? true);
+    const unchanged = { ...(value as StoredRecord), record };
+    if (!table.entriesOf(collection, record).some(mayNeedDefault)) return unchanged;
+    const settled = await encodePatch(table, id, value, {});
+    // Programs of an earlier version can read the record as long as its migration is not stored.
+    return differences(fromJson(settled.fields), fields).length > 0 ? settled : unchanged;
+  }
+
+  #collection(): CatalogCollection {
+    return this.#table.in(this.#attempt.catalog());
   }
 
   #read(id: string): Promise<Found | undefined> {
     return this.#attempt.read(keyOf(this.#table.name, id));
   }
 
+  async #holderOf(key: string): Promise<string | undefined> {
+    return holderIn((await this.#attempt.read(key))?.value);
+  }
+
   async #write(before: Found | undefined, { version, fields, record }: Encoded, expiry: Expiry): Promise<void> {
-    const [table, attempt, { id }] = [this.#table, this.#attempt, record];
-    const collection = table.in(attempt.catalog());
+    const [table, attempt, collection, { id }] = [this.#table, this.#attempt, this.#collection(), record];
     const wanted = table.entriesOf(collection, record);
-    const [old, entries] = [entriesIn(before), wanted.map(({ key }) => key)];
+    const [old, entries] = [entriesIn(before?.value), wanted.map(({ key }) => key)];
     const keepsDeadline = before?.expiry.expiresAt === expiry.expiresAt && before?.expiry.ttlMs === expiry.ttlMs;
-    for (const key of old) if (!entries.includes(key)) await this.#removeEntry(key, id, before);
+    for (const key of old) if (!entries.includes(key)) await this.#removeEntry(key, id);
     for (const entry of wanted) {
       const isOld = old.includes(entry.key);
       if (isOld && keepsDeadline) continue;
       const stored = collection.indexes[entry.index];
+      // Until the index is filled again, another record may hold the entry for its value from before the migration.
       const isMigrating = stored?.ready === false && stored.since < collection.version;
-      if (entry.isUnique && isMigrating) await this.#freeIfOutdated(entry, stored, id);
-      if (entry.isUnique && !(isOld && (await this.#owns(entry.key, id, before)))) await this.#claim(entry, id);
+      if (entry.isUnique && isMigrating && (await this.#holderOf(entry.key)) !== id)
+        await this.removeIfStray(entry.key);
+      if (entry.isUnique && !(isOld && (await this.#holderOf(entry.key)) === id)) await this.#claim(entry, id);
       attempt.set(entry.key, entryValueOf(id), expiry);
     }
     attempt.set(keyOf(table.name, id), { version, fields, entries } satisfies StoredRecord, expiry);
   }
 
-  async #removeEntry(key: string, id: string, before: Found | undefined): Promise<void> {
-    if (await this.#owns(key, id, before)) this.#attempt.delete(key);
-  }
-
   /**
-   * A record owns the entries that it lists. But each node judges a deadline by its own clock, so an entry may expire a
-   * moment before its record, and another record may take it.
+   * Another record may hold a unique entry that this one lists: in a damaged index, and because an entry may expire a
+   * moment before its record.
    */
-  async #owns(key: string, id: string, record: Found | undefined): Promise<boolean> {
-    return record?.expiry.expiresAt === undefined || holderIn((await this.#attempt.read(key))?.value) === id;
-  }
-
-  /**
-   * Until an index is filled again, a record may hold the entry of the value that it had before its migration. That is no
-   * duplicate, so the record loses the entry. The filler gives it the right one.
-   */
-  async #freeIfOutdated({ key, index }: IndexEntry, stored: CatalogIndex, id: string): Promise<void> {
-    const [table, attempt] = [this.#table, this.#attempt];
-    const holder = holderIn((await attempt.read(key))?.value);
-    if (holder === undefined || holder === id) return;
-    const found = await this.#read(holder);
-    if (found === undefined || table.entryKey(index, stored, await table.decode(holder, found.value)) === key) return;
-    const entries = entriesIn(found).filter((each) => each !== key);
-    attempt.set(keyOf(table.name, holder), { ...(found.value as StoredRecord), entries }, found.expiry);
-    attempt.delete(key);
+  async #removeEntry(key: string, id: string): Promise<void> {
+    const isUnique = this.#collection().indexes[indexIn(key)]?.unique === true;
+    if (!isUnique || (await this.#holderOf(key)) === id) this.#attempt.delete(key);
   }
 
   #claim({ key, index }: IndexEntry, id: string): Promise<void> {
-    const { name: collection } = this.#table;
     return this.#attempt.claim(key, (value) => {
       const holder = holderIn(value);
-      if (holder === undefined || holder === id) return;
-      const message = `the unique index ${index} of ${collection} has this value already, for record ${quote(holder)}`;
-      throw new CollectionError('DUPLICATE', message, { collection, index, id: holder });
+      if (holder !== undefined && holder !== id) throw this.#table.duplicate(index, holder);
     });
   }
-}
-
-function entriesIn(found: Found | undefined): readonly string[] {
-  return found === undefined ? [] : (found.value as StoredRecord).entries;
 }

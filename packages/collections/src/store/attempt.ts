@@ -40,6 +40,7 @@ export class Attempt {
   /** The keys of the counters that it adds to. The commit waits for its turn at each. */
   readonly counters: Set<string> = new Set();
   readonly #store: Store;
+  readonly #conflicts: ReadonlySet<string>;
   readonly #reads = new Map<string, Promise<Found | undefined>>();
   /** The versions that the function has seen. Undefined stands for a key without a value. */
   readonly #seen = new Map<string, string | undefined>();
@@ -54,8 +55,10 @@ export class Attempt {
   readonly #lookups: Promise<unknown>[] = [];
   #isOver = false;
 
-  constructor(store: Store) {
+  /** @param conflicts the keys at which earlier attempts of the transaction have failed */
+  constructor(store: Store, conflicts: ReadonlySet<string>) {
     this.#store = store;
+    this.#conflicts = conflicts;
     this.lane = store.nextLane();
   }
 
@@ -97,7 +100,9 @@ export class Attempt {
 
   /** Requires that the key has no value, without a read. If it has one, the rule says why the transaction fails. */
   async claim(key: string, rule: Rule): Promise<void> {
-    if (this.#reads.has(key) || this.#writes.has(key)) return rule((await this.read(key))?.value);
+    // After a conflict the key is read, because it may have a value that the rule allows.
+    if (this.#reads.has(key) || this.#writes.has(key) || this.#conflicts.has(key))
+      return rule((await this.read(key))?.value);
     this.#claims.add(key);
     this.#rules.set(key, rule);
   }

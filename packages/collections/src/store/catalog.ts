@@ -3,7 +3,7 @@
  * transaction checks one guard, and so commits only if it knew the present catalog. There are many guards, because a
  * checked key is held: with one, all writers would take turns.
  */
-import type { Keyspace } from '@kv/client-sdk';
+import type { AtomicChange, Keyspace } from '@kv/client-sdk';
 import { CollectionError, isKvError } from '../base/errors.ts';
 import { catalogKey, guardKey } from '../format/keys.ts';
 
@@ -54,6 +54,8 @@ const empty: CatalogState = { format, revision: 0, parts: {}, version: undefined
 export class Catalog {
   /** The catalog as this program last saw it. */
   state: CatalogState = empty;
+  /** These run when `load` finds another catalog than this program knew. */
+  readonly listeners: Set<() => void> = new Set();
   readonly #keyspace: Keyspace;
 
   constructor(keyspace: Keyspace) {
@@ -64,9 +66,26 @@ export class Catalog {
   async load(): Promise<CatalogState> {
     const entry = await this.#keyspace.getEntry(catalogKey);
     const state = entry.found ? { ...(entry.value as StoredCatalog), version: entry.version } : empty;
-    if (state.format === format) return (this.state = state);
-    const found = `the database ${this.#keyspace.name} has a format that this release cannot read`;
-    throw new CollectionError('OUTDATED', `${found}: upgrade the program`);
+    if (state.format !== format) {
+      const found = `the database ${this.#keyspace.name} has a format that this release cannot read`;
+      throw new CollectionError('OUTDATED', `${found}: upgrade the program`);
+    }
+    const isNew = state.version !== this.state.version;
+    this.state = state;
+    if (isNew) for (const listener of this.listeners) listener();
+    return state;
+  }
+
+  /** Returns the present catalog. It reads only a guard, unless the catalog has changed. */
+  async refresh(guard: number): Promise<CatalogState> {
+    const entry = await this.#keyspace.getEntry(guardKey(guard));
+    // Revisions repeat after a restore, and versions do not.
+    return entry.found && entry.version === this.state.version ? this.state : await this.load();
+  }
+
+  /** Stores the parts, unless the catalog has changed since `before`, or the key has another version. */
+  async changeIf(before: CatalogState, parts: CatalogParts, key: string, version: string): Promise<void> {
+    await this.#write(before, parts, false, this.#keyspace.atomic().check(key, version));
   }
 
   /** Stores the parts that `next` returns, if they differ. It is called again after a conflict. */
@@ -94,9 +113,14 @@ export class Catalog {
    * Returns false if another program has changed the catalog first.
    * @param checksGuards if true, a change that loses to another program holds no guard, and so delays no transaction
    */
-  async #write(before: CatalogState, parts: CatalogParts, checksGuards: boolean): Promise<boolean> {
+  async #write(
+    before: CatalogState,
+    parts: CatalogParts,
+    checksGuards: boolean,
+    change: AtomicChange = this.#keyspace.atomic(),
+  ): Promise<boolean> {
     const stored: StoredCatalog = { format, revision: before.revision + 1, parts };
-    const change = this.#keyspace.atomic().check(catalogKey, before.version).set(catalogKey, stored, { ttlMs: 0 });
+    change.check(catalogKey, before.version).set(catalogKey, stored, { ttlMs: 0 });
     for (let guard = 0; guard < guardCount; guard += 1) {
       if (checksGuards) change.check(guardKey(guard), before.version);
       change.set(guardKey(guard), stored.revision, { ttlMs: 0 });

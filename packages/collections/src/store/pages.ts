@@ -1,6 +1,6 @@
 /** Lists keys in pages. */
 import type { ScanBounds } from '@kv/client-sdk';
-import { checkInteger, checkOptions } from '../base/checks.ts';
+import { checkInteger, checkOptions, checkType } from '../base/checks.ts';
 import type { Store } from './store.ts';
 
 export interface PageOptions {
@@ -22,6 +22,7 @@ export interface Row {
   readonly key: string;
   readonly value: unknown;
   readonly version: string;
+  readonly expiresAt?: number | undefined;
 }
 
 /**
@@ -39,11 +40,16 @@ export async function readPage<Item>(
   checkInteger('limit', limit, 1, 1000);
   const items: Item[] = [];
   let { cursor } = options;
+  checkType('cursor', cursor ?? '', 'string');
   do {
     const page = await keyspace.scanPage({ ...bounds, order, cursor, limit: limit - items.length });
-    items.push(
-      ...(await itemsOf(page.entries.map(({ key, value, version }) => ({ key: String(key), value, version })))),
-    );
+    const rows = page.entries.map(({ key, value, version, expiresAt }) => ({
+      key: String(key),
+      value,
+      version,
+      expiresAt,
+    }));
+    items.push(...(await itemsOf(rows)));
     cursor = page.cursor;
   } while (cursor !== undefined && items.length < limit);
   return { items, cursor };

@@ -15,6 +15,7 @@ export interface OpenPart<Calls = unknown, TransactionCalls = unknown> {
   within(attempt: Attempt): TransactionCalls;
   ready?(): Promise<void>;
   verify?(): Promise<Problem[]>;
+  repair?(): Promise<RepairReport>;
   /** Resolves when its work in the background has ended. It is called after the store has closed. */
   ended?(): Promise<unknown>;
 }
@@ -30,4 +31,13 @@ export interface Problem {
   readonly collection: string;
   readonly id: string;
   readonly index?: string;
+  /** With `missing`: the record that has the same values in this unique index, and holds the entry. */
+  readonly duplicateOf?: string;
+}
+
+export interface RepairReport {
+  /** The number of index entries that this call has written or removed. */
+  readonly repaired: number;
+  /** The records that are unreadable or duplicates. Change or delete them, and repair again. */
+  readonly remaining: Problem[];
 }

@@ -1,6 +1,6 @@
 /** The keyspace, catalog and settings that all parts of an open database share. */
 import type { Keyspace } from '@kv/client-sdk';
-import { isKvError } from '../base/errors.ts';
+import { CollectionError, isKvError } from '../base/errors.ts';
 import { type Ports, randomBelow, sleep } from '../base/ports.ts';
 import { Catalog, guardCount } from './catalog.ts';
 import { CounterLines } from './counter-lines.ts';
@@ -8,7 +8,8 @@ import { CounterLines } from './counter-lines.ts';
 export interface StoreSettings {
   readonly ports: Ports;
   readonly timeoutMs: number;
-  readonly onError: (error: unknown) => void;
+  /** Default: the console. */
+  readonly onError: ((error: unknown) => unknown) | undefined;
 }
 
 const [firstPauseMs, maxPauseMs] = [100, 10_000];
@@ -21,11 +22,11 @@ export class Store {
   /** For each contended key, the end of the last transaction that waits for its turn. */
   readonly turns: Map<string, Promise<unknown>> = new Map();
   readonly counterLines: CounterLines = new CounterLines();
-  readonly #onError: StoreSettings['onError'];
+  readonly #onError: (error: unknown) => unknown;
   readonly #closing = new AbortController();
   #lane: number;
 
-  constructor(keyspace: Keyspace, { ports, timeoutMs, onError }: StoreSettings) {
+  constructor(keyspace: Keyspace, { ports, timeoutMs, onError = log }: StoreSettings) {
     this.keyspace = keyspace;
     this.catalog = new Catalog(keyspace);
     this.ports = ports;
@@ -43,15 +44,20 @@ export class Store {
     this.#closing.abort();
   }
 
+  /** @throws CollectionError INVALID_ARGUMENT */
+  checkOpen(): void {
+    if (this.closed.aborted) throw new CollectionError('INVALID_ARGUMENT', 'the database was closed');
+  }
+
   /** Returns the number of a guard. They are used in turn, so the transactions of one program seldom share one. */
   nextLane(): number {
     return (this.#lane = (this.#lane + 1) % guardCount);
   }
 
-  /** Takes an error of the work in the background, which no caller awaits. */
+  /** Takes an error of the work in the background, which no caller awaits. It never throws. */
   report(error: unknown): void {
     if (isKvError(error, 'CLOSED')) this.close();
-    else if (!isKvError(error, 'ABORTED')) this.#onError(error);
+    else if (!isKvError(error, 'ABORTED')) void this.#tell(error);
   }
 
   /** Runs work until it succeeds, and reports each failure. Returns undefined if it fails after the signal has aborted. */
@@ -65,4 +71,17 @@ export class Store {
       }
     }
   }
+
+  async #tell(error: unknown): Promise<void> {
+    try {
+      await this.#onError(error);
+    } catch (thrown) {
+      log(new AggregateError([thrown, error], 'onError has thrown the first of these errors when it got the second'));
+    }
+  }
+}
+
+function log(error: unknown): void {
+  // oxlint-disable-next-line no-console -- No caller awaits this work, and its errors must not vanish.
+  console.error(error);
 }

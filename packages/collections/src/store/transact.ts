@@ -21,7 +21,8 @@ export async function transact<Result>(
   timeoutMs: number = store.timeoutMs,
 ): Promise<Result> {
   const { ports, turns } = store;
-  const first = await attemptOnce(store, work);
+  const conflicts = new Set<string>();
+  const first = await attemptOnce(store, work, conflicts);
   if ('result' in first) return first.result;
 
   const deadline = ports.clock.monotonicMs() + timeoutMs;
@@ -30,7 +31,7 @@ export async function transact<Result>(
   const retry = async (before: Promise<unknown> | undefined): Promise<Result> => {
     if (before !== undefined) await waitFor(ports, before, leftMs());
     for (let pauseMs = 4; leftMs() > 0; pauseMs = Math.min(2 * pauseMs, maxPauseMs)) {
-      const outcome = await attemptOnce(store, work);
+      const outcome = await attemptOnce(store, work, conflicts.add(key));
       if ('result' in outcome) return outcome.result;
       key = outcome.conflict;
       await new Promise<void>((resume) => void ports.timers.set(ports.random.next() * pauseMs, resume));
@@ -47,8 +48,12 @@ export async function transact<Result>(
   }
 }
 
-async function attemptOnce<Result>(store: Store, work: Work<Result>): Promise<Outcome<Result>> {
-  const attempt = new Attempt(store);
+async function attemptOnce<Result>(
+  store: Store,
+  work: Work<Result>,
+  conflicts: ReadonlySet<string>,
+): Promise<Outcome<Result>> {
+  const attempt = new Attempt(store, conflicts);
   let result: Result;
   try {
     result = await work(attempt);

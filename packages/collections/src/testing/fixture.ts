@@ -13,6 +13,8 @@ export interface Fixture {
   /** Each call stands for another program on the same database. */
   open<Parts extends Declaration>(parts: Parts, options?: DatabaseOptions, client?: KvClient): Promise<Database<Parts>>;
   keys(prefix?: string): Promise<string[]>;
+  /** Copies the database. The returned function puts the copy in its place, as the last step of `kv restore --keyspace` does. */
+  backUp(): Promise<() => Promise<unknown>>;
 }
 
 export function fixture(): Fixture {
@@ -44,6 +46,13 @@ export function fixture(): Fixture {
       const db = await openDatabase(client, `db-${test}`, parts, { timeoutMs: 60_000, onError, ...options });
       opened.push(db);
       return db;
+    },
+    async backUp() {
+      const copy = `${this.raw.name}-copy`;
+      await kv.keyspaces.create(copy, { mode: 'strong' });
+      const entries = (await all(this.raw.scan())).filter(({ key }) => !String(key).startsWith('~fill-lock/'));
+      await kv.keyspace(copy).setMany(entries.map(({ key, value }) => [key, value] as const));
+      return () => kv.keyspaces.rename(copy, this.raw.name, { replace: true });
     },
     async keys(prefix = '') {
       return (await all(this.raw.scan({ prefix, order: 'ascending' }))).map(({ key }) => String(key));

@@ -1,0 +1,74 @@
+import { expect, it } from 'vitest';
+import { z } from 'zod';
+import { queue } from '../index.ts';
+import { fixture, hooked, outcomeOf } from '../testing/fixture.ts';
+import { portsAt, until } from '../testing/time.ts';
+
+const store = fixture();
+const [now, hour] = [Date.UTC(2026, 0, 1), 3_600_000];
+const mail = queue(z.string(), { backoffMs: [hour] });
+const open = (client = store.kv) => store.open({ mail }, { ports: portsAt(now) }, client);
+
+it.each(['chosen', undefined])(
+  'a job with the id %s is found, replaced and cancelled without a scan',
+  async (given) => {
+    const db = await open(hooked(store.kv, (method, run) => (method === 'scanPage' ? expect.fail() : run())) as never);
+    const id = await db.mail.enqueue('first', { id: given, delayMs: hour });
+    expect(await db.mail.get(id)).toEqual({
+      id,
+      job: 'first',
+      state: 'waiting',
+      dueAt: new Date(now + hour),
+      attempts: 0,
+    });
+    expect(await db.mail.enqueue('second', { id, replace: true, delayMs: -hour })).toBe(id);
+    expect(await db.mail.get(id)).toMatchObject({ job: 'second', dueAt: new Date(now) });
+    expect([await db.mail.cancel(id), await db.mail.cancel(id), await db.mail.get(id)]).toEqual([
+      true,
+      false,
+      undefined,
+    ]);
+    expect([await store.keys('mail.due'), await store.keys('mail/')]).toEqual([[], []]);
+  },
+);
+
+it('a job is found after it has failed, and after its retry', async () => {
+  const db = await open();
+  const id = await db.mail.enqueue('job');
+  const worker = db.mail.work(() => Promise.reject(new Error('no')));
+  await until(() => store.errors.length === 1);
+  await worker.stop();
+  expect(await db.mail.get(id)).toMatchObject({ dueAt: new Date(now + hour), attempts: 1 });
+  const later = await store.open({ mail }, { ports: portsAt(now + hour) });
+  later.mail.work(() => Promise.reject(new Error('no')));
+  await until(() => store.errors.length === 2);
+  await later.close();
+  expect(await db.mail.get(id)).toBeUndefined();
+  await db.mail.retry(id);
+  expect(await db.mail.cancel(id)).toBe(true);
+});
+
+it('a transaction sees its own jobs, and replaces or cancels only if it commits', async () => {
+  const db = await open();
+  await db.mail.enqueue('old', { id: 'a' });
+  const failing = db.transaction(async (tx) => {
+    tx.mail.enqueue('new', { id: 'a', replace: true });
+    const id = tx.mail.enqueue('other');
+    expect([(await tx.mail.get('a'))?.job, await tx.mail.cancel('a'), await tx.mail.cancel(id)]).toEqual([
+      'new',
+      true,
+      true,
+    ]);
+    throw new Error('no');
+  });
+  expect([await outcomeOf(failing), (await db.mail.get('a'))?.job]).toEqual(['no', 'old']);
+  await Promise.all([1, 2, 3, 4].map((n) => db.mail.enqueue('new', { id: 'a', replace: true, delayMs: n })));
+  expect(await store.keys('mail.due')).toHaveLength(1);
+});
+
+it('cancel frees an id whose job an import has missed', async () => {
+  const db = await open();
+  await db.mail.enqueue('lost', { id: 'a' });
+  await store.raw.deleteMany(await store.keys('mail.due'));
+  expect([await db.mail.cancel('a'), await store.keys('mail/')]).toEqual([false, []]);
+});

@@ -1,0 +1,88 @@
+/**
+ * Finds a job by its id. A job that is `named` has a reservation, which says where the job is. Any other job is where it
+ * was enqueued, and its id has its due time and its shard.
+ */
+import { newId, timeInId } from '../base/ids.ts';
+import { idOfJob, jobKey, keyOf, shardCount, shardPrefixOf } from '../format/keys.ts';
+import type { Attempt } from '../store/attempt.ts';
+import { allRows } from '../store/pages.ts';
+import type { Store } from '../store/store.ts';
+import type { Floors } from './floors.ts';
+import type { Located, StoredJob } from './stored.ts';
+
+export interface Place {
+  readonly shard: number;
+  /** In milliseconds since 1970. */
+  readonly dueAt: number;
+}
+
+/** Release 0.4.0 stores `true`, and its workers move a job without changing the reservation. */
+type Reservation = Place | true;
+
+/** A scan misses a job that moves meanwhile. Only after this many does a reservation count as left over, as from an import. */
+const maxScans = 3;
+
+export class Directory {
+  readonly #store: Store;
+  readonly #queue: string;
+  readonly #floors: Floors;
+
+  constructor(store: Store, queue: string, floors: Floors) {
+    this.#store = store;
+    this.#queue = queue;
+    this.#floors = floors;
+  }
+
+  /** Returns an id for a job that needs no reservation. */
+  newId(shard: number, delayMs: number): string {
+    return newId(this.#store.ports, delayMs).slice(0, -1) + shard.toString(16);
+  }
+
+  /** Returns where the job with an id of {@link newId} is enqueued, or undefined for any other id. */
+  placeIn(id: string): Place | undefined {
+    const dueAt = timeInId(id);
+    return dueAt === undefined ? undefined : { shard: parseInt(id.slice(-1), 16), dueAt };
+  }
+
+  async isReserved(attempt: Attempt, id: string): Promise<boolean> {
+    return (await attempt.read(keyOf(this.#queue, id))) !== undefined;
+  }
+
+  reserve(attempt: Attempt, id: string, place: Place): void {
+    attempt.set(keyOf(this.#queue, id), place satisfies Reservation);
+  }
+
+  release(attempt: Attempt, id: string): void {
+    attempt.delete(keyOf(this.#queue, id));
+  }
+
+  /** The commit checks the reservation and the job. */
+  async find(attempt: Attempt, id: string): Promise<Located | undefined> {
+    const at = async (key: string | undefined): Promise<Located | undefined> => {
+      const found = key === undefined ? undefined : await attempt.read(key);
+      return key === undefined || found === undefined ? undefined : { key, stored: found.value as StoredJob };
+    };
+    const reservation = (await attempt.read(keyOf(this.#queue, id)))?.value as Reservation | undefined;
+    const place = reservation === true ? undefined : (reservation ?? this.placeIn(id));
+    let job = await at(place && jobKey(this.#queue, place.shard, place.dueAt, id));
+    if (job !== undefined || reservation === undefined) return job;
+    // If the job has moved or ended since the reservation was read, the transaction runs again anyway.
+    if (place !== undefined && (await attempt.checkReads()) !== undefined) return undefined;
+    for (let scans = 0; job === undefined && scans < maxScans; scans += 1) job = await at(await this.#scanFor(id));
+    return job;
+  }
+
+  async #scanFor(id: string): Promise<string | undefined> {
+    let found: string | undefined;
+    const scan = async (shard: number): Promise<void> => {
+      const range = { gte: jobKey(this.#queue, shard, await this.#floors.get(shard)) };
+      const bounds = { prefix: shardPrefixOf(this.#queue, shard), range, values: false };
+      for await (const rows of allRows(this.#store, bounds, 1000)) {
+        found ??= rows.find(({ key }) => idOfJob(key) === id)?.key;
+        if (found !== undefined) return;
+      }
+    };
+    await Promise.all(Array.from({ length: shardCount }, (_, shard) => scan(shard)));
+    return found;
+  }
+}

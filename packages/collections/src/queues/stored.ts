@@ -1,0 +1,37 @@
+/** What a queue stores for a job. See docs/formats/collections.md. */
+
+export interface StoredJob {
+  readonly id: string;
+  /** As JSON. */
+  readonly job: unknown;
+  /** True if another key reserves the id: the enqueuer has chosen it, or the job has moved. */
+  readonly named: boolean;
+  /** Rises with each lease, and so identifies it. */
+  readonly attempts: number;
+  /** The attempts that ended with an error. The others were interrupted. */
+  readonly failures: number;
+  /** In milliseconds since 1970; 0 if there is no lease. */
+  readonly leasedUntil: number;
+  /** Tells the job from earlier and later ones with its id. It is set with the first lease. */
+  readonly token?: string | undefined;
+}
+
+export interface StoredLetter extends Omit<StoredJob, 'failures' | 'leasedUntil'> {
+  readonly error: string;
+  readonly failedAt: number;
+}
+
+export interface Located {
+  readonly key: string;
+  readonly stored: StoredJob;
+}
+
+/** A job, as it was read or leased. */
+export interface Placed extends Located {
+  readonly version: string;
+}
+
+/** Counts a lease that is still running too. */
+export function interruptionsOf({ attempts, failures }: StoredJob): number {
+  return attempts - failures;
+}

@@ -1,0 +1,159 @@
+/** Handlers that are slow, hang, crash their program, or stop their worker. */
+import { KvError } from '@kv/client-sdk';
+import { describe, expect, it, vi } from 'vitest';
+import { z } from 'zod';
+import { type JobContext, queue } from '../index.ts';
+import { fixture, hooked } from '../testing/fixture.ts';
+import { aborted, gate, manualTime, portsAt, until } from '../testing/time.ts';
+
+const store = fixture();
+const mail = queue(z.string(), { backoffMs: [3_600_000] });
+const whenEmpty = () => until(async () => (await store.keys('mail.due')).length === 0);
+const never = new Promise(() => undefined);
+
+describe('a job is done when its handler returns after its lease', () => {
+  /** Starts a job in a program whose timers do not run. Returns a function that lets its handler return. */
+  async function blocked(id: string | undefined) {
+    const db = await store.open({ mail }, { ports: manualTime().ports });
+    const [begun, resumed] = [gate(), gate()];
+    await db.mail.enqueue('slow', { id });
+    const worker = db.mail.work(() => (begun.open(), resumed.opened));
+    await begun.opened;
+    return () => (resumed.open(), worker.stop());
+  }
+
+  it.each([
+    ['runs it', 'a', false, [3_600_000]],
+    ['has postponed it', 'a', true, [3_600_000]],
+    ['has postponed it, and it has no chosen id', undefined, true, [3_600_000]],
+    ['has given it up', 'a', true, []],
+  ])('although another worker %s', async (_, id, fails, backoffMs) => {
+    const resume = await blocked(id);
+    const other = await store.open(
+      { mail: queue(z.string(), { backoffMs }) },
+      { ports: portsAt(Date.UTC(2027, 0, 1)) },
+    );
+    const [begun, ended] = [gate(), gate()];
+    const worker = other.mail.work(() => (begun.open(), fails ? Promise.reject(new Error('no')) : ended.opened));
+    await begun.opened;
+    if (fails) await worker.stop();
+    await resume();
+    expect((await store.keys('mail')).filter((key) => !/^mail.(signal|floor)/.test(key))).toEqual([]);
+    ended.open();
+  });
+
+  it('but a later job with its id is not', async () => {
+    const resume = await blocked('a');
+    const db = await store.open({ mail });
+    await db.mail.enqueue('next', { id: 'a', replace: true, delayMs: 3_600_000 });
+    await resume();
+    expect(await db.mail.get('a')).toMatchObject({ job: 'next', state: 'waiting' });
+  });
+});
+
+it('a job that crashes its program takes no neighbour into the dead letters', async () => {
+  const start = Date.now();
+  const first = await store.open({ mail });
+  await first.transaction((tx) => ['deadly', 'x', 'y', 'z'].map((job) => tx.mail.enqueue(job, { id: job })));
+  const done: string[] = [];
+  for (let life = 1; (await store.keys('mail.due')).length > 0; life += 1) {
+    let hasCrashed = false;
+    const mortal = hooked(store.kv, (_, run) =>
+      hasCrashed ? Promise.reject(new KvError('CLOSED', 'crashed')) : run(),
+    );
+    const db = await store.open({ mail }, { ports: portsAt(start + life * 60_000) }, mortal);
+    const [running, crashed] = [new Set<string>(), gate()];
+    let hasMetDeadly = false;
+    db.mail.work(
+      async (job, { attempt }) => {
+        running.add(job);
+        // While they are no suspects, all four meet.
+        if (attempt <= 3) await until(() => running.size === 4);
+        if (job === 'deadly') [hasCrashed, hasMetDeadly] = [true, true];
+        if (running.has('deadly')) return await crashed.opened;
+        done.push(job);
+      },
+      { concurrency: 4 },
+    );
+    await until(async () => hasMetDeadly || (await store.keys('mail.due')).length === 0);
+    crashed.open();
+    await db.close();
+  }
+  expect((await first.mail.deadLetters()).items).toMatchObject([
+    { id: 'deadly', error: 'it was interrupted 10 times' },
+  ]);
+  expect(done.sort()).toEqual(['x', 'y', 'z']);
+});
+
+describe('a handler that hangs', () => {
+  it('fails at the time limit, frees its place, and does not block close', async () => {
+    const time = manualTime();
+    const db = await store.open({ mail: queue(z.string(), { timeoutMs: 5000, backoffMs: [] }) }, { ports: time.ports });
+    await db.transaction((tx) => ['a', 'b'].map((id) => tx.mail.enqueue(id, { id })));
+    const signals: AbortSignal[] = [];
+    db.mail.work((_, { signal }) => (signals.push(signal), never));
+    await time.pass(5000);
+    await until(() => signals.length === 2);
+    await Promise.all([db.close(), time.pass(5000)]);
+    expect(signals.map(({ reason }) => (reason as Error).name)).toEqual(['TimeoutError', 'TimeoutError']);
+    expect((await db.mail.deadLetters()).items).toMatchObject(
+      Array(2).fill({ error: 'it ran for longer than 5000 ms' }),
+    );
+  });
+
+  it('is given back when its worker aborts, and is done if it returns after all', async () => {
+    const [time, begun, resumed] = [manualTime(), gate(), gate()];
+    const db = await store.open({ mail }, { ports: time.ports });
+    const id = await db.mail.enqueue('job');
+    const worker = db.mail.work(() => (begun.open(), resumed.opened));
+    await begun.opened;
+    await Promise.all([worker.stop({ abort: true }), time.pass(5000)]);
+    expect([await db.mail.get(id), time.nextInMs()]).toMatchObject([{ state: 'waiting', attempts: 1 }, Infinity]);
+    resumed.open();
+    await whenEmpty();
+  });
+});
+
+it.each(['stop', 'close'])('handlers can await %s, which waits for the other jobs', async (call) => {
+  const db = await store.open({ mail });
+  await db.transaction((tx) => ['stopper', 'stopper', 'other'].map((job) => tx.mail.enqueue(job)));
+  const events: string[] = [];
+  const handler = async (job: string) => {
+    events.push('began');
+    await until(() => events.length >= 3);
+    await (job === 'other' ? store.keys() : call === 'stop' ? worker.stop() : db.close());
+    events.push(job);
+  };
+  const worker = db.mail.work(handler, { concurrency: 3 });
+  await whenEmpty();
+  expect(events.slice(3)).toEqual(['other', 'stopper', 'stopper']);
+});
+
+it.each([
+  ['throws', () => expect.fail('in onError')],
+  ['rejects', () => Promise.reject(new Error('in onError')) as never],
+])('a worker goes on if onError %s, and the console gets both errors', async (_, onError) => {
+  using log = vi.spyOn(console, 'error').mockImplementation(() => undefined);
+  const db = await store.open({ mail: queue(z.string(), { backoffMs: [0] }) }, { onError });
+  await db.mail.enqueue('job');
+  db.mail.work((_, { attempt }) => expect(attempt).toBe(2));
+  await whenEmpty();
+  expect(log.mock.calls).toMatchObject([[{ errors: [{ message: 'in onError' }, { code: 'JOB_FAILED' }] }]]);
+});
+
+it('a job that is cancelled while it runs is aborted, and does not run again', async () => {
+  const time = manualTime();
+  const db = await store.open({ mail }, { ports: time.ports });
+  const id = await db.mail.enqueue('job');
+  const runs: JobContext[] = [];
+  const worker = db.mail.work(async (_, context) => {
+    runs.push(context);
+    await aborted(context.signal);
+    context.signal.throwIfAborted();
+  });
+  await until(() => runs.length === 1);
+  expect([(await db.mail.get(id))?.state, await db.mail.cancel(id)]).toEqual(['running', true]);
+  await time.pass(10_000);
+  await worker.stop();
+  expect([await store.keys('mail.due'), await store.keys('mail/'), store.errors]).toEqual([[], [], []]);
+});

@@ -1,0 +1,215 @@
+/** What is stored, indexed and read is one value. */
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { collection } from '../index.ts';
+import { all, fixture, outcomeOf } from '../testing/fixture.ts';
+import { portsAt } from '../testing/time.ts';
+
+const store = fixture();
+let drawn = 0;
+/** Like the present time or a random number, it differs at each call. */
+const fresh = () => `made-${(drawn += 1)}`;
+const isMade: unknown = expect.stringMatching(/^made-\d+$/);
+
+describe('for any schema with defaults, transforms and ids', () => {
+  interface Field {
+    readonly schema: z.ZodType;
+    readonly input: unknown;
+    readonly output: unknown;
+  }
+  const leaves: Field[] = [
+    { schema: z.string(), input: 'a', output: 'a' },
+    { schema: z.string().optional(), input: undefined, output: undefined },
+    { schema: z.string().trim(), input: ' a ', output: 'a' },
+    { schema: z.string().default(fresh), input: undefined, output: isMade },
+    { schema: z.string().transform(Number), input: '7', output: 7 },
+    { schema: z.string().transform((text) => `${text}!`), input: 'a', output: 'a!' },
+    {
+      schema: z
+        .string()
+        .default('a')
+        .transform((text) => `${text}!`),
+      input: undefined,
+      output: 'a!',
+    },
+    { schema: z.string().transform((text) => Promise.resolve(text.length)), input: 'abc', output: 3 },
+    { schema: z.url().transform((url) => new URL(url)), input: 'http://a/', output: new URL('http://a/') },
+    { schema: z.array(z.any()).transform((items) => new Set(items)), input: [{ a: 1 }], output: new Set([{ a: 1 }]) },
+    { schema: z.unknown(), input: { at: new Date(5) }, output: { at: new Date(5) } },
+  ];
+  /** Each input also has a field that the schema does not declare. */
+  const objectOf = (fields: Record<string, Field>) => {
+    const each = <Name extends keyof Field>(name: Name) =>
+      Object.fromEntries(Object.entries(fields).map(([key, field]) => [key, field[name]]));
+    return { schema: z.object(each('schema')), input: { ...each('input'), role: 'admin' }, output: each('output') };
+  };
+  const { field } = fc.letrec<{ field: Field }>((tie) => ({
+    field: fc.oneof(
+      { maxDepth: 2 },
+      { arbitrary: fc.constantFrom(...leaves), weight: 4 },
+      fc.record({ a: tie('field'), b: tie('field') }).map(objectOf),
+      tie('field').map((inner) => {
+        const { schema, input, output } = objectOf({ inner });
+        return { schema: z.array(schema), input: [input, input], output: [output, output] };
+      }),
+      fc.constant({
+        schema: z.object({ old: z.string() }).transform(({ old }) => ({ renamed: old })),
+        input: { old: 'a', role: 'admin' },
+        output: { renamed: 'a' },
+      }),
+    ),
+  }));
+  const uuid: unknown = expect.stringMatching(/^[\da-f-]{36}$/);
+  const ids: Field[] = [
+    { schema: z.string().optional(), input: undefined, output: uuid },
+    { schema: z.string().default(fresh), input: undefined, output: isMade },
+    { schema: z.string().toLowerCase(), input: 'Ada', output: 'ada' },
+    { schema: z.string().transform((id) => `user-${id}`), input: 'ada', output: 'user-ada' },
+  ];
+  const wrappers: [(schema: z.ZodObject) => z.ZodType, object][] = [
+    [(schema) => schema, {}],
+    [(schema) => z.preprocess((input) => ({ ...(input as object) }), schema), {}],
+    [(schema) => schema.transform((record) => ({ ...record, role: 'user' })), { role: 'user' }],
+  ];
+  const cases = fc.sample(fc.tuple(fc.constantFrom(...ids), field, field, fc.constantFrom(...wrappers)), {
+    seed: 1,
+    numRuns: process.env['KV_THOROUGH'] === '1' ? 80 : 20,
+  });
+
+  it('reads and indexes return what was written, and undeclared fields are not stored', async () => {
+    const key: Field = { schema: z.string().default(fresh), input: undefined, output: isMade };
+    const records = cases.map(([id, a, b, [wrap, added]]) => {
+      const { schema, input, output } = objectOf({ id, key, a, b });
+      const part = collection(wrap(schema) as z.ZodType<{ key: string }, object>, { unique: { key: 'key' } });
+      return { part, input, output: { ...output, ...added } };
+    });
+    const db = await store.open(Object.fromEntries(records.map(({ part }, at) => [`c${at}`, part])));
+    for (const [at, { input, output }] of records.entries()) {
+      const [name, calls] = [`c${at}`, db[`c${at}`]!];
+      const id = await calls.insert(input);
+      const read = (await calls.get(id))!;
+      expect(read, name).toEqual(output);
+      expect(await calls.key.get(read.key), name).toEqual(read);
+      const patched = await calls.patch(id, { a: (input as { a?: unknown }).a, role: 'admin' });
+      expect(patched, name).toEqual(output);
+      expect({ ...patched, a: 0 }, name).toEqual({ ...read, a: 0 });
+      expect(await calls.key.get(read.key), name).toEqual(patched);
+      expect(JSON.stringify(await store.raw.get(`${name}/${id}`)), name).not.toContain('admin');
+    }
+  });
+});
+
+describe('a default that a newer schema adds', () => {
+  const Old = z.object({ address: z.object({ city: z.string() }), name: z.string().optional() });
+  const address = z.object({ city: z.string(), code: z.string().default(fresh) });
+  const New = Old.extend({ address, token: z.string().default(fresh) });
+
+  it.each([1, 2])('is stored by the filling of its index, in version %i', async (version) => {
+    const newer = await store.open({ users: collection(Old.extend({ later: z.string() })) });
+    await newer.users.put('a', { address: { city: 'Oslo' }, later: 'kept' });
+    const db = await store.open({ users: collection(New, { version, unique: { token: 'token' } }) });
+    await db.ready();
+    const ada = (await db.users.get('a'))!;
+    expect(await db.users.token.get(ada.token)).toEqual(ada);
+    expect(await store.raw.get('users/a')).toMatchObject({ fields: { later: 'kept' } });
+  });
+
+  it('is stored by a patch of another field, at any depth', async () => {
+    await (await store.open({ users: collection(Old) })).users.put('a', { address: { city: 'Oslo' } });
+    const db = await store.open({ users: collection(New) });
+    expect(await db.users.patch('a', { name: 'Ada' })).toEqual(await db.users.get('a'));
+  });
+});
+
+it('an indexed value that the schema makes anew at each read is refused', async () => {
+  const token = z
+    .string()
+    .default(fresh)
+    .transform((text) => `${text}!`);
+  const db = await store.open({ users: collection(z.object({ token }), { indexes: { byToken: 'token' } }) });
+  await expect(db.users.insert({})).rejects.toMatchObject({ code: 'SCHEMA', index: 'byToken' });
+  await db.users.insert({ token: 'given' });
+});
+
+it("a patch neither sets nor removes a newer program's field, also if the schema converts its input", async () => {
+  const Old = z.object({ cents: z.string().transform(Number) });
+  const next = await store.open({ users: collection(Old.extend({ role: z.string() })) });
+  await next.users.put('a', { cents: '1', role: 'user' });
+  await (await store.open({ users: collection(Old) })).users.patch('a', { cents: '2', role: 'admin' } as never);
+  expect(await next.users.get('a')).toEqual({ id: 'a', cents: 2, role: 'user' });
+});
+
+it('a declared field is stored, also if it has no effect on the output yet', async () => {
+  const Offer = z
+    .object({ cents: z.number(), discount: z.number().optional(), isOn: z.boolean() })
+    .transform(({ cents, discount = 0, isOn }) => ({ total: cents - (isOn ? discount : 0) }));
+  const db = await store.open({ offers: collection(Offer) });
+  await db.offers.put('a', { cents: 10, discount: 3, isOn: false });
+  expect(await db.offers.patch('a', { isOn: true })).toEqual({ id: 'a', total: 7 });
+});
+
+describe('an id', () => {
+  const Made = z.object({ id: z.string().startsWith('made-').default(fresh) });
+  const Lower = z.object({ id: z.string().toLowerCase().optional(), name: z.string().optional() });
+
+  it('is made by the schema in a transaction too, and is given by put', async () => {
+    const db = await store.open({ users: collection(Made) });
+    const id = await db.transaction((tx) => tx.users.insert({}));
+    await db.users.put('made-by-hand', {});
+    expect([id, await all(db.users.list())]).toEqual([isMade, [{ id }, { id: 'made-by-hand' }]]);
+    expect(await store.raw.get('users/made-by-hand')).toMatchObject({ fields: { id: 'made-by-hand' } });
+  });
+
+  it('that cannot be honoured is refused', async () => {
+    const db = await store.open({
+      made: collection(Made),
+      lower: collection(Lower),
+      late: collection(Made.refine(() => Promise.resolve(true))),
+      narrow: collection(z.object({ id: z.string().max(5).optional() })),
+      slugs: collection(z.object({ name: z.string() }).transform(({ name }) => ({ id: name.toLowerCase(), name }))),
+    });
+    await db.slugs.insert({ name: 'Ada' });
+    const calls = [
+      db.made.put('other', {}),
+      db.lower.put('Ada', {}),
+      db.lower.put('Ada', { id: 'Ada' }),
+      db.transaction((tx) => tx.late.insert({})),
+      db.narrow.insert({}),
+      db.slugs.patch('ada', { name: 'Grace' }),
+      db.slugs.put('ada', { name: 'Grace' }),
+    ];
+    expect(await Promise.all(calls.map(outcomeOf))).toEqual(calls.map(() => 'INVALID_ARGUMENT'));
+  });
+
+  it('stays reachable if it was stored before the schema changed ids', async () => {
+    await (await store.open({ users: collection(z.object({ id: z.string() })) })).users.insert({ id: 'Ada' });
+    const { users } = await store.open({ users: collection(Lower) });
+    await users.put('Ada', { ...(await users.patch('Ada', (user) => ({ ...user, name: 'a' }))), name: 'b' });
+    expect(await all(users.list())).toEqual([{ id: 'Ada', name: 'b' }]);
+    expect(await outcomeOf(users.insert({ id: 'Ada' }))).toBe('DUPLICATE');
+    await users.delete('Ada');
+    expect(await users.insert({ id: 'Ada' })).toBe('ada');
+  });
+
+  it('sorts after those that the program has made earlier in the same millisecond', async () => {
+    const db = await store.open({ notes: collection(z.strictObject({})) }, { ports: portsAt(Date.now()) });
+    const first = await db.transaction((tx) => Array.from({ length: 20 }, () => tx.notes.insert({})));
+    const second = await Promise.all([1, 2, 3, 4].map(() => db.notes.insert({})));
+    expect((await all(db.notes.list())).map(({ id }) => id)).toEqual([...first, ...second]);
+  });
+});
+
+it('a page leaves out a record that no longer fits, and names it', async () => {
+  const indexes = { byCity: 'city' } as const;
+  const Loose = z.object({ city: z.string(), age: z.number() });
+  const old = await store.open({ users: collection(Loose, { indexes }) });
+  for (const [id, age] of Object.entries({ a: 1, b: -1, c: 1 })) await old.users.put(id, { city: 'Oslo', age });
+  const { users } = await store.open({ users: collection(Loose.extend({ age: z.number().min(0) }), { indexes }) });
+  const page = { items: [{ id: 'a' }, { id: 'c' }], unreadable: ['b'] };
+  expect([await users.page({ limit: 2 }), await users.byCity.page('Oslo')]).toMatchObject([page, page]);
+  expect(store.errors).toMatchObject(Array(2).fill({ code: 'SCHEMA', collection: 'users', id: 'b' }));
+  expect(await outcomeOf(users.get('b'))).toBe('SCHEMA');
+  await users.patch('b', { age: 1 });
+  expect(await users.page()).toEqual({ items: expect.objectContaining({ length: 3 }) as unknown });
+});

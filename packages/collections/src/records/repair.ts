@@ -1,0 +1,23 @@
+/** Rebuilds the index entries of a collection from its records. */
+import { repairKey } from '../format/keys.ts';
+import type { RepairReport } from '../store/part.ts';
+import type { Store } from '../store/store.ts';
+import { pass, underLock } from './pass.ts';
+import type { Table } from './table.ts';
+
+/** Older progress says little about the present state. */
+const progressTtlMs = 86_400_000;
+
+/** @throws CollectionError OUTDATED, INVALID_ARGUMENT if the database is closed; KvError */
+export async function repair(store: Store, table: Table): Promise<RepairReport> {
+  for (let repaired = 0; ; ) {
+    store.checkOpen();
+    const result = await underLock(store, table, (catalog, lost) => {
+      // An import gives the catalog another version, so progress that was imported does not count.
+      const settings = { key: repairKey(table.name), ttlMs: progressTtlMs, revision: catalog.version };
+      return pass(store, table, { ...settings, target: table.in(catalog), maxObstacles: Infinity }, lost);
+    });
+    repaired += result.repaired;
+    if (result.version !== undefined) return { repaired, remaining: result.obstacles.map(({ problem }) => problem) };
+  }
+}
