@@ -1,5 +1,6 @@
 /** One run of a job's handler: its signal, its time limit, and the moment at which its worker stops waiting for it. */
 import type { Ports } from '../base/ports.ts';
+import { CallContext } from './call-context.ts';
 
 export interface JobContext {
   readonly id: string;
@@ -15,17 +16,7 @@ export type Ending =
   | { readonly type: 'failed'; readonly cause: unknown }
   | { readonly type: 'interrupted' };
 
-interface AsyncStorage {
-  run<Result>(run: Run, work: () => Result): Result;
-  getStore(): Run | undefined;
-}
-
-interface Runtime {
-  readonly process?: { getBuiltinModule?(name: string): { AsyncLocalStorage: new () => AsyncStorage } | undefined };
-}
-
-/** Knows the run whose handler is calling. Browsers have no such storage. */
-let current: AsyncStorage | undefined;
+const context = new CallContext<Run>();
 
 export class Run {
   /** Resolves {@link hasCalledStop}. */
@@ -45,7 +36,7 @@ export class Run {
 
   /** Returns the run whose handler makes this call, directly or after any waits. */
   static calling(): Run | undefined {
-    return current?.getStore();
+    return context.value;
   }
 
   /** Aborts the signal, and goes on waiting for the handler. */
@@ -75,11 +66,12 @@ export class Run {
         this.#controller.abort(cause);
       });
     }
-    current ??= newStorage();
-    const handled = (current?.run(this, () => handler(signal)) ?? handler(signal)).then(
-      (): Ending => ({ type: 'done' }),
-      (cause: unknown): Ending => (signal.aborted ? { type: 'interrupted' } : { type: 'failed', cause }),
-    );
+    const handled = context
+      .run(this, () => handler(signal))
+      .then(
+        (): Ending => ({ type: 'done' }),
+        (cause: unknown): Ending => (signal.aborted ? { type: 'interrupted' } : { type: 'failed', cause }),
+      );
     return { ending: await Promise.race([handled, this.#abandoned]), handled };
   }
 
@@ -92,10 +84,4 @@ export class Run {
   #after(ms: number, work: () => void): void {
     if (!this.#hasEnded) this.#timers.push(this.#ports.timers.set(ms, work));
   }
-}
-
-/** `getBuiltinModule` is no import, so bundlers for browsers pass over it. */
-function newStorage(): AsyncStorage | undefined {
-  const hooks = (globalThis as Runtime).process?.getBuiltinModule?.('node:async_hooks');
-  return hooks && new hooks.AsyncLocalStorage();
 }
