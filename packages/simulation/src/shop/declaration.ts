@@ -10,6 +10,11 @@ import {
   queue,
 } from '@kv/collections';
 
+export const shopName = 'shop';
+export const copyName = 'shop-copy';
+/** This counter is 1 in the copy, so a program can tell whether it works on the restored database. */
+export const restoredMark = 'restored';
+
 export interface User {
   readonly email: string;
 }

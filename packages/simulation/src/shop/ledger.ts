@@ -17,6 +17,10 @@ export class Ledger implements PendingOperations {
   underWay = 0;
   /** The requests whose job has ended without an error. */
   readonly mailed: Set<string> = new Set();
+  /** The reminders that must run: they were acknowledged, and no transaction has tried to cancel them. */
+  readonly reminders: Set<string> = new Set();
+  /** The reminders that a transaction has tried to cancel or replace. */
+  readonly doubted: Set<string> = new Set();
   readonly violations: Violation[] = [];
   readonly counts: { -readonly [Name in keyof OperationCounts]: number } = {
     operations: 0,
@@ -26,6 +30,8 @@ export class Ledger implements PendingOperations {
   };
   /** The requests whose transaction has returned, with the ids of their orders. */
   readonly #placed = new Map<string, string>();
+  /** The jobs that have begun to run, and those that were cancelled before their first lease. */
+  readonly #fates = new Map<string, 'begun' | 'cancelled'>();
   readonly #waiting: (() => void)[] = [];
 
   atNextBegin(work: () => void): void {
@@ -61,6 +67,25 @@ export class Ledger implements PendingOperations {
     if (first !== id) this.note({ check: 'orders-once', message: `${request} has the orders ${first} and ${id}` });
   }
 
+  sawJob(job: string, fate: 'begun' | 'cancelled'): void {
+    const earlier = this.#fates.get(job) ?? fate;
+    this.#fates.set(job, fate);
+    if (earlier !== fate)
+      this.note({ check: 'jobs-cancelled', message: `${job} was cancelled while it waited, and ran` });
+  }
+
+  sawProblems(problems: readonly Problem[]): void {
+    for (const { type, collection, id, index } of problems) {
+      this.note({ check: 'indexes-match', message: `${type}: record ${id} of ${collection}, index ${index}` });
+    }
+  }
+
+  /** Returns a job that must run, and has not yet ended. */
+  unmailed({ orders }: Audit): string | undefined {
+    const reminders = [...this.reminders].filter((job) => !this.doubted.has(job));
+    return [...orders.map(({ request }) => request), ...reminders].find((job) => !this.mailed.has(job));
+  }
+
   /** @param users as of one moment */
   sawUsers(users: readonly (User | undefined)[]): void {
     for (const email of repeated(users.flatMap((user) => user?.email ?? []))) {
@@ -69,9 +94,7 @@ export class Ledger implements PendingOperations {
   }
 
   check({ problems, users, orders, stock }: Audit): void {
-    for (const { type, collection, id, index } of problems) {
-      this.note({ check: 'indexes-match', message: `${type}: record ${id} of ${collection}, index ${index}` });
-    }
+    this.sawProblems(problems);
     this.sawUsers(users);
     const requests = orders.map(({ request }) => request);
     const lost = [...this.#placed.keys()].filter((each) => !requests.includes(each));

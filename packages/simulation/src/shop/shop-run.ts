@@ -1,6 +1,7 @@
 /**
  * One run of the scenario `collections`. Programs of a shop work while the nemesis injects faults. They crash, and some
- * return with more indexes. After the faults an auditor reads the database, and the workers must finish every job.
+ * return with more indexes. An operator may restore the database, and may repair its indexes.
+ * After the faults an auditor reads the database, and the workers must finish every job.
  */
 import { listenToNodes } from '../cluster/listen-to-nodes.ts';
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
@@ -13,8 +14,10 @@ import { calmed, drawOptions, type ScenarioOptions } from '../scenario/options.t
 import type { SeedSettings } from '../scenario/simulation.ts';
 import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { World } from '../world/world.ts';
+import { copyName, shopName } from './declaration.ts';
 import { type Audit, Ledger } from './ledger.ts';
 import { Program, type ProgramDependencies } from './program.ts';
+import { damageAndRepair, makeCopy, restore } from './upkeep.ts';
 
 const durationMs = 30_000;
 const meanLifeMs = 12_000;
@@ -36,7 +39,11 @@ export class ShopRun {
   constructor({ scenario, seed, without = new Set(), bug, onTrace }: SeedSettings) {
     const random = new SeededRandom(`${seed}/scenario`);
     const drawn = drawOptions(random.fork('options'), scenario);
-    const keyspaces = drawn.keyspaces.map((keyspace) => ({ ...keyspace, name: 'shop' }));
+    const restores = random.fork('restores').chance(0.35);
+    const names = restores ? [shopName, copyName] : [shopName];
+    const keyspaces = drawn.keyspaces.flatMap((keyspace) =>
+      names.map((name, at) => ({ ...keyspace, id: keyspace.id + at, name })),
+    );
     // A change of the catalog and the watches of a worker need more than the smallest budgets.
     // With tiny memtables, the storage engine would take most of the run's time.
     const ample = { ...calmed(drawn).cluster, memtableBytes: 256 * 1024 };
@@ -64,7 +71,7 @@ export class ShopRun {
     this.#random = random;
     this.#cluster = cluster;
     this.#nemesis = nemesis;
-    this.#shared = { world, cluster, ledger, unsettled: new Map(), isFaultActive: () => nemesis.active };
+    this.#shared = { world, cluster, ledger, unsettled: new Map(), isFaultActive: () => nemesis.active, restores };
   }
 
   get violations(): readonly Violation[] {
@@ -81,7 +88,9 @@ export class ShopRun {
     });
     for (const node of cluster.nodes.values()) node.start(true);
     await this.#until('the nodes were not ready', limits.ready, () => cluster.ready);
-    await this.#await('the database was not created', this.#program('founder').open(false));
+    const founder = this.#program('founder');
+    await this.#await('the database was not created', founder.open(false));
+    if (this.#shared.restores) await this.#await('the copy was not made', makeCopy(founder));
 
     const until = world.now + durationMs;
     const upgradeAt = world.now + this.#random.fork('upgrade').between(0.1, 0.6) * durationMs;
@@ -89,16 +98,33 @@ export class ShopRun {
     // The first program is never upgraded, and never crashes.
     this.#serve(this.#program('program-0'), false, until);
     for (const name of ['program-1', 'program-2']) this.#restart(name, 1, upgradeAt, until);
+    const upkeep = this.#keepUp(upgradeAt - world.now);
     await world.run(durationMs);
     nemesis.heal();
+    await this.#await('the restore or the repair did not end', upkeep);
     await this.#until('operations did not end', limits.workload, () => cluster.ready && ledger.underWay === 0);
 
     const audit = await this.#await('the database could not be read', this.#audit());
     ledger.check(audit);
-    const unmailed = (): string | undefined => audit.orders.find(({ request }) => !ledger.mailed.has(request))?.request;
+    const unmailed = (): string | undefined => ledger.unmailed(audit);
     await world.run(mailedWithinMs, () => unmailed() === undefined);
     if (unmailed() !== undefined) ledger.note({ check: 'jobs-run', message: `the job of ${unmailed()} did not run` });
     return [];
+  }
+
+  /** It begins after the upgrade, so a restore takes indexes away from running programs. */
+  async #keepUp(upgradeInMs: number): Promise<void> {
+    const { world, recorder: ledger } = this;
+    const random = this.#random.fork('upkeep');
+    const repairs = random.chance(0.5);
+    await new Promise<void>((begin) => void world.scheduler.after(upgradeInMs + random.between(1000, 6000), begin));
+    const operator = this.#program('operator');
+    try {
+      if (this.#shared.restores) await restore(operator);
+      if (repairs) await damageAndRepair(operator, ledger, random);
+    } catch (error) {
+      ledger.note({ check: 'shop-calls', message: `the operator got ${String(error)}` });
+    }
   }
 
   /** Each life has a machine of its own, so that it gets no answers that were meant for an earlier one. */
@@ -123,7 +149,7 @@ export class ShopRun {
 
   async #audit(): Promise<Audit> {
     const auditor = this.#program('auditor');
-    const db = await auditor.open(true);
+    const { db } = await auditor.open(true);
     return await auditor.insist(async () => ({
       problems: await db.verify(),
       users: (await db.users.page()).items,
