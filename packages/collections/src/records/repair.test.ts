@@ -152,7 +152,7 @@ describe('after a restore', () => {
     expect(await all(db.users.byCity.list('Oslo'))).toHaveLength(1);
   });
 
-  it('a worker runs the jobs that have come back', async () => {
+  it('a worker runs the jobs that have come back', { tags: 'thorough' }, async () => {
     const db = await store.open({ mail: queue(z.string()) });
     await db.mail.enqueue('job');
     const restore = await store.backUp();
