@@ -35,8 +35,9 @@ export function openLocalNode(options: NodeCommandOptions): LocalNode {
 export async function openOrAddNode(options: NodeCommandOptions): Promise<LocalNode> {
   const folder = folderOf(options);
   const { members } = readTopology(folder);
-  if (options.replace === true) return openHeir(folder, options);
   const isNext = options.number === nextNumber(members);
+  // If healing has removed the member to replace, its number is free again.
+  if (options.replace === true && !isNext) return openHeir(folder, options);
   return isNext ? openNewNode(folder, findNodeProgram(options.program), options.number) : openLocalNode(options);
 }
 

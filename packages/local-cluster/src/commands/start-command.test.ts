@@ -242,6 +242,11 @@ describe('npm run node', () => {
     expect(readFileSync(join(data, `node-3.removed-${removed!.id.slice(0, 8)}/identity.json`), 'utf8')).toBe(
       removed!.id,
     );
+    const late = new RecordedTerminal();
+    const lateCode = nodeCommand({ number: 3, data, program, replace: true }, late);
+    await late.shows('node-3 has joined');
+    late.interrupt();
+    expect(await lateCode).toBe(0);
     terminal.interrupt();
     cluster.terminal.interrupt();
     expect([await code, await cluster.code]).toEqual([0, 0]);
