@@ -8,8 +8,10 @@ export function valueAt(value: unknown, path: Path): unknown {
   return path.reduce(fieldOf, value);
 }
 
-export function startsWith(path: Path, start: Path): boolean {
-  return start.every((step, at) => step === path[at]);
+/** Returns a test for paths that are one of these, or lie below one. */
+export function within(starts: readonly Path[]): (path: Path) => boolean {
+  const known = new Set(starts.map((start) => JSON.stringify(start)));
+  return (path) => known.has('[]') || path.some((_, at) => known.has(JSON.stringify(path.slice(0, at + 1))));
 }
 
 /** Returns a copy in which the fields at these paths have new values. `undefined` removes a field of an object. */

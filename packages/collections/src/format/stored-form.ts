@@ -8,7 +8,7 @@
  */
 import type { StandardSchema } from '@kv/client-sdk';
 import { stepsOf } from '../base/schema.ts';
-import { differences, fieldsBelow, type Path, replaced, startsWith, valueAt } from './paths.ts';
+import { differences, fieldsBelow, type Path, replaced, valueAt, within } from './paths.ts';
 import { type Fields, fromJson, isFields, toJson } from './values.ts';
 
 export interface StoredForm<Output> {
@@ -23,6 +23,8 @@ type Trial<Output> = { readonly output: Output } | { readonly refused: readonly 
 
 /** No declared field takes this value, unless it takes any, and then the value shows in the output. */
 const foreign = Symbol('not a value of any field');
+/** Bounds the time that a value with thousands of different field names takes. Fields that stay undecided are left as they are. */
+const maxTests = 100;
 
 /**
  * @param input as JSON
@@ -42,10 +44,10 @@ export async function storedForm<Output>(
   const completed = await withReadableDefaults(schema, given, output);
   const read = await trial(schema, completed);
   if ('refused' in read) return { json: input, output };
-  const unstable = differences(output, read.output);
+  const isUnstable = within(differences(output, read.output));
   const suspects = differences(given, output)
     .flatMap((path) => fieldsBelow(completed, path))
-    .filter((path) => !unstable.some((start) => startsWith(path, start)))
+    .filter((path) => !isUnstable(path))
     .filter((path) => kept === undefined || valueAt(kept, path) === undefined);
   const undeclared = await accepted(suspects, async (paths) => {
     for (const value of [foreign, undefined]) {
@@ -54,7 +56,7 @@ export async function storedForm<Output>(
         replaced(completed, paths, () => value),
       );
       if ('refused' in result) return result.refused;
-      const changed = differences(output, result.output).filter((path) => !unstable.some((at) => startsWith(path, at)));
+      const changed = differences(output, result.output).filter((path) => !isUnstable(path));
       if (changed.length > 0) return changed;
     }
     return undefined;
@@ -88,37 +90,48 @@ async function withReadableDefaults(schema: StandardSchema, input: unknown, outp
   );
   const read = await trial(schema, input);
   // An added field must not change what the input alone determines.
-  const open = [...missing, ...('output' in read ? differences(output, read.output) : [])];
+  const isOpen = within([...missing, ...('output' in read ? differences(output, read.output) : [])]);
   const readable = await accepted(missing, async (paths) => {
     const result = await trial(schema, adding(paths));
     if ('refused' in result) return result.refused;
-    const changed = differences(output, result.output).filter(
-      (path) => paths.some((at) => startsWith(path, at)) || !open.some((at) => startsWith(path, at)),
-    );
+    const isAdded = within(paths);
+    const changed = differences(output, result.output).filter((path) => isAdded(path) || !isOpen(path));
     return changed.length > 0 ? changed : undefined;
   });
   return adding(readable);
 }
 
 /**
- * Returns the paths that pass a test together. It drops those that a failed test names, and otherwise halves the list.
+ * Returns the paths that pass a test together. It drops those that a failed test names, and otherwise splits the list.
+ * The same field of all items of a list stays in one part, so a long list needs no more tests than a short one.
  * @param test returns undefined if all paths pass, or else the paths at which something went wrong
  */
 async function accepted(
-  paths: readonly Path[],
+  all: readonly Path[],
   test: (paths: readonly Path[]) => Promise<readonly Path[] | undefined>,
-  earlier: readonly Path[] = [],
 ): Promise<readonly Path[]> {
-  if (paths.length === 0) return earlier;
-  const all = [...earlier, ...paths];
-  const faults = await test(all);
-  if (faults === undefined) return all;
-  if (paths.length === 1) return earlier;
-  const named = new Set(faults.map((path) => JSON.stringify(path)));
-  const others = paths.filter((path) => !named.has(JSON.stringify(path)));
-  if (others.length < paths.length) return await accepted(others, test, earlier);
-  const half = paths.length >> 1;
-  return await accepted(paths.slice(half), test, await accepted(paths.slice(0, half), test, earlier));
+  let passed: readonly Path[] = [];
+  const parts = [all];
+  for (let tests = 0, paths = parts.pop(); paths !== undefined && tests < maxTests; paths = parts.pop()) {
+    if (paths.length === 0) continue;
+    tests += 1;
+    const faults = await test([...passed, ...paths]);
+    if (faults === undefined) passed = [...passed, ...paths];
+    else parts.push(...partsToRetry(paths, faults));
+  }
+  return passed;
+}
+
+function partsToRetry(paths: readonly Path[], faults: readonly Path[]): Path[][] {
+  const shapeOf = (path: Path): string => JSON.stringify(path.map((step) => (/^\d+$/.test(step) ? 0 : step)));
+  const shapes = [...new Set(paths.map(shapeOf))];
+  const [named, isBelowFault] = [new Set(faults.map((path) => JSON.stringify(path))), within(faults)];
+  // A union names only itself. That blames a field below it only if no other field was tried.
+  const others = paths.filter((path) => !(shapes.length === 1 ? isBelowFault(path) : named.has(JSON.stringify(path))));
+  if (others.length < paths.length) return [others];
+  if (shapes.length === 1) return [];
+  const first = new Set(shapes.slice(0, shapes.length >> 1));
+  return [false, true].map((isFirst) => paths.filter((path) => first.has(shapeOf(path)) === isFirst));
 }
 
 /** Adds the fields that only the output has, at any depth. */
