@@ -16,7 +16,9 @@ import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { noteRemoval } from './bootstrap/rejoin.ts';
 import { type ProcessMessage, runProcess } from './lifecycle.ts';
+import { successorOf } from './security/successor.ts';
 import { RawConnection, send } from './testing/raw-http.ts';
 import { TestCertificates } from './testing/test-certificates.ts';
 import { eventually, freePorts, TestCluster } from './testing/test-cluster.ts';
@@ -424,11 +426,38 @@ describe('a node that healing has removed', () => {
     expect(fourth()).toMatchObject({ name: 'node-4', address });
     expect(readdirSync(join(data, `removed-${id}`))).toEqual(expect.arrayContaining(files));
     expect(readdirSync(data)).toContain('node.log');
+    await eventually(() => healing.node(0).member.status().handBacks?.[0]?.state === 'complete', 60_000);
 
     returned.emit('SIGTERM');
     expect(await returned.ended()).toBe(0);
     await start(options).ready();
     await eventually(() => fourth()?.generation === 2);
     expect(fourth()?.id).toBe(newId);
+  });
+
+  it('takes a further id if the cluster gave its new member up before the first start', {
+    tags: 'thorough',
+  }, async () => {
+    const healing = await TestCluster.start({ nodes: 4, healAfter: 1 });
+    onTestFinished(() => healing.close());
+    const { topology = '', node = '', data } = healing.config(3);
+    const { member: first } = healing.node(0);
+    const { id: formerly = '', address = '' } = first.status().members[3] ?? {};
+    await healing.stopNode(3);
+    await eventually(() => first.topology.member(formerly) === undefined, 60_000);
+    await noteRemoval(data, { formerly, address, members: [first.status().address] });
+    for (const change of [
+      { kind: 'join', member: { id: successorOf(formerly), address }, formerly },
+      { kind: 'remove', name: 'node-4', ignoreRoom: true },
+    ] as const) {
+      expect(await new Promise((done) => first.changeMembers(change, 60_000, done))).toMatchObject({
+        outcome: 'changed',
+      });
+    }
+
+    await start({ topology, node, data }).ready();
+    expect(first.topology.member(successorOf(successorOf(formerly)))).toMatchObject({ name: 'node-4' });
+    await eventually(() => first.status().handBacks?.[0]?.state === 'complete', 60_000);
+    expect(first.status().handBacks).toMatchObject([{ folder: join(data, `removed-${formerly}`) }]);
   });
 });

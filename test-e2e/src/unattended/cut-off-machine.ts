@@ -18,7 +18,7 @@ export interface CutOffMachine {
   readonly acknowledged: Readonly<Record<'one' | 'quorum', number>>;
   /** Those of them that are not read in the end. */
   readonly lost: number;
-  /** The writes into the replaced keyspace that are in the new one, or that `kv export-unmerged` does not print. */
+  /** The writes into the replaced keyspace that are in the new one, and those that `kv export-unmerged` fails to print. */
   readonly misplaced: number;
   /** The exit codes of `kv status --check`, before and after the old folders are deleted. */
   readonly checks: readonly number[];
@@ -76,13 +76,18 @@ export async function runCutOffMachine(folder: string, say: (line: string) => vo
 
   const before = await kv('status', outside, '--check');
   say(before.stdout);
-  let exported = '';
+  let [exported, whole] = ['', ''];
   for (const { folder: old, unmerged } of handBacks) {
     if (unmerged > 0) exported += (await kv('export-unmerged', old, '--keyspace', 'replaced')).stdout;
+    // Without its result, the folder is like one that was never handed back.
+    rmSync(join(old, 'hand-back.json'));
+    whole += (await kv('export-unmerged', old)).stdout;
     rmSync(old, { recursive: true });
   }
   const lineOf = (key: string): string => `{"key":"${key}","contentType":"text/plain","value":{"text":"paid"}}\n`;
-  const missing = replaced.filter((key) => !exported.includes(lineOf(key))).length;
+  const missingIn = (text: string, wanted: readonly string[]): number =>
+    wanted.filter((key) => !text.includes(lineOf(key))).length;
+  const missing = missingIn(exported, replaced) + missingIn(whole, one);
   await until('the old folders are forgotten', outside, (status) => status.handBacks === undefined);
   const checks = [before.code, (await kv('status', outside, '--check')).code];
   return { acknowledged: { one: one.length, quorum: quorum.length }, lost, misplaced: merged + missing, checks };

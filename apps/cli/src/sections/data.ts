@@ -309,7 +309,7 @@ export const data: Section = {
       name: 'export-unmerged',
       summary: 'print the values that a removed server could not hand back, as kv export does',
       about: [
-        'Run it on the server, with the folder that kv status names. The output may include keys that were deleted, and values that were replaced, so read it before you import it.',
+        'Run it on the server, with the folder that kv status names. If no hand-back of the folder has ended, it prints all its values. The output may include keys that were deleted, and values that were replaced, so read it before you import it.',
       ],
       forms: ['FOLDER'],
       options: { keyspace, json: flag('print errors as JSON too') },

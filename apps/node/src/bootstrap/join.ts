@@ -104,6 +104,11 @@ export async function joinCluster(at: string, config: Config, formerly?: string)
   return { topology, self: { ...self, address }, create: !hasStarted, started };
 }
 
+/** True if the cluster refused a join because the node's id belongs to a former member. */
+export function isRefusedAsFormer(error: unknown): boolean {
+  return error instanceof StartError && z.object({ code: z.literal('MEMBER_LEFT') }).safeParse(error.cause).success;
+}
+
 /** A node can listen there, but other machines cannot reach it by this address. */
 function isEveryInterface(address: string): boolean {
   return ['0.0.0.0', '::'].includes(splitAddress(address).host);
@@ -152,7 +157,7 @@ async function askToJoin(members: readonly string[], { id, files, asked }: JoinR
       const { status, body } = await requestJson(at, request);
       if (status === 200) return answerSchema.parse(body);
       why = problemSchema.safeParse(body).data?.detail ?? `${at} answers ${status}`;
-      if (status < 500) throw new StartError('CANNOT_JOIN', why);
+      if (status < 500) throw new StartError('CANNOT_JOIN', why, { cause: body });
     } catch (error) {
       if (error instanceof StartError) throw error;
       // The answer of another member explains more than a failed connection, so it stays.

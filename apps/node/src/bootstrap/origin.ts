@@ -4,8 +4,9 @@ import { defaultFounding, type TopologyState } from '@kv/wire';
 import { StartError } from '../base/start-error.ts';
 import { type Config, ConfigError } from '../config/config.ts';
 import { readTopologyFile } from '../config/topology-file.ts';
-import { type Joined, joinCluster } from './join.ts';
-import { prepareRejoin, type Rejoin } from './rejoin.ts';
+import { successorOf } from '../security/successor.ts';
+import { isRefusedAsFormer, type Joined, joinCluster } from './join.ts';
+import { noteRemoval, prepareRejoin, type Rejoin } from './rejoin.ts';
 
 export interface Origin {
   readonly clusterId: string;
@@ -22,8 +23,17 @@ export interface Origin {
 /** @throws ConfigError, StartError */
 export async function originOf(config: Config): Promise<Origin> {
   const rejoin = await prepareRejoin(config.data);
-  if (rejoin !== undefined) return originOfJoined(await joinAgain(rejoin, config));
-  return config.join === undefined ? originInFile(config) : originOfJoined(await joinCluster(config.join, config));
+  if (rejoin === undefined) {
+    return config.join === undefined ? originInFile(config) : originOfJoined(await joinCluster(config.join, config));
+  }
+  try {
+    return originOfJoined(await joinAgain(rejoin, config));
+  } catch (error) {
+    if (!isRefusedAsFormer(error)) throw error;
+    // The cluster admitted the new member, and gave it up before its first start.
+    await noteRemoval(config.data, { ...rejoin, formerly: successorOf(rejoin.formerly) });
+    return originOf(config);
+  }
 }
 
 /** The cluster knows the former name, and gives another one if it is taken. An earlier `--replace` has long been carried out. */

@@ -42,6 +42,7 @@ export async function removedFoldersIn(data: string): Promise<RemovedFolder[]> {
   return paths
     .filter((path) => existsSync(join(path, 'manifest.db')))
     .map((path) => ({
+      member: path.slice(-36),
       path,
       fileSystem: new NodeFileSystem(path, { alwaysPooled: true }),
       openManifest: async () => openManifestOnWorker(path),

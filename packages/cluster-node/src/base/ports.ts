@@ -78,6 +78,8 @@ export type LogFields = Readonly<Record<string, unknown>>;
 
 /** The files of a member that this server was before healing removed it. */
 export interface RemovedFolder extends Pick<ClusterNodePorts, 'fileSystem' | 'openManifest'> {
+  /** The id of that member. */
+  readonly member: string;
   /** Names the folder in the status and the log. */
   readonly path: string;
 }

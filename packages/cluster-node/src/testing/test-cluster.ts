@@ -322,6 +322,7 @@ export class TestCluster {
       fileSystem: member.stalls.wrap(member.disk, this.time),
       openManifest: async () => member.manifest,
       removedFolders: member.predecessors.map(({ id, disk, manifest }) => ({
+        member: id,
         path: `removed-${id}`,
         fileSystem: disk,
         openManifest: async () => manifest,

@@ -74,6 +74,8 @@ export class SimulatedNode {
   #hasBegun = false;
   /** The topology with which the node joined, unless it is a founding member. */
   #joined: TopologyState | undefined;
+  /** The members that this server was before healing removed them. */
+  #predecessors: readonly SimulatedNode[] = [];
   readonly #manifests: Manifest[] = [];
   #send: ((address: string, frame: Uint8Array) => void) | undefined;
   #hints: HintStore | undefined;
@@ -136,6 +138,12 @@ export class SimulatedNode {
   leaveOut(): void {
     this.#isOut = true;
     this.crash(processCrash);
+  }
+
+  /** Takes the folders of the removed member that this server was. Call it before the first start. */
+  succeed(predecessor: SimulatedNode): void {
+    this.#predecessors = [...predecessor.#predecessors, predecessor];
+    this.machine.otherDisks.push(...this.#predecessors.map(({ machine }) => machine.disk));
   }
 
   /** Starts the node for the first time, as a new member of an existing cluster. */
@@ -292,9 +300,9 @@ export class SimulatedNode {
       fileSystem,
       ...(knowsSpace === true && { diskSpace }),
       openManifest: () => this.#openManifest(fileSystem),
-      removedFolders: this.machine.otherDisks.map((disk, index) => {
-        const files = this.machine.fileSystem(disk);
-        return { path: `removed-${index + 1}`, fileSystem: files, openManifest: () => this.#openManifest(files) };
+      removedFolders: this.#predecessors.map(({ config: { nodeId: member }, machine }) => {
+        const files = this.machine.fileSystem(machine.disk);
+        return { member, path: `removed-${member}`, fileSystem: files, openManifest: () => this.#openManifest(files) };
       }),
       jobs: new VirtualJobs(incarnation, random.fork('jobs'), jobWaitMs),
       codec,

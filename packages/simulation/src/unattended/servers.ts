@@ -63,10 +63,9 @@ export class Servers {
   #add(predecessor: SimulatedNode, formerly: string | undefined): void {
     const { cluster } = this.#dependencies;
     const member = cluster.drawMember(formerly && hostOf(predecessor.config.address));
-    const { disk, otherDisks } = predecessor.machine;
     this.#joining += 1;
     this.#ask(member, formerly, (node) => {
-      if (formerly !== undefined) node.machine.otherDisks.push(...otherDisks, disk);
+      if (formerly !== undefined) node.succeed(predecessor);
       this.#joining -= 1;
       for (const [founder, each] of this.#seats) if (each === predecessor) this.#seats.set(founder, node);
     });

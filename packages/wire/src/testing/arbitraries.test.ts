@@ -19,6 +19,7 @@ import {
   vacant,
 } from '../index.ts';
 import { activityMessages } from './activity-arbitraries.test.ts';
+import { healingMessages } from './healing-arbitraries.test.ts';
 import { roomMessages } from './room-arbitraries.test.ts';
 import { atomicMessages, atomicState } from './atomic-arbitraries.test.ts';
 import {
@@ -546,32 +547,7 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
     { journals: record({ keeper: uuid, epoch: safe }) },
   ),
   ...scalingMessages,
-  'absence-query': record({ type: fc.constant('absence-query'), members: fc.array(uuid, few) }),
-  'absence-reply': record(
-    { type: fc.constant('absence-reply') },
-    { dueInMs: u32, damaged: fc.array(record({ partition: u16, keyspaceId: u32 }), few) },
-  ),
-  'healing-verdict': record({
-    type: fc.constant('healing-verdict'),
-    members: fc.array(uuid, few),
-    rule: fc.string({ maxLength: 16 }),
-    because: fc.string({ maxLength: 256 }),
-  }),
-  'hand-back-report': record({
-    type: fc.constant('hand-back-report'),
-    folders: fc.array(
-      record(
-        {
-          folder: fc.string({ maxLength: 64 }),
-          state: fc.constantFrom('running', 'complete', 'incomplete'),
-          merged: safe,
-          unmerged: safe,
-        },
-        { unreadable: fc.string({ maxLength: 64 }) },
-      ),
-      few,
-    ),
-  }),
+  ...healingMessages,
   'sibling-write': record(
     { type: fc.constant('sibling-write'), partition: u16, key, version, w: u8 },
     { context: contextBytes, content, deadline: u48 },

@@ -1,5 +1,12 @@
-/** `kv export-unmerged`: prints the values in the folder of a removed member that the cluster no longer accepted. */
-import { countBuckets, readResult, storedTopology, storedValuesOf, unmergedKeys } from '@kv/cluster-node/internal';
+/** `kv export-unmerged`: prints the values in the folder of a removed member that the cluster may lack. */
+import {
+  countBuckets,
+  readResult,
+  storedKeys,
+  storedTopology,
+  storedValuesOf,
+  unmergedKeys,
+} from '@kv/cluster-node/internal';
 import { NodeFileSystem, openStorage, ZstdCodec } from '@kv/lsm-storage';
 import type { Invocation } from '../../command-line/command.ts';
 import { exportLine, keyMembers } from '../../data/entry-line.ts';
@@ -12,41 +19,35 @@ interface Options {
   readonly keyspace: string;
 }
 
-export async function run({ options, args: [folder = ''], kv }: Invocation<Options>): Promise<number> {
+export async function run({ options, args: [folder = ''] }: Invocation<Options>): Promise<number> {
+  await using store = await openStorage(folder, { readOnly: true });
+  const topology = storedTopology(store);
   const files = new NodeFileSystem(folder);
   const result = await readResult(files);
-  if (result === undefined) {
-    const found = `${folder} is not the folder of a removed member, or its hand-back has not ended`;
-    throw new CommandError(`${found}: ${kv} status names these folders`, 'NO_HAND_BACK');
-  }
-  if (result.unreadable !== undefined) warn(`a part of the folder is missing from the export: ${result.unreadable}`);
-  const wanted = result.unmerged.filter(({ name }) => name === options.keyspace);
-  const others = result.unmerged
-    .filter((each) => !wanted.includes(each))
-    .map(({ name, keys }) => `--keyspace ${name} has ${counted(keys, 'unmerged key')}`);
+  const candidates = result?.unmerged ?? topology.keyspaces.filter(({ mode }) => mode === 'eventual');
+  const wanted = candidates.filter(({ name }) => name === options.keyspace);
+  const others = candidates.filter(({ name }) => name !== options.keyspace).map(({ name }) => name);
+  const elsewhere = others.length === 0 ? '' : `. Other keyspaces to export with --keyspace: ${others.join(', ')}`;
   if (wanted.length === 0) {
-    const message = [`keyspace ${options.keyspace} has no unmerged keys in ${folder}`, ...others].join('; ');
-    throw new CommandError(message, 'NO_UNMERGED_KEYS');
+    const found = `keyspace ${options.keyspace} has no unmerged keys in ${folder}`;
+    throw new CommandError(`${found}${elsewhere}`, 'NO_UNMERGED_KEYS');
   }
+  if (result === undefined) warn('no hand-back of this folder has ended, so the export has all its values');
+  if (result?.unreadable !== undefined) warn(`a part of the folder is missing from the export: ${result.unreadable}`);
 
-  await using store = await openStorage(folder, { readOnly: true });
-  const from = { stores: [store], partitions: countBuckets(storedTopology(store)), codec: new ZstdCodec() };
+  const stored = { stores: [store], partitions: countBuckets(topology), codec: new ZstdCodec(), nowMs: Date.now() };
   async function* lines(): AsyncGenerator<string> {
     for (const { id, conflict } of wanted) {
-      const keyspace = { id, conflict, mode: 'eventual' } as const;
-      for await (const key of unmergedKeys(files, id)) {
-        const values = await storedValuesOf({ ...from, keyspace, nowMs: Date.now() }, key);
-        if (values.length === 0) warn(`${keyMembers(key)} has no line: its last write is a deletion, or has expired`);
-        else
-          yield exportLine(
-            key,
-            values.map(({ deadline, ...value }) => ({ ...value, expiresAt: deadline })),
-          );
+      const from = { ...stored, keyspace: { id, conflict, mode: 'eventual' } } as const;
+      for await (const key of result === undefined ? storedKeys(from) : unmergedKeys(files, id)) {
+        const values = (await storedValuesOf(from, key)).map((value) => ({ ...value, expiresAt: value.deadline }));
+        if (values.length > 0) yield exportLine(key, values);
+        else warn(`${keyMembers(key)} has no line: its last write is a deletion, or has expired`);
       }
     }
   }
   const exported = await printLines(lines(), safeOnTerminal);
   const risk = 'They may include keys that were deleted since, and an import replaces newer values: read them first';
-  warn([`exported ${counted(exported, 'key')}. ${risk}`, ...others].join('\n'));
+  warn(`exported ${counted(exported, 'key')}. ${risk}${elsewhere}`);
   return 0;
 }

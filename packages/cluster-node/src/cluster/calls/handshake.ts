@@ -79,16 +79,19 @@ export class Handshake {
     this.#checkFounding(theirs);
     const { state } = topology;
     const member = topology.member(nodeId);
-    if (member === undefined) {
+    const needed = featuresToRead(state);
+    const wouldRejoin = mayRejoin(state, nodeId) && (theirs.features & features.release4) !== 0;
+    const canRead = (theirs.features & needed) === needed;
+    // A removed member must be upgraded first. Otherwise it would join again, and fail to read the topology that admits it.
+    if (member === undefined && (canRead || !wouldRejoin)) {
       // A later epoch tells the node that it has left and may delete its folder. If no member ever left, the node may
       // belong to another founding, so it gets no epoch.
       const epoch = (state.elastic?.former.length ?? 0) > 0 ? topology.epoch : 0;
-      const code = mayRejoin(state, nodeId) && (theirs.features & features.release4) !== 0 ? 'REMOVED' : 'NOT_A_MEMBER';
+      const code = wouldRejoin ? 'REMOVED' : 'NOT_A_MEMBER';
       throw new ClusterNodeError(code, `${nodeId} is not a member of cluster ${clusterId}`, { epoch });
     }
-    const needed = featuresToRead(state);
-    if ((theirs.features & needed) !== needed) {
-      const found = `the version that ${member.name} runs cannot read the topology of this cluster`;
+    if (!canRead) {
+      const found = `the version that ${member?.name ?? nodeId} runs cannot read the topology of this cluster`;
       throw new WireError('UNSUPPORTED_VERSION', `${found}: install the version that the other members run`);
     }
     this.#features.set(nodeId, theirs.features);

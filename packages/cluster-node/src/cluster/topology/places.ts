@@ -124,14 +124,6 @@ export function mayRejoin({ healing }: TopologyState, id: string): boolean {
 }
 
 /**
- * Returns the removed members that have not joined again, and for whose writes the cluster still waits.
- * @param nowMs milliseconds since 1970
- */
-export function awaitedAt(state: TopologyState, nowMs: number): NonNullable<TopologyState['awaited']> {
-  return (state.awaited ?? []).filter(({ id, untilMs }) => nowMs < untilMs && mayRejoin(state, id));
-}
-
-/**
  * Returns the other members that own a part of the ring. Only they count for majorities of clocks and of start checks,
  * so that many new members cannot outvote the rest.
  */

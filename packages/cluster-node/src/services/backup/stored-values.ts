@@ -63,6 +63,13 @@ export async function storedValuesOf(from: StoredKeyspace, key: Uint8Array): Pro
   return records === undefined ? [] : valuesIn(records, from);
 }
 
+/** Yields the keys of all records, deletions included. @param from its `partitions` must be those of the founding */
+export async function* storedKeys(from: KeyspaceStores): AsyncGenerator<Uint8Array> {
+  for (let bucket = 0; bucket < from.partitions; bucket += 1) {
+    for await (const { key } of recordsByKey(from, bucket, { values: false })) yield key;
+  }
+}
+
 /** Returns the number of buckets, or undefined if no store has a topology that can be read. */
 function storedBuckets(stores: readonly Store[]): number | undefined {
   for (const store of stores) {

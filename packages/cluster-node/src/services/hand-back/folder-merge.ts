@@ -6,7 +6,6 @@ import type { Uses } from '../../base/basics.ts';
 import { countBuckets } from '../../base/partitioning.ts';
 import type { RemovedFolder } from '../../base/ports.ts';
 import { isDeletion, type StoredRecord } from '../../base/record.ts';
-import { renameOf } from '../../cluster/topology/renames.ts';
 import { versionedRecords } from '../../replica/ranges/range-records.ts';
 import { anyDeadline, type FoundRecord, newestOf, recordsByKey } from '../backup/stored-records.ts';
 import { type HandBackResult, type UnmergedKeyspace, UnmergedList, writeResult } from './hand-back-files.ts';
@@ -110,10 +109,10 @@ export class FolderMerge {
       this.#noteDamage(error);
       return undefined;
     }
-    // Nobody wants the values of a dropped keyspace. Those of one that a restore has replaced may still be missed.
-    const heir = topology().keyspace(keyspace.name);
-    const isRestored = heir !== undefined && renameOf(topology().state, heir.id) !== undefined;
-    return isRestored && !isDeletion(old.meta) ? 'unmerged' : 'known';
+    // Nobody wants the values of a dropped keyspace, but a restore ends with a rename that drops one. Names may have
+    // changed before that, so any later rename counts.
+    const mayBeRestored = topology().state.renames?.some(({ epoch }) => epoch > this.#store.topology.epoch) === true;
+    return mayBeRestored && !isDeletion(old.meta) ? 'unmerged' : 'known';
   }
 
   async #withValue({ storageKey, meta }: FoundRecord): Promise<StoredRecord> {

@@ -43,6 +43,11 @@ export function writeResult(folder: FileSystem, result: HandBackResult): Promise
   return replaceFile(folder, resultFile, new TextEncoder().encode(`${JSON.stringify(result, null, 2)}\n`));
 }
 
+export async function removeResult(folder: FileSystem): Promise<void> {
+  await folder.remove(resultFile);
+  await folder.syncDirectory('');
+}
+
 /** Writes the list of unmerged keys as they are found, because it may not fit into memory. A failed call can be repeated. */
 export class UnmergedList {
   readonly #folder: FileSystem;

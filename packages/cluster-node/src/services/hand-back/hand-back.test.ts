@@ -1,11 +1,13 @@
 // @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
-import { decodeFrame } from '@kv/wire';
+import { decodeFrame, features } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { ClusterNodeOptions } from '../../base/options.ts';
+import { awaitedAt } from '../../cluster/topology/removed-members.ts';
 import { restoringName } from '../../cluster/topology/restoring-name.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
+import { withoutIdle } from '../rebalance/member-change.ts';
 import { unmergedKeys } from './hand-back-files.ts';
 
 const purgeAfterMs = 8000;
@@ -139,18 +141,57 @@ describe('a removed member that returns', () => {
     await start();
     await cutOff();
     await putAll(lost, owned, 'cut off', { w: 1 });
-    await putAll(lost, owned, 'cut off', { w: 1, keyspace: 'carts' });
     await untilRemoved();
     const name = restoringName(1, 'ab');
     for (const change of [
       { kind: 'create', name, settings: {} },
       { kind: 'rename', name, to: 'default', replaces: true },
-      { kind: 'drop', name: 'carts' },
     ] as const) {
       expect(await cluster.changeKeyspace(first, change)).toMatchObject({ outcome: 'changed' });
     }
     expect(handBacksAt(await rejoin())).toMatchObject([{ state: 'incomplete', merged: 0, unmerged: owned.length }]);
     expect(new Set(await valuesOf(owned))).toEqual(new Set(['absent']));
+  });
+
+  it('counts no keys of a dropped keyspace', async () => {
+    await start();
+    await cutOff();
+    await putAll(lost, owned, 'cut off', { w: 1, keyspace: 'carts' });
+    await untilRemoved();
+    await cluster.changeKeyspace(first, { kind: 'drop', name: 'carts' });
+    expect(handBacksAt(await rejoin())).toMatchObject([{ state: 'complete', merged: 0 }]);
+  });
+
+  it('is still awaited if the cluster gives its new member up before that has started', async () => {
+    await start();
+    await cutOff();
+    await untilRemoved();
+    const member = { id: '00000000-0000-4000-8000-000000000099', address: 'memory:99' };
+    await cluster.changeMembers(first, { kind: 'join', member, formerly: lost.id });
+    const { state } = first.node!.topology;
+    const without = withoutIdle(state, { isDrained: () => false, isMissing: (id) => id === member.id });
+    expect(without.members).toHaveLength(3);
+    expect(awaitedAt(without, cluster.time.wallMs())).toMatchObject([{ id: member.id }]);
+  });
+
+  it('must be upgraded first if it cannot read the topology', async () => {
+    await start();
+    const hello = lost.node!.hello('node');
+    await cutOff();
+    await untilRemoved();
+    const refusalOf = (known: number) => () => first.node!.checkHello({ ...hello, features: known });
+    expect(refusalOf(hello.features & ~features.release5)).toThrow('install the version that the other members run');
+    expect(refusalOf(hello.features)).toThrow(expect.objectContaining({ code: 'REMOVED' }));
+  });
+
+  it('merges nothing from the folder of a member of another cluster', async () => {
+    await start();
+    await cutOff();
+    await putAll(lost, ['key'], 'cut off', { w: 1 });
+    await untilRemoved();
+    const returned = await rejoin({ ...lost, id: '00000000-0000-4000-8000-000000000077' });
+    expect(handBacksAt(returned)).toMatchObject([{ state: 'incomplete', merged: 0 }]);
+    expect(await valuesOf(['key'])).toEqual(['absent']);
   });
 
   it('does not leave in the middle, and hands both folders back after a second removal', async () => {
@@ -174,13 +215,25 @@ describe('a removed member that returns', () => {
     expect(await valuesOf(['first', 'second'])).toEqual(['cut off', 'cut off']);
   });
 
-  it('starts although its old folder cannot be read, and does not call that folder safe', async () => {
+  it('starts although its old folder cannot be read, holds the purge back, and tries again at its next start', async () => {
     await start();
+    await putAll(first, owned, 'before', { w: 3 });
     await cutOff();
+    await putAll(lost, ['new'], 'cut off', { w: 1 });
+    for (const key of owned) await cluster.delete(first, key);
     await untilRemoved();
-    for (const name of await lost.disk.list('')) if (name.endsWith('.log')) await lost.disk.remove(name);
+    const logs = (await lost.disk.list('')).filter((name) => name.endsWith('.log'));
+    for (const name of logs) await lost.disk.rename(name, `away-${name}`);
     const returned = await rejoin();
+    await cluster.elapse(2 * purgeAfterMs);
     expect(handBacksAt(returned)).toMatchObject([{ state: 'incomplete', unreadable: expect.any(String) as unknown }]);
-    await cluster.elapseUntil(() => returned.warned.includes('hand-back-incomplete'));
+    expect(returned.warned).toContain('hand-back-incomplete');
+    expect(purged()).toBe(0);
+
+    for (const name of logs) await lost.disk.rename(`away-${name}`, name);
+    await cluster.stop(returned);
+    await cluster.restart(returned);
+    await cluster.elapseUntil(() => handBacksAt(returned)[0]?.state === 'complete');
+    expect(await valuesOf(['new'])).toEqual(['cut off']);
   });
 });

@@ -18,11 +18,12 @@ import type { Handlers } from '../../cluster/calls/handler.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Service } from '../../cluster/service.ts';
+import { awaitedUntilMs } from '../../cluster/topology/removed-members.ts';
 import { FolderMerge, type FolderMergeParts } from './folder-merge.ts';
 import type { HandBackResult } from './hand-back-files.ts';
 import type { OpenedFolder } from './removed-store.ts';
 
-interface HandBackParts extends FolderMergeParts, Uses<'clock' | 'log' | 'self'> {
+interface HandBackParts extends FolderMergeParts, Uses<'clock' | 'corrected' | 'log' | 'self'> {
   readonly handshake: Handshake;
   readonly peers: PeerRequests;
   readonly stateOf: StateOf;
@@ -65,9 +66,15 @@ export class HandBack implements Service {
     }
   }
 
-  /** True while a folder may have writes that the cluster would still accept. */
   get isRunning(): boolean {
     return this.#running.size > 0;
+  }
+
+  /** A folder that could not be read holds the purge back for the rest of the cluster's wait, because a restart tries again. */
+  get holdsPurge(): boolean {
+    const { corrected, self, topology } = this.#parts;
+    const hasFailed = [...this.#ended.values()].some(({ unreadable }) => unreadable !== undefined);
+    return this.isRunning || (hasFailed && corrected.wallMs() < (awaitedUntilMs(topology().state, self) ?? 0));
   }
 
   tick(): void {

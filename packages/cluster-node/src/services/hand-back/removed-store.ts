@@ -6,7 +6,7 @@ import type { RemovedFolder } from '../../base/ports.ts';
 import type { RecordKey } from '../../base/range.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import { readWatermarks } from '../../replica/ranges/watermarks.ts';
-import { type HandBackResult, readResult } from './hand-back-files.ts';
+import { type HandBackResult, readResult, removeResult } from './hand-back-files.ts';
 
 export interface RemovedStore {
   /** It is open only for reading. */
@@ -26,16 +26,26 @@ export type OpenedFolder = { readonly folder: RemovedFolder } & (
 /** Each record is read once, so a cache would not help. The writes in the old commit log come on top. */
 const memoryBudget = 8 * 1024 * 1024;
 
-/** Never rejects: a damaged folder must not keep the new member from starting. */
+/**
+ * Never rejects: a damaged folder must not keep the new member from starting.
+ * @param present the topology of the new member
+ */
 export async function openRemovedFolder(
   folder: RemovedFolder,
+  present: TopologyState,
   ports: Pick<StoragePorts, 'clock' | 'codec'>,
 ): Promise<OpenedFolder> {
   const { fileSystem } = folder;
   let engine: StorageEngine | undefined;
   try {
     const result = await readResult(fileSystem);
-    if (result !== undefined) return { folder, state: 'ended', result };
+    if (result !== undefined && result.unreadable === undefined) return { folder, state: 'ended', result };
+    // In another cluster the same keyspace ids mean other keyspaces, and no seal stops a deleted key.
+    if (present.elastic?.former.includes(folder.member) !== true) {
+      return { folder, state: 'unreadable', because: 'it is not from a former member of this cluster' };
+    }
+    // The error may have passed, so the hand-back begins anew.
+    if (result !== undefined) await removeResult(fileSystem);
     const manifest = await folder.openManifest();
     const options = { readOnly: true, memoryBudget };
     engine = await StorageEngine.open({ ...ports, fileSystem, manifest, jobs: inlineJobs }, options);

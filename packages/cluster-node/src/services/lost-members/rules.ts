@@ -9,9 +9,9 @@ import { centresOf } from '../../cluster/topology/data-centres.ts';
 import { dataCentreOf, rackOf } from '../../cluster/topology/failure-domains.ts';
 import { machinesOf } from '../../cluster/topology/machines.ts';
 import { copiesWanted, hasWholeCopy, isVacant, stayingOwners } from '../../cluster/topology/places.ts';
+import { withRemoved } from '../../cluster/topology/removed-members.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { MemberChange } from '../rebalance/member-change.ts';
-import { withRemoved } from './healing-part.ts';
 
 /** The members of one machine that are down. They are removed together. */
 export type Lost = readonly [TopologyMember, ...TopologyMember[]];

@@ -1,8 +1,8 @@
 /** How old a tombstone must be before it is purged. */
 import type { Uses } from '../../base/basics.ts';
 import type { Range } from '../../base/range.ts';
-import { awaitedAt } from '../../cluster/topology/places.ts';
 import { kindIn } from '../../cluster/topology/ranges.ts';
+import { awaitedAt } from '../../cluster/topology/removed-members.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 
 interface PurgeAgeParts extends Uses<'options'> {

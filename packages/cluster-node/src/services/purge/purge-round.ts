@@ -33,7 +33,7 @@ import { purgeAgeMs } from './purge-age.ts';
 type PurgeRequest = PurgeHints | PurgeSeal | PurgeRaise;
 interface PurgeServerParts extends Uses<'hlc' | 'options' | 'self'> {
   readonly clocks: MemberClocks;
-  readonly handBack: Pick<HandBack, 'isRunning'>;
+  readonly handBack: Pick<HandBack, 'holdsPurge'>;
   readonly hints: HintStore;
   readonly topology: () => PlacedTopology;
   readonly watermarks: Watermarks;
@@ -167,8 +167,8 @@ export class PurgeServer {
     // The seal of a strong range is only a ballot, which proposers can outbid. So it is refused only if it is too high for them.
     const isStrong = kindIn(topology(), range) === 'strong';
     if (isStrong && type === 'purge-seal' && isPlausibleBallot(sealedBallot(upTo), hlc.latest)) return undefined;
-    if (!isStrong && type === 'purge-hints' && handBack.isRunning) {
-      return refusal('HANDING_BACK', 'this member is still handing back the writes of a removed member');
+    if (!isStrong && type === 'purge-hints' && handBack.holdsPurge) {
+      return refusal('HANDING_BACK', 'this member has not handed back all writes of a removed member');
     }
     // Half of the age, so that clocks may differ by the other half.
     const minAgeMs = purgeAgeMs(this.#parts, range, clocks.certain.nowMs()) / 2;

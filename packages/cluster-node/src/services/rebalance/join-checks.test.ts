@@ -1,7 +1,7 @@
 import type { TopologyState } from '@kv/wire';
 import { describe, expect, it } from 'vitest';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
-import { withRemoved } from '../lost-members/healing-part.ts';
+import { withRemoved } from '../../cluster/topology/removed-members.ts';
 import { changeMembers, type MemberChange } from './member-change.ts';
 
 const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;

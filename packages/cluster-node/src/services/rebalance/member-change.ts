@@ -13,7 +13,8 @@ import { withKeepers } from '../../cluster/topology/journal-keepers.ts';
 import { checkClocks, neighbourOf, newMachineProblem } from '../../cluster/topology/machines.ts';
 import { checkMoveCount, checkUp, mustCountMoves } from '../../cluster/topology/move-checks.ts';
 import { emptyElastic, growRing, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
-import { copiesWanted, countSharing, stayingOwners } from '../../cluster/topology/places.ts';
+import { copiesWanted, countSharing, isLeaving, stayingOwners } from '../../cluster/topology/places.ts';
+import { awaitedUntilMs, withRemoved, withSuccessor } from '../../cluster/topology/removed-members.ts';
 import { type MemberConfig, nextName } from '../../cluster/topology/topology-config.ts';
 import { mostPartitions } from '../split/split.ts';
 import { addressTaken, checkCanJoin } from './join-checks.ts';
@@ -144,15 +145,11 @@ function afterHealing(state: TopologyState, change: Join): Join {
 function asFormerMember(state: TopologyState, change: Join): [TopologyState, Join] {
   const { healing, members } = state;
   const former = healing?.removed.find(({ id }) => id === change.formerly);
-  if (healing === undefined || former === undefined) return [state, change];
+  if (former === undefined) return [state, change];
   const { name, ...settings } = former;
   const isFree = !members.some((member) => member.name === name);
   const member = { ...settings, ...(isFree && { name }), ...change.member };
-  const removed = healing.removed.filter((each) => each !== former);
-  return [
-    { ...state, healing: { ...healing, removed } },
-    { ...change, member },
-  ];
+  return [withSuccessor(state, former.id, member.id), { ...change, member }];
 }
 
 function* joined(
@@ -293,6 +290,11 @@ export function withoutIdle(state: TopologyState, { isDrained, isMissing, journa
     const keeper = journals?.keeperOf(id);
     if (keeper !== undefined) heirs.set(id, keeper);
   }
-  const kept = journals === undefined ? state : withKeepers(state, heirs, journals.nowMs);
+  let kept = journals === undefined ? state : withKeepers(state, heirs, journals.nowMs);
+  for (const member of gone) {
+    // A server that joined again and fell silent may not have handed its writes back. So it may join once more.
+    const untilMs = isLeaving(member.id, state) ? undefined : awaitedUntilMs(state, member.id);
+    if (untilMs !== undefined) kept = withRemoved(kept, [member], untilMs);
+  }
   return withoutMembers({ ...kept, epoch: state.epoch + 1 }, isGone);
 }

@@ -1,0 +1,51 @@
+/**
+ * What the topology remembers of the members that healing has removed. `healing.removed` lets their servers join again.
+ * `awaited` says until when the cluster waits for the writes in their folders. An entry of `awaited` passes to the
+ * successor, because the server may fail again before it has handed those writes back.
+ */
+import type { TopologyMember, TopologyState } from '@kv/wire';
+import { mayRejoin } from './places.ts';
+
+export const emptyHealing: NonNullable<TopologyState['healing']> = { maintenanceUntil: 0, removed: [] };
+const maxRemoved = 256;
+
+/**
+ * Notes the members in the epoch that removes them.
+ * @param untilMs until when the cluster waits for their writes, in milliseconds since 1970
+ */
+export function withRemoved(state: TopologyState, members: readonly TopologyMember[], untilMs: number): TopologyState {
+  const { healing = emptyHealing, awaited = [] } = state;
+  const removed = [...healing.removed, ...members.map(({ address: _, ...member }) => member)];
+  const isKept = (id: string): boolean =>
+    !members.some((member) => member.id === id) &&
+    (mayRejoin(state, id) || state.members.some((member) => member.id === id));
+  const added = members.map(({ id }) => ({ id, untilMs }));
+  return {
+    ...state,
+    healing: { ...healing, removed: removed.slice(-maxRemoved) },
+    awaited: [...awaited.filter(({ id }) => isKept(id)), ...added].slice(-maxRemoved),
+  };
+}
+
+/** Notes that the server of a removed member has joined under a new id. */
+export function withSuccessor(state: TopologyState, formerly: string, successor: string): TopologyState {
+  const { healing = emptyHealing, awaited } = state;
+  return {
+    ...state,
+    healing: { ...healing, removed: healing.removed.filter(({ id }) => id !== formerly) },
+    ...(awaited && { awaited: awaited.map((each) => (each.id === formerly ? { ...each, id: successor } : each)) }),
+  };
+}
+
+/** Returns until when the cluster waits for the writes on this member's server, or undefined if it never did. */
+export function awaitedUntilMs({ awaited }: TopologyState, member: string): number | undefined {
+  return awaited?.find(({ id }) => id === member)?.untilMs;
+}
+
+/**
+ * Returns the removed members that have not joined again, and for whose writes the cluster still waits.
+ * @param nowMs milliseconds since 1970
+ */
+export function awaitedAt(state: TopologyState, nowMs: number): NonNullable<TopologyState['awaited']> {
+  return (state.awaited ?? []).filter(({ id, untilMs }) => nowMs < untilMs && mayRejoin(state, id));
+}
