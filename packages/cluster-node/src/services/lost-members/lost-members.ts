@@ -172,7 +172,8 @@ export class LostMembers implements Service {
     }
     const { length } = state.voters.filter(isUp);
     if (length >= majority(state.voters.length)) return undefined;
-    return { rule: 'too-few-voters', because: `only ${length} of the ${state.voters.length} voters answer` };
+    const found = `only ${length} of the ${state.voters.length} voters answer`;
+    return { rule: 'too-few-voters', because: `${found}: start the others, or see kv recover --help` };
   }
 
   #ruleAgainst(lost: Lost, situation: Situation): Hold | undefined {

@@ -93,10 +93,11 @@ export function byMachine(state: TopologyState, members: readonly TopologyMember
 /** If a whole rack or data centre is silent, the network or the power has failed, and its servers will be back. */
 function failureDomain([member]: Lost, { topology: { state }, isUp }: Situation): string | undefined {
   const centre = state.members.filter((other) => dataCentreOf(other) === dataCentreOf(member));
-  if (!centre.some(({ id }) => isUp(id))) return `all of the data centre ${dataCentreOf(member)} is down`;
+  const advice = `if it is gone for good, run kv invite --replace ${member.name}`;
+  if (!centre.some(({ id }) => isUp(id))) return `all of the data centre ${dataCentreOf(member)} is down: ${advice}`;
   const rack = centre.filter((other) => rackOf(other) === rackOf(member));
   if (rack.some(({ id }) => isUp(id)) || byMachine(state, rack).length === 1) return undefined;
-  return `all machines of the rack ${member.rack} are down`;
+  return `all machines of the rack ${member.rack} are down: ${advice}`;
 }
 
 function liveOwners(lost: Lost, { topology, isUp, hasDamage }: Situation): string | undefined {
@@ -117,7 +118,8 @@ function liveOwners(lost: Lost, { topology, isUp, hasDamage }: Situation): strin
       const damaged = live.find((owner) => hasDamage(owner, range));
       const damage = damaged === undefined ? '' : `, and ${topology.member(damaged)?.name} has damaged data`;
       const found = `${live.length} of the ${owners.length} copies of some keys of keyspace ${keyspace.name} answer`;
-      return `only ${found}${damage}: acknowledged writes could be lost`;
+      const advice = `Start the others, or run kv invite --replace ${lost[0].name}`;
+      return `only ${found}${damage}: acknowledged writes could be lost. ${advice}`;
     }
   }
   return undefined;
