@@ -29,9 +29,10 @@ export interface Client {
 
 /** What a client of Sentinel was told last. Events report the changes since then. */
 export interface SentinelView {
-  readonly masterName: string;
-  /** The servers on which a client that uses this name may be. */
-  readonly masters: readonly Address[];
+  /** Undefined if the connection has not asked for one. It then gets the events of all names. */
+  readonly masterName: string | undefined;
+  /** For each name, the servers on which a client that uses it may be. */
+  readonly masters: ReadonlyMap<string, readonly Address[]>;
   /** The names of the other Sentinels. */
   readonly sentinels: ReadonlySet<string>;
 }

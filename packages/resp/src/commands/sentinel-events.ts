@@ -22,16 +22,19 @@ export function countSubscriptions({ subscriptions: { channels, patterns } }: Cl
 export function takeEvents(client: Client): Reply[] {
   const { host, sentinelView: before } = client;
   if (before === undefined || countSubscriptions(client) === 0) return [];
-  const { masterName } = before;
+  const masterName = before.masterName ?? anyMaster;
   const master = masterOf(host, masterName);
   if (master === undefined) return [];
-  const now = viewOf(host, masterName);
+  const now = viewOf(host, before.masterName);
   client.sentinelView = { ...now, sentinels: new Set([...before.sentinels, ...now.sentinels]) };
-  const remaining = new Set(now.masters.map(spaced));
-  const lost = before.masters.map(spaced).filter((address) => !remaining.has(address));
+  const switches = [...before.masters].flatMap(([name, addresses]) => {
+    const remaining = new Set((now.masters.get(name) ?? now.masters.get(anyMaster))?.map(spaced));
+    const lost = addresses.map(spaced).filter((address) => !remaining.has(address));
+    return lost.map((address) => `${name} ${address} ${spaced(masterOf(host, name) ?? master)}`);
+  });
   const found = otherSentinels(host).filter(({ name }) => !before.sentinels.has(name));
   return [
-    ...lost.flatMap((address) => publish(client, '+switch-master', `${masterName} ${address} ${spaced(master)}`)),
+    ...switches.flatMap((message) => publish(client, '+switch-master', message)),
     ...found.flatMap(({ name, address }) =>
       publish(client, '+sentinel', `sentinel ${name} ${spaced(address)} @ ${masterName} ${spaced(master)}`),
     ),
@@ -60,7 +63,7 @@ function subscribe(command: string, kind: Kind): Command {
     if (other !== undefined) {
       throw new ReplyError(`publish/subscribe is unsupported here, and ${quoted(other)} is no event of Sentinel`);
     }
-    client.sentinelView ??= viewOf(client.host, anyMaster);
+    client.sentinelView ??= viewOf(client.host);
     return pushed(
       names.map((name) => {
         client.subscriptions[kind].add(name);

@@ -25,10 +25,12 @@ export function masterOf(host: Host, masterName: string): Address | undefined {
   return (servers.find(({ name }) => name >= preferred) ?? servers[0])?.address;
 }
 
-export function viewOf(host: Host, masterName: string): SentinelView {
-  const masters = serverNames(host).includes(masterName)
-    ? [masterOf(host, masterName) ?? []].flat()
-    : healthyServers(host).map(({ address }) => address);
+export function viewOf(host: Host, masterName?: string): SentinelView {
+  const servers = serverNames(host);
+  const addressesFor = (name: string): Address[] =>
+    servers.includes(name) ? [masterOf(host, name) ?? []].flat() : healthyServers(host).map(({ address }) => address);
+  const names = masterName === undefined ? [anyMaster, ...servers] : [masterName];
+  const masters = new Map(names.map((name) => [name, addressesFor(name)]));
   return { masterName, masters, sentinels: new Set(otherSentinels(host).map(({ name }) => name)) };
 }
 

@@ -3,18 +3,20 @@ import { open } from '../testing/open-session.ts';
 
 /** Opens a session at the server `b`, whose peers are `a` and `c`. */
 function openAtB() {
-  const state = { down: '', unknown: '' };
+  const state = { down: '', unknown: '', removed: '' };
   const addressOf = (name: string) => ({ host: `${name}.test`, port: 7 });
   const { run, session } = open(undefined, {
     name: 'b',
     announce: () => addressOf('b'),
     whyDown: () => (state.down.includes('b') ? 'cut off' : undefined),
     peers: () =>
-      ['a', 'c'].map((name) => ({
-        name,
-        address: state.unknown === name ? undefined : addressOf(name),
-        isUp: !state.down.includes(name),
-      })),
+      ['a', 'c']
+        .filter((name) => name !== state.removed)
+        .map((name) => ({
+          name,
+          address: state.unknown === name ? undefined : addressOf(name),
+          isUp: !state.down.includes(name),
+        })),
   });
   const ask = async (...commands: string[]) => (await run(...commands)).join(' ');
   const eventsAfter = (change: Partial<typeof state>) => {
@@ -76,6 +78,32 @@ it("tells a client that uses a server's name only when its own master changes", 
   expect(await eventsAfter({ down: '' })).toBe('*3 message +switch-master c a.test 7 c.test 7');
 });
 
+it.each([[[]], [['SENTINEL MASTERS']]])(
+  'tells a subscriber that has named no master about all names, after %j',
+  async (first) => {
+    const { ask, eventsAfter } = openAtB();
+    await ask(...first, 'SUBSCRIBE +switch-master');
+    expect(await eventsAfter({ down: 'c' })).toBe(
+      '*3 message +switch-master mymaster c.test 7 b.test 7 *3 message +switch-master c c.test 7 a.test 7',
+    );
+    expect(await eventsAfter({ down: '' })).toBe('*3 message +switch-master c a.test 7 c.test 7');
+  },
+);
+
+it('keeps the name that a client has asked for when it lists the masters', async () => {
+  const { ask, eventsAfter } = openAtB();
+  await ask('SENTINEL get-master-addr-by-name c', 'SENTINEL MASTERS', 'SUBSCRIBE +switch-master');
+  expect(await eventsAfter({ down: 'a' })).toBe('');
+  expect(await eventsAfter({ down: 'c' })).toBe('*3 message +switch-master c c.test 7 a.test 7');
+});
+
+it('moves the clients of a removed server, and then treats its name like mymaster', async () => {
+  const { ask, eventsAfter } = openAtB();
+  await ask('SUBSCRIBE +switch-master');
+  expect(await eventsAfter({ removed: 'c' })).toContain('+switch-master c c.test 7 b.test 7');
+  expect(await ask('UNSUBSCRIBE', 'SENTINEL get-master-addr-by-name c')).toContain('*2 b.test 7');
+});
+
 it('reports a failure that happened between the question and the subscription', async () => {
   const { ask, eventsAfter } = openAtB();
   await ask('SENTINEL get-master-addr-by-name a');
@@ -87,7 +115,7 @@ it('reports a failure that happened between the question and the subscription', 
 it('pushes a new Sentinel once to the subscribers of a pattern', async () => {
   const { state, ask, eventsAfter } = openAtB();
   state.unknown = 'c';
-  await ask('HELLO 3', 'PSUBSCRIBE * [-+]sdown');
+  await ask('HELLO 3', 'SENTINEL MASTER mymaster', 'PSUBSCRIBE * [-+]sdown');
   expect(await eventsAfter({ unknown: '' })).toBe('>4 pmessage * +sentinel sentinel c c.test 7 @ mymaster b.test 7');
   await eventsAfter({ unknown: 'c' });
   expect(await eventsAfter({ unknown: '' })).toBe('');

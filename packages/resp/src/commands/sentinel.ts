@@ -43,9 +43,10 @@ function sentinel([word = '', ...names]: Arguments, client: Client): Reply {
   const answer = subcommands.get(subcommand);
   if (answer === undefined || host.announce === undefined) throw unsupportedSubcommand('SENTINEL', word);
   if (names.length !== (subcommand === 'masters' ? 0 : 1)) throw wrongArity(`sentinel|${subcommand}`);
-  const [name = anyMaster] = names;
-  if (client.sentinelView?.masterName !== name) client.sentinelView = viewOf(host, name);
-  return answer(host, name);
+  const [name = client.sentinelView?.masterName] = names;
+  if (client.sentinelView === undefined || client.sentinelView.masterName !== name)
+    client.sentinelView = viewOf(host, name);
+  return answer(host, name ?? anyMaster);
 }
 
 export const sentinelCommands: Commands = {
