@@ -86,10 +86,24 @@ function redis.replicate_commands() return true end
 function redis.breakpoint() return false end
 function redis.debug() end
 
+-- Reads problem.err. A correction must run no code of the script, so it follows only tables, and at most as many as Lua does.
+local function messageOf(problem)
+  for _ = 1, 100 do
+    local message, metatable = rawget(problem, 'err'), getmetatable(problem)
+    if message ~= nil or metatable == nil then return message end
+    local isProtected = not pcall(setmetatable, problem, metatable)
+    if isProtected then break end
+    problem = rawget(metatable, '__index')
+    if problem == nil then return nil end
+    if type(problem) ~= 'table' then break end
+  end
+  error('error tables without err are unsupported in pcall if they have an __index function or a protected metatable', 0)
+end
+
 -- Scripts for Redis 6 expect the error of a command as a string.
 correct(pcall, {after = function(hasSucceeded, ...)
   if hasSucceeded or type((...)) ~= 'table' then return hasSucceeded, ... end
-  local message = rawget(..., 'err')
+  local message = messageOf((...))
   if type(message) == 'string' or type(message) == 'number' then return false, message end
   return false, ..., message
 end})

@@ -37,7 +37,8 @@ ${redisLibrary}
 ${resultEncoding}
 
 local function describe(problem)
-  local message = type(problem) ~= 'table' and 'ERR ' .. tostring(problem) or rawget(problem, 'err')
+  local message = type(problem) ~= 'table' and 'ERR ' .. tostring(problem)
+    or select(2, xpcall(function() return problem.err end, function() end))
   if type(message) ~= 'string' and type(message) ~= 'number' then message = 'ERR unknown error' end
   -- Without the library debug, only error tells the line of a caller.
   for level = 3, 12 do

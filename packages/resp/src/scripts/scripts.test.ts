@@ -51,6 +51,9 @@ it.each([
   ["\nreturn ('x'):sub('y')", like(/^-ERR user_script:2: bad argument #1 to 'sub' .* on @user_script:2\.$/)],
   ['return {cjson.null, type, _G, 1}', '*4', '$-1', '$-1', '*0', ':1'],
   ['return setmetatable({1}, {__index = error})', '*1', ':1'],
+  ["error(setmetatable({}, {__index = function(_, name) return 'MY ' .. name end}))", like(/^-MY err script: /)],
+  ["return {pcall(error, setmetatable({}, {__index = {err = 'MINE x'}}))}", '*2', '$-1', 'MINE x'],
+  ['return {pcall(error, setmetatable({1}, {__index = {}}))}', '*2', '$-1', '*1', ':1'],
 ])('computes what Redis computes for %s', async (source, ...reply) => {
   expect(await open()(lua(source))).toEqual(reply);
 });
@@ -96,6 +99,11 @@ describe('atomicity', () => {
     ['error({err = setmetatable({}, {__tostring = function() return 2 end})})', /^-ERR unknown error script/],
     ["redis.call('incr', KEYS[1])", /^-ERR value is not an integer/],
     ["redis.call('get', 'other')", /^-ERR .* undeclared key 'other'/],
+    ['pcall()', /^-ERR .* bad argument #1 to 'pcall'/],
+    ['pcall(error, setmetatable({}, {__index = type}))', /^-ERR .* error tables without err are unsupported/],
+    ['pcall(error, setmetatable({}, {__metatable = {}}))', /^-ERR .* error tables without err are unsupported/],
+    ['error(setmetatable({}, {__index = error}))', /^-ERR unknown error script/],
+    [String.raw`loadstring('\nerror("x")', '=name')()`, /^-ERR name:2: x script: .* on @user_script:1\.$/],
     ["struct.pack('>i8', 1)", /^-ERR .* more than 4 bytes are unsupported/],
     ["cjson.decode(('['):rep(500) .. (']'):rep(500))", /^-ERR the script nests calls or data too deeply/],
     ['cmsgpack.pack({2^63})', /^-ERR .* beyond 64-bit integers are unsupported/],
