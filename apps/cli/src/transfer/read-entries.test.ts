@@ -344,3 +344,9 @@ describe('lines of kv export', () => {
     expect(error).toMatchObject({ line: 1, message: expect.stringContaining(message) as unknown });
   });
 });
+
+it('names cqlsh for an escaped line end, but only beside one of its timestamps', async () => {
+  const notesWith = (time: string) => notesOn(`id,time,text\n1,${time},${String.raw`one\\ntwo`}\n`);
+  expect(await notesWith('2024-05-06 07:08:09.000+0000')).toEqual([expect.stringContaining('--format cqlsh')]);
+  expect(await notesWith('2024-05-06T07:08:09Z')).toEqual([]);
+});

@@ -18,6 +18,10 @@ const meanings = {
   'quotes-as-text': 'the quotes are read as text, not as CSV: to choose, add --format tsv or --format csv',
   'joined-rows': 'quotes join lines into one record, although each of them looks like a whole row',
   'other-format': 'the record is stored as it is, although it seems to need decoding',
+  'maybe-plain':
+    'the value was decoded from base64, and is not text: if the file has plain text, write --format workers-kv',
+  'maybe-base64':
+    'all values look like base64, and are stored without decoding: if the file is from Consul, write --format consul',
   'no-expiry': 'the record has no time in the field of --expires, and gets no deadline from it',
   lease: 'the key has a lease, and the dump does not say when it ends: to let it expire, add --ttl',
   'no-value': 'the key has no value, and gets an empty one: check that the dump was not made with --keys-only',
@@ -34,14 +38,20 @@ export interface Note {
 
 export class Notes {
   readonly #notes = new Map<Note['code'], Note>();
+  readonly #ruledOut = new Set<Note['code']>();
 
   add(code: Note['code'], line: number, detail?: string): void {
     const before = this.#notes.get(code) ?? { code, count: 0, firstLine: line, ...(detail && { detail }) };
     this.#notes.set(code, { ...before, count: before.count + 1 });
   }
 
+  /** Drops a note that must hold for all records, also if later lines add it. */
+  ruleOut(code: Note['code']): void {
+    this.#ruledOut.add(code);
+  }
+
   get all(): Note[] {
-    return [...this.#notes.values()];
+    return [...this.#notes.values()].filter(({ code }) => !this.#ruledOut.has(code));
   }
 }
 

@@ -46,6 +46,29 @@ it.each(['{"key":"a","value":"YQ==","base64":false}', '{"key":"YQ==","value":"YQ
   },
 );
 
+it('does not name Consul for an item of DynamoDB', async () => {
+  const [refusal] = await read('{"key":{"S":"a"},"value":{"S":"b"}}', { keys: [] });
+  expect(refusal).toContain('--format dynamodb');
+  expect(refusal).not.toContain('consul');
+});
+
+it.each([
+  ['consul', '{"key":"a","value":"true"},{"key":"b","value":"8080"}', /^line 1 and 1 more: .*--format workers-kv$/],
+  ['consul', '{"key":"a","value":"ODA4MA=="},{"key":"b","flags":0,"value":"true"}', /^$/],
+  ['workers-kv', '{"key":"a","value":"ODA4MA=="},{"key":"b","value":""}', /^line 1: .*--format consul$/],
+  ['workers-kv', '{"key":"a","value":"ODA4MA=="},{"key":"b","value":"true"},{"key":"c","value":"YQ=="}', /^$/],
+  ['workers-kv', '{"key":"a","value":"ODA4MA==","base64":true}', /^$/],
+] as const)('warns if a file that is read as %s seems to have the other format: %s', async (format, records, note) => {
+  expect((await notesOn(`[${records}]`, { format, keys: [] })).join()).toMatch(note);
+});
+
+it('reads the dumps of etcd that have no keys, but not one that only counts them', async () => {
+  const [empty, options] = ['{"header":{"revision":1}}\n', { format: 'etcd', keys: [] }] as const;
+  expect(await read(empty, options)).toEqual([]);
+  expect(await read(`${empty}{"kvs":[{"key":"YQ==","mod_revision":1}]}\n${empty}`, options)).toEqual(['a=']);
+  expect(await read('{"header":{},"count":2}', options)).toEqual([expect.stringContaining('is not from etcd')]);
+});
+
 describe('one page of a dump', () => {
   const [kvs, items] = ['"kvs":[{"key":"YQ==","mod_revision":1,"value":"YQ=="}]', '"Items":[{"id":{"S":"a"}}]'];
   const firstPage = `{${items},"LastEvaluatedKey":{"id":{"S":"a"}}}`;

@@ -1,4 +1,5 @@
 /** The dumps of other stores. They are decoded only on request, because a user's own records may look like them. */
+import { isUtf8 } from 'node:buffer';
 import { readValueForm } from '@kv/node/system';
 import { contentTypeOf } from '../../data/values.ts';
 import { BadLine, quotedNames } from '../entries/bad-line.ts';
@@ -6,6 +7,7 @@ import { type ImportEntry, type KeyFields, readExpiry } from '../entries/import-
 import type { Notes } from '../entries/notes.ts';
 import type { TextRecord } from '../text/lines.ts';
 import { isItem, itemIn, plainItem } from './dynamodb.ts';
+import type { KnownList } from './json-objects.ts';
 import { ownEntry } from './own-entry.ts';
 import { hasOnly, type JsonObject, namesIn, parseRecord } from './parse-record.ts';
 
@@ -19,7 +21,7 @@ export interface Dump {
   /** The name of the store. */
   readonly title: string;
   /** The member of the outer object that has the records. */
-  readonly list?: string;
+  readonly list?: KnownList;
   /** True if the user must name the fields of the key. */
   readonly needsKey?: boolean;
   /** How it writes values. A hint says this if the record also fits another format. */
@@ -35,16 +37,16 @@ export const dumps = {
   /** An export to S3, or `aws dynamodb scan`. */
   dynamodb: {
     title: 'DynamoDB',
-    list: 'Items',
+    list: { name: 'Items' },
     needsKey: true,
     matches: (record) => isItem(itemIn(record)),
     entryOf: (record, { source, fields, notes }) =>
       ownEntry({ ...source, text: plainItem(itemIn(record)) }, fields, notes),
   },
-  /** `etcdctl get --prefix '' -w json`. It leaves out an empty value. */
+  /** `etcdctl get --prefix '' -w json`. It leaves out an empty value, and an empty list. */
   etcd: {
     title: 'etcd',
-    list: 'kvs',
+    list: { name: 'kvs', isLeftOut: (members) => members.size === 1 && members.has('header') },
     matches: (record) => typeof record['key'] === 'string' && 'mod_revision' in record,
     entryOf({ key, value, lease = 0 }, { source, notes }) {
       if (value === undefined) notes.add('no-value', source.line);
@@ -59,9 +61,9 @@ export const dumps = {
     matches(record) {
       const names = Object.keys(record).map((name) => name.toLowerCase());
       const key = anyCase(record, 'key');
-      if (key === undefined) return false;
+      if (typeof key !== 'string') return false;
       // A file that was written by hand may lack the flags, or the value of a folder.
-      const isFolder = typeof key === 'string' && key.endsWith('/');
+      const isFolder = key.endsWith('/');
       if (!names.includes('value') && !names.includes('flags') && !isFolder) return false;
       return (names.includes('value') && names.includes('flags')) || names.every((name) => consulNames.includes(name));
     },
@@ -69,7 +71,11 @@ export const dumps = {
       const [key, value] = [anyCase(record, 'key'), anyCase(record, 'value')];
       const dropped = Object.keys(record).filter((name) => /^(flags|session|namespace|partition)$/i.test(name));
       noteDropped(record, dropped, context);
-      return pair(context.source, textOf('key', key), fromBase64('value', value ?? ''));
+      const bytes = fromBase64('value', value ?? '');
+      // Plain text such as `true` or `8080` is valid base64 too. Consul's own exports always have flags.
+      if (anyCase(record, 'flags') === undefined && !isUtf8(bytes))
+        context.notes.add('maybe-plain', context.source.line);
+      return pair(context.source, textOf('key', key), bytes);
     },
   },
   /** The file of `wrangler kv bulk put`. */
@@ -87,6 +93,7 @@ export const dumps = {
         throw new Error('expiration_ttl must be a number of seconds');
       }
       noteDropped(record, ['metadata'], context);
+      noteBase64(record, context);
       // As in Workers KV, the time to live wins, and begins with the write.
       const expiry = seconds === null ? expiration : Date.now() / 1000 + seconds;
       return pair(context.source, textOf('key', key), bytes, readExpiry(context.source, expiry));
@@ -136,6 +143,13 @@ function noteDropped(record: JsonObject, names: readonly string[], { source, not
   if (dropped.length > 0) notes.add('dropped-member', source.line, `skipped ${quotedNames(dropped)}`);
 }
 
+/** A file for Consul has no other members, and base64 in every value. */
+function noteBase64(record: JsonObject, { source, notes }: Context): void {
+  const bytes = hasOnly(['key', 'value'], record) ? decodeBase64(textOf('value', record['value'])) : undefined;
+  if (bytes === undefined || !isUtf8(bytes)) notes.ruleOut('maybe-base64');
+  else if (bytes.length > 0) notes.add('maybe-base64', source.line);
+}
+
 /** Consul reads names in any letter case. */
 function anyCase(record: JsonObject, name: string): unknown {
   return Object.entries(record).find(([other]) => other.toLowerCase() === name)?.[1];
@@ -147,9 +161,14 @@ function textOf(name: string, value: unknown): string {
 }
 
 function fromBase64(name: string, value: unknown): Uint8Array {
+  const bytes = decodeBase64(textOf(name, value));
+  if (bytes === undefined) throw new Error(`the ${name} is not base64`);
+  return bytes;
+}
+
+function decodeBase64(lines: string): Uint8Array | undefined {
   // The command `base64` wraps its lines, and Consul accepts that.
-  const text = textOf(name, value).replaceAll(/[\r\n]/g, '');
+  const text = lines.replaceAll(/[\r\n]/g, '');
   const bytes = Buffer.from(text, 'base64');
-  if (bytes.toString('base64') === text) return bytes;
-  throw new Error(`the ${name} is not base64`);
+  return bytes.toString('base64') === text ? bytes : undefined;
 }

@@ -1,7 +1,7 @@
 /** Tells an object that holds the records in a list, as web APIs answer, from an object that is a record itself. */
 import { BadLine } from '../entries/bad-line.ts';
 import type { Lookahead } from '../text/lookahead.ts';
-import { JsonObjects } from './json-objects.ts';
+import { JsonObjects, type KnownList } from './json-objects.ts';
 import { Members } from './members.ts';
 import { type JsonObject, memberAt, parseRecord, pathTo } from './parse-record.ts';
 
@@ -9,6 +9,7 @@ import { type JsonObject, memberAt, parseRecord, pathTo } from './parse-record.t
 interface Outline {
   /** The text from the start of each of its first lists. */
   readonly lists: ReadonlyMap<string, string>;
+  readonly members: Members['starts'];
   /** True if another object follows it. */
   readonly isFollowed: boolean;
 }
@@ -19,12 +20,17 @@ const maxLists = 20;
 
 /**
  * Returns the name of the list whose items have the key. Returns undefined if the first object has the key itself.
- * @param known the name that the list has in the format of the input, if there is one
+ * @param known the list that the format of the input has, if there is one
  */
-export async function findList(input: Lookahead, keys: readonly string[], known?: string): Promise<string | undefined> {
+export async function findList(
+  input: Lookahead,
+  keys: readonly string[],
+  known?: KnownList,
+): Promise<string | undefined> {
   const outline = await outlineOf(input, known === undefined ? keys : []);
   if (outline === undefined) return undefined;
-  if (known !== undefined) return outline.lists.has(known) ? known : undefined;
+  if (known !== undefined)
+    return outline.lists.has(known.name) || known.isLeftOut?.(outline.members) ? known.name : undefined;
   const lists = [...outline.lists].flatMap(([name, text]) => {
     const item = firstItem(text);
     return item === undefined
@@ -55,7 +61,7 @@ async function outlineOf(input: Lookahead, fields: readonly string[]): Promise<O
   } while (members.depth > 0 && at < head.length);
   if (members.depth === 0) head = await input.head((text) => /\S/.test(text.slice(at)), maxObjectLength);
   const lists = new Map(Array.from(offsets, ([name, offset]) => [name, head.slice(offset)]));
-  return { lists, isFollowed: /\S/.test(head.slice(at)) };
+  return { lists, members: members.starts, isFollowed: /\S/.test(head.slice(at)) };
 }
 
 function firstItem(list: string): JsonObject | undefined {

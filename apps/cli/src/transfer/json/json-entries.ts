@@ -38,7 +38,7 @@ export async function openJson(
   const records =
     name === undefined && layout !== 'objects'
       ? jsonLines(maxMib, notes)
-      : new JsonObjects(maxMib, name === undefined ? undefined : { name, notes });
+      : new JsonObjects(maxMib, name === undefined ? undefined : { ...dump?.list, name, notes });
   const entryOf = (source: TextRecord): ImportEntry => {
     if (dump !== undefined) return dumpEntry(dump, { source, fields: options, notes });
     return isExport ? exportedEntry(source) : ownEntry(source, options, notes);

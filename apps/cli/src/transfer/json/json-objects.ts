@@ -20,8 +20,13 @@ export function jsonLines(maxMib: number, notes: Notes): RecordReader<TextRecord
 }
 
 /** The records are the items of this member of each outer object, as in `{"Items": […]}`. */
-export interface List {
+export interface KnownList {
   readonly name: string;
+  /** True if an object with these members, and without the list, stands for an empty list. */
+  readonly isLeftOut?: (members: Members['starts']) => boolean;
+}
+
+export interface List extends KnownList {
   /** Gets the names of the other members. */
   readonly notes: Notes;
 }
@@ -87,13 +92,14 @@ export class JsonObjects implements RecordReader<TextRecord> {
     return undefined;
   }
 
-  #passOuterObject(character: string, { name, notes }: List): BadLine | undefined {
+  #passOuterObject(character: string, { name, isLeftOut, notes }: List): BadLine | undefined {
     const outer = (this.#outer ??= { line: this.#line, members: new Members(), hasList: false });
     const { line, members } = outer;
     if (members.step(character) === name) this.#isInArray = outer.hasList = true;
     if (members.depth > 0) return undefined;
     this.#outer = undefined;
-    if (!outer.hasList) return new BadLine({ line, lastLine: this.#line }, `the object has no list ${quoted(name)}`);
+    if (!outer.hasList && !isLeftOut?.(members.starts))
+      return new BadLine({ line, lastLine: this.#line }, `the object has no list ${quoted(name)}`);
     const [next] =
       [...members.starts].find(([key, start]) => nextPageName.test(key) && nextPageValue.test(start)) ?? [];
     this.#nextPage = next === undefined ? undefined : { line, name: next };
