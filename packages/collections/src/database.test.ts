@@ -18,23 +18,27 @@ it('a wrong argument gets an error with a code', async () => {
   const objects: ((wrong: never) => unknown)[] = [
     (wrong) => openDatabase(wrong, 'a', {}),
     (wrong) => openDatabase(store.kv, 'a', wrong),
-    (wrong) => openDatabase(store.kv, 'a', {}, wrong),
     (wrong) => openDatabase(store.kv, 'a', {}, { onError: wrong }),
     (wrong) => collection(wrong),
-    (wrong) => collection(User, wrong),
     (wrong) => collection(User, { migrate: wrong }),
     (wrong) => collection(User, { indexes: { a: { by: 'name', spread: wrong } } }),
-    (wrong) => queue(User, wrong),
     (wrong) => queue(User, { backoffMs: wrong }),
     (wrong) => db.transaction(wrong),
-    (wrong) => db.transaction(() => 0, wrong),
     (wrong) => users.insert(wrong),
-    (wrong) => users.insert({ name: 'b' }, wrong),
     (wrong) => users.put('b', wrong),
     (wrong) => users.patch('a', wrong),
     (wrong) => users.patch('a', () => wrong),
-    (wrong) => users.page(wrong),
     (wrong) => users.page({ order: wrong }),
+    (wrong) => mail.enqueue('a', { id: 'a', replace: wrong }),
+    (wrong) => mail.work(wrong),
+  ];
+  const options: ((wrong: never) => unknown)[] = [
+    (wrong) => openDatabase(store.kv, 'a', {}, wrong),
+    (wrong) => collection(User, wrong),
+    (wrong) => queue(User, wrong),
+    (wrong) => db.transaction(() => 0, wrong),
+    (wrong) => users.insert({ name: 'b' }, wrong),
+    (wrong) => users.page(wrong),
     (wrong) => users.list(wrong),
     (wrong) => users.watch('a', wrong).next(),
     (wrong) => users.name.page('a', wrong),
@@ -42,8 +46,6 @@ it('a wrong argument gets an error with a code', async () => {
     (wrong) => users.name.list('a', wrong),
     (wrong) => stock.add('a', 1, wrong),
     (wrong) => mail.enqueue('a', wrong),
-    (wrong) => mail.enqueue('a', { id: 'a', replace: wrong }),
-    (wrong) => mail.work(wrong),
     (wrong) => mail.work(() => 0, wrong),
     (wrong) => mail.deadLetters(wrong),
     (wrong) => worker.stop(wrong),
@@ -64,6 +66,7 @@ it('a wrong argument gets an error with a code', async () => {
   const without: string[] = [];
   for (const [calls, wrongs] of [
     [objects, [null, 5, 'text', [{}]]],
+    [options, [null, 'text', [{}]]],
     [texts, [5, {}, Symbol('a')]],
   ] as const) {
     for (const call of calls) {
@@ -79,4 +82,13 @@ it('a wrong argument gets an error with a code', async () => {
   }
   expect(without).toEqual([]);
   await expect(mail.enqueue('a', { replace: true })).rejects.toThrow('replace needs the id of the job');
+});
+
+it('a call can be passed to map, which gives it an index in place of options', async () => {
+  const db = await store.open({ users: collection(z.object({})), mail: queue(z.string()) });
+  await Promise.all([
+    ...['a', 'b'].map(db.mail.enqueue.bind(undefined) as never),
+    ...[{}, {}].map(db.users.insert.bind(undefined) as never),
+  ]);
+  expect([(await db.mail.stats()).depth, (await db.users.page()).items.length]).toEqual([2, 2]);
 });

@@ -3,7 +3,7 @@ import type { KvClient } from '@kv/client-sdk';
 import { checkInteger, checkName, checkOptions, checkType } from './base/checks.ts';
 import { CollectionError } from './base/errors.ts';
 import { maxDelayMs, type Ports, realPorts } from './base/ports.ts';
-import { repairKey, resultKey } from './format/keys.ts';
+import { resultKey } from './format/keys.ts';
 import { fromJson, toJson } from './format/values.ts';
 import type { Attempt } from './store/attempt.ts';
 import type { CatalogParts, CatalogState } from './store/catalog.ts';
@@ -62,7 +62,7 @@ interface DatabaseCalls<Parts extends Declaration> extends AsyncDisposable {
 interface LaterCalls {
   /**
    * Rebuilds the indexes from the records: adds missing entries, and removes stray ones. Other programs may write meanwhile.
-   * If it is interrupted, a call within a day continues its work.
+   * If it is interrupted, a call within a day begins where it has stopped, and then checks the rest again.
    */
   repair(): Promise<RepairReport>;
 }
@@ -131,8 +131,6 @@ export async function openDatabase<Parts extends Declaration>(
   const repair = async (): Promise<RepairReport> => {
     const reports: RepairReport[] = [];
     for (const part of parts) if (part.repair !== undefined) reports.push(await part.repair());
-    // The progress of each collection stays until all are done, so a call that continues skips the finished ones.
-    for (const part of parts) if (part.repair !== undefined) await store.keyspace.delete(repairKey(part.partName));
     const repaired = reports.reduce((sum, report) => sum + report.repaired, 0);
     return { repaired, remaining: reports.flatMap(({ remaining }) => remaining) };
   };

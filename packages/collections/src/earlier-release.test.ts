@@ -69,3 +69,13 @@ it('a job is found after a worker of 0.4.0 has moved it, and such a worker leave
   await old.close();
   expect([await db.mail.get('a'), await db.mail.stats()]).toMatchObject([{ job: 'last' }, { depth: 1 }]);
 });
+
+it('this release finds, replaces and cancels the jobs whose ids 0.4.0 has generated', async () => {
+  const [db, old] = [await store.open(declaredBy(present)), await openEarlier()];
+  const [a, b] = [await old.mail.enqueue('a', { delayMs: hour }), await old.mail.enqueue('b', { delayMs: hour })];
+  expect(await db.mail.get(a)).toMatchObject({ job: 'a' });
+  const later = await store.open(declaredBy(present));
+  await later.mail.enqueue('new', { id: a, replace: true });
+  expect([await later.mail.cancel(b), await db.mail.get(a)]).toMatchObject([true, { job: 'new' }]);
+  expect(await store.keys('mail.due')).toHaveLength(1);
+});

@@ -3,10 +3,15 @@ import { CollectionError, type CollectionErrorCode, quote } from './errors.ts';
 
 /** A misspelt option would otherwise be ignored silently. */
 export function checkOptions(options: object, names: readonly string[]): void {
-  checkType('the options', options, 'object');
+  checkOptionsType(options);
   const unknown = Object.keys(options).find((name) => !names.includes(name));
   if (unknown === undefined) return;
   throw new CollectionError('INVALID_ARGUMENT', `there is no option ${unknown}: there is ${names.join(', ')}`);
+}
+
+/** A value without keys counts as no options: `jobs.map(enqueue)` passes a number, and `isLate && { delayMs }` may be false. */
+export function checkOptionsType(options: unknown): void {
+  if (options === null || Object.keys(options ?? {}).length > 0) checkType('the options', options, 'object');
 }
 
 /** An `object` is neither null nor a list. */

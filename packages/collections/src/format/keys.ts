@@ -113,6 +113,7 @@ export const signalKey = (queue: string, shard: number): string => `${queue}.sig
 export const floorKey = (queue: string, shard: number): string => `${queue}.floor/${shard}`;
 export const shardPrefixOf = (queue: string, shard: number): string => `${queue}.due/{${queue}.${shard}}`;
 export const deadLettersOf = (queue: string): string => `${queue}.dead`;
+export const pointersOf = (queue: string): string => `${queue}.moved`;
 
 /** With an empty id, it sorts before all jobs that are due at this time. */
 export function jobKey(queue: string, shard: number, dueAt: number, id = ''): string {

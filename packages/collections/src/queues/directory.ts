@@ -1,10 +1,12 @@
 /**
  * Finds a job by its id. A job that is `named` has a reservation, which says where the job is. Any other job is where it
- * was enqueued, and its id has its due time and its shard.
+ * was enqueued, and its id has its due time and its shard; if it moves, it gets a pointer, which does not reserve the id.
+ * Release 0.4.0 follows none of these rules, so only a scan finds the jobs that it has placed.
  */
 import { newId, timeInId } from '../base/ids.ts';
-import { idOfJob, jobKey, keyOf, shardCount, shardPrefixOf } from '../format/keys.ts';
+import { idOfJob, jobKey, keyOf, pointersOf, shardCount, shardPrefixOf } from '../format/keys.ts';
 import type { Attempt } from '../store/attempt.ts';
+import type { CatalogState } from '../store/catalog.ts';
 import { allRows } from '../store/pages.ts';
 import type { Store } from '../store/store.ts';
 import type { Floors } from './floors.ts';
@@ -56,18 +58,41 @@ export class Directory {
     attempt.delete(keyOf(this.#queue, id));
   }
 
-  /** The commit checks the reservation and the job. */
+  point(attempt: Attempt, id: string, place: Place): void {
+    attempt.set(keyOf(pointersOf(this.#queue), id), place);
+  }
+
+  removePointer(attempt: Attempt, id: string): void {
+    attempt.delete(keyOf(pointersOf(this.#queue), id));
+  }
+
+  /** Returns true if no program of 0.4.0 has ever opened the queue. */
+  isTracked({ parts }: CatalogState): boolean {
+    const part = parts[this.#queue];
+    return part?.kind === 'queue' && part.tracked === true;
+  }
+
+  /** The commit checks the reservation or the pointer, and the job. Of two jobs with one id, it finds the named one. */
   async find(attempt: Attempt, id: string): Promise<Located | undefined> {
     const at = async (key: string | undefined): Promise<Located | undefined> => {
       const found = key === undefined ? undefined : await attempt.read(key);
       return key === undefined || found === undefined ? undefined : { key, stored: found.value as StoredJob };
     };
     const reservation = (await attempt.read(keyOf(this.#queue, id)))?.value as Reservation | undefined;
-    const place = reservation === true ? undefined : (reservation ?? this.placeIn(id));
-    let job = await at(place && jobKey(this.#queue, place.shard, place.dueAt, id));
-    if (job !== undefined || reservation === undefined) return job;
-    // If the job has moved or ended since the reservation was read, the transaction runs again anyway.
-    if (place !== undefined && (await attempt.checkReads()) !== undefined) return undefined;
+    const atPlace = (place: Place | undefined): Promise<Located | undefined> =>
+      at(place && jobKey(this.#queue, place.shard, place.dueAt, id));
+    let job: Located | undefined;
+    if (reservation === undefined) {
+      const first = this.placeIn(id);
+      if (first === undefined) return undefined;
+      const pointer = (await attempt.read(keyOf(pointersOf(this.#queue), id)))?.value as Place | undefined;
+      job = await atPlace(pointer ?? first);
+      if (job !== undefined || this.isTracked(attempt.catalog())) return job;
+    } else if (reservation !== true) {
+      job = await atPlace(reservation);
+      // If the job has moved or ended since the reservation was read, the transaction runs again anyway.
+      if (job !== undefined || (await attempt.checkReads()) !== undefined) return job;
+    }
     for (let scans = 0; job === undefined && scans < maxScans; scans += 1) job = await at(await this.#scanFor(id));
     return job;
   }

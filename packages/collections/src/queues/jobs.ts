@@ -97,7 +97,7 @@ export class Jobs<Job> {
   /** Returns false if there is no such job. */
   async cancel(attempt: Attempt, id: string): Promise<boolean> {
     const found = await this.#directory.find(attempt, id);
-    if (found !== undefined) attempt.delete(found.key);
+    if (found !== undefined) this.#remove(attempt, found);
     if (await this.#directory.isReserved(attempt, id)) this.#directory.release(attempt, id);
     return found !== undefined;
   }
@@ -131,10 +131,10 @@ export class Jobs<Job> {
 
   /** Removes the job, also if its lease is lost, and another worker runs it, has postponed it or has given it up. */
   async finish(leased: Placed): Promise<void> {
-    const { id, named, token } = leased.stored;
+    const { id, named, moved = false, token } = leased.stored;
     try {
       // Most jobs have one key, and end before their lease is renewed.
-      if (!named) return void (await this.#store.keyspace.delete(leased.key, { ifMatch: leased.version }));
+      if (!named && !moved) return void (await this.#store.keyspace.delete(leased.key, { ifMatch: leased.version }));
     } catch (error) {
       if (!isKvError(error, 'CONFLICT')) throw error;
     }
@@ -149,15 +149,9 @@ export class Jobs<Job> {
 
   /** Ends the lease, and makes the job due after the delay. */
   postpone(leased: Placed, failures: number, delayMs: number): Promise<boolean> {
-    return this.#whileLeased(leased, async (attempt) => {
-      // The id no longer says where the job is, so it needs a reservation. A program may have given the id to another job.
-      const named = leased.stored.named || !(await this.#directory.isReserved(attempt, leased.stored.id));
+    return this.#whileLeased(leased, (attempt) => {
       attempt.delete(leased.key);
-      await this.#put(
-        attempt,
-        { ...leased.stored, named, failures, leasedUntil: 0 },
-        this.#placeAfter(attempt, delayMs),
-      );
+      return this.#move(attempt, { ...leased.stored, failures, leasedUntil: 0 }, delayMs);
     });
   }
 
@@ -188,12 +182,12 @@ export class Jobs<Job> {
       if (letter === undefined) {
         throw new CollectionError('NOT_FOUND', `${collection} has no dead letter ${quote(id)}`, { collection, id });
       }
-      if (await this.#directory.isReserved(attempt, id)) {
+      if (letter.named && (await this.#directory.isReserved(attempt, id))) {
         const message = `${collection} has another job ${quote(id)}: retry the dead letter later, or discard it`;
         throw new CollectionError('DUPLICATE', message, { collection, id });
       }
       attempt.delete(this.#letterKey(id));
-      await this.#put(attempt, { id, job: letter.job, named: true, ...unstarted }, this.#placeAfter(attempt, 0));
+      await this.#move(attempt, { id, job: letter.job, named: letter.named, ...unstarted }, 0);
     });
   }
 
@@ -205,15 +199,23 @@ export class Jobs<Job> {
     return { shard: lane % shardCount, dueAt: this.#now() + delayMs };
   }
 
+  /** A generated id no longer says where its job is. A worker of 0.4.0 would leave a pointer behind, so its queues get none. */
+  #move(attempt: Attempt, stored: StoredJob, delayMs: number): Promise<void> {
+    const needsPointer = !stored.named && this.#directory.isTracked(this.#store.catalog.state);
+    return this.#put(attempt, needsPointer ? { ...stored, moved: true } : stored, this.#placeAfter(attempt, delayMs));
+  }
+
   #put(attempt: Attempt, stored: StoredJob, place: Place): Promise<void> {
     attempt.set(jobKey(this.name, place.shard, place.dueAt, stored.id), stored);
     if (stored.named) this.#directory.reserve(attempt, stored.id, place);
+    if (stored.moved === true) this.#directory.point(attempt, stored.id, place);
     return this.floors.admit(attempt, place.shard, place.dueAt);
   }
 
   #remove(attempt: Attempt, { key, stored }: Located): void {
     attempt.delete(key);
     if (stored.named) this.#directory.release(attempt, stored.id);
+    if (stored.moved === true) this.#directory.removePointer(attempt, stored.id);
   }
 
   /** It reads the job first, so it is safe to repeat after an unknown outcome. Returns false if the lease is over. */

@@ -79,7 +79,8 @@ export function queue<Schema extends StandardSchema>(
   checkInteger('leaseMs', leaseMs, 100, maxDelayMs);
   if (timeoutMs !== undefined) checkInteger('timeoutMs', timeoutMs, 1, maxDelayMs);
   return {
-    declare: () => ({ kind: 'queue' }),
+    // Release 0.4.0 removes `tracked` when it opens the queue, and it stays removed.
+    declare: (_, stored) => (stored?.kind === 'queue' ? stored : { kind: 'queue', tracked: true }),
     open: (store, name) => open(store, new Jobs(store, name, schema), { backoffMs, leaseMs, timeoutMs }),
   };
 }

@@ -19,10 +19,9 @@ export type Ending =
 const context = new CallContext<Run>();
 
 export class Run {
-  /** Resolves {@link hasCalledStop}. */
-  noteStop!: () => void;
-  /** Resolves when the handler has called `stop` of any worker. */
-  readonly hasCalledStop: Promise<void> = new Promise((resolve) => (this.noteStop = resolve));
+  #endGrace!: () => void;
+  /** Resolves when the handler has called `stop` of any worker, and still runs after its grace. It probably awaits that call. */
+  readonly awaitsStop: Promise<void> = new Promise((resolve) => (this.#endGrace = resolve));
   readonly #ports: Ports;
   readonly #controller = new AbortController();
   readonly #timers: { cancel(): void }[] = [];
@@ -34,9 +33,15 @@ export class Run {
     this.#ports = ports;
   }
 
-  /** Returns the run whose handler makes this call, directly or after any waits. */
+  /** Returns the run whose handler makes this call, directly or after any waits, unless it has ended. */
   static calling(): Run | undefined {
-    return context.value;
+    const run = context.value;
+    return run === undefined || run.#hasEnded ? undefined : run;
+  }
+
+  /** Resolves {@link awaitsStop} after the grace. */
+  noteStop(graceMs: number): void {
+    this.#after(graceMs, this.#endGrace);
   }
 
   /** Aborts the signal, and goes on waiting for the handler. */
@@ -66,13 +71,14 @@ export class Run {
         this.#controller.abort(cause);
       });
     }
-    const handled = context
-      .run(this, () => handler(signal))
-      .then(
+    // The context ends with the run, so a handler that hangs does not keep it enabled.
+    return await context.run(this, async () => {
+      const handled = handler(signal).then(
         (): Ending => ({ type: 'done' }),
         (cause: unknown): Ending => (signal.aborted ? { type: 'interrupted' } : { type: 'failed', cause }),
       );
-    return { ending: await Promise.race([handled, this.#abandoned]), handled };
+      return { ending: await Promise.race([handled, this.#abandoned]), handled };
+    });
   }
 
   /** Cancels the timers, which would keep the process alive. */

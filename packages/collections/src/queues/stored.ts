@@ -4,8 +4,10 @@ export interface StoredJob {
   readonly id: string;
   /** As JSON. */
   readonly job: unknown;
-  /** True if another key reserves the id: the enqueuer has chosen it, or the job has moved. */
+  /** True if the enqueuer chose the id. Another key then reserves it. */
   readonly named: boolean;
+  /** True if the job is not named, and a pointer says where it has moved. */
+  readonly moved?: boolean | undefined;
   /** Rises with each lease, and so identifies it. */
   readonly attempts: number;
   /** The attempts that ended with an error. The others were interrupted. */
@@ -16,7 +18,7 @@ export interface StoredJob {
   readonly token?: string | undefined;
 }
 
-export interface StoredLetter extends Omit<StoredJob, 'failures' | 'leasedUntil'> {
+export interface StoredLetter extends Omit<StoredJob, 'failures' | 'leasedUntil' | 'moved'> {
   readonly error: string;
   readonly failedAt: number;
 }

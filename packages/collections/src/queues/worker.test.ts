@@ -1,4 +1,5 @@
 /** Handlers that are slow, hang, crash their program, or stop their worker. */
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { KvError } from '@kv/client-sdk';
 import { describe, expect, it, vi } from 'vitest';
 import { z } from 'zod';
@@ -87,6 +88,7 @@ it('a job that crashes its program takes no neighbour into the dead letters', as
 
 describe('a handler that hangs', () => {
   it('fails at the time limit, frees its place, and does not block close', async () => {
+    using disable = vi.spyOn(AsyncLocalStorage.prototype, 'disable');
     const time = manualTime();
     const db = await store.open({ mail: queue(z.string(), { timeoutMs: 5000, backoffMs: [] }) }, { ports: time.ports });
     await db.transaction((tx) => ['a', 'b'].map((id) => tx.mail.enqueue(id, { id })));
@@ -95,10 +97,28 @@ describe('a handler that hangs', () => {
     await time.pass(5000);
     await until(() => signals.length === 2);
     await Promise.all([db.close(), time.pass(5000)]);
+    // An enabled storage slows down every promise of the program.
+    expect(disable).toHaveBeenCalledTimes(2);
     expect(signals.map(({ reason }) => (reason as Error).name)).toEqual(['TimeoutError', 'TimeoutError']);
     expect((await db.mail.deadLetters()).items).toMatchObject(
       Array(2).fill({ error: 'it ran for longer than 5000 ms' }),
     );
+  });
+
+  it('has failed although it returns after the time limit', async () => {
+    const time = manualTime();
+    const limited = queue(z.string(), { timeoutMs: 5000, backoffMs: [1000] });
+    const db = await store.open({ mail: limited }, { ports: time.ports });
+    const id = await db.mail.enqueue('job');
+    const attempts: number[] = [];
+    db.mail.work((_, { attempt, signal }) => (attempts.push(attempt), attempt === 1 && aborted(signal)));
+    await until(() => attempts.length === 1);
+    await time.pass(5000);
+    await until(async () => (await db.mail.get(id))?.state !== 'running');
+    expect(await db.mail.get(id)).toMatchObject({ state: 'waiting' });
+    await time.pass(1000);
+    await whenEmpty();
+    expect(attempts).toEqual([1, 2]);
   });
 
   it('is given back when its worker aborts, and is done if it returns after all', async () => {
@@ -115,7 +135,8 @@ describe('a handler that hangs', () => {
 });
 
 it.each(['stop', 'close'])('handlers can await %s, which waits for the other jobs', async (call) => {
-  const db = await store.open({ mail });
+  const time = manualTime();
+  const db = await store.open({ mail }, { ports: time.ports });
   await db.transaction((tx) => ['stopper', 'stopper', 'other'].map((job) => tx.mail.enqueue(job)));
   const events: string[] = [];
   const handler = async (job: string) => {
@@ -125,6 +146,8 @@ it.each(['stop', 'close'])('handlers can await %s, which waits for the other job
     events.push(job);
   };
   const worker = db.mail.work(handler, { concurrency: 3 });
+  await until(() => events.includes('other'));
+  await time.pass(5000);
   await whenEmpty();
   expect(events.slice(3)).toEqual(['other', 'stopper', 'stopper']);
 });
@@ -156,4 +179,31 @@ it('a job that is cancelled while it runs is aborted, and does not run again', a
   await time.pass(10_000);
   await worker.stop();
   expect([await store.keys('mail.due'), await store.keys('mail/'), store.errors]).toEqual([[], [], []]);
+});
+
+it('a close that a handler does not await resolves after its job is done', async () => {
+  const db = await store.open({ mail }, { ports: manualTime().ports });
+  await db.mail.enqueue('job');
+  const left = await new Promise((resolve) => {
+    db.mail.work(async () => {
+      resolve(db.close().then(() => store.keys('mail.due')));
+      await store.keys();
+      await store.keys();
+    });
+  });
+  expect(left).toEqual([]);
+});
+
+it('a job without a chosen id does not reserve its id, also after it has failed', async () => {
+  const db = await store.open({ mail: queue(z.string(), { backoffMs: [0] }) });
+  await db.mail.enqueue('a');
+  const done: string[] = [];
+  db.mail.work(async (job, { id, attempt }) => {
+    if (job === 'a' && attempt === 1) throw new Error('no');
+    if (job === 'a') await db.mail.enqueue('b', { id });
+    done.push(job);
+  });
+  await until(() => done.length === 2);
+  await db.close();
+  expect([done, await store.keys('mail/'), await store.keys('mail.moved')]).toEqual([['a', 'b'], [], []]);
 });

@@ -18,7 +18,7 @@ export interface WorkOptions {
 export interface QueueWorker extends AsyncDisposable {
   /**
    * Takes no more jobs, and waits for those that run. With `abort`, their signals abort; a job that then throws, or does not
-   * end within 5 s, is due again at once. A call inside a handler does not wait for the jobs whose handlers have called it.
+   * end within 5 s, is due again at once. A call inside a handler waits at most 5 s for that handler.
    */
   stop(options?: { readonly abort?: boolean | undefined }): Promise<void>;
 }
@@ -35,7 +35,7 @@ export interface WorkerSettings<Job> {
 const maxInterruptions = 10;
 /** The floor of a shard is raised once in about this many jobs. It is drawn at random, because a worker may run only a few jobs. */
 const jobsPerRaise = 64;
-/** How long `stop({ abort: true })` waits for a handler, unless the lease is shorter. Docker kills a process after 10 s. */
+/** How long `stop` waits for a handler that it has aborted, or that has called it. Docker kills a process after 10 s. */
 const graceMs = 5000;
 
 export class Worker<Job> implements QueueWorker {
@@ -73,9 +73,9 @@ export class Worker<Job> implements QueueWorker {
     if (abort) for (const run of this.#running.keys()) run.interrupt(Math.min(graceMs, this.#settings.leaseMs));
     const caller = Run.calling();
     if (caller === undefined) return void (await this.ended);
-    // A handler would wait for itself, and two handlers for each other.
-    caller.noteStop();
-    await Promise.all([...this.#running].map(([run, taking]) => Promise.race([taking, run.hasCalledStop])));
+    // A handler that awaits this call would wait for itself. One that does not needs the time to finish its job.
+    caller.noteStop(graceMs);
+    await Promise.all([...this.#running].map(([run, taking]) => Promise.race([taking, run.awaitsStop])));
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -107,10 +107,10 @@ export class Worker<Job> implements QueueWorker {
     done.abort();
     const finish = (): Promise<void> => jobs.finish(leased);
     if (ending.type === 'done') return finish;
-    // A job is done when its handler returns, also after the worker has stopped waiting for it.
+    if (ending.type === 'failed') return this.#failed(leased, ending.cause, backoffMs[failures]);
+    // An interrupted job is done when its handler returns, also after the worker has stopped waiting for it.
     void handled.then(({ type }: Ending) => (type === 'done' ? this.#persist(finish) : undefined));
-    if (ending.type === 'interrupted') return () => jobs.postpone(leased, failures, 0);
-    return this.#failed(leased, ending.cause, backoffMs[failures]);
+    return () => jobs.postpone(leased, failures, 0);
   }
 
   /** @param delayMs the pause before the next attempt; undefined after the last attempt */

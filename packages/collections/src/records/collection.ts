@@ -1,6 +1,6 @@
 /** Declares a collection, and gives it its calls. */
 import type { SchemaInput } from '@kv/client-sdk';
-import { checkInteger, checkOptions, checkType } from '../base/checks.ts';
+import { checkInteger, checkOptions, checkOptionsType } from '../base/checks.ts';
 import { CollectionError } from '../base/errors.ts';
 import { newId } from '../base/ids.ts';
 import { idIn, keyOf, prefixOf } from '../format/keys.ts';
@@ -115,7 +115,7 @@ function callsOf(store: Store, table: Table): RecordCalls<Item, Fields> {
       return allItems((cursor) => calls.page({ ...options, cursor }));
     },
     watch(id, options = {}) {
-      checkType('the options', options, 'object');
+      checkOptionsType(options);
       const entries = keyspace.watch(keyOf(name, id), options);
       const records = (async function* () {
         for await (const entry of entries) yield entry.found ? await table.decode(id, entry.value) : undefined;

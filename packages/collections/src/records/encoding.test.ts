@@ -213,3 +213,20 @@ it('a page leaves out a record that no longer fits, and names it', async () => {
   await users.patch('b', { age: 1 });
   expect(await users.page()).toEqual({ items: expect.objectContaining({ length: 3 }) as unknown });
 });
+
+it('a record that was read can be put back, although its schema changes every id', async () => {
+  const db = await store.open({ users: collection(z.object({ id: z.string().transform((id) => `u_${id}`) })) });
+  const id = await db.users.insert({ id: 'a' });
+  const record = (await db.users.get(id)) ?? expect.fail();
+  await db.users.put(id, record);
+  await db.users.delete(id);
+  await db.users.put(id, record);
+  expect(await all(db.users.list())).toEqual([{ id: 'u_a' }]);
+});
+
+it('an id that is empty by default counts as none', async () => {
+  const db = await store.open({ users: collection(z.object({ id: z.string().default('') })) });
+  const ids = [await db.users.insert({}), await db.transaction((tx) => tx.users.insert({})), 'put'];
+  await db.users.put('put', {});
+  expect(await all(db.users.list())).toEqual(ids.map((id) => ({ id })));
+});

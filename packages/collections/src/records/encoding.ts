@@ -14,6 +14,11 @@ export interface Encoded extends Omit<StoredRecord, 'entries'> {
 
 type Output = { readonly id?: string | undefined };
 
+/** An empty id, as from a default, counts as none. */
+function idIn({ id }: Output): string | undefined {
+  return id === '' ? undefined : id;
+}
+
 /** A copy of a caller's record, on which the schema has begun to run. */
 export class Draft {
   /** As JSON. */
@@ -34,7 +39,7 @@ export class Draft {
 
   /** The id in the schema's output, or else in the input. An asynchronous schema counts only once it has answered. */
   get id(): string | undefined {
-    const made = this.#known?.issues === undefined ? this.#known?.value.id : undefined;
+    const made = this.#known !== undefined && this.#known.issues === undefined ? idIn(this.#known.value) : undefined;
     return made ?? (this.input as Output).id ?? undefined;
   }
 }
@@ -42,7 +47,7 @@ export class Draft {
 /** @throws CollectionError SCHEMA, and INVALID_ARGUMENT if the schema gives the record another id */
 export async function encodeNew(table: Table, id: string, draft: Draft): Promise<Encoded> {
   const output = await accept(table, id, draft);
-  if ((output.id ?? id) === id) return await encodeAt(table, id, draft);
+  if ((idIn(output) ?? id) === id) return await encodeAt(table, id, draft);
   const message = `an asynchronous schema cannot choose an id inside a transaction: give the record for ${table.name} its final id`;
   throw new CollectionError('INVALID_ARGUMENT', message, { collection: table.name, id });
 }
@@ -55,13 +60,18 @@ export async function encodeNew(table: Table, id: string, draft: Draft): Promise
 export async function encodeAt(table: Table, id: string, draft: Draft, before?: unknown): Promise<Encoded> {
   const { input } = draft;
   const output = await accept(table, id, draft);
-  if ((output.id ?? input['id']) === id) return await encode(table, id, input, output);
+  const made = idIn(output);
+  if ((made ?? input['id']) === id) return await encode(table, id, input, output);
+  // A record that was read has its final id. A schema that adds a prefix changes it again, as it does every id.
+  if (input['id'] === id && (before !== undefined || !(await keepsId(table, input, made)))) {
+    return await encode(table, id, input, output);
+  }
   const result = await trial(table.declared.schema, { ...(fromJson(input) as Fields), id });
-  if ('output' in result && result.output.id === id && output.id !== undefined) {
+  if ('output' in result && result.output.id === id && made !== undefined) {
     return await encode(table, id, { ...input, id }, result.output);
   }
   const hasOwnId = 'output' in result ? (result.output.id ?? id) !== id : result.refused.some(([at]) => at === 'id');
-  if ((hasOwnId || output.id !== undefined) && (before === undefined || (await followsSchema(table, id, before)))) {
+  if ((hasOwnId || made !== undefined) && (before === undefined || (await followsSchema(table, id, before)))) {
     const message = `the schema of ${table.name} refuses or changes the id ${quote(id)}`;
     throw new CollectionError('INVALID_ARGUMENT', message, { collection: table.name, id });
   }
@@ -97,6 +107,11 @@ export async function encodePatch(table: Table, id: string, stored: unknown, giv
 
 async function accept({ name }: Table, id: string, { input, verdict }: Draft): Promise<Output> {
   return outputOf(await verdict, fromJson(input), `a record for ${name}`, { collection: name, id });
+}
+
+async function keepsId({ declared }: Table, input: Fields, id: string | undefined): Promise<boolean> {
+  const result = await trial(declared.schema, { ...(fromJson(input) as Fields), id });
+  return 'output' in result && result.output.id === id;
 }
 
 /** Earlier releases and earlier schemas have stored records under ids that the schema would not give them. */

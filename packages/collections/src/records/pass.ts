@@ -8,7 +8,7 @@
 import { isKvError } from '../base/errors.ts';
 import { afterCollection, entriesPrefixOf, fillLockKey } from '../format/keys.ts';
 import type { CatalogCollection, CatalogState } from '../store/catalog.ts';
-import { allRows } from '../store/pages.ts';
+import { allRows, type Row } from '../store/pages.ts';
 import type { Store } from '../store/store.ts';
 import { transact } from '../store/transact.ts';
 import { type Mended, mend, type Obstacle } from './mending.ts';
@@ -23,6 +23,8 @@ export interface PassSettings {
   readonly ttlMs: number;
   /** Stored progress counts only if it was made for the same revision. */
   readonly revision: number | string | undefined;
+  /** True: a pass that continues an earlier one ends with the part that it has skipped, which may have been damaged since. */
+  readonly wrapsAround?: boolean;
   /** The pass ends when it has found this many obstacles. */
   readonly maxObstacles: number;
 }
@@ -61,7 +63,7 @@ export async function underLock<Result>(
 /** The progress stops before the first obstacle, so the next pass meets it again. */
 export async function pass(store: Store, table: Table, settings: PassSettings, lost: AbortSignal): Promise<PassResult> {
   const { keyspace, closed } = store;
-  const { target, key, ttlMs, revision, maxObstacles } = settings;
+  const { target, key, ttlMs, revision, maxObstacles, wrapsAround = false } = settings;
   const obstacles: Obstacle[] = [];
   let repaired = 0;
   const save = async (after: string, ifMatch: string | undefined): Promise<string> => {
@@ -71,9 +73,14 @@ export async function pass(store: Store, table: Table, settings: PassSettings, l
   try {
     const entry = await keyspace.getEntry(key);
     const stored = entry.found ? (entry.value as Progress) : undefined;
-    const start = stored !== undefined && stored.revision === revision ? stored.after : entriesPrefixOf(table.name);
+    const first = entriesPrefixOf(table.name);
+    const start = stored !== undefined && stored.revision === revision ? stored.after : first;
+    const pages = async function* (): AsyncGenerator<readonly Row[]> {
+      yield* allRows(store, { range: { gt: start, lt: afterCollection(table.name) } });
+      if (wrapsAround && start !== first) yield* allRows(store, { range: { gt: first, lte: start } });
+    };
     let version = await save(start, entry.found ? entry.version : undefined);
-    for await (const rows of allRows(store, { range: { gt: start, lt: afterCollection(table.name) } })) {
+    for await (const rows of pages()) {
       for (let at = 0; at < rows.length; at += concurrency) {
         if (lost.aborted || closed.aborted) return { repaired, obstacles, version: undefined };
         for (const each of await Promise.all(

@@ -89,7 +89,23 @@ describe('repair', () => {
     });
     const db = await store.open({ users }, {}, failing);
     expect(await outcomeOf(db.repair())).toBe('UNREACHABLE');
-    expect([await db.repair(), scanned]).toEqual([{ repaired: 1, remaining: [] }, [100, 0, 19]]);
+    await store.raw.delete(entryOf('u0'));
+    expect([await db.repair(), scanned]).toEqual([{ repaired: 2, remaining: [] }, [100, 0, 19, 100, 0]]);
+  });
+
+  it('mends damage in the part that an interrupted call has finished', async () => {
+    await filled(['a']);
+    let isCut = true;
+    const failing = hooked(store.kv, (method, run, key) =>
+      isCut && method === 'set' && key === '~repair/others'
+        ? Promise.reject(new KvError('UNREACHABLE', 'cut off'))
+        : run(),
+    );
+    const db = await store.open({ users, others: collection(User) }, {}, failing);
+    expect(await outcomeOf(db.repair())).toBe('UNREACHABLE');
+    isCut = false;
+    await store.raw.delete(entryOf('a'));
+    expect([await db.repair(), await db.verify()]).toEqual([{ repaired: 1, remaining: [] }, []]);
   });
 
   it('is refused to a program that does not know every index', async () => {

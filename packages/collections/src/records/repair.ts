@@ -15,9 +15,16 @@ export async function repair(store: Store, table: Table): Promise<RepairReport> 
     const result = await underLock(store, table, (catalog, lost) => {
       // An import gives the catalog another version, so progress that was imported does not count.
       const settings = { key: repairKey(table.name), ttlMs: progressTtlMs, revision: catalog.version };
-      return pass(store, table, { ...settings, target: table.in(catalog), maxObstacles: Infinity }, lost);
+      return pass(
+        store,
+        table,
+        { ...settings, target: table.in(catalog), maxObstacles: Infinity, wrapsAround: true },
+        lost,
+      );
     });
     repaired += result.repaired;
-    if (result.version !== undefined) return { repaired, remaining: result.obstacles.map(({ problem }) => problem) };
+    if (result.version === undefined) continue;
+    await store.keyspace.delete(repairKey(table.name));
+    return { repaired, remaining: result.obstacles.map(({ problem }) => problem) };
   }
 }

@@ -34,7 +34,13 @@ export interface CatalogCollection {
   readonly filled: boolean;
 }
 
-export type CatalogPart = CatalogCollection | { readonly kind: 'counters' | 'queue' };
+interface CatalogQueue {
+  readonly kind: 'queue';
+  /** True if no program of 0.4.0 has opened the queue, so each job can be found without a scan. */
+  readonly tracked?: boolean;
+}
+
+export type CatalogPart = CatalogCollection | CatalogQueue | { readonly kind: 'counters' };
 export type CatalogParts = Readonly<Record<string, CatalogPart>>;
 
 interface StoredCatalog {
