@@ -25,6 +25,7 @@ describe('a node', () => {
       'founding',
       'nodeId',
       'options',
+      'redisAddress',
       'restored',
       'seeds',
       'topology',

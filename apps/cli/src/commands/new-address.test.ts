@@ -122,7 +122,7 @@ it('a server with a certificate moves by the steps in docs/operations/move-serve
   const b = await paste('node-2', printed.slice(printed.indexOf(`on ${second}`)), '--create');
   await allFound([a, b], [first, second]);
 
-  const command = await runInvite([...invite.split(' ').slice(3), '--ca', made]);
+  const command = await runInvite([...invite.split(' ').slice(2), '--ca', made]);
   await stop(b);
   writeFileSync(yamlOf('node-2'), `${line}\n`, { flag: 'a' });
   await allFound([a, await paste('node-2', command)], [first, moved]);

@@ -16,6 +16,7 @@ function connect({ reads }: { reads: boolean }) {
   onTestFinished(() => server.close());
   server.open({
     health: { problems: [] },
+    status: () => ({ name: 'node-1' }),
     entrance: { admission: new ByteBudget({ total: 1e6, perClient: 1e6 }) },
   } as unknown as RedisMember);
   const socket = new Duplex({ read: () => undefined, write: (_, __, done) => void (reads && done()) });
