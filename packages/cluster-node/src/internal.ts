@@ -12,4 +12,4 @@ export type { RemovedFolder } from './base/ports.ts';
 export { storedKeys, storedValuesOf } from './services/backup/stored-values.ts';
 export { readResult, unmergedKeys } from './services/hand-back/hand-back-files.ts';
 export { mergeRecord } from './services/hand-back/merge-record.ts';
-export { storedTopology } from './services/hand-back/removed-store.ts';
+export { storedTopology } from './cluster/topology/topology-store.ts';

@@ -29,5 +29,5 @@ it('a removed member erases nothing', () => {
   const store = new TopologyStore({ engine: { batch }, incomingRanges, self: idOf(2) } as never, first);
   const members = first.members.slice(0, 1);
   store.adopt({ ...first, epoch: 2, members, owners: first.owners.map(() => 0), keyspaces: [] });
-  expect(batch.mock.calls).toMatchObject([[[{ type: 'put' }]]]);
+  expect(batch.mock.calls).toMatchObject([[[{ type: 'put' }, { type: 'put' }]]]);
 });

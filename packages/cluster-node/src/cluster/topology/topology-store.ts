@@ -2,7 +2,7 @@
  * Holds and stores this member's current topology: the newest epoch that it has seen. The write that stores an epoch
  * also erases the data that the member loses with it, such as a dropped keyspace or a range that has moved away.
  */
-import { type BatchOperation, isShortage, type StorageEngine } from '@kv/lsm-storage/core';
+import { type BatchOperation, isShortage, type StorageEngine, StorageError } from '@kv/lsm-storage/core';
 import {
   decodeTopologyRecord,
   encodeTopologyRecord,
@@ -23,6 +23,7 @@ import type { TopologyConfig } from './topology-config.ts';
 import type { PlacedTopology } from './topology.ts';
 
 const topologyKey = systemKey('topology');
+const beforeRemovalKey = systemKey('topology-before-removal');
 
 interface TopologyStoreParts extends Uses<'engine' | 'failures' | 'self'> {
   /** `between` returns the writes that start and end the handovers of ranges from one epoch to the next. */
@@ -63,14 +64,20 @@ export class TopologyStore {
     if (state.clusterId !== before.state.clusterId || state.epoch <= before.epoch) return;
     this.#current = new RingTopology(withFixedShape(state), before);
     if (state.partitions !== before.state.partitions) this.#splitEpoch = state.epoch;
-    this.#store([...(this.#pending ?? []), ...this.#erasedSince(before)]);
+    this.#store([...(this.#pending ?? []), ...this.#writesSince(before)]);
     this.onChange?.(this.#current, this.#current.changedSince(before));
   }
 
-  /** A removed member erases nothing: if it was declared lost, its copies may be the last ones. */
-  #erasedSince(before: RingTopology): BatchOperation[] {
+  /**
+   * A removed member erases nothing: if it was declared lost, its copies may be the last ones. It keeps the topology
+   * that describes them, because the new one may lack their keyspaces.
+   */
+  #writesSince(before: RingTopology): BatchOperation[] {
     const current = this.#current;
-    if (current.member(this.#parts.self) === undefined) return [];
+    if (before.member(this.#parts.self) === undefined) return [];
+    if (current.member(this.#parts.self) === undefined) {
+      return [{ type: 'put', key: beforeRemovalKey, value: topologyRecordOf(before.state), makesRoom: true }];
+    }
     const dropped = before.state.keyspaces.filter(({ id }) => current.keyspaceById(id) === undefined);
     const ranges = dropped.flatMap(({ id }) => keyspaceRanges(countBuckets(current.state), id));
     const journals = endedJournals(before.state, current.state).flatMap((id) => [
@@ -167,4 +174,14 @@ export async function loadTopology(
   const first = 'epoch' in origin ? origin : firstTopology(origin);
   await engine.put(topologyKey, encodeTopologyRecord(first));
   return first;
+}
+
+/**
+ * Returns the last topology of which the store's member was a member.
+ * @throws StorageError CORRUPTION
+ */
+export function storedTopology(engine: StorageEngine): TopologyState {
+  const record = engine.getSync(beforeRemovalKey) ?? engine.getSync(topologyKey);
+  if (record === undefined) throw new StorageError('CORRUPTION', 'the store has no topology');
+  return decodeTopologyRecord(record);
 }

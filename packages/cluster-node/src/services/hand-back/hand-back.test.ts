@@ -1,6 +1,7 @@
 // @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
-import { decodeFrame, features } from '@kv/wire';
+import { zeroStamp } from '@kv/quorum';
+import { decodeFrame, encodeFrame, features } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { ClusterNodeOptions } from '../../base/options.ts';
 import { awaitedAt } from '../../cluster/topology/removed-members.ts';
@@ -141,7 +142,8 @@ describe('a removed member that returns', () => {
     await start();
     await cutOff();
     await putAll(lost, owned, 'cut off', { w: 1 });
-    await untilRemoved();
+    await cluster.elapseUntil(() => first.node!.topology.member(lost.id) === undefined);
+    await cluster.elapseUntil(() => first.node!.plans.current().state === 'still');
     const name = restoringName(1, 'ab');
     for (const change of [
       { kind: 'create', name, settings: {} },
@@ -149,6 +151,17 @@ describe('a removed member that returns', () => {
     ] as const) {
       expect(await cluster.changeKeyspace(first, change)).toMatchObject({ outcome: 'changed' });
     }
+    // Over a connection that has outlasted the cut, the member stores a topology that lacks the old keyspace.
+    const header = {
+      operationId: 1,
+      keyspaceId: 0,
+      deadlineMs: 1000,
+      epoch: first.node!.topology.epoch,
+      stamp: zeroStamp,
+    };
+    lost.node!.receive(first.id, encodeFrame(header, { type: 'topology-adopt', topology: first.node!.topology.state }));
+    await cluster.elapseUntil(() => lost.fatal !== undefined);
+    await cluster.kill(lost);
     expect(handBacksAt(await rejoin())).toMatchObject([{ state: 'incomplete', merged: 0, unmerged: owned.length }]);
     expect(new Set(await valuesOf(owned))).toEqual(new Set(['absent']));
   });

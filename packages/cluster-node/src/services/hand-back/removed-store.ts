@@ -1,17 +1,18 @@
 /** Opens the folders of removed members. That may block, so it happens before the member serves. */
-import { inlineJobs, StorageEngine, StorageError, type StoragePorts } from '@kv/lsm-storage/core';
+import { inlineJobs, StorageEngine, type StoragePorts } from '@kv/lsm-storage/core';
 import type { Stamp } from '@kv/quorum';
-import { decodeTopologyRecord, systemKey, type TopologyState } from '@kv/wire';
+import type { TopologyState } from '@kv/wire';
 import type { RemovedFolder } from '../../base/ports.ts';
 import type { RecordKey } from '../../base/range.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
+import { storedTopology } from '../../cluster/topology/topology-store.ts';
 import { readWatermarks } from '../../replica/ranges/watermarks.ts';
 import { type HandBackResult, readResult, removeResult } from './hand-back-files.ts';
 
 export interface RemovedStore {
   /** It is open only for reading. */
   readonly engine: StorageEngine;
-  /** The last topology that the removed member knew. */
+  /** The last topology that had the removed member. */
   readonly topology: TopologyState;
   /** Returns the watermark that the removed member knew. All owners had every write up to it. */
   readonly watermarkOf: (recordKey: RecordKey) => Stamp;
@@ -56,11 +57,4 @@ export async function openRemovedFolder(
     await engine?.close().catch(() => undefined);
     return { folder, state: 'unreadable', because: (error as Error).message };
   }
-}
-
-/** @throws StorageError CORRUPTION */
-export function storedTopology(engine: StorageEngine): TopologyState {
-  const record = engine.getSync(systemKey('topology'));
-  if (record === undefined) throw new StorageError('CORRUPTION', 'the store has no topology');
-  return decodeTopologyRecord(record);
 }
