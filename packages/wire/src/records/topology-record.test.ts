@@ -107,8 +107,8 @@ describe('the parts of a topology', () => {
 
   it('that are not known are named, and none is there twice', () => {
     const withPart = (tag: string): Uint8Array => Buffer.from(`02${first.slice(2)}${tag}00000000`, 'hex');
-    expect(() => decodeTopologyRecord(withPart('09'))).toThrow('a part that this version does not know (9)');
-    expect(codeOf(withPart('09'))).toBe('UNSUPPORTED_VERSION');
+    expect(() => decodeTopologyRecord(withPart('ff'))).toThrow('a part that this version does not know (255)');
+    expect(codeOf(withPart('ff'))).toBe('UNSUPPORTED_VERSION');
     expect(codeOf(withPart('00'))).toBe('MALFORMED');
   });
 
