@@ -201,7 +201,7 @@ export const data: Section = {
       summary: 'run a command while holding a lock',
       about: [
         'It needs a strong keyspace. The command finds the fencing token in KV_LOCK_TOKEN. Without a command it prints the token, and holds the lock until Ctrl-C.',
-        'If the lock is lost, the command gets SIGTERM, and SIGKILL after a tenth of --ttl. Processes that it has started get neither.',
+        'If the lock is lost, the command and its descendants get SIGTERM, and SIGKILL after a tenth of --ttl.',
         'The exit code is that of the command, or 3 if the lock was not free in time or was lost.',
       ],
       forms: ['NAME -- COMMAND…', 'NAME'],

@@ -19,10 +19,16 @@ interface Options {
   readonly keyspace: string;
 }
 
-export async function run({ options, args: [folder = ''] }: Invocation<Options>): Promise<number> {
+export async function run({ options, args: [folder = ''], kv }: Invocation<Options>): Promise<number> {
+  const files = new NodeFileSystem(folder);
+  if (!(await files.exists('manifest.db'))) {
+    throw new CommandError(
+      `${folder} is not the folder of a member: ${kv} status names those of removed ones`,
+      'NOT_FOUND',
+    );
+  }
   await using store = await openStorage(folder, { readOnly: true });
   const topology = storedTopology(store);
-  const files = new NodeFileSystem(folder);
   const result = await readResult(files);
   const candidates = result?.unmerged ?? topology.keyspaces.filter(({ mode }) => mode === 'eventual');
   const wanted = candidates.filter(({ name }) => name === options.keyspace);
