@@ -53,6 +53,11 @@ correct(math.random, {after = function() return drawn end, before = function(...
   return convertLimits(...)
 end})
 
+-- The C library of WebAssembly leaves the exponent of NaN and of infinity unset.
+correct(math.frexp, {before = function(...) return ... end, after = function(fraction, exponent)
+  return fraction, math.abs(fraction) < 1 and exponent or 0
+end})
+
 correct(tostring, {watched = {1, 1}, before = function(value)
   return value == cjson.null and 'userdata: (nil)' or value
 end})

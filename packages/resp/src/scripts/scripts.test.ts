@@ -43,6 +43,13 @@ it('keeps all digits of a timestamp', async () => {
 // The replies are those of Redis 8.8 on x86-64.
 it.each([
   ['math.randomseed(2^32 + 5) return {math.random(1000), math.random(1000)}', '*2', ':525', ':273'],
+  [
+    'return {select(2, math.frexp(8)), select(2, math.frexp(0/0)), (select(2, math.frexp(1/0)))}',
+    '*3',
+    ':4',
+    ':0',
+    ':0',
+  ],
   ['return {unpack({1, 2, 3}, 2^32 + 2)}', '*2', ':2', ':3'],
   ["return redis.call('echo', math.ceil(-0.4))", '0'],
   ["return ('%#.12o|%u'):format(2^33, -1)", '0100000000000|18446744073709551615'],
