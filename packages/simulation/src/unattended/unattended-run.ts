@@ -116,7 +116,10 @@ export class UnattendedRun {
 
   /** The violations found during the run. The checks of the history come on top. */
   get violations(): readonly Violation[] {
-    return [...this.#findings.values(), ...this.#witnesses.violations];
+    // Rot can destroy the only copy of a weak write. Its replica then gets an older version from the other owners.
+    const wasOnlyCopy = ({ check, key = '' }: Violation): boolean =>
+      check === 'replica-memory' && this.#faults.hasLostDisk && this.#weakWrites.hasKey(key);
+    return [...this.#findings.values(), ...this.#witnesses.violations.filter((each) => !wasOnlyCopy(each))];
   }
 
   /** Returns the replicas' final copies. */

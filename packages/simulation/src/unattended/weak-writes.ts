@@ -69,6 +69,10 @@ export class WeakWrites {
     return this.#elapsed() >= 1 && !this.#clients.some(({ busy }) => busy);
   }
 
+  hasKey(key: string): boolean {
+    return this.#keyspaces.some((keyspace) => keysOf(keyspace).includes(key));
+  }
+
   begin(): void {
     this.#begunAt = this.#dependencies.world.now;
     for (const client of this.#clients) this.#next(client);
