@@ -82,7 +82,7 @@ export interface MemberFigures {
   readonly repairDebtMs?: number;
   /** Absent if the member or the answering node runs a release before 0.5.0. */
   readonly process?: {
-    /** Of all threads, since the start. */
+    /** The processor time of all threads since the start. */
     readonly processorMs: number;
     /** Resident memory. */
     readonly memoryBytes: number;

@@ -79,7 +79,7 @@ export interface NodeStatus {
   readonly watches?: WatchLoad;
   /** Absent in the status of an earlier release. */
   readonly healing?: HealingStatus;
-  /** The folders that servers of the cluster still have of members that healing removed. Absent if there are none. */
+  /** The hand-back of each removed member's folder, on any server of the cluster. Absent if there are none. */
   readonly handBacks?: readonly HandBackStatus[];
   readonly scaling: ScalingStatus;
   readonly counters: Counters;

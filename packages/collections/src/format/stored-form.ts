@@ -14,7 +14,7 @@ import { type Fields, fromJson, isFields, toJson } from './values.ts';
 export interface StoredForm<Output> {
   /** As JSON. */
   readonly json: unknown;
-  /** What a read returns. It differs from the first output only if the schema makes a value that it cannot read back. */
+  /** The value that a read returns. It differs from the first output only if the schema makes a value that it cannot read back. */
   readonly output: Output;
 }
 

@@ -1,4 +1,4 @@
-/** What a queue stores for a job. See docs/formats/collections.md. */
+/** The stored form of a job. See docs/formats/collections.md. */
 
 export interface StoredJob {
   readonly id: string;

@@ -27,7 +27,7 @@ export interface Client {
   hasQuit: boolean;
 }
 
-/** What a client of Sentinel was told last. Events report the changes since then. */
+/** The last answer that a client of Sentinel got. Events report the changes since then. */
 export interface SentinelView {
   /** Undefined if the connection has not asked for one. It then gets the events of all names. */
   readonly masterName: string | undefined;

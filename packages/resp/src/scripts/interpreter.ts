@@ -14,7 +14,7 @@ import { changedTables, prelude, runScript } from './prelude.ts';
 
 type RunCommand = (words: readonly string[]) => Reply;
 type Optional = number | null;
-/** What the {@link prelude} returns. */
+/** The result of the {@link prelude}. */
 type Installed = [pcall: number, error: number, [number, Optional, Optional, Optional, number, [number, number]?][]];
 
 export interface Outcome {

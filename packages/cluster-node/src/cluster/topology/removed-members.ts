@@ -1,5 +1,5 @@
 /**
- * What the topology remembers of the members that healing has removed. `healing.removed` lets their servers join again.
+ * The topology keeps two lists of the members that healing has removed. `healing.removed` lets their servers join again.
  * `awaited` says until when the cluster waits for the writes in their folders. An entry of `awaited` passes to the
  * successor, because the server may fail again before it has handed those writes back.
  */

@@ -86,7 +86,7 @@ export async function* recordsByKey(
   return undefined;
 }
 
-/** Of equal versions it returns one that still has its bytes. */
+/** If two records have the same version, the one that still has its bytes wins. */
 export function newestOf<Found extends StoredRecord>(records: readonly Found[], { compare }: RangeRecords): Found {
   return records.reduce((a, b) => ((compare(b.meta, a.meta) || b.value.length - a.value.length) > 0 ? b : a));
 }

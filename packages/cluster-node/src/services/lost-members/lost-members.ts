@@ -56,7 +56,7 @@ export interface HealingStatus {
   readonly maintenanceMs?: number;
   /** The members that are down, and the rule that keeps each of them in the cluster. */
   readonly members: readonly (Hold & { readonly name: string; readonly downForMs: number })[];
-  /** The removed members for whose writes the cluster keeps its tombstones, and for how much longer. Absent if there are none. */
+  /** The removed members that can still hand their writes back, and the time that is left. Absent if there are none. */
   readonly awaited?: readonly { readonly name: string; readonly forMs: number }[];
 }
 
