@@ -85,6 +85,7 @@ const layersOf = {
     'scenario',
     'unattended',
     'shop',
+    'overload',
     'planted-bugs',
     'cli',
   ],

@@ -1,6 +1,7 @@
 /** The totals of a campaign. They show if a run without violations has tested anything. */
 import { addAvailability, type Availability } from './checkers/availability.ts';
 import type { Violation } from './history/history.ts';
+import { median } from './history/median.ts';
 import type { SeedResult } from './run-seed.ts';
 import type { PlannedKind } from './scenario/fault-plan.ts';
 import { type FaultKind, faultKinds } from './world/kernel/fault-log.ts';
@@ -25,6 +26,7 @@ export interface FailedSeed {
   readonly options: SeedResult['options'];
   readonly plan: SeedResult['plan'];
   readonly incidents?: SeedResult['incidents'];
+  readonly load?: SeedResult['load'];
 }
 
 export interface Report {
@@ -51,6 +53,8 @@ export interface Report {
   readonly succeeded: number;
   readonly duringFaults: { readonly begun: number; readonly succeeded: number };
   readonly virtualHours: number;
+  /** The figures of a single seed of `overload`. */
+  readonly load?: SeedResult['load'];
   readonly failures: readonly FailedSeed[];
   readonly mismatches: readonly number[];
 }
@@ -60,6 +64,7 @@ export interface CampaignResults {
   /** The faults that every run left out, and the bug that was planted into it. */
   readonly without: readonly PlannedKind[];
   readonly bug?: string | undefined;
+  readonly slowdown?: number | undefined;
   /** One result of each seed. */
   readonly results: readonly SeedResult[];
   /** Seeds whose two runs had different hashes. */
@@ -90,37 +95,47 @@ export function makeReport(campaign: CampaignResults): Report {
       succeeded: sum(results.map(({ counts }) => counts.succeededDuringFaults)),
     },
     virtualHours: Math.round(sum(results.map(({ virtualMs }) => virtualMs)) / 36_000) / 100,
+    ...(results.length === 1 && results[0]?.load && { load: results[0].load }),
     failures: failures.map((result) => failedSeed(result, campaign)),
     mismatches,
   };
 }
 
-function failedSeed({ seed, violations, options, plan, incidents }: SeedResult, campaign: CampaignResults): FailedSeed {
+function failedSeed(
+  { seed, violations, options, plan, incidents, load }: SeedResult,
+  campaign: CampaignResults,
+): FailedSeed {
   const { without, reductions } = campaign;
   const replay = replayCommand(campaign, seed, without);
   const unneeded = reductions.get(seed) ?? [];
   const reduced = unneeded.length > 0 && { reduced: replayCommand(campaign, seed, [...without, ...unneeded]) };
-  return { seed, replay, ...reduced, violations, options, plan, ...(incidents && { incidents }) };
+  return {
+    seed,
+    replay,
+    ...reduced,
+    violations,
+    options,
+    plan,
+    ...(incidents && { incidents }),
+    ...(load && { load }),
+  };
 }
 
-function replayCommand({ scenario, bug }: CampaignResults, seed: number, without: readonly PlannedKind[]): string {
+function replayCommand(
+  { scenario, bug, slowdown }: CampaignResults,
+  seed: number,
+  without: readonly PlannedKind[],
+): string {
   const command = ['npm run simulate -- --scenario', scenario, '--seed', seed, '--count 1'];
   if (without.length > 0) command.push('--without', without.join(','));
   if (bug !== undefined) command.push('--bug', bug);
+  if (slowdown !== undefined) command.push('--slowdown', slowdown);
   return command.join(' ');
 }
 
 /** True when every promise held, every run was repeatable and every bug that was sought was found. */
 export function isClean({ violations, hashMismatches, plantedBugs }: Report): boolean {
   return violations === 0 && hashMismatches === 0 && plantedBugs.found === plantedBugs.planted;
-}
-
-/** For an even count, returns the mean of the two middle values. */
-export function median(values: readonly number[]): number | null {
-  if (values.length === 0) return null;
-  const sorted = [...values].sort((a, b) => a - b);
-  const middle = (sorted.length - 1) / 2;
-  return ((sorted[Math.floor(middle)] ?? 0) + (sorted[Math.ceil(middle)] ?? 0)) / 2;
 }
 
 function addFaults(results: readonly SeedResult[]): Report['faults'] {

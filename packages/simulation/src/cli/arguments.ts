@@ -20,6 +20,8 @@ export interface SimulateArguments {
   /** A bug to plant into every run. */
   readonly bug: string | undefined;
   readonly without: readonly PlannedKind[];
+  /** See `SeedSettings`. */
+  readonly slowdown?: number;
   /** File for the trace of a single seed. */
   readonly trace: string | undefined;
   /** Cluster sizes to measure while idle. If any are given, no seeds run. */
@@ -40,6 +42,7 @@ export const usage: string = `npm run simulate -- [options]
   --no-bug-search   run only the seeds, and do not search for the planted bugs
   --without KINDS   leave faults out, for example loss,crash
   --bug NAME        run with this bug planted: ${plantedBugs.map(({ name }) => name).join(', ')}
+  --slowdown N      give the nodes processors that are N times slower than real ones
   --trace FILE      write down everything that happens in a single seed
   --members N,N     run no seeds, but grow a cluster and measure it at these sizes, for example 12,50,200
   --renew-seeds B,B replace the seeds with which the tests find these bugs, if they no longer work; stale checks all bugs
@@ -77,6 +80,7 @@ export function parseArguments(args: readonly string[]): SimulateArguments | und
       .filter(Boolean)
       .map((kind) => oneOf('--without', kind, [...new Set([...plannedKinds, ...incidentKinds])])),
     bug,
+    ...(values.slowdown !== undefined && { slowdown: integer('--slowdown', values.slowdown, 1, 10_000) }),
     trace,
     members: (values.members ?? '')
       .split(',')
@@ -96,7 +100,7 @@ function bugsToRenew(list: string | undefined): readonly string[] {
 function parse(args: readonly string[]) {
   const string = { type: 'string' } as const;
   const boolean = { type: 'boolean' } as const;
-  const numbers = { seed: string, count: string, jobs: string };
+  const numbers = { seed: string, count: string, jobs: string, slowdown: string };
   const names = { scenario: string, without: string, bug: string, trace: string, members: string };
   const options = {
     ...numbers,

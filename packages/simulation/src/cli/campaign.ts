@@ -47,7 +47,16 @@ export async function runCampaign(
     : { bugs: [], failed: [] };
   results.push(...failed);
   const reductions = await reduceFailures(args, results, runnerAt(runners, 0));
-  return { scenario, without: args.without, bug: args.bug, results, mismatches, reductions, bugs };
+  return {
+    scenario,
+    without: args.without,
+    bug: args.bug,
+    slowdown: args.slowdown,
+    results,
+    mismatches,
+    reductions,
+    bugs,
+  };
 }
 
 /** A second process repeats a sample of the seeds, which includes the first, and every seed that fails. */
@@ -134,8 +143,8 @@ async function seekBugs(
   };
 }
 
-function taskOf({ scenario, without, bug }: SimulateArguments, seed: number): SeedTask {
-  return { scenario, seed, without, ...(bug !== undefined && { bug }) };
+function taskOf({ scenario, without, bug, slowdown }: SimulateArguments, seed: number): SeedTask {
+  return { scenario, seed, without, ...(bug !== undefined && { bug }), ...(slowdown !== undefined && { slowdown }) };
 }
 
 function runnerAt(runners: readonly TaskRunner[], index: number): TaskRunner {

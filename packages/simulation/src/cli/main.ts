@@ -53,10 +53,10 @@ async function printSizes({ members, json }: SimulateArguments): Promise<number>
   return 0;
 }
 
-async function writeTrace({ scenario, seed, without, bug }: SimulateArguments, path: string): Promise<void> {
+async function writeTrace({ scenario, seed, without, bug, slowdown }: SimulateArguments, path: string): Promise<void> {
   const file = createWriteStream(path);
   const onTrace = (line: string): void => void file.write(`${line}\n`);
-  await runSeed({ scenario, seed, without: new Set(without), onTrace, bug: plantedBug(bug) });
+  await runSeed({ scenario, seed, without: new Set(without), onTrace, slowdown, bug: plantedBug(bug) });
   file.end();
   await finished(file);
 }

@@ -12,4 +12,5 @@ export interface SeedTask {
   readonly isHarmless?: boolean;
   /** See `SeedSettings`. */
   readonly stopsEarly?: boolean;
+  readonly slowdown?: number;
 }

@@ -17,6 +17,9 @@ export interface SimulatedClusterConfig {
   readonly keyspaces: TopologyConfig['keyspaces'];
   readonly disk: DiskOptions;
   readonly clockSpreadMs: number;
+  /** See `MachineOptions`. */
+  readonly slowdown?: number | undefined;
+  readonly declaredDown?: SimulatedNode['config']['declaredDown'];
   readonly replacements: Replacements;
   readonly random: SeededRandom;
   readonly failed: (what: string) => void;
@@ -89,9 +92,9 @@ export class SimulatedCluster {
 
   /** Creates the member's node on a new machine. */
   recruit({ id, name, address }: Recruit): SimulatedNode {
-    const { options, disk, clockSpreadMs, replacements, unattended } = this.#config;
+    const { options, disk, clockSpreadMs, slowdown, declaredDown, replacements, unattended } = this.#config;
     const clockAheadMs = this.#clocks.between(-clockSpreadMs, clockSpreadMs);
-    const node = new SimulatedNode(this.#world, this.#world.machine(name, { disk, clockAheadMs }), {
+    const node = new SimulatedNode(this.#world, this.#world.machine(name, { disk, clockAheadMs, slowdown }), {
       topology: this.topology,
       nodeId: id,
       address,
@@ -99,6 +102,7 @@ export class SimulatedCluster {
       codec: options.compress ? new ZstdCodec() : noCodec,
       jobWaitMs: options.jobWaitMs,
       replacements,
+      declaredDown,
       ended: (ending, what, error) => this.#operator.attend(ending, what, error),
       ...(unattended && { knowsSpace: true, refused: (sender, error) => this.#tellRefusal(sender, error) }),
     });

@@ -25,6 +25,7 @@ import type { Endpoint } from '../world/network/endpoint.ts';
 import type { World } from '../world/world.ts';
 import { encodeGreeting, frameIn } from './greeted-frame.ts';
 import { GreetingChecker } from './greeting-checker.ts';
+import { NodeWork } from './node-work.ts';
 import { VirtualJobs } from './virtual-jobs.ts';
 
 /** The parts of a node that a planted bug may replace. */
@@ -53,6 +54,8 @@ export interface SimulatedNodeConfig {
   readonly ended: (node: SimulatedNode, what: string, error: unknown) => void;
   /** Called when the node refuses the greeting from this address. Default: its sender never learns why. */
   readonly refused?: (sender: string, error: ClusterNodeError) => void;
+  /** Called when the node declares the member with this id down. */
+  readonly declaredDown?: ((node: SimulatedNode, member: string) => void) | undefined;
   /** True if the node can query the free space of its disk. Default: it finds the disk full only when a write fails. */
   readonly knowsSpace?: boolean;
 }
@@ -161,8 +164,11 @@ export class SimulatedNode {
     const { topology, nodeId, options, replacements } = this.config;
     const strategies = this.#watched(replacements.strategies?.(defaultStrategies) ?? defaultStrategies);
     let connection: { readonly endpoint: Endpoint; readonly greeting: Uint8Array } | undefined;
+    const work = new NodeWork(incarnation);
     this.#send = (address, frame) => {
-      if (connection !== undefined) this.#world.network.send(connection.endpoint, address, connection.greeting, frame);
+      if (connection === undefined) return;
+      const { endpoint, greeting } = connection;
+      work.send('member', frame, () => this.#world.network.send(endpoint, address, greeting, frame));
     };
     const ports = this.#ports(incarnation, this.#send);
     const isFirst = create || replacements.alwaysCreates === true;
@@ -170,7 +176,7 @@ export class SimulatedNode {
     ClusterNode.open(ports, config, strategies).then(
       (node) => {
         const greeting = encodeGreeting(node.hello('node'));
-        connection = { endpoint: this.#listen(node, greeting), greeting };
+        connection = { endpoint: this.#listen(node, greeting, work), greeting };
         this.#node = node;
         this.#hasBegun = true;
         if (this.machine.disk.wiped) this.config.ended(this, 'started on an emptied folder', undefined);
@@ -210,7 +216,7 @@ export class SimulatedNode {
     this.config.ended(this, 'blocked in a read', new Error(`${path} was read within a call`));
   }
 
-  #listen(node: ClusterNode, greeting: Uint8Array): Endpoint {
+  #listen(node: ClusterNode, greeting: Uint8Array, work: NodeWork): Endpoint {
     const { network } = this.#world;
     const greetings = new GreetingChecker(node, this.config.refused);
     const clients = new Map<string, ClientBudget>();
@@ -218,6 +224,7 @@ export class SimulatedNode {
       receive: (from, packed) => {
         const hello = greetings.check(from, packed);
         const asked = frameIn(packed);
+        work.received(asked);
         if (hello?.role === 'node') {
           const { replacements } = this.config;
           const frame = replacements.memberFrame === undefined ? asked : replacements.memberFrame(asked, node);
@@ -226,10 +233,11 @@ export class SimulatedNode {
         if (hello?.role === 'client' && this.#comesFirst(from, asked)) {
           const client = clients.get(from) ?? node.admission.client();
           clients.set(from, client);
-          const reply: Reply = (frame, left) => {
-            network.send(endpoint, from, greeting, frame);
-            left();
-          };
+          const reply: Reply = (frame, left) =>
+            work.send('client', frame, () => {
+              network.send(endpoint, from, greeting, frame);
+              left();
+            });
           node.serve(this.config.replacements.clientRequest?.(asked, node) ?? asked, reply, client);
         }
       },
@@ -282,21 +290,28 @@ export class SimulatedNode {
   }
 
   #ports(incarnation: Incarnation, send: (address: string, frame: Uint8Array) => void): ClusterNodePorts {
-    const { codec, jobWaitMs, replacements, ended, knowsSpace } = this.config;
+    const { codec, jobWaitMs, replacements, ended, knowsSpace, declaredDown } = this.config;
     const { space, options } = this.machine.disk;
     const diskSpace = () => ({ total: diskBytes, free: Math.min(diskBytes, space.freePages * options.pageBytes) });
     const random = this.machine.randomOfLife();
     const plain = this.machine.fileSystem();
     const fileSystem = replacements.fileSystem?.(plain) ?? plain;
     return {
-      clock: { wallMs: () => this.machine.wallClock.wallMs(), monotonicMs: () => this.#world.now },
+      clock: {
+        wallMs: () => this.machine.wallClock.wallMs() + incarnation.workedMs,
+        monotonicMs: () => incarnation.now,
+      },
       timers: this.machine.timers(),
       random,
       transport: {
         send: (_to, address, frame) => send(address, frame),
         queuedBytes: (to) => this.#world.network.queuedBytes(this.config.address, this.#addressOf(to)),
       },
-      log: { info: nothing, warn: nothing, error: nothing },
+      log: {
+        info: nothing,
+        warn: (event, fields) => event === 'member-down' && declaredDown?.(this, String(fields?.['member'])),
+        error: nothing,
+      },
       fileSystem,
       ...(knowsSpace === true && { diskSpace }),
       openManifest: () => this.#openManifest(fileSystem),

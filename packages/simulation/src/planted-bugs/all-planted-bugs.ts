@@ -42,7 +42,15 @@ function showing(
 /** Returns the bugs that a scenario searches for. */
 export function bugsWithin(scenario: ScenarioName): readonly PlantedBug[] {
   const { keyspaces } = scenarios[scenario];
-  const hasOwnBugs = ['watch', 'strong-watch', 'membership', 'atomic', 'unattended', 'collections'].includes(scenario);
+  const hasOwnBugs = [
+    'watch',
+    'strong-watch',
+    'membership',
+    'atomic',
+    'unattended',
+    'collections',
+    'overload',
+  ].includes(scenario);
   if (hasOwnBugs) return plantedBugs.filter(({ within }) => within === scenario);
   return plantedBugs.filter(({ within }) => within === undefined || [scenario, ...keyspaces].includes(within));
 }

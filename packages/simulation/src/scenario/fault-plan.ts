@@ -147,7 +147,10 @@ export type FaultEpisode =
   | RestartEpisode;
 
 /** The kinds that are planned. The other kinds of `FaultKind` are effects of a crash. */
-export type PlannedKind = Exclude<FaultKind, 'lost-bytes' | 'lost-entries' | 'torn-write' | 'restart'>;
+export type PlannedKind = Exclude<
+  FaultKind,
+  'lost-bytes' | 'lost-entries' | 'torn-write' | 'restart' | 'slow-processor' | 'burst'
+>;
 
 /** Returns the kind that leaves this episode out. A planned restart belongs to the clock jumps around it. */
 export function plannedKindOf({ kind }: { readonly kind: PlannedKind | 'restart' }): PlannedKind {

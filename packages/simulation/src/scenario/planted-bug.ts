@@ -21,7 +21,8 @@ export interface PlantedBug extends Replacements {
     | 'membership'
     | 'atomic'
     | 'unattended'
-    | 'collections';
+    | 'collections'
+    | 'overload';
   /** True if the bug shows only where partitions split. */
   readonly needsSplits?: boolean;
 }

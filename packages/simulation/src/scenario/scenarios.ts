@@ -46,6 +46,7 @@ export interface Scenario {
  * - `atomic`: mainly the bank. In some seeds servers join and leave.
  * - `unattended`: the keyspaces of `mixed`, in a cluster that must heal itself. It has its own run, see `unattended/`.
  * - `collections`: a shop on `@kv/collections`. It has its own run, see `shop/`.
+ * - `overload`: nodes with processors, and more work than they can do. It has its own run, see `overload/`.
  */
 export const scenarioNames = [
   'eventual',
@@ -60,6 +61,7 @@ export const scenarioNames = [
   'atomic',
   'unattended',
   'collections',
+  'overload',
 ] as const;
 export type ScenarioName = (typeof scenarioNames)[number];
 
@@ -92,6 +94,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   centres: { keyspaces: ['centres'], faults: true },
   atomic: { keyspaces: ['strong'], faults: true, moving: 0.2, splitting: 0.3, hasFocus: true, bank: 1 },
   collections: { keyspaces: ['strong'], faults: true },
+  overload: { keyspaces: ['eventual', 'strong'], faults: true },
   unattended: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
 };
 

@@ -39,6 +39,7 @@ import { Repairs } from './repairs.ts';
 import { type ScenarioName, scenarios } from './scenarios.ts';
 import { drawAbsences, drawSplits, withSplits } from './split-plan.ts';
 import { Splits } from './splits.ts';
+import { awaitWithin, runUntil } from './waits.ts';
 import { Witnesses } from './witnesses.ts';
 import { Workload } from './workload.ts';
 import { drawUncorrectedRestarts, drawWrongClocks, withWrongClocks } from './wrong-clocks.ts';
@@ -50,6 +51,8 @@ export interface SeedSettings {
   readonly without?: ReadonlySet<PlannedKind> | undefined;
   /** A bug to plant into every node. */
   readonly bug?: PlantedBug | undefined;
+  /** Gives the nodes processors that are this many times slower than real ones. */
+  readonly slowdown?: number | undefined;
   /** Ends the run soon after the first violation that is certain before the end. The other checks are then left out. */
   readonly stopsEarly?: boolean | undefined;
   /** Receives every line of the trace. */
@@ -124,6 +127,7 @@ export class Simulation {
       keyspaces: others.concat(bank ?? []).map(configOf),
       disk: options.disk,
       clockSpreadMs: options.clockSpreadMs,
+      slowdown: settings.slowdown,
       replacements: witness?.beneath(bug ?? {}) ?? bug ?? {},
       random: random.fork('cluster'),
       failed: (what) => this.#violated('node-failed', what),
@@ -379,18 +383,12 @@ export class Simulation {
     return disks.flatMap(({ copies }) => copies);
   }
 
-  /** Lets time pass until `done` returns true. If the limit comes first, the run ends with a violation. */
-  async #until(otherwise: string, limitMs: number, done: () => boolean): Promise<void> {
-    await this.world.run(limitMs, done);
-    if (!done()) throw new Error(`${otherwise} within ${limitMs / 1000} virtual seconds`);
+  #until(otherwise: string, limitMs: number, done: () => boolean): Promise<void> {
+    return runUntil(this.world, otherwise, limitMs, done);
   }
 
-  async #await<T>(otherwise: string, promise: Promise<T>): Promise<T> {
-    let settled = false;
-    const settle = (): void => void (settled = true);
-    promise.then(settle, settle);
-    await this.#until(otherwise, limits.closed, () => settled);
-    return promise;
+  #await<T>(otherwise: string, promise: Promise<T>): Promise<T> {
+    return awaitWithin(this.world, otherwise, limits.closed, promise);
   }
 
   #violated(check: string, message: string): void {

@@ -12,6 +12,7 @@ import { limits } from '../scenario/limits.ts';
 import { Nemesis } from '../scenario/nemesis.ts';
 import { calmed, drawOptions, type ScenarioOptions } from '../scenario/options.ts';
 import type { SeedSettings } from '../scenario/simulation.ts';
+import { awaitWithin, runUntil } from '../scenario/waits.ts';
 import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { World } from '../world/world.ts';
 import { copyName, shopName } from './declaration.ts';
@@ -36,7 +37,7 @@ export class ShopRun {
   readonly #nemesis: Nemesis;
   readonly #shared: ProgramDependencies;
 
-  constructor({ scenario, seed, without = new Set(), bug, onTrace }: SeedSettings) {
+  constructor({ scenario, seed, without = new Set(), bug, slowdown, onTrace }: SeedSettings) {
     const random = new SeededRandom(`${seed}/scenario`);
     const drawn = drawOptions(random.fork('options'), scenario);
     const restores = random.fork('restores').chance(0.35);
@@ -55,6 +56,7 @@ export class ShopRun {
       keyspaces: keyspaces.map(configOf),
       disk: options.disk,
       clockSpreadMs: options.clockSpreadMs,
+      slowdown,
       replacements: bug ?? {},
       random: random.fork('cluster'),
       failed: (message) => ledger.note({ check: 'node-failed', message }),
@@ -87,7 +89,7 @@ export class ShopRun {
       sent: (from, to, frame) => nemesis.heard(from, to, frame),
     });
     for (const node of cluster.nodes.values()) node.start(true);
-    await this.#until('the nodes were not ready', limits.ready, () => cluster.ready);
+    await runUntil(world, 'the nodes were not ready', limits.ready, () => cluster.ready);
     const founder = this.#program('founder');
     await this.#await('the database was not created', founder.open(false));
     if (this.#shared.restores) await this.#await('the copy was not made', makeCopy(founder));
@@ -102,7 +104,7 @@ export class ShopRun {
     await world.run(durationMs);
     nemesis.heal();
     await this.#await('the restore or the repair did not end', upkeep);
-    await this.#until('operations did not end', limits.workload, () => cluster.ready && ledger.underWay === 0);
+    await runUntil(world, 'operations did not end', limits.workload, () => cluster.ready && ledger.underWay === 0);
 
     const audit = await this.#await('the database could not be read', this.#audit());
     ledger.check(audit);
@@ -162,15 +164,7 @@ export class ShopRun {
     return new Program(this.#shared, name, this.#random.fork(name));
   }
 
-  async #until(otherwise: string, limitMs: number, done: () => boolean): Promise<void> {
-    await this.world.run(limitMs, done);
-    if (!done()) throw new Error(`${otherwise} within ${limitMs / 1000} virtual seconds`);
-  }
-
-  async #await<Result>(otherwise: string, promise: Promise<Result>): Promise<Result> {
-    let isSettled = false;
-    void Promise.allSettled([promise]).then(() => (isSettled = true));
-    await this.#until(otherwise, limits.finalReads, () => isSettled);
-    return promise;
+  #await<Result>(otherwise: string, promise: Promise<Result>): Promise<Result> {
+    return awaitWithin(this.world, otherwise, limits.finalReads, promise);
   }
 }

@@ -18,6 +18,7 @@ import { makeClients } from '../scenario/make-clients.ts';
 import type { ScenarioOptions } from '../scenario/options.ts';
 import { Recorder } from '../scenario/recorder.ts';
 import type { SeedSettings } from '../scenario/simulation.ts';
+import { awaitWithin, runUntil } from '../scenario/waits.ts';
 import { Witnesses } from '../scenario/witnesses.ts';
 import { Workload } from '../scenario/workload.ts';
 import { totalPowerLoss } from '../world/disk/crash.ts';
@@ -58,7 +59,7 @@ export class UnattendedRun {
   #observations = 0;
   #isOver = false;
 
-  constructor({ seed, without, bug, onTrace }: SeedSettings) {
+  constructor({ seed, without, bug, slowdown, onTrace }: SeedSettings) {
     const random = new SeededRandom(`${seed}/unattended`);
     const { options, copies, racks, hosts, awaitRemovedMs, incidents } = drawRun(seed, without);
     const { purge } = options.cluster;
@@ -72,6 +73,7 @@ export class UnattendedRun {
       keyspaces: options.keyspaces.map(configOf),
       disk: options.disk,
       clockSpreadMs: options.clockSpreadMs,
+      slowdown,
       replacements: bug ?? {},
       random: random.fork('cluster'),
       failed: (message) => this.#note({ check: 'node-failed', message }),
@@ -129,7 +131,7 @@ export class UnattendedRun {
     this.#witnesses.begin();
     this.#witnesses.onSent((_from, _to, frame) => this.#judgeProposal(frame));
     for (const node of this.#cluster.nodes.values()) node.start(true);
-    await this.#until('the nodes were not ready', limits.ready, () => this.#cluster.ready);
+    await runUntil(this.world, 'the nodes were not ready', limits.ready, () => this.#cluster.ready);
     this.#observe();
     const working = { world, recorder, clients, random: this.#random.fork('workload') };
     const workload = new Workload(
@@ -141,7 +143,12 @@ export class UnattendedRun {
     this.#weakWrites.begin();
     this.#faults.begin(this.incidents);
     await world.run(durationMs);
-    await this.#until('operations did not end', limits.workload, () => workload.ended && this.#weakWrites.ended);
+    await runUntil(
+      this.world,
+      'operations did not end',
+      limits.workload,
+      () => workload.ended && this.#weakWrites.ended,
+    );
     if (!(await this.#becomesWhole())) return [];
     const finalReads = [
       new FinalReads({ ...working, hasDamagedOwner: () => false }, options.keyspaces),
@@ -149,7 +156,7 @@ export class UnattendedRun {
     ];
     for (const reads of finalReads) reads.begin();
     const areRead = (): boolean => finalReads.every(({ ended }) => ended);
-    await this.#until('not every key could be read from all its owners', limits.finalReads, areRead);
+    await runUntil(this.world, 'not every key could be read from all its owners', limits.finalReads, areRead);
     await this.#checkWeakWrites();
     await world.run(settleMs);
     this.#isOver = true;
@@ -157,7 +164,12 @@ export class UnattendedRun {
   }
 
   async #checkWeakWrites(): Promise<void> {
-    const listed = await this.#await('the unmerged keys could not be read', this.#weakWrites.readUnmerged());
+    const listed = await awaitWithin(
+      this.world,
+      'the unmerged keys could not be read',
+      limits.closed,
+      this.#weakWrites.readUnmerged(),
+    );
     const unmerged = this.#returnsAreLate ? listed : new Set<string>();
     this.#note(...this.#weakWrites.check({ hasLostDisk: this.#faults.hasLostDisk, unmerged }));
   }
@@ -234,7 +246,12 @@ export class UnattendedRun {
   async #inspectDisks(): Promise<StoredCopy[]> {
     const nodes = [...this.#cluster.nodes.values()];
     const { topology } = this.#truth;
-    await this.#await('the nodes did not close', Promise.all(nodes.map((node) => node.close())));
+    await awaitWithin(
+      this.world,
+      'the nodes did not close',
+      limits.closed,
+      Promise.all(nodes.map((node) => node.close())),
+    );
     for (const node of nodes) node.crash(totalPowerLoss);
     const mayPurge = purgesTombstones(this.options.cluster.purge);
     const keys = this.options.keyspaces
@@ -243,23 +260,10 @@ export class UnattendedRun {
         keysOf(keyspace).map((key) => ({ keyspaceId: keyspace.id, key, purgesTombstones: mayPurge })),
       );
     const read = Promise.all(nodes.map((node) => readStoredCopies(node, topology, keys)));
-    const disks = await this.#await('the disks could not be read', read);
+    const disks = await awaitWithin(this.world, 'the disks could not be read', limits.closed, read);
     this.#note(...checkDisks(disks, 0));
     // A disk that has rotted is healed by now, so its copies get no excuse.
     return disks.flatMap(({ copies }) => copies).map(({ damaged: _, ...copy }) => copy);
-  }
-
-  async #until(otherwise: string, limitMs: number, done: () => boolean): Promise<void> {
-    await this.world.run(limitMs, done);
-    if (!done()) throw new Error(`${otherwise} within ${limitMs / 1000} virtual seconds`);
-  }
-
-  async #await<T>(otherwise: string, promise: Promise<T>): Promise<T> {
-    let settled = false;
-    const settle = (): void => void (settled = true);
-    promise.then(settle, settle);
-    await this.#until(otherwise, limits.closed, () => settled);
-    return promise;
   }
 
   #note(...findings: readonly Finding[]): void {

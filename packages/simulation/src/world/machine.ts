@@ -9,6 +9,7 @@ import type { DiskOptions } from './disk/disk-options.ts';
 import { SimulatedDisk } from './disk/simulated-disk.ts';
 import { SimulatedFileSystem } from './disk/simulated-file-system.ts';
 import { Incarnation } from './kernel/incarnation.ts';
+import type { Processor } from './kernel/processor.ts';
 import type { SeededRandom } from './kernel/seeded-random.ts';
 import { WallClock } from './kernel/wall-clock.ts';
 import type { Endpoint, EndpointHandlers } from './network/endpoint.ts';
@@ -21,6 +22,8 @@ export interface MachineOptions {
   readonly clockAheadMs?: number;
   /** Milliseconds that its wall clock gains in each millisecond. */
   readonly clockDrift?: number;
+  /** Gives it a processor that is this many times slower than a real one. Default: it computes in no time. */
+  readonly slowdown?: number | undefined;
 }
 
 export class Machine {
@@ -29,6 +32,7 @@ export class Machine {
   /** Folders that it has taken over from other machines. They lose their unsynced data together with `disk`. */
   readonly otherDisks: SimulatedDisk[] = [];
   readonly wallClock: WallClock;
+  readonly processor: Processor | undefined;
   readonly #world: World;
   readonly #random: SeededRandom;
   readonly #diskListeners: DiskCallListener[] = [];
@@ -37,10 +41,11 @@ export class Machine {
   #incarnation: Incarnation | undefined;
   #incarnationCount = 0;
 
-  constructor(world: World, name: string, { disk, clockAheadMs = 0, clockDrift = 0 }: MachineOptions = {}) {
+  constructor(world: World, name: string, { disk, clockAheadMs = 0, clockDrift = 0, slowdown }: MachineOptions = {}) {
     this.#world = world;
     this.#random = world.random.fork(`machine/${name}`);
     this.name = name;
+    this.processor = slowdown === undefined ? undefined : { slowdown, busyMs: 0 };
     this.disk = new SimulatedDisk(disk);
     this.wallClock = new WallClock(() => world.scheduler.now, clockAheadMs, clockDrift);
   }
@@ -58,7 +63,7 @@ export class Machine {
   start(): Incarnation {
     if (this.#incarnation !== undefined) throw new TypeError(`${this.name} is running already`);
     this.#incarnationCount += 1;
-    this.#incarnation = new Incarnation(this.#world.scheduler, this.#incarnationCount);
+    this.#incarnation = new Incarnation(this.#world.scheduler, this.#incarnationCount, this.processor);
     this.#world.trace.record(this.#world.scheduler.now, 'start', this.name);
     return this.#incarnation;
   }

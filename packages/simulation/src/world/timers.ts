@@ -6,7 +6,12 @@ export interface VirtualTimer {
   cancel(): void;
 }
 
+/** The processor time of a callback, in milliseconds. */
+const callbackCostMs = 0.002;
+
 export class VirtualTimers {
+  /** Resolves after the input that is waiting, like `setImmediate`. Only a machine with a processor has turns. */
+  readonly nextTurn?: () => Promise<void>;
   readonly #world: World;
   readonly #incarnation: Incarnation;
   readonly #owner: string;
@@ -16,16 +21,24 @@ export class VirtualTimers {
     this.#world = world;
     this.#incarnation = incarnation;
     this.#owner = owner;
+    if (incarnation.hasProcessor) this.nextTurn = () => this.#nextTurn();
   }
 
   /** Calls `run` once, not before `delayMs` virtual milliseconds have passed. */
   set(delayMs: number, run: () => void): VirtualTimer {
     let cancelled = false;
-    this.#incarnation.runAfter(Math.max(0, delayMs), () => {
+    const fire = (): void => {
       if (cancelled) return;
       this.#world.trace.record(this.#world.scheduler.now, 'timer', this.#owner);
+      this.#incarnation.spend(callbackCostMs);
       run();
-    });
+    };
+    this.#incarnation.runAfter(Math.max(0, delayMs), fire, 'timers');
     return { cancel: () => (cancelled = true) };
+  }
+
+  #nextTurn(): Promise<void> {
+    this.#incarnation.spend(callbackCostMs);
+    return new Promise((resolve) => this.#incarnation.run(resolve, 'immediates'));
   }
 }

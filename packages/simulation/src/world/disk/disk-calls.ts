@@ -43,6 +43,9 @@ export interface DiskCallsDependencies {
   readonly blocked?: (path: string) => void;
 }
 
+/** The processor time of a call, in milliseconds. */
+const callCostMs = 0.01;
+
 export class DiskCalls {
   readonly #dependencies: DiskCallsDependencies;
 
@@ -64,6 +67,7 @@ export class DiskCalls {
     return new Promise((resolve, reject) => {
       const { incarnation, listener, stalls } = this.#dependencies;
       if (!incarnation.alive) return;
+      incarnation.spend(callCostMs);
       this.#record(kind, path, bytes);
       const outcome = attempt(effect);
       listener(kind, path);

@@ -27,6 +27,8 @@ export const faultKinds = [
   'outage',
   'disk-hang',
   'disk-slow',
+  'slow-processor',
+  'burst',
 ] as const;
 
 export type FaultKind = (typeof faultKinds)[number];

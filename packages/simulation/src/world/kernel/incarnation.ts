@@ -1,20 +1,42 @@
 /**
  * One run of a machine, from a start to the next crash. Every event of a machine goes through its current incarnation.
  * While it is paused, events are deferred and then run in a burst. Once it is dead, they never run, so the promises of
- * a crashed program never settle.
+ * a crashed program never settle. On a machine with a processor, events also wait for their turn in its event loop.
  */
+import { type Phase, ProcessLoop, type Processor } from './processor.ts';
 import type { Scheduler } from './scheduler.ts';
 
 export class Incarnation {
   /** 1 for a machine's first incarnation. */
   readonly number: number;
   readonly #scheduler: Scheduler;
+  readonly #loop: ProcessLoop | undefined;
   #state: 'running' | 'paused' | 'dead' = 'running';
   #backlog: (() => void)[] = [];
 
-  constructor(scheduler: Scheduler, number: number) {
+  constructor(scheduler: Scheduler, number: number, processor?: Processor) {
     this.#scheduler = scheduler;
     this.number = number;
+    this.#loop = processor && new ProcessLoop(scheduler, processor, () => this.#state === 'running');
+  }
+
+  get hasProcessor(): boolean {
+    return this.#loop !== undefined;
+  }
+
+  /** The milliseconds by which the work of the current event has put this machine's clocks ahead of virtual time. */
+  get workedMs(): number {
+    return this.#loop === undefined ? 0 : this.#loop.now - this.#scheduler.now;
+  }
+
+  /** The monotonic clock. */
+  get now(): number {
+    return this.#loop?.now ?? this.#scheduler.now;
+  }
+
+  /** Occupies the processor, if there is one. @param costMs at full speed */
+  spend(costMs: number): void {
+    this.#loop?.spend(costMs);
   }
 
   get alive(): boolean {
@@ -26,14 +48,16 @@ export class Incarnation {
   }
 
   /** Runs `work` now, when the pause ends, or never. */
-  run(work: () => void): void {
-    if (this.#state === 'running') work();
-    else if (this.#state === 'paused') this.#backlog.push(work);
+  run(work: () => void, phase: Phase = 'input'): void {
+    if (this.#state === 'dead') return;
+    if (this.#loop !== undefined) this.#loop.add(phase, work);
+    else if (this.#state === 'running') work();
+    else this.#backlog.push(work);
   }
 
   /** As {@link Incarnation.run}, `delayMs` from now. */
-  runAfter(delayMs: number, work: () => void): void {
-    if (this.#state !== 'dead') this.#scheduler.after(delayMs, () => this.run(work));
+  runAfter(delayMs: number, work: () => void, phase: Phase = 'input'): void {
+    if (this.#state !== 'dead') this.#scheduler.after(this.workedMs + delayMs, () => this.run(work, phase));
   }
 
   /** Defers all events while the clocks go on, like SIGSTOP or the migration of a virtual machine. */
@@ -48,7 +72,8 @@ export class Incarnation {
     const backlog = this.#backlog;
     this.#backlog = [];
     for (const work of backlog) this.#scheduler.after(0, () => this.run(work));
-    return backlog.length;
+    this.#loop?.wake();
+    return this.#loop?.backlog ?? backlog.length;
   }
 
   end(): void {

@@ -32,6 +32,8 @@ export class Link {
   readonly blocks: Set<Block> = new Set();
   /** Overrides the network's noise. */
   noise: NetworkNoise | undefined;
+  /** Added to the latency of every frame. */
+  distanceMs = 0;
   /** Frames that wait for the blocks to be lifted, in order. */
   held: (() => void)[] = [];
   /** Bytes of these frames. */
@@ -66,7 +68,7 @@ export class Link {
       delayed,
       overtaken: datagram && overtaken,
       doubledAfterMs: datagram && doubled ? late : undefined,
-      latencyMs: latencyMs + jitter + (delayed ? delay : 0) + (datagram && overtaken ? late : 0),
+      latencyMs: latencyMs + this.distanceMs + jitter + (delayed ? delay : 0) + (datagram && overtaken ? late : 0),
     };
   }
 

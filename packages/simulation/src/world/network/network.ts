@@ -97,6 +97,11 @@ export class Network {
     this.#link(from, to).noise = noise;
   }
 
+  /** Lets frames in the direction `from` → `to` take this much longer. */
+  setDistance(from: string, to: string, milliseconds: number): void {
+    this.#link(from, to).distanceMs = milliseconds;
+  }
+
   /** Blocks the direction `from` → `to`. */
   block(block: Block, from: string, to: string): void {
     const link = this.#link(from, to);

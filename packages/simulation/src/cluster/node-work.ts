@@ -1,0 +1,52 @@
+/**
+ * What a node's frames cost its processor, and when they leave. Work is charged for the frames that it sends to other
+ * members, so a request that is refused or dropped costs little. At full speed a put with three copies takes about
+ * 0.2 ms of the whole cluster, and an atomic change of two keys about 2 ms, as on real nodes.
+ */
+import type { Incarnation } from '../world/kernel/incarnation.ts';
+
+/** In milliseconds. */
+const costs = { frame: 0.004, kilobyte: 0.002, memberFrame: 0.03, consensusFrame: 0.06 } as const;
+
+/** See docs/formats/frame.md. */
+const typeAt = 4;
+const tenant = { marker: 170, bytes: 9 } as const;
+const errorType = 2;
+const isConsensus = (type: number): boolean => (type >= 50 && type <= 57) || (type >= 120 && type <= 128);
+
+export class NodeWork {
+  readonly #incarnation: Incarnation;
+  #outbox: (() => void)[] = [];
+
+  constructor(incarnation: Incarnation) {
+    this.#incarnation = incarnation;
+  }
+
+  received(frame: Uint8Array): void {
+    this.#incarnation.spend(costOfBytes(frame));
+  }
+
+  /** Calls `leave` at the end of the turn, when a real node writes to its sockets. Without a processor that is at once. */
+  send(to: 'member' | 'client', frame: Uint8Array, leave: () => void): void {
+    const incarnation = this.#incarnation;
+    if (!incarnation.hasProcessor) return leave();
+    incarnation.spend(costOfBytes(frame) + (to === 'member' ? costOfWork(frame) : 0));
+    if (this.#outbox.push(leave) === 1) incarnation.run(this.#flush, 'immediates');
+  }
+
+  readonly #flush = (): void => {
+    const outbox = this.#outbox;
+    this.#outbox = [];
+    for (const leave of outbox) leave();
+  };
+}
+
+function costOfBytes({ length }: Uint8Array): number {
+  return costs.frame + (costs.kilobyte * length) / 1024;
+}
+
+function costOfWork(frame: Uint8Array): number {
+  const type = frame[frame[typeAt] === tenant.marker ? typeAt + tenant.bytes : typeAt] ?? 0;
+  if (type === errorType) return 0;
+  return isConsensus(type) ? costs.consensusFrame : costs.memberFrame;
+}

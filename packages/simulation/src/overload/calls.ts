@@ -1,0 +1,63 @@
+/** The calls of a run of `overload`, and their figures for each phase. */
+import { median } from '../history/median.ts';
+
+export interface Call {
+  readonly isQuiet: boolean;
+  readonly startedAt: number;
+  readonly endedAt: number;
+  /** `refused`: the call failed, and has certainly changed nothing. */
+  readonly outcome: 'succeeded' | 'refused' | 'unknown';
+  /** The code of the error. */
+  readonly code?: string;
+  readonly isSloppy?: boolean;
+}
+
+/**
+ * - `best`: enough callers to saturate the cluster, and no more.
+ * - `before`: a steady load of half the best rate, which lasts until the end.
+ * - `cause`: the cause of overload, with the crowd.
+ * - `drain`: the crowd begins no more calls, and waits for its last ones.
+ * - `recovery`, `after`: the steady load alone.
+ */
+export type PhaseName = 'best' | 'before' | 'cause' | 'drain' | 'recovery' | 'after';
+
+export interface Span {
+  readonly name: PhaseName;
+  readonly from: number;
+  readonly to: number;
+  /** The share of the time for which the processors worked, on average. */
+  readonly busy: number;
+}
+
+/** The counts are of the calls that ended in the phase, and the latencies of those that began in it. */
+export interface PhaseFigures extends Span {
+  readonly perSecond: number;
+  readonly succeeded: number;
+  readonly refused: number;
+  readonly unknown: number;
+  readonly sloppy: number;
+  readonly medianMs: number;
+  readonly maxMs: number;
+  readonly quietMedianMs: number;
+}
+
+export function figuresOf(span: Span, calls: readonly Call[]): PhaseFigures {
+  const isWithin = (time: number): boolean => time >= span.from && time < span.to;
+  const ended = calls.filter(({ endedAt, isQuiet }) => !isQuiet && isWithin(endedAt));
+  const count = (outcome: Call['outcome']): number => ended.filter((call) => call.outcome === outcome).length;
+  const latencies = (isQuiet: boolean): number[] =>
+    calls
+      .filter((call) => call.isQuiet === isQuiet && isWithin(call.startedAt))
+      .map(({ startedAt, endedAt }) => endedAt - startedAt);
+  return {
+    ...span,
+    perSecond: (1000 * count('succeeded')) / Math.max(1, span.to - span.from),
+    succeeded: count('succeeded'),
+    refused: count('refused'),
+    unknown: count('unknown'),
+    sloppy: ended.filter(({ isSloppy }) => isSloppy).length,
+    medianMs: median(latencies(false)) ?? 0,
+    maxMs: latencies(false).reduce((a, b) => Math.max(a, b), 0),
+    quietMedianMs: median(latencies(true)) ?? 0,
+  };
+}

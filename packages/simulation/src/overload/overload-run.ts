@@ -1,0 +1,163 @@
+/**
+ * One run of the scenario `overload`, on nodes with processors. It measures the best rate, and offers half of it from
+ * then on. A cause overloads the cluster for a while, and ends. See `PhaseName` for the phases.
+ */
+import type { KvClient } from '@kv/client-sdk/core';
+import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
+import type { SimulatedNode } from '../cluster/simulated-node.ts';
+import type { KeyspaceHistory, StoredCopy, Violation } from '../history/history.ts';
+import { configOf } from '../options/keyspace-options.ts';
+import type { FaultEpisode } from '../scenario/fault-plan.ts';
+import { limits } from '../scenario/limits.ts';
+import type { ScenarioOptions } from '../scenario/options.ts';
+import type { OperationCounts } from '../scenario/recorder.ts';
+import type { SeedSettings } from '../scenario/simulation.ts';
+import { awaitWithin, runUntil } from '../scenario/waits.ts';
+import { SeededRandom } from '../world/kernel/seeded-random.ts';
+import { World } from '../world/world.ts';
+import { Callers } from './callers.ts';
+import { figuresOf, type PhaseFigures, type PhaseName, type Span } from './calls.ts';
+import { beginCause } from './causes.ts';
+import { capacityShare, checkOverload, type Phases, steadyShare } from './check-overload.ts';
+import { drawLoad, type Load, optionsOf, type WorkKind } from './draw.ts';
+
+export interface LoadFigures extends Load {
+  readonly phases: readonly PhaseFigures[];
+}
+
+/** The cause outlasts the timeout of a call, and the time after which a silent member is declared down. */
+const durationsMs = { warmUp: 1000, best: 2500, before: 2500, cause: 10_000, recovery: 5000, after: 2500 } as const;
+/** For each node. They keep its processor busy, and their calls still end well within the nodes' timers. */
+const bestCallers: Readonly<Record<WorkKind, number>> = { put: 8, 'strong-put': 6, atomic: 2, shared: 2, mix: 3 };
+
+export class OverloadRun {
+  readonly world: World;
+  readonly options: ScenarioOptions;
+  readonly violations: Violation[] = [];
+  readonly plan: readonly FaultEpisode[] = [];
+  readonly histories: readonly KeyspaceHistory[] = [];
+  readonly #load: Load;
+  readonly #cluster: SimulatedCluster;
+  readonly #callers: Callers;
+  /** The node that a cause hits if it hits only one. */
+  readonly #victim: SimulatedNode;
+  readonly #spans: Span[] = [];
+
+  constructor({ seed, bug, slowdown, onTrace }: SeedSettings) {
+    const random = new SeededRandom(`${seed}/scenario`);
+    const load = { ...drawLoad(seed), ...(slowdown !== undefined && { slowdown }) };
+    const options = optionsOf(seed, load);
+    const operationsUnderWay = (): number => this.#callers.underWay;
+    this.world = new World({ seed, network: options.network, operationsUnderWay, onTrace });
+    this.options = options;
+    this.#load = load;
+    this.#cluster = new SimulatedCluster(this.world, {
+      options: options.cluster,
+      keyspaces: options.keyspaces.map(configOf),
+      disk: options.disk,
+      clockSpreadMs: 0,
+      slowdown: load.slowdown,
+      replacements: bug ?? {},
+      random: random.fork('cluster'),
+      failed: (message) => this.#violated('node-failed', message),
+      declaredDown: (by, member) => this.#declaredDown(by, member),
+    });
+    this.#victim = random.fork('victim').pick([...this.#cluster.nodes.values()]);
+    this.#callers = new Callers(this.world, this.#cluster, random.fork('callers'), load.work);
+  }
+
+  get recorder(): { readonly counts: OperationCounts } {
+    const { calls } = this.#callers;
+    const cause = this.#spans.find(({ name }) => name === 'cause');
+    const succeeded = calls.filter(({ outcome }) => outcome === 'succeeded');
+    const duringCause = (some: typeof calls): number =>
+      some.filter(({ startedAt }) => cause !== undefined && startedAt >= cause.from && startedAt < cause.to).length;
+    const during = { begunDuringFaults: duringCause(calls), succeededDuringFaults: duringCause(succeeded) };
+    return { counts: { operations: calls.length, succeeded: succeeded.length, ...during } };
+  }
+
+  get figures(): LoadFigures {
+    return { ...this.#load, phases: this.#spans.map((span) => figuresOf(span, this.#callers.calls)) };
+  }
+
+  async run(): Promise<StoredCopy[]> {
+    const { world } = this;
+    const [load, cluster, callers] = [this.#load, this.#cluster, this.#callers];
+    for (const node of cluster.nodes.values()) node.start(true);
+    await runUntil(world, 'the nodes were not ready', limits.ready, () => cluster.ready);
+    const [steady, quiet] = [await this.#connect('steady'), await this.#connect('quiet')];
+    const crowd: KvClient[] = [];
+    while (crowd.length < load.crowdClients) crowd.push(await this.#connect(`crowd-${crowd.length + 1}`));
+
+    const best = await this.#measureBest(steady);
+    callers.steady(steady, best * steadyShare);
+    callers.quiet(quiet);
+    await this.#phase('before', () => world.run(durationsMs.before));
+
+    const crowdSize = best * capacityShare(load) * load.crowdSeconds;
+    const crowdEnded = callers.crowd(crowd, crowdSize, world.now + durationsMs.cause);
+    if (crowdSize > 0) world.faults.fired('burst');
+    const endCause = beginCause(load.cause, world, [...cluster.nodes.values()], this.#victim);
+    await this.#phase('cause', () => world.run(durationsMs.cause));
+    endCause();
+    await this.#phase('drain', () => this.#await('the calls of the crowd did not end', crowdEnded));
+    await this.#phase('recovery', () => world.run(durationsMs.recovery));
+    await this.#phase('after', () => world.run(durationsMs.after));
+    callers.stop();
+    await runUntil(world, 'calls did not end', limits.workload, () => callers.underWay === 0);
+
+    const phases = Object.fromEntries(this.figures.phases.map((phase) => [phase.name, phase])) as Phases;
+    this.violations.push(...checkOverload(load, phases, callers.calls));
+    if (load.work === 'shared') await this.#checkCounters(quiet);
+    return [];
+  }
+
+  /** Returns successes a second. */
+  async #measureBest(kv: KvClient): Promise<number> {
+    const { world } = this;
+    const until = world.now + durationsMs.warmUp + durationsMs.best;
+    const ended = this.#callers.crowd([kv], bestCallers[this.#load.work] * this.#load.nodes, until);
+    await world.run(durationsMs.warmUp);
+    const { perSecond } = figuresOf(await this.#phase('best', () => world.run(durationsMs.best)), this.#callers.calls);
+    await this.#await('the first calls did not end', ended);
+    if (perSecond === 0) throw new Error('no call succeeded without overload');
+    return perSecond;
+  }
+
+  async #phase(name: PhaseName, pass: () => Promise<void>): Promise<Span> {
+    const nodes = [...this.#cluster.nodes.values()];
+    const busyMs = (): number => nodes.reduce((sum, { machine }) => sum + (machine.processor?.busyMs ?? 0), 0);
+    const [from, busyBefore] = [this.world.now, busyMs()];
+    await pass();
+    const to = this.world.now;
+    const span = { name, from, to, busy: (busyMs() - busyBefore) / nodes.length / Math.max(1, to - from) };
+    this.#spans.push(span);
+    return span;
+  }
+
+  /** A refused change must have done nothing, and a repeated one must count once. */
+  async #checkCounters(kv: KvClient): Promise<void> {
+    const sum = await this.#await('the counters could not be read', this.#callers.sumOfCounters(kv));
+    const { succeeded, unknown } = this.#callers.increments;
+    if (sum >= succeeded && sum <= succeeded + unknown) return;
+    this.#violated('counts-once', `the counters add up to ${sum} after ${succeeded} increments and ${unknown} unknown`);
+  }
+
+  #declaredDown(by: SimulatedNode, member: string): void {
+    if (this.#load.cause.kind === 'pause' && member === this.#victim.config.nodeId) return;
+    const message = `${by.machine.name} declared ${this.#cluster.addressOf.get(member)} down`;
+    this.#violated('stays-alive', `${message} (at ${this.world.now.toFixed(1)})`);
+  }
+
+  #connect(name: string): Promise<KvClient> {
+    return this.#await(`${name} could not connect`, this.#callers.connect(name));
+  }
+
+  #await<Result>(otherwise: string, promise: Promise<Result>): Promise<Result> {
+    return awaitWithin(this.world, otherwise, limits.workload, promise);
+  }
+
+  #violated(check: string, message: string): void {
+    this.violations.push({ check, operations: [], message });
+  }
+}
