@@ -3,15 +3,15 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterReport } from './cluster/report/cluster-report.ts';
 import { makeClusterTable } from './cluster/report/figures-table.ts';
+import { makeOverloadTable, type OverloadReport, plotOverload } from './overload/overload-report.ts';
 import { makeStorageTable } from './storage/report/figures-table.ts';
 import { plotRatios } from './storage/report/plot-ratios.ts';
 import type { StorageReport } from './storage/report/storage-report.ts';
 
 const root = join(import.meta.dirname, '../../..');
-const begin = '<!-- figures:benchmark -->';
-const end = '<!-- /figures:benchmark -->';
 
-function writeTable(file: string, table: string): void {
+function writeTable(file: string, table: string, name = 'benchmark'): void {
+  const [begin, end] = [`<!-- figures:${name} -->`, `<!-- /figures:${name} -->`];
   const page = readFileSync(join(root, file), 'utf8');
   const [from, to] = [page.indexOf(begin), page.indexOf(end)];
   if (from < 0 || to < from) throw new Error(`${file} needs the markers ${begin} and ${end}`);
@@ -21,13 +21,17 @@ function writeTable(file: string, table: string): void {
 
 const [, , file] = process.argv;
 if (file === undefined) throw new Error('name the report: figures.js REPORT.json');
-const report = JSON.parse(readFileSync(file, 'utf8')) as ClusterReport | StorageReport;
+const report = JSON.parse(readFileSync(file, 'utf8')) as ClusterReport | OverloadReport | StorageReport;
 if (report.quick) throw new Error('the figures of a quick run say nothing about speed');
 if (report.suite === 'cluster') {
   writeTable('tools/bench/README.md', makeClusterTable(report));
+} else if (report.suite === 'overload') {
+  const plot = '![Successes against offered load](overload.svg)';
+  writeTable('tools/bench/README.md', `${plot}\n\n${makeOverloadTable(report)}`, 'overload');
+  writeFileSync(join(root, 'tools/bench/overload.svg'), plotOverload(report.rows));
 } else if (report.suite === 'storage') {
   writeTable('packages/lsm-storage/docs/speed.md', makeStorageTable(report));
   writeFileSync(join(root, 'packages/lsm-storage/docs/benchmark.svg'), plotRatios(report.ratios));
 } else {
-  throw new Error(`${file} is no report of the bench cluster or storage`);
+  throw new Error(`${file} is no report of the bench cluster, overload or storage`);
 }

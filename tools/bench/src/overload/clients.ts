@@ -1,8 +1,10 @@
-/** The processes with the clients, as their parent has them: all do the same at the same time, each its part. */
+/** Starts the processes that generate load, and divides the load among them. */
 import type { ChildProcess } from 'node:child_process';
+import { availableParallelism } from 'node:os';
 import type { Recorded } from '../measurement/histogram.ts';
 import { forkProgram } from '../run/run-child.ts';
-import { addUp, type Outcome, type Task } from './outcome.ts';
+import { addUp, type Outcome, type Stage } from './outcome.ts';
+import type { Target } from './workloads.ts';
 
 interface Running {
   readonly child: ChildProcess;
@@ -11,20 +13,29 @@ interface Running {
 }
 
 const program = new URL('./client-process', import.meta.url);
-/** One process alone has too much to do before the nodes have. */
-const processes = 4;
+/** One process cannot offer four times what the nodes do. More processes than processors only add switches. */
+const processes = availableParallelism() < 4 ? 2 : 4;
 
 export class Clients implements AsyncDisposable {
   readonly #running: readonly Running[];
 
-  constructor(nodes: readonly string[], signal: AbortSignal) {
-    this.#running = Array.from({ length: processes }, (_, index) => start([String(index + 1), ...nodes], signal));
+  constructor(target: Target, signal: AbortSignal) {
+    this.#running = Array.from({ length: processes }, () => start([JSON.stringify(target)], signal));
   }
 
-  /** @param task of all processes together */
-  async run({ seconds, perSecond }: Task): Promise<Outcome> {
-    const part: Task = { seconds, perSecond: perSecond === undefined ? undefined : perSecond / processes };
-    return addUp(await Promise.all(this.#running.map((one) => ask(one, part))));
+  get pids(): number[] {
+    return this.#running.flatMap(({ child }) => child.pid ?? []);
+  }
+
+  /** Runs the stages, which describe the load of all processes together. Returns the outcome of each stage. */
+  async run(stages: readonly Stage[]): Promise<Outcome[]> {
+    const share = stages.map((stage) =>
+      'callers' in stage
+        ? { ...stage, callers: Math.ceil(stage.callers / processes) }
+        : { ...stage, perSecond: stage.perSecond / processes },
+    );
+    const answers = await Promise.all(this.#running.map((one) => ask(one, share)));
+    return stages.map((_, index) => addUp(answers.flatMap((outcomes) => outcomes[index] ?? [])));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -45,11 +56,11 @@ function start(argv: readonly string[], signal: AbortSignal): Running {
   return { child, ended };
 }
 
-async function ask({ child, ended }: Running, task: Task): Promise<Outcome<Recorded>> {
-  const answered = new Promise<Outcome<Recorded>>((resolve) => {
-    child.once('message', (message) => resolve(message as Outcome<Recorded>));
+async function ask({ child, ended }: Running, stages: readonly Stage[]): Promise<Outcome<Recorded>[]> {
+  const answered = new Promise<Outcome<Recorded>[]>((resolve) => {
+    child.once('message', (message) => resolve(message as Outcome<Recorded>[]));
   });
-  child.send(task);
+  child.send(stages);
   const answer = await Promise.race([answered, ended]);
   if (typeof answer === 'string') throw new Error(`a process with a client ended: ${answer}`);
   return answer;

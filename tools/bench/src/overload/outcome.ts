@@ -1,26 +1,40 @@
-/** What the processes with the clients are told to do, and what came of it. */
+/** The load that the client processes generate, and its outcome. */
 import { Histogram, type Recorded } from '../measurement/histogram.ts';
 
-export interface Task {
+/** A closed loop: each caller begins its next call when its last one has ended. The calls have default options. */
+export interface CallersStage {
+  readonly callers: number;
   readonly seconds: number;
-  /** Operations that are due, whether or not answers come. Default: callers that each wait for their answer do what they can. */
-  readonly perSecond?: number | undefined;
 }
 
-/** As a process tells it, the latency is `Recorded`. */
-export interface Outcome<Latencies = Histogram> {
-  /** Until the last operation had ended. */
+/** An open loop: calls begin on schedule, whether or not earlier ones have ended. */
+export interface RateStage {
+  readonly perSecond: number;
+  readonly seconds: number;
+  readonly timeoutMs: number;
+}
+
+export type Stage = CallersStage | RateStage;
+
+/** Between processes, the latency is `Recorded`. */
+export interface Outcome<Latency = Histogram> {
+  /** A closed loop lasts until its last call has ended. An open loop lasts as long as calls are due. */
   readonly seconds: number;
   readonly begun: number;
-  /** Due, but never begun. */
+  /** Calls that were due, but that the client process was too busy to begin. */
   readonly leftOut: number;
-  readonly done: number;
-  /** Calls that were begun and not done, by the code of the error. */
+  readonly succeeded: number;
+  /** The successes within `seconds`. Later ones belong to the backlog, and would inflate the rate. */
+  readonly succeededInTime: number;
+  /** Failed writes that may have been made. */
+  readonly unknown: number;
+  /** All failed calls, by the code of the error. */
   readonly failed: Readonly<Record<string, number>>;
-  readonly latency: Latencies;
+  /** Of the successes. In an open loop it counts from the time at which a call was due. */
+  readonly latency: Latency;
 }
 
-/** What all processes did together, at the same time. */
+/** Adds the outcomes of processes that ran at the same time. */
 export function addUp(outcomes: readonly Outcome<Recorded>[]): Outcome {
   const failed: Record<string, number> = {};
   const latency = new Histogram();
@@ -28,7 +42,16 @@ export function addUp(outcomes: readonly Outcome<Recorded>[]): Outcome {
     for (const [code, count] of Object.entries(outcome.failed)) failed[code] = (failed[code] ?? 0) + count;
     latency.add(outcome.latency);
   }
-  const sum = (name: 'begun' | 'leftOut' | 'done'): number => outcomes.reduce((all, one) => all + one[name], 0);
-  const seconds = Math.max(...outcomes.map((outcome) => outcome.seconds));
-  return { seconds, begun: sum('begun'), leftOut: sum('leftOut'), done: sum('done'), failed, latency };
+  const sum = (name: Exclude<keyof Outcome, 'failed' | 'latency'>): number =>
+    outcomes.reduce((all, one) => all + one[name], 0);
+  return {
+    seconds: Math.max(...outcomes.map(({ seconds }) => seconds)),
+    begun: sum('begun'),
+    leftOut: sum('leftOut'),
+    succeeded: sum('succeeded'),
+    succeededInTime: sum('succeededInTime'),
+    unknown: sum('unknown'),
+    failed,
+    latency,
+  };
 }

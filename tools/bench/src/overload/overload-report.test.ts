@@ -1,35 +1,71 @@
 import { describe, expect, it } from 'vitest';
-import { judgeOverload } from './overload-report.ts';
-import type { Overload } from './phases.ts';
+import { judgeOverload, plotOverload, type Row } from './overload-report.ts';
+import { findRecovery, type Overload } from './phases.ts';
 
 const steady: Overload = {
-  bestPerSecond: 1000,
-  begunPerSecond: 1200,
-  donePerSecond: 960,
-  leftOutPerSecond: 800,
-  failed: { BUSY: 240 },
-  processors: { best: 1.3, overload: 1.3 },
-  memoryBytes: [50, 100, 100, 100, 100, 100],
-  before: { p50Us: 10, p99Us: 100 },
-  after: { p50Us: 10, p99Us: 105 },
+  offeredPerSecond: 4000,
+  successesPerSecond: 950,
+  leftOutShare: 0,
+  succeeded: 8000,
+  unknown: 0,
+  failed: { BUSY: 24_000 },
+  p50Us: 1000,
+  p99Us: 9000,
+  recoverySeconds: 1,
+  processors: { nodes: 1.5, clients: 0.5 },
 };
+const row: Row = { workload: 'put', engine: 'ours', capacity: 1000, steps: [], fourTimes: steady, crowd: steady };
 
-const reached = (overload: Overload) => judgeOverload(overload).map((target) => `${target.workload} ${target.reached}`);
+const belowAim = (change: Partial<Row>) =>
+  judgeOverload([{ ...row, ...change }])
+    .filter(({ reached }) => reached !== 'aim')
+    .map(({ load, figure, reached }) => `${load} ${figure} ${reached}`);
 
-describe('what a run under overload says', () => {
-  it('is good when the cluster goes on as before; buffers that fill at first are no leak', () => {
-    expect(reached(steady)).toEqual(['throughput aim', 'memory aim', 'latency aim']);
+describe('the targets', () => {
+  it.each<[Partial<Overload>, string[]]>([
+    [{}, []],
+    [{ successesPerSecond: 700 }, ['crowd successes must']],
+    [{ successesPerSecond: 690 }, ['crowd successes missed']],
+    [{ unknown: 80 }, ['crowd unknown must']],
+    [{ unknown: 81 }, ['crowd unknown missed']],
+    [{ recoverySeconds: 5 }, ['crowd recovery must']],
+    [{ recoverySeconds: undefined }, ['crowd recovery missed']],
+  ])('judge a crowd with %j', (change, expected) => {
+    expect(belowAim({ crowd: { ...steady, ...change } })).toEqual(expected);
   });
 
-  it.each([
-    [{ donePerSecond: 700 }, 'throughput missed'],
-    [{ memoryBytes: [50, 100, 110, 120, 130, 140] }, 'memory missed'],
-    [{ after: { p50Us: 10, p99Us: 200 } }, 'latency missed'],
-  ])('is bad with %j', (change, missed) => {
-    expect(reached({ ...steady, ...change })).toContain(missed);
+  it('ask transactions for half of the best rate', () => {
+    const crowd = { ...steady, successesPerSecond: 500 };
+    expect(belowAim({ workload: 'transaction', crowd })).toEqual(['crowd successes must']);
   });
 
-  it('is nothing when the cluster could do all that was due', () => {
-    expect(reached({ ...steady, donePerSecond: 1900 })).toEqual([]);
+  it('take the best rate from the baseline only if it is faster', () => {
+    expect(belowAim({ baseline: 2000 })).toEqual(['fourTimes successes missed', 'crowd successes missed']);
+    expect(judgeOverload([{ ...row, baseline: 500 }])[0]?.measured).toBe(0.95);
   });
+});
+
+describe('the recovery', () => {
+  const calm = { ...steady, offeredPerSecond: 200, succeeded: 100 };
+  const slow = { ...calm, p50Us: 2100 };
+
+  it('ends at the first of three calm windows in a row', () => {
+    expect(findRecovery([slow, calm, slow, calm, calm, calm], 1000)).toBe(1.5);
+    expect(findRecovery([slow, calm, calm], 1000)).toBeUndefined();
+  });
+
+  it.each([{ succeeded: 80 }, { leftOutShare: 0.2 }])('goes on while calls are quick but %j', (change) => {
+    expect(findRecovery([{ ...calm, ...change }, calm, calm, calm], 1000)).toBe(0.5);
+  });
+});
+
+it('the plot has a line for each system, from the origin to the load that was offered', () => {
+  const etcd: Row = {
+    ...row,
+    engine: 'etcd',
+    fourTimes: { ...steady, offeredPerSecond: 2000, successesPerSecond: 500 },
+  };
+  const svg = plotOverload([row, etcd]);
+  expect(svg).toContain('<polyline class="ours" points="70,220 270,97"/>');
+  expect(svg).toContain('<polyline class="etcd" points="70,220 170,155"/>');
 });

@@ -1,95 +1,139 @@
-/** What happens one after the other when the cluster is overloaded, and what is found. */
-import { readMemory, sumProcessorTimeUs } from '../measurement/process-io.ts';
-import { Clients } from './clients.ts';
-import type { Outcome, Task } from './outcome.ts';
+/** The phases that one system goes through with one workload, and their figures. */
+import { sumProcessorTimeUs } from '../measurement/process-io.ts';
+import type { Clients } from './clients.ts';
+import type { Outcome, RateStage, Stage } from './outcome.ts';
 
-export interface Plan {
-  readonly addresses: readonly string[];
-  readonly pids: readonly number[];
-  /** Of overload. The other phases take a sixth of it each. */
-  readonly seconds: number;
-  /** Called with the name of each phase as it begins. */
-  readonly say: (phase: string) => void;
-  readonly signal: AbortSignal;
+export interface Effort {
+  readonly warmUpSeconds: number;
+  /** Of each phase before the overloads. */
+  readonly stepSeconds: number;
+  readonly overloadSeconds: number;
+  readonly recoverySeconds: number;
+  /** The size of the crowd. */
+  readonly callers: number;
+  /** Of each call at a fixed rate. */
+  readonly timeoutMs: number;
 }
 
-export interface Latency {
+export interface Phase {
+  /** The calls that were begun. */
+  readonly offeredPerSecond: number;
+  readonly successesPerSecond: number;
+  /** The share of the due calls that the client processes were too busy to begin. */
+  readonly leftOutShare: number;
+  readonly succeeded: number;
+  readonly unknown: number;
+  readonly failed: Readonly<Record<string, number>>;
   readonly p50Us: number | undefined;
   readonly p99Us: number | undefined;
 }
 
-export interface Overload {
-  /** Operations per second of callers that each wait for their answer, as many as bring the most. */
-  readonly bestPerSecond: number;
-  /** Operations per second that were begun under overload, and that succeeded. */
-  readonly begunPerSecond: number;
-  readonly donePerSecond: number;
-  /** Those that were due as well, and not begun because enough were under way. */
-  readonly leftOutPerSecond: number;
-  /** Calls that failed under overload, by the code of the error. */
-  readonly failed: Readonly<Record<string, number>>;
-  /** How many processors the nodes kept busy. If fewer under overload, the clients on this machine took them. */
-  readonly processors: { readonly best: number | undefined; readonly overload: number | undefined };
-  /** Resident set of all nodes, once a second under overload. */
-  readonly memoryBytes: readonly number[];
-  /** Under half of the best load, before the overload and some time after it. */
-  readonly before: Latency;
-  readonly after: Latency;
+export interface Overload extends Phase {
+  /** `undefined` if the latency was not as before within the time that the bench waits. */
+  readonly recoverySeconds: number | undefined;
+  /** How many processors were busy while the overload lasted. Only Linux tells it. */
+  readonly processors: { readonly nodes: number | undefined; readonly clients: number | undefined };
 }
 
-export async function runOverload({ addresses, pids, seconds, say, signal }: Plan): Promise<Overload> {
-  await using clients = new Clients(addresses, signal);
-  const short = seconds / 6;
+export interface Measured {
+  /** Successes per second of 32 or of 256 callers, whichever do more. */
+  readonly capacity: number;
+  /** At half, once and twice the capacity. */
+  readonly steps: readonly Phase[];
+  readonly fourTimes: Overload;
+  readonly crowd: Overload;
+}
 
-  say('as fast as it can');
-  await clients.run({ seconds: short });
-  const best = await measure(clients, pids, { seconds: short });
-  const bestPerSecond = best.done / best.seconds;
+export interface Subject {
+  readonly clients: Clients;
+  /** Of the nodes. */
+  readonly pids: readonly number[];
+  readonly effort: Effort;
+  readonly say: (phase: string) => void;
+}
 
-  const runHalf = async (): Promise<Latency> => {
-    const { latency } = await clients.run({ seconds: short, perSecond: bestPerSecond / 2 });
-    const us = (share: number): number | undefined => {
-      const ns = latency.percentileNs(share);
-      return ns === undefined ? undefined : ns / 1000;
+const windowSeconds = 0.5;
+/** The latency is as before when so many windows in a row are calm. */
+const calmWindows = 3;
+
+export async function findCapacity({ clients, effort, say }: Subject): Promise<number> {
+  const rateOf = async (callers: number, seconds: number): Promise<number> => {
+    say(`${callers} callers`);
+    const [outcome] = await clients.run([{ callers: Math.min(callers, effort.callers), seconds }]);
+    return outcome === undefined ? 0 : describe(outcome).successesPerSecond;
+  };
+  await rateOf(32, effort.warmUpSeconds);
+  const capacity = Math.max(await rateOf(32, effort.stepSeconds), await rateOf(256, effort.stepSeconds));
+  if (capacity === 0) throw new Error('no call succeeded, even without overload');
+  return capacity;
+}
+
+export async function measureOverload(subject: Subject): Promise<Measured> {
+  const { clients, effort, say } = subject;
+  const capacity = await findCapacity(subject);
+  const atRate = (times: number, seconds: number): RateStage => ({
+    perSecond: times * capacity,
+    seconds,
+    timeoutMs: effort.timeoutMs,
+  });
+  const steps: Phase[] = [];
+  for (const times of [0.5, 1, 2]) {
+    say(`${times} times the capacity`);
+    steps.push(...(await clients.run([atRate(times, effort.stepSeconds)])).map(describe));
+  }
+
+  const recovery = Array.from({ length: effort.recoverySeconds / windowSeconds }, () => atRate(0.5, windowSeconds));
+  const overload = async (stage: Stage): Promise<Overload> => {
+    const nodes = watchProcessors(subject.pids, stage.seconds);
+    const ofClients = watchProcessors(clients.pids, stage.seconds);
+    // The overload of a crowd ends with its last call. That of a rate ends on schedule, and may leave a backlog.
+    const [outcome, ...windows] =
+      'callers' in stage
+        ? [...(await clients.run([stage])), ...(await clients.run(recovery))]
+        : await clients.run([stage, ...recovery]);
+    if (outcome === undefined) throw new Error('the clients reported no outcome');
+    return {
+      ...describe(outcome),
+      recoverySeconds: findRecovery(windows.map(describe), steps[0]?.p50Us ?? 0),
+      processors: { nodes: nodes(), clients: ofClients() },
     };
-    return { p50Us: us(0.5), p99Us: us(0.99) };
   };
-  say('half of that');
-  const before = await runHalf();
+  say('4 times the capacity');
+  const fourTimes = await overload(atRate(4, effort.overloadSeconds));
+  say(`${effort.callers} callers`);
+  const crowd = await overload({ callers: effort.callers, seconds: effort.overloadSeconds });
+  return { capacity, steps, fourTimes, crowd };
+}
 
-  say('twice of that');
-  const memoryBytes: number[] = [];
-  const look = (): number => memoryBytes.push(pids.reduce((sum, pid) => sum + (readMemory(pid) ?? 0), 0));
-  const timer = setInterval(look, 1000);
-  const overload = measure(clients, pids, { seconds, perSecond: bestPerSecond * 2 });
-  const twice = await overload.finally(() => clearInterval(timer));
+/** Returns the seconds until the calm windows begin. In a calm window nine of ten calls succeed, with at most twice the median of before. */
+export function findRecovery(windows: readonly Phase[], p50BeforeUs: number): number | undefined {
+  const isCalm = ({ succeeded, offeredPerSecond, leftOutShare, p50Us = Infinity }: Phase): boolean =>
+    (1 - leftOutShare) * succeeded >= 0.9 * offeredPerSecond * windowSeconds && p50Us <= 2 * p50BeforeUs;
+  const first = windows.findIndex((_, at) => windows.slice(at, at + calmWindows).filter(isCalm).length === calmWindows);
+  return first < 0 ? undefined : first * windowSeconds;
+}
 
-  say('half again, until it has recovered');
-  await runHalf();
-  say('half again');
-  const after = await runHalf();
+function describe({ seconds, begun, leftOut, succeeded, succeededInTime, unknown, failed, latency }: Outcome): Phase {
+  const us = (share: number): number | undefined => {
+    const ns = latency.percentileNs(share);
+    return ns && ns / 1000;
+  };
   return {
-    bestPerSecond,
-    begunPerSecond: twice.begun / seconds,
-    donePerSecond: twice.done / twice.seconds,
-    leftOutPerSecond: twice.leftOut / seconds,
-    failed: twice.failed,
-    processors: { best: best.processors, overload: twice.processors },
-    memoryBytes,
-    before,
-    after,
+    offeredPerSecond: begun / seconds,
+    successesPerSecond: succeededInTime / seconds,
+    leftOutShare: leftOut && leftOut / (begun + leftOut),
+    succeeded,
+    unknown,
+    failed,
+    p50Us: us(0.5),
+    p99Us: us(0.99),
   };
 }
 
-/** Runs the task, and finds how many processors the nodes kept busy; `undefined` where the kernel does not tell. */
-async function measure(
-  clients: Clients,
-  pids: readonly number[],
-  task: Task,
-): Promise<Outcome & { readonly processors: number | undefined }> {
+/** After `seconds`, the returned function tells how many processors the processes kept busy in this time. */
+function watchProcessors(pids: readonly number[], seconds: number): () => number | undefined {
   const before = sumProcessorTimeUs(pids);
-  const outcome = await clients.run(task);
-  const after = sumProcessorTimeUs(pids);
-  const isKnown = before !== undefined && after !== undefined;
-  return { ...outcome, processors: isKnown ? (after - before) / 1e6 / outcome.seconds : undefined };
+  let after: number | undefined;
+  setTimeout(() => (after = sumProcessorTimeUs(pids)), 1000 * seconds).unref();
+  return () => (before === undefined || after === undefined ? undefined : (after - before) / 1e6 / seconds);
 }

@@ -7,6 +7,8 @@ export interface Rate {
   readonly seconds: number;
   /** What is due while so many are under way is left out: a process that began it too would run out of memory, or of time. */
   readonly mostUnderWay: number;
+  /** When the first operation is due, by `performance.now()`. Default: now. */
+  readonly startsAt?: number;
   /** Makes the run reject. */
   readonly signal?: AbortSignal;
 }
@@ -24,14 +26,13 @@ export interface RateOutcome {
  * @returns when all have ended
  */
 export async function runAtRate(
-  { perSecond, seconds, mostUnderWay, signal }: Rate,
+  { perSecond, seconds, mostUnderWay, startsAt = performance.now(), signal }: Rate,
   latency: Pick<Histogram, 'record'>,
-  operate: () => Promise<unknown>,
+  operate: (dueAt: number) => Promise<unknown>,
 ): Promise<RateOutcome> {
-  const started = performance.now();
   const underWay = new Set<Promise<void>>();
   const begin = (dueAt: number): void => {
-    const ended = operate().then(
+    const ended = operate(dueAt).then(
       () => latency.record((performance.now() - dueAt) * 1e6),
       () => undefined,
     );
@@ -40,11 +41,11 @@ export async function runAtRate(
   };
   let [elapsed, next, leftOut] = [0, 0, 0];
   while (elapsed < seconds) {
-    await setTimeout(1);
+    await setTimeout(Math.max(1, startsAt - performance.now()));
     signal?.throwIfAborted();
-    elapsed = (performance.now() - started) / 1000;
+    elapsed = (performance.now() - startsAt) / 1000;
     for (const due = Math.min(elapsed, seconds) * perSecond; next < due; next++) {
-      if (underWay.size < mostUnderWay) begin(started + (next / perSecond) * 1000);
+      if (underWay.size < mostUnderWay) begin(startsAt + (next / perSecond) * 1000);
       else leftOut += 1;
     }
   }

@@ -1,22 +1,15 @@
 /** `npm run bench -- sustained`: shows what minutes of overwrites do to latency, space and memory, beside MongoDB. */
-import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { diskEngines, type EngineName } from '../cluster/engines.ts';
 import { findInstalled } from '../cluster/installed.ts';
 import { coldBudgets } from '../cluster/run/campaign.ts';
 import { usualMemoryBudgetMib } from '../cluster/servers/servers.ts';
-import {
-  defaultDataFolder,
-  parseOptions,
-  readInteger,
-  readMemoryBudget,
-  readNames,
-  UsageError,
-} from '../command-line.ts';
+import { defaultDataFolder, parseOptions, readInteger, readMemoryBudget, readNames } from '../command-line.ts';
 import { inNewFolder } from '../elastic/in-new-folder.ts';
 import { compressDocuments } from '../measurement/compressed-documents.ts';
 import type { Progress } from '../progress.ts';
+import { writePlot } from '../report/line-chart.ts';
 import type { Suite } from '../suite.ts';
 import { plotWindows } from './plot-windows.ts';
 import { describeSustained, judgeSustained, type SustainedReport } from './sustained-report.ts';
@@ -87,12 +80,4 @@ async function measure(args: SustainedArguments, progress: Progress, signal: Abo
   });
   const targets = judgeSustained(systems);
   return { suite: 'sustained', ...run, versions, ...data, memoryBudgetMib, missing, targets, plot };
-}
-
-function writePlot(path: string, svg: string): void {
-  try {
-    writeFileSync(path, svg);
-  } catch (error) {
-    throw new UsageError(`--plot cannot be written: ${error instanceof Error ? error.message : String(error)}`);
-  }
 }

@@ -19,7 +19,7 @@ it('compares the worst window with the median one, unless operations failed', ()
 
 it('draws a point for each window, scaled to the highest one', () => {
   const svg = plotWindows({ documents: 1000, compressedBytes: 2000, systems: [system([1000, 4000])] });
-  expect(svg).toContain('<polyline class="ours" points="380,299 690,224"/>');
+  expect(svg).toContain('<polyline class="ours" points="380,329 690,254"/>');
   expect(svg).not.toContain('NaN');
 });
 

@@ -11,7 +11,7 @@ import type { ServerOptions, Servers } from './servers.ts';
 const profiled = ['sh', '-c', 'exec "$0" --cpu-prof --cpu-prof-dir="$KV_PROFILES" "$@"'];
 
 export async function startOurs(options: ServerOptions): Promise<Servers> {
-  const { folder, profiles, tls = false, memoryBudgetMib, disk, signal } = options;
+  const { folder, profiles, tls = false, memoryBudgetMib, disk, program, signal } = options;
   const files = tls ? makeCertificate(folder, ['127.0.0.1']) : undefined;
   const launch = ({ name }: LaunchedNode) => ({
     ...(profiles !== undefined && { through: profiled }),
@@ -31,6 +31,7 @@ export async function startOurs(options: ServerOptions): Promise<Servers> {
     data: join(folder, 'data'),
     signal,
     launch,
+    ...(program !== undefined && { program }),
   });
   try {
     const found = await Promise.all(cluster.nodes.map(({ ready }) => ready));

@@ -39,6 +39,8 @@ export interface ServerOptions {
   readonly profiles?: string | undefined;
   /** With TLS and tokens, which only ours has. */
   readonly tls?: boolean;
+  /** The main script of our nodes. Default: that of this checkout. */
+  readonly program?: string | undefined;
   /** Ends a start that is under way. */
   readonly signal: AbortSignal;
 }

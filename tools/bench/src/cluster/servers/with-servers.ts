@@ -3,7 +3,7 @@ import { createSlowDisk, type SlowDisk } from '../../measurement/slow-disk.ts';
 import type { EngineName } from '../engines.ts';
 import { type ServerOptions, type Servers, startServers, usualMemoryBudgetMib } from './servers.ts';
 
-export interface ServersRequest extends Pick<ServerOptions, 'profiles' | 'tls' | 'signal'> {
+export interface ServersRequest extends Pick<ServerOptions, 'profiles' | 'tls' | 'program' | 'signal'> {
   /** The nodes get a new folder in this one. */
   readonly data: string;
   readonly memoryBudgetMib?: number;

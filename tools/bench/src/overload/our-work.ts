@@ -1,0 +1,73 @@
+/** The workloads on our store, through `@kv/client-sdk` and `@kv/collections`. */
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type * as Sdk from '@kv/client-sdk';
+import type * as Collections from '@kv/collections';
+import { z } from 'zod';
+import {
+  anyKey,
+  anyPage,
+  checkPage,
+  newOrder,
+  pageEntries,
+  storePages,
+  type Target,
+  value,
+  type Work,
+} from './workloads.ts';
+
+export async function openOurWork({ workload, addresses, checkout }: Target): Promise<Work> {
+  const { connect, KvError } = await load<typeof Sdk>('@kv/client-sdk', checkout);
+  const collections = await load<typeof Collections>('@kv/collections', checkout);
+  const kv = await connect({ nodes: addresses });
+  const explain: Work['explain'] = (error) => {
+    if (error instanceof KvError) return { code: error.code, isUnknown: error.outcome === 'unknown' };
+    return error instanceof collections.CollectionError ? { code: error.code, isUnknown: false } : undefined;
+  };
+  if (workload === 'transaction') return { explain, call: await openShop(kv, collections) };
+
+  const isStrong = workload === 'strong-put' || workload === 'atomic';
+  if (isStrong) await kv.keyspaces.ensure('strong', { mode: 'strong' });
+  const keyspace = kv.keyspace(isStrong ? 'strong' : 'default');
+  if (workload === 'atomic') {
+    const call: Work['call'] = (timeoutMs) =>
+      keyspace.atomic().increment(anyKey('a'), 1).increment(anyKey('b'), -1).commit({ timeoutMs });
+    return { explain, call };
+  }
+  if (workload === 'scan') {
+    await storePages((key) => keyspace.set(key, value, { w: 3, timeoutMs: 60_000 }));
+    const call: Work['call'] = async (timeoutMs) =>
+      checkPage((await keyspace.scanPage({ prefix: anyPage(), limit: pageEntries, timeoutMs })).entries);
+    return { explain, call };
+  }
+  return { explain, call: (timeoutMs) => keyspace.set(anyKey('k'), value, { timeoutMs }) };
+}
+
+async function openShop(
+  kv: Sdk.KvClient,
+  { collection, counters, openDatabase, queue }: typeof Collections,
+): Promise<Work['call']> {
+  const User = z.object({ email: z.string(), team: z.string() });
+  const db = await openDatabase(kv, 'shop', {
+    users: collection(User, { unique: { email: 'email' }, indexes: { byTeam: 'team' } }),
+    stock: counters(),
+    mail: queue(z.object({ to: z.string() })),
+  });
+  return (timeoutMs) => {
+    const { item, user, mail } = newOrder();
+    return db.transaction(
+      (tx) => {
+        tx.stock.add(item, 1);
+        tx.users.insert(user);
+        tx.mail.enqueue(mail);
+      },
+      { timeoutMs },
+    );
+  };
+}
+
+async function load<Exports>(name: string, checkout: string | undefined): Promise<Exports> {
+  if (checkout === undefined) return (await import(name)) as Exports;
+  return (await import(pathToFileURL(createRequire(join(checkout, 'package.json')).resolve(name)).href)) as Exports;
+}
