@@ -4,12 +4,13 @@ import { StorageError } from './errors.ts';
 
 /** Accepts a `Uint8Array` or a subclass such as `Buffer`. Otherwise throws `INVALID_ARGUMENT` with the actual type. */
 export function checkBytes(what: string, given: unknown): void {
-  if (given instanceof Uint8Array || isBytesOfAnotherRealm(given)) return;
+  if (isBytes(given)) return;
   throw new StorageError('INVALID_ARGUMENT', `a ${what} must be a Uint8Array, got ${nameOf(given)}`);
 }
 
 /** Some test runners give each file its own realm, which has another `Uint8Array` class. */
-function isBytesOfAnotherRealm(given: unknown): boolean {
+export function isBytes(given: unknown): given is Uint8Array {
+  if (given instanceof Uint8Array) return true;
   return Object.prototype.toString.call(given) === '[object Uint8Array]' && ArrayBuffer.isView(given);
 }
 

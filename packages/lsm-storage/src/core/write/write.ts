@@ -1,7 +1,7 @@
 /** Defines the write operations, checks their limits, and adds them to a memtable. */
 
 import { copyBytes } from '../base/bytes.ts';
-import { checkBytes } from '../base/check-arguments.ts';
+import { checkBytes, isBytes } from '../base/check-arguments.ts';
 import { StorageError } from '../base/errors.ts';
 import { MAX_BATCH_BYTES } from '../commit-log/frame.ts';
 import { MAX_KEY_BYTES, MAX_META_BYTES, MAX_VALUE_BYTES, type Offered } from '../entries/entry.ts';
@@ -67,7 +67,7 @@ export function addVersion(
 export function copyOperation(operation: BatchOperation): BatchOperation {
   const fields = Object.entries(operation).map(([name, field]: [string, unknown]) => [
     name,
-    field instanceof Uint8Array ? copyBytes(field) : field,
+    isBytes(field) ? copyBytes(field) : field,
   ]);
   return Object.fromEntries(fields) as BatchOperation;
 }
