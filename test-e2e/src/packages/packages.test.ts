@@ -18,6 +18,7 @@ import { type RunningCluster, startCluster } from '../running-cluster.ts';
 import { isSoak } from '../soak.ts';
 import { makeTemporaryFolder, type TemporaryFolder } from '../temporary-folder.ts';
 import { embeddedJestTest, embeddedNodeTest } from './embedded-tests.ts';
+import { engineJestTest } from './engine-test.ts';
 import { PackedPackages } from './packed-packages.ts';
 
 const run = promisify(execFile);
@@ -81,7 +82,7 @@ test('every entry point works', async () => {
 }, 60_000);
 `;
 
-const small = ['anti-entropy', 'autoscaler', 'gossip', 'hash-ring', 'quorum', 'resp'];
+const small = ['anti-entropy', 'autoscaler', 'gossip', 'hash-ring', 'lsm-storage', 'quorum', 'resp'];
 
 const smallJestTest = `
 test('the small packages load', () => {
@@ -223,11 +224,12 @@ describe('the libraries', () => {
 
   it.each(['node', 'jsdom'])('work in Jest with the environment %s', { timeout: 120_000 }, async (environment) => {
     await writeFile(join(home, 'small.test.cjs'), smallJestTest);
+    await writeFile(join(home, 'engine.test.cjs'), engineJestTest);
     await writeFile(join(home, 'client.test.cjs'), jestTest);
     await writeFile(join(home, 'embedded.test.cjs'), embeddedJestTest);
     const env = { ...process.env, KV_URL: running.connection };
     const { stderr } = await run(join(home, 'node_modules/.bin/jest'), [`--env=${environment}`], { cwd: home, env });
-    expect(stderr).toContain('5 passed');
+    expect(stderr).toContain('6 passed');
   });
 
   it('work in node:test', { timeout: 120_000 }, async () => {

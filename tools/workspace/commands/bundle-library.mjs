@@ -5,7 +5,7 @@
 import { copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, posix, win32 } from 'node:path';
 import { readJson, root } from '../places.mjs';
-import { packedReadme } from './packed-readme.mjs';
+import { writePages } from './packed-pages.mjs';
 import { withoutStraightCodecs } from './without-straight-codecs.mjs';
 
 /**
@@ -15,10 +15,10 @@ import { withoutStraightCodecs } from './without-straight-codecs.mjs';
 export const bundledLibraries = ['client-sdk', 'collections', 'embedded'];
 
 /**
- * Packages without dependencies. They are published as bundles too, for their CommonJS, which Jest needs. Other bundles contain them. The
- * `packageRoot` of each is `dist/small/NAME`.
+ * Packages that import none of ours. They are published as bundles too, for their CommonJS, which Jest needs. Other bundles contain them.
+ * The `packageRoot` of each is `dist/small/NAME`.
  */
-export const smallLibraries = ['anti-entropy', 'autoscaler', 'gossip', 'hash-ring', 'quorum', 'resp'];
+export const smallLibraries = ['anti-entropy', 'autoscaler', 'gossip', 'hash-ring', 'lsm-storage', 'quorum', 'resp'];
 
 /** @param {string} name of a folder in `packages/` @returns {string} the folder that is packed and published */
 export function publishedFolder(name) {
@@ -26,10 +26,17 @@ export function publishedFolder(name) {
   return bundledLibraries.includes(name) ? `./dist/${name}` : `./packages/${name}`;
 }
 
+/**
+ * The folder of the ES modules in a bundle. An application that has bundled the engine looks for its workers in `dist/node` of the
+ * installed package.
+ * @param {string} name
+ */
+const modulesOf = (name) => (name === 'lsm-storage' ? 'dist' : '.');
+
 const engine = 'packages/lsm-storage/src/node';
 /** The code of stores in folders. Only CommonJS has it: see `load-installed-folder-host.ts`. */
-const folderEntries = {
-  'kv-folder-host': 'packages/embedded/src/folder-host.ts',
+const folderHost = { 'kv-folder-host': 'packages/embedded/src/folder-host.ts' };
+export const engineWorkers = {
   'node/job-worker': `${engine}/job-worker.ts`,
   'node/manifest-worker': `${engine}/manifest-worker.ts`,
 };
@@ -93,8 +100,7 @@ export async function bundleLibrary(name, dashboard) {
   copyFileSync(join(root, 'LICENSE'), join(target, 'LICENSE'));
   const ours = Object.keys(dependencies).filter((each) => each.startsWith('@kv/'));
   const tarballs = [`@kv/${name}`, ...ours].map((each) => `kv-${basename(each)}-${manifestOf(name).version}.tgz`);
-  const readme = readFileSync(join(root, 'packages', name, 'README.md'), 'utf8');
-  writeFileSync(join(target, 'README.md'), packedReadme(readme, `packages/${name}`, tarballs));
+  writePages(`packages/${name}`, target, tarballs);
   if (ours.length > 0) copyForKv(target, join(root, 'dist/kv', name));
 }
 
@@ -118,10 +124,13 @@ async function writeCode(name, target, bundled) {
       plugins: hasEngine ? [withInstalledFolderHost] : [withoutMemberMessages],
       input: { ...entries, ...more },
     });
-  const code = await build(name === 'resp' ? scriptWorker : {});
-  await code.write({ dir: target });
-  const { output: written } = await (hasEngine ? await build(folderEntries) : code).write({
-    ...(hasEngine && { chunkFileNames: '[name].js', codeSplitting: { groups: [engineFinder] } }),
+  const withWorkers = { chunkFileNames: '[name].js', codeSplitting: { groups: [engineFinder] } };
+  const isEngine = name === 'lsm-storage';
+  const code = await build(isEngine ? engineWorkers : name === 'resp' ? scriptWorker : {});
+  await code.write({ dir: join(target, modulesOf(name)), ...(isEngine && withWorkers) });
+  const commonJs = hasEngine && !isEngine ? await build({ ...folderHost, ...engineWorkers }) : code;
+  const { output: written } = await commonJs.write({
+    ...(hasEngine && withWorkers),
     ...{ dir: join(target, 'cjs'), format: 'cjs', exports: 'named', esModule: true },
     intro: hasEngine ? `${textCodecs}\n${bytesOfNode}` : textCodecs,
   });
@@ -143,7 +152,7 @@ async function writeCode(name, target, bundled) {
     if (chunk.type !== 'chunk' || !chunk.fileName.endsWith('.d.ts')) continue;
     // The types use `AsyncDisposable`. Without this line, TypeScript knows it only if the option `lib` names the library.
     const text = `/// <reference lib="esnext.disposable" />\n${chunk.code}`;
-    for (const folder of ['.', 'cjs']) writeFileSync(join(target, folder, chunk.fileName), text);
+    for (const folder of [modulesOf(name), 'cjs']) writeFileSync(join(target, folder, chunk.fileName), text);
   }
   const specifiers = written.flatMap((each) =>
     each.type === 'chunk' ? [...each.imports, ...each.dynamicImports] : [],
@@ -160,15 +169,16 @@ function writeManifests(name, target, dependencies) {
     ...Object.fromEntries(runtimes.map(({ condition, source }) => [condition, `./${fileOf(source)}.js`])),
     default: `${path}.js`,
   });
+  const moduleOf = (/** @type {string} */ file) => `./${posix.join(modulesOf(name), file)}`;
   const exports = Object.fromEntries(
     entries.map(({ subpath, file, runtimes }) => [
       subpath,
       // Jest sets the condition `browser` for tests that run in Node. They use `require`, which has no variants.
       {
         // Node can require an ES module, so a program that mixes both formats gets one copy.
-        ...(smallLibraries.includes(name) && { 'module-sync': formatOf(`./${file}`) }),
+        ...(smallLibraries.includes(name) && { 'module-sync': formatOf(moduleOf(file)) }),
         require: formatOf(`./cjs/${file}`),
-        default: formatOf(`./${file}`, runtimes),
+        default: formatOf(moduleOf(file), runtimes),
       },
     ]),
   );

@@ -11,6 +11,7 @@ import {
   bundledLibraries,
   bundleLibrary,
   engineFinder,
+  engineWorkers,
   isHelper,
   isPath,
   oldestNode,
@@ -18,7 +19,6 @@ import {
   smallLibraries,
 } from './bundle-library.mjs';
 
-const engine = 'packages/lsm-storage/src/node';
 /** Lua for Redis clients. It is bundled because it declares Node 22: on Node 20, where it works, Yarn would refuse to install `kv`. */
 const interpreter = 'lua-redis-wasm';
 
@@ -40,7 +40,7 @@ export async function main() {
 export async function bundlePackages() {
   const dashboard = await buildDashboard();
   const shipped = listProjects().filter(({ folder }) => /^(apps|packages)\//.test(folder));
-  const ofProject = ['src', 'package.json', 'tsconfig.lib.json', 'README.md', 'index.html', 'vite.config.mts'];
+  const ofProject = ['src', 'package.json', 'tsconfig.lib.json', 'README.md', 'docs', 'index.html', 'vite.config.mts'];
   const sources = [
     ...shipped.flatMap(({ folder }) => ofProject.map((path) => join(folder, path))),
     ...['tools/workspace/commands', 'tsconfig.base.json', 'package.json', 'package-lock.json', 'LICENSE'],
@@ -64,8 +64,7 @@ async function bundleCommand() {
       kv: 'apps/cli/src/kv.ts',
       node: 'apps/node/src/main.ts',
       ...scriptWorker,
-      'node/job-worker': `${engine}/job-worker.ts`,
-      'node/manifest-worker': `${engine}/manifest-worker.ts`,
+      ...engineWorkers,
     },
   });
   await bundle.write({

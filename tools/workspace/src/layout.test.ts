@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { relativeLinks } from './markdown-links.ts';
 import { listFiles, root } from './repository.ts';
 
 const files = listFiles().filter((path) => existsSync(join(root, path)));
@@ -57,18 +58,6 @@ describe('the documentation', () => {
     expect(broken).toEqual([]);
   });
 });
-
-/** The links of a Markdown text that lead into the repository; what stands in code is no link. */
-function relativeLinks(markdown: string): { path: string; anchor: string }[] {
-  const prose = markdown.replace(/^(```|~~~)[\s\S]*?^\1/gm, '').replace(/`[^`\n]*`/g, '');
-  return [...prose.matchAll(/\]\(([^)\s]+)[^)]*\)/g)]
-    .map(([, target = '']) => target)
-    .filter((target) => !/^[a-z]+:/.test(target))
-    .map((target) => {
-      const [path = '', anchor = ''] = target.split('#');
-      return { path: decodeURIComponent(path), anchor };
-    });
-}
 
 /** Anchors as GitHub makes them of headings. */
 function headingAnchors(markdown: string): string[] {

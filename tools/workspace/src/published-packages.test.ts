@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import type * as Attw from '@arethetypeswrong/core';
 import { publint } from 'publint';
@@ -10,6 +10,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { bundledLibraries, publishedFolder, smallLibraries } from '../commands/bundle-library.mjs';
 import { bundlePackages } from '../commands/bundle-packages.mjs';
 import { programOf } from '../tools.mjs';
+import { relativeLinks } from './markdown-links.ts';
 import { listFiles, listPackages, root } from './repository.ts';
 import { typeErrors } from './type-errors.ts';
 
@@ -136,6 +137,12 @@ describe('kv', () => {
     );
   });
 
+  it('carries every file that its README and its guides link to', () => {
+    const kv = packed.get('kv')!;
+    const guides = readdirSync(join(root, 'docs/guides')).map((name) => `docs/guides/${name}`);
+    expect(['README.md', 'docs/README.md', ...guides].flatMap((page) => deadLinks(kv, '.', page))).toEqual([]);
+  });
+
   it('has types that need no option of TypeScript', () => {
     const program = `export * from '${join(root, publishedFolder('client-sdk'), 'node.js')}';`;
     expect(typeErrors(new Map([['program.ts', program]]), { types: [], skipDefaultLibCheck: true })).toEqual([]);
@@ -145,12 +152,13 @@ describe('kv', () => {
     expect(await complaintsAboutTypes(packed.get('kv')!, 'strict')).toEqual([]);
   });
 
-  it('carries its licence, its command and its exports, and no source', () => {
+  it('carries its licence, its command and its exports, and no source except examples', () => {
     const paths = packed.get('kv')?.files.map(({ path }) => path) ?? [];
     expect(paths).toEqual(
       expect.arrayContaining(['LICENSE', 'dist/cli/kv.cjs', 'dist/cli/kv.js', ...exportTargets(manifest('.').exports)]),
     );
-    expect(paths.filter((path) => path.endsWith('.ts') && !path.endsWith('.d.ts'))).toEqual([]);
+    const sources = paths.filter((path) => path.endsWith('.ts') && !path.endsWith('.d.ts'));
+    expect(sources.filter((path) => !path.startsWith('examples/'))).toEqual([]);
   });
 });
 
@@ -209,14 +217,24 @@ describe.each(packages)('@kv/%s', (name) => {
   });
 });
 
-it.each(withCommonJs)(
-  'the packed README of @kv/%s says how to install it, and links to no file that it lacks',
-  (name) => {
-    const readme = readFileSync(join(root, publishedFolder(name), 'README.md'), 'utf8');
-    expect(readme).toContain(`\nnpm install ./${packedAs(name).filename}`);
-    expect(readme.replace(/^```[\s\S]*?^```$/gm, '').match(/\]\((?!#|https:)[^)]*\)/g)).toBeNull();
-  },
-);
+/** @returns the relative links of a packed page that lead to no packed file */
+function deadLinks({ files }: PackedPackage, folder: string, page: string): string[] {
+  return relativeLinks(readFileSync(join(root, folder, page), 'utf8'))
+    .filter(({ path }) => path !== '')
+    .map(({ path }) => join(dirname(page), path))
+    .filter((target) => !files.some(({ path }) => path === target));
+}
+
+it.each(withCommonJs)('the packed pages of @kv/%s say how to install it, and link to no file that it lacks', (name) => {
+  const [tarball, folder] = [packedAs(name), publishedFolder(name)];
+  expect(readFileSync(join(root, folder, 'README.md'), 'utf8')).toContain(`\nnpm install ./${tarball.filename}`);
+  const pages = tarball.files.map(({ path }) => path).filter((path) => path.endsWith('.md'));
+  expect(pages.flatMap((page) => deadLinks(tarball, folder, page))).toEqual([]);
+});
+
+it('@kv/lsm-storage carries its manual', () => {
+  expect(packedAs('lsm-storage').files).toContainEqual(expect.objectContaining({ path: 'docs/calls.md' }));
+});
 
 describe('the folder of packages', () => {
   it('holds nothing else', () => {
