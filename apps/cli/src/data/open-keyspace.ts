@@ -1,4 +1,5 @@
 import { connect, type Keyspace, type KeyspaceInfo, type KvClient, KvError } from '@kv/client-sdk';
+import { needsStrongKeyspace } from '@kv/wire/internal';
 import { findEndpoint } from '../admin/endpoint.ts';
 import { CommandError, usageError } from '../terminal/command-error.ts';
 import { readDuration } from '../terminal/units.ts';
@@ -51,7 +52,7 @@ export async function withKeyspace<Result>(
 export function requireStrong({ name, mode }: KeyspaceInfo, what: string, kv: string): void {
   if (mode === 'strong') return;
   const remedy = `make one with ${kv} keyspace create ${what}s --mode strong, and add --keyspace ${what}s`;
-  throw new CommandError(`a ${what} needs a strong keyspace, and ${name} is eventual: ${remedy}`, 'NOT_SUPPORTED');
+  throw new CommandError(`${needsStrongKeyspace(`a ${what}`, name)}: ${remedy}`, 'NOT_SUPPORTED');
 }
 
 function infoOf(name: string, { cluster: { keyspaces } }: KvClient): KeyspaceInfo {

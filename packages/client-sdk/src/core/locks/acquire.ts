@@ -1,4 +1,5 @@
 /** Takes a lock: waits until its key has no value, and then writes it on this condition. */
+import { needsStrongKeyspace } from '@kv/wire/internal';
 import type { Entry } from '../operations/entry-reader.ts';
 import { abortError } from '../routing/call-context.ts';
 import { onAbort } from '../routing/signals.ts';
@@ -104,7 +105,7 @@ export class Locks {
     const { signal } = wait.stop;
     const present = await this.#store.getEntry(key.name, { signal });
     if (!this.#dependencies.isStrong(name)) {
-      throw new KvError('NOT_SUPPORTED', `a lock needs a strong keyspace, and ${name} is eventual`);
+      throw new KvError('NOT_SUPPORTED', needsStrongKeyspace('a lock', name));
     }
     if (key.isFree(present)) return present;
     if (!wait.waits) return undefined;

@@ -300,7 +300,7 @@ describe('in an eventual keyspace', () => {
       const error = await cluster.failure(call());
       expect([error.code, error.message]).toEqual([
         'NOT_SUPPORTED',
-        `${option} needs a strong keyspace, and default is eventual`,
+        `${option} needs a strong keyspace, and default is eventual (see docs/guides/choose-a-keyspace.md in the package kv)`,
       ]);
     }
   });

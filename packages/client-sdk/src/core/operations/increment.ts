@@ -1,6 +1,6 @@
 /** Adds to a counter at the owners of its key, so that the client need not read it first. */
 import { formatVersion } from '@kv/quorum';
-import { hasBounds } from '@kv/wire/internal';
+import { hasBounds, needsStrongKeyspace } from '@kv/wire/internal';
 import { AdditionNotSupported } from '../transport/older-nodes.ts';
 import { KvError } from '../values/errors.ts';
 import { type CallOptions, checkedTtl } from '../values/options.ts';
@@ -33,7 +33,7 @@ export async function increment(
   { timeoutMs, signal, ...terms }: IncrementOptions,
 ): Promise<number> {
   if (call.rules.mode !== 'strong') {
-    throw new KvError('NOT_SUPPORTED', 'increment needs a strong keyspace', { outcome: 'rejected' });
+    throw new KvError('NOT_SUPPORTED', needsStrongKeyspace('increment', call.keyspace), { outcome: 'rejected' });
   }
   const addition = additionOf(by, terms);
   const options = { timeoutMs, signal };

@@ -7,6 +7,7 @@
  */
 import type { RequestedQuorum, Version } from '@kv/quorum';
 import type { ConflictRule, Message, Scan, ScanReply, TopologyKeyspace } from '@kv/wire';
+import { needsStrongKeyspace } from '@kv/wire/internal';
 import { type CallContext, within } from '../routing/call-context.ts';
 import { KeyspaceGone } from '../routing/keyspace-gone.ts';
 import type { KeyspaceSeeker } from '../routing/keyspace-seeker.ts';
@@ -180,18 +181,14 @@ export class KeyspaceCall {
   #atomicRoute(keys: readonly Uint8Array[]): Route {
     const route = this.#route(lowestKey(keys), { name: 'w' }, {});
     if (route.mode === 'strong') return route;
-    throw new KvError(
-      'NOT_SUPPORTED',
-      `atomic changes and reads need a strong keyspace, and ${this.keyspace} is eventual`,
-    );
+    throw new KvError('NOT_SUPPORTED', needsStrongKeyspace('an atomic change or read', this.keyspace));
   }
 
   /** In a strong keyspace. @throws KvError */
   async update(job: UpdateJob<CurrentValue>): Promise<UpdateResult> {
     const route = this.#route(job.key, { name: 'w' }, job.options);
     if (route.mode !== 'strong') {
-      const message = `update needs a strong keyspace, and ${this.keyspace} is ${route.mode}`;
-      throw new KvError('NOT_SUPPORTED', message, { outcome: 'rejected' });
+      throw new KvError('NOT_SUPPORTED', needsStrongKeyspace('update', this.keyspace), { outcome: 'rejected' });
     }
     checkSiblingOptions(this.keyspace, route, job.options);
     const { ports } = this.#dependencies;

@@ -1,6 +1,7 @@
 /** The conditions of writes, `ifMatch` and `ifAbsent`: each write honours them or refuses them. */
 import { formatVersion, parseVersion, QuorumError, sameVersion, type Version } from '@kv/quorum';
 import type { ChangeCondition } from '@kv/wire';
+import { needsStrongKeyspace } from '@kv/wire/internal';
 import { KvError } from './errors.ts';
 import type { Conditions } from './options.ts';
 import type { Receipt } from './receipt.ts';
@@ -56,7 +57,7 @@ export function conditionIn({ ifMatch, ifAbsent }: Conditions): keyof Conditions
 export function refuseCondition(keyspace: string, options: Conditions): void {
   const option = conditionIn(options);
   if (option === undefined) return;
-  throw new KvError('NOT_SUPPORTED', `${option} needs a strong keyspace, and ${keyspace} is eventual`);
+  throw new KvError('NOT_SUPPORTED', needsStrongKeyspace(option, keyspace));
 }
 
 /** @param version the version of the key's value; undefined if it has none */

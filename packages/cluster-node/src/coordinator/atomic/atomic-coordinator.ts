@@ -11,6 +11,7 @@ import {
   type PendingIntent,
   type TopologyKeyspace,
 } from '@kv/wire';
+import { needsStrongKeyspace } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { changeCounters, countAnswer } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
@@ -288,10 +289,7 @@ export class AtomicCoordinator implements Intents, Settler {
     if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
     const keyspace = knownKeyspace(topology(), name);
     if (keyspace.mode !== 'strong') {
-      throw new RequestError(
-        'NOT_SUPPORTED',
-        `atomic changes and reads need a strong keyspace, and ${name} is eventual`,
-      );
+      throw new RequestError('NOT_SUPPORTED', needsStrongKeyspace('an atomic change or read', name));
     }
     const deadline = clock.monotonicMs() + Math.min(timeoutMs ?? options.requestTimeoutMs, maxTimeoutMs);
     const run = this.attempts.newRun();

@@ -1,6 +1,7 @@
 /** Validates a request before anything is sent. Each error names the limit and the actual value. */
 import { answersNeeded, isVersion, type RequestedQuorum, type Version } from '@kv/quorum';
 import type { KeyspaceMode, TopologyKeyspace } from '@kv/wire';
+import { needsStrongKeyspace } from '@kv/wire/internal';
 import { asRequestError, RequestError } from '../../base/errors.ts';
 import type { GetRequest } from '../../base/requests.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
@@ -55,7 +56,7 @@ export function checkMode({ name, mode }: TopologyKeyspace, needed: KeyspaceMode
   const message =
     mode === 'strong'
       ? `keyspace ${name} is strong: its keys are written by changes, not by puts and deletes`
-      : `keyspace ${name} is eventual: changes and their conditions need a strong one`;
+      : needsStrongKeyspace('a condition or an increment', name);
   throw new RequestError('NOT_SUPPORTED', message);
 }
 

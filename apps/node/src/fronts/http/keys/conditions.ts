@@ -5,6 +5,7 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { ChangeRequest } from '@kv/cluster-node';
 import { parseVersion, QuorumError, type Version } from '@kv/quorum';
+import { needsStrongKeyspace } from '@kv/wire/internal';
 import { Problem } from '../../../base/problem-details.ts';
 import { etag } from './key-answers.ts';
 
@@ -46,7 +47,7 @@ export function readCondition({ headers }: IncomingMessage): ChangeCondition {
 export function refuseCondition({ headers }: IncomingMessage, keyspace: string): void {
   const name = ['if-match', 'if-none-match'].find((header) => headers[header] !== undefined);
   if (name === undefined) return;
-  const why = `compare-and-set needs a strong keyspace, and ${keyspace} is eventual`;
+  const why = needsStrongKeyspace('compare-and-set', keyspace);
   throw new Problem('NOT_SUPPORTED', `the header ${name} is not supported here: ${why}`);
 }
 
