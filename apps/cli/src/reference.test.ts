@@ -16,24 +16,40 @@ const table = (titles: readonly string[], rows: readonly (readonly string[])[]):
     .map((cells) => `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`)
     .join('\n');
 
+const link = ({ name }: Command): string => `[${name}](#kv-${name.replace(' ', '-')})`;
+
+const allCommands = sections.flatMap(({ commands }) => commands);
+const rowsOf = ({ options }: Command): string[][] =>
+  Object.entries(options)
+    .map(([option, config]) => describeOption(option, config))
+    .map(([term, help]) => [`\`${term}\``, prose(help)]);
+const isSameRow = (row: readonly string[]) => (other: readonly string[]) => row.join() === other.join();
+
+/** The page explains an option only once if at least three commands have it with the same help. */
+const commonRows = allCommands
+  .flatMap(rowsOf)
+  .filter((row, index, all) => all.findIndex(isSameRow(row)) === index && all.filter(isSameRow(row)).length >= 3);
+const isCommon = (row: readonly string[]): boolean => commonRows.some(isSameRow(row));
+
+/** A block that an earlier command has too, such as the exit codes, becomes a link. */
+function describeParagraph(paragraph: string, command: Command): string {
+  if (!paragraph.includes('\n')) return prose(paragraph);
+  const first = allCommands.find(({ about }) => about?.includes(paragraph)) ?? command;
+  return first === command ? `\`\`\`\n${paragraph}\n\`\`\`` : `${paragraph.split('\n')[0]} see ${link(first)}.`;
+}
+
 function describeCommand(command: Command): string[] {
-  const { name, summary, about = [], options, examples } = command;
-  const described = Object.entries(options).map(([option, config]) => describeOption(option, config));
-  const asBlock = (paragraph: string): string =>
-    paragraph.includes('\n') ? `\`\`\`\n${paragraph}\n\`\`\`` : prose(paragraph);
+  const { name, summary, about = [], examples } = command;
+  const rows = rowsOf(command);
+  const own = rows.filter((row) => !isCommon(row));
+  const common = rows.filter(isCommon).map(([term = '']) => `\`${/--[\w-]+/.exec(term)?.[0]}\``);
   return [
     `### kv ${name}`,
     `${summary.charAt(0).toUpperCase()}${prose(summary.slice(1))}.`,
     `\`\`\`\n${formsOf(command, 'kv').join('\n')}\n\`\`\``,
-    ...about.map(asBlock),
-    ...(described.length === 0
-      ? []
-      : [
-          table(
-            ['option', 'meaning'],
-            described.map(([term, help]) => [`\`${term}\``, prose(help)]),
-          ),
-        ]),
+    ...about.map((paragraph) => describeParagraph(paragraph, command)),
+    ...(own.length === 0 ? [] : [table(['option', 'meaning'], own)]),
+    ...(common.length === 0 ? [] : [`[Common options](#common-options): ${common.join(', ')}`]),
     table(
       ['example', 'effect'],
       examples.map(([words, effect]) => [`\`${`kv ${name} ${words}`.trimEnd()}\``, prose(effect)]),
@@ -43,13 +59,14 @@ function describeCommand(command: Command): string[] {
 
 it('docs/reference/command.md has the help of every command (vitest --update writes it)', async () => {
   const [introduction = ''] = readFileSync(page, 'utf8').split(mark);
-  const link = ({ name }: Command): string => `[${name}](#kv-${name.replace(' ', '-')})`;
   const parts = [
     '## All commands',
     table(
       ['topic', 'commands'],
       sections.map(({ title, commands }) => [title, commands.map(link).join(' · ')]),
     ),
+    '## Common options',
+    table(['option', 'meaning'], commonRows),
     ...sections.flatMap(({ title, commands }) => [`## ${title}`, ...commands.flatMap(describeCommand)]),
   ];
   await expect(`${introduction}${mark}\n\n${parts.join('\n\n')}\n`).toMatchFileSnapshot(page);
