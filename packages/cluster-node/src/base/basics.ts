@@ -6,6 +6,7 @@ import type { Durations, RequestRecorder } from './count-requests.ts';
 import type { Counters } from './counters.ts';
 import type { ClusterNodeOptions } from './options.ts';
 import type { Clock, ClusterNodePorts, Log, Random, Timers, Transport } from './ports.ts';
+import type { ProcessorWatch } from './processor-watch.ts';
 import type { RecurringFaults } from './recurring-faults.ts';
 import type { StorageFailures } from './storage-failures.ts';
 import type { TimeSlices } from './time-slices.ts';
@@ -25,6 +26,7 @@ export interface Basics {
   readonly timers: Timers;
   readonly alarm: Alarm;
   readonly slices: TimeSlices;
+  readonly processor: ProcessorWatch;
   readonly random: Random;
   readonly transport: Transport;
   readonly framePool?: ClusterNodePorts['framePool'] | undefined;
@@ -46,6 +48,7 @@ export interface Basics {
   readonly traffic: RequestRecorder;
   /** The read latency of each member. */
   readonly latencies: LatencyTracker;
+  /** The one budget for requests that are repeated although their member is only slow: hedges of reads, and takeovers of changes. */
   readonly hedges: HedgeBudget;
 }
 

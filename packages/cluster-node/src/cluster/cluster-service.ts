@@ -19,7 +19,7 @@ export function clusterService(parts: ClusterParts): Service {
   const { addresses, ceiling, clocks, identity, incarnations, membership, store, voter } = parts;
   const stored = [store, voter, clocks.stamps, clocks.certain, ceiling, incarnations, addresses];
   return {
-    handlers: topologyHandlers(parts),
+    handlers: { ...topologyHandlers(parts), ping: { serve: (_message, _target, reply) => reply({ type: 'pong' }) } },
     start: () => membership.start(),
     tick: () => voter.tick(),
     onTopology: (topology) => membership.onTopology(topology),

@@ -108,8 +108,11 @@ export class ClusterNode {
     this.#ports = inputs.ports;
     this.#parts = parts;
     this.admission = new Admission(parts.options, parts.counters, parts.self);
-    this.entrance = new Entrance(this, parts.access, (message, call) =>
-      clientRequest(message.type).serve(message, call, parts, this.watches),
+    this.entrance = new Entrance(
+      this,
+      parts.access,
+      (message, call) => clientRequest(message.type).serve(message, call, parts, this.watches),
+      { queue: parts.work, requestTimeoutMs: parts.options.requestTimeoutMs },
     );
     this.watches = new WatchEntrance(this.entrance, parts.watches);
     this.#clientServer = new ClientServer(parts, this.entrance);

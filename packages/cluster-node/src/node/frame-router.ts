@@ -4,6 +4,7 @@
  */
 import { decodeTraced, isReply, type Message, type RelayedWrite, type TracedFrame, WireError } from '@kv/wire';
 import { busy, refusal } from '../base/refusals.ts';
+import { expired, hasExpiredInSocket } from '../cluster/calls/expired-frames.ts';
 import { isFormer } from '../cluster/topology/places.ts';
 import type { Parts } from './parts.ts';
 
@@ -24,6 +25,7 @@ export function receiveFrame(parts: Parts, from: string, bytes: Uint8Array, hasL
     return;
   }
   hlc.merge(frame.header.stamp);
+  if (isReply(frame.message)) parts.responsiveness.replied(from, frame.header.deadlineMs);
   if (hasLeft) refuse(parts, from, frame, 'this member has left the cluster');
   else route(parts, from, frame);
 }
@@ -130,6 +132,7 @@ function relay(parts: Parts, frame: TracedFrame, { coordinator, others, ...write
 function serve(parts: Parts, from: string, { header, message, traceparent }: TracedFrame): void {
   const { clock, follower, server } = parts;
   const { keyspaceId, epoch, operationId, deadlineMs, tenant } = header;
+  if (hasExpiredInSocket(parts, header)) return reply(parts, from, operationId, expiredRefusal);
   const deadline = deadlineMs === 0 ? Number.POSITIVE_INFINITY : clock.monotonicMs() + deadlineMs;
   const request = { from, keyspaceId, epoch, message, deadline, traceparent, tenant, isRepair: false };
   const returnsValues = server.returnsValues(message);
@@ -147,4 +150,5 @@ function reply(parts: Parts, to: string, operationId: number, answer: Message, r
   peers.send(to, isDropped ? sendQueueFull : answer, { operationId });
 }
 
+const expiredRefusal = refusal(expired.code, expired.message);
 const sendQueueFull = refusal(busy, 'too much waits to be sent to this member already');

@@ -14,11 +14,13 @@ import type { MemberState } from '../base/member-state.ts';
 import { namedLog } from '../base/named-log.ts';
 import type { ClusterNodeOptions } from '../base/options.ts';
 import type { Clock, ClusterNodePorts, Log, Random, Timers, Transport } from '../base/ports.ts';
+import { ProcessorWatch } from '../base/processor-watch.ts';
 import { RecurringFaults } from '../base/recurring-faults.ts';
 import { StorageFailures } from '../base/storage-failures.ts';
 import { TimeSlices } from '../base/time-slices.ts';
 import { Handshake } from '../cluster/calls/handshake.ts';
 import { PeerRequests } from '../cluster/calls/peer-requests.ts';
+import { Responsiveness } from '../cluster/calls/responsiveness.ts';
 import { BallotCeiling } from '../cluster/clocks/ballot-ceiling.ts';
 import { BallotSource } from '../cluster/clocks/ballot-source.ts';
 import { MemberClocks } from '../cluster/clocks/member-clocks.ts';
@@ -88,6 +90,7 @@ import { Splitter } from '../services/split/splitter.ts';
 import { TransferThrottle } from '../services/throttle/transfer-throttle.ts';
 import { JournalHandover } from '../services/watch/journal-handover.ts';
 import type { Watches } from '../services/watch/service.ts';
+import { WorkQueue } from './clients/work-queue.ts';
 import { MemberServer } from './member-server.ts';
 import type { NodeParts } from './open-parts.ts';
 import { type AllStrategies, completeStrategies, type Strategies } from './strategies.ts';
@@ -119,6 +122,7 @@ export class Parts extends PartsBase implements Basics {
   readonly clock: Clock = this.inputs.ports.clock;
   readonly timers: Timers = this.inputs.ports.timers;
   readonly slices: TimeSlices = new TimeSlices(this);
+  readonly processor: ProcessorWatch = new ProcessorWatch(this);
   readonly random: Random = this.inputs.ports.random;
   readonly transport: Transport = this.inputs.ports.transport;
   readonly framePool?: ClusterNodePorts['framePool'] | undefined = this.inputs.ports.framePool;
@@ -159,6 +163,8 @@ export class Parts extends PartsBase implements Basics {
   readonly stateOf = (member: string): MemberState => this.membership.stateOf(member);
   /** The first voter that this member believes alive. The leader runs the rebalance and the autoscaler. */
   readonly leader = (): string | undefined => this.topology().state.voters.find((id) => this.stateOf(id) === 'alive');
+  readonly responsiveness: Responsiveness = new Responsiveness(this.processor);
+  readonly work: WorkQueue = new WorkQueue(this);
   readonly peers: PeerRequests = new PeerRequests(this);
   readonly ownership: RangeOwnership = this.strategies.ownership(this.engine, this.self, this.topology);
   readonly incomingRanges: IncomingRanges = this.ownership.incomingRanges;
@@ -220,6 +226,8 @@ export class Parts extends PartsBase implements Basics {
     // First: a write that another service makes for a new epoch must find its journal.
     this.journals,
     { onTopology: () => this.recentTopologies.follow() },
+    this.processor,
+    this.work,
     clusterService(this),
     replicaService(this),
     coordinatorService(this),

@@ -8,7 +8,6 @@
  */
 import { compareVersions, type Version } from '../versions/version.ts';
 import { answerIn, type Owner, QuorumRead, type QuorumReadEffect, type QuorumReadResult } from './quorum-read.ts';
-import { countedFallbacks } from './replica-plan.ts';
 import { type Failure, fallback } from './request-ledger.ts';
 
 export type { ReadFailure } from './quorum-read.ts';
@@ -107,15 +106,21 @@ export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, 
   /**
    * Marks the owners that have not replied as late. A sloppy read then asks one fallback for each missing reply, and no
    * longer waits for late owners to hold the result.
+   * @param silent the number of owners that a fallback may replace. Default: all
    */
-  late(): ReadEffect<Value>[] {
+  late(silent: number = this.owners.length): ReadEffect<Value>[] {
     if (this.answered || this.plan.sloppy !== true) return [];
     this.isLate = true;
-    return [...this.askOthers(this.plan.needed - this.got), ...this.advance()];
+    return [...this.askOthers(Math.min(silent, this.plan.needed - this.got)), ...this.advance()];
+  }
+
+  /** Asks no further fallback. Call it before `fail` if the owner is only busy: it may hold a write that no fallback has. */
+  withoutFallbacks(): void {
+    this.fallbacks = this.fallbacks.filter((server) => this.ledger.hasAsked(fallback(server)));
   }
 
   protected override askOthers(count: number): ReadEffect<Value>[] {
-    const unasked = countedFallbacks(this.plan).filter((server) => !this.ledger.hasAsked(fallback(server)));
+    const unasked = this.fallbacks.filter((server) => !this.ledger.hasAsked(fallback(server)));
     return unasked.slice(0, Math.max(0, count)).map((from) => {
       this.ledger.asked(fallback(from));
       return { type: 'fetch-hint', from };

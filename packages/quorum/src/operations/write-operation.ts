@@ -80,7 +80,7 @@ export class WriteOperation {
   readonly #version: Version;
   readonly #ledger: RequestLedger;
   readonly #owners: readonly Owner[];
-  readonly #fallbacks: readonly string[];
+  #fallbacks: readonly string[];
   /** The fallbacks that have not been asked. Until the answer each server gets only one request, so each counts once. */
   #spare: readonly string[];
   readonly #durableOwners: string[] = [];
@@ -161,11 +161,25 @@ export class WriteOperation {
    * Marks the owners that have not replied as late; they may still reply. If the write needs more replies, fallbacks
    * keep hints for these owners, and the hints count. Other hints wait until the write expires: owners are late when
    * they are busy, and hints would give them more work.
+   * @param silent the owners that a fallback may replace. Default: all that have not replied
    */
-  late(): WriteEffect[] {
+  late(silent: readonly string[] = this.awaited): WriteEffect[] {
     if (this.#answered) return [];
-    const pending = this.#owners.filter(({ name }) => this.#ledger.answerOf(primary(name))?.answer === 'pending');
-    return pending.slice(0, this.#spare.length).flatMap((owner) => this.#provideFor(owner));
+    const late = this.#owners.filter(({ name, keeper }) => keeper === undefined && silent.includes(name));
+    return late.slice(0, this.#spare.length).flatMap((owner) => this.#provideFor(owner));
+  }
+
+  /** The owners that were asked, and have neither replied nor failed. */
+  get awaited(): string[] {
+    const isAwaited = ({ name, isProvided }: Owner): boolean =>
+      !isProvided && this.#ledger.answerOf(primary(name))?.answer === 'pending';
+    return this.#owners.filter(isAwaited).map(({ name }) => name);
+  }
+
+  /** Asks no further fallback. Call it before {@link fail} if the owner is only busy: reads would ask it, and miss the write. */
+  withoutFallbacks(): void {
+    this.#fallbacks = this.#fallbacks.filter((server) => !this.#spare.includes(server));
+    this.#spare = none;
   }
 
   /**

@@ -198,6 +198,8 @@ describe('the frozen bytes', () => {
       '0123456789abcdef0123456789abcdef 00000000 00000000 00000001 000000000009 0003 d101',
     ],
     [{ type: 'lives', receiver: { generation: 1, writeMark: 2 } }, '00 01 0000000000000001 0000000000000002'],
+    [{ type: 'ping' }, ''],
+    [{ type: 'pong' }, ''],
     [{ type: 'health', problems: ['no-room'], reason: 'a', slow: true }, '00000001 03 01 0001 61 01 00'],
     [{ type: 'redis-address', generation: 2, address: 'a:1' }, '0000000000000002 0003 613a31'],
     [{ type: 'traced', traceparent: '00-1', frame: key }, '0004' + '30302d31' + '00000001' + '6b'],

@@ -20,6 +20,8 @@ it('the codes of the message types never change', () => {
     'gossip-summary-ack': 191,
     lives: 13,
     health: 150,
+    ping: 158,
+    pong: 159,
     'redis-address': 154,
     traced: 14,
     'range-dirty': 15,

@@ -1,4 +1,4 @@
-/** A member's judgement of its own health. Only for members with the feature `release4`. */
+/** A member's judgement of its own health, and the question whether it answers at all. */
 import { text } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
 import { boolean, choice, quantity } from '../layout/scalars.ts';
@@ -11,6 +11,7 @@ import { boolean, choice, quantity } from '../layout/scalars.ts';
  */
 export type HealthProblem = 'cannot-sync' | 'cannot-read' | 'no-room' | 'no-majority' | 'damaged';
 
+/** Only for members with the feature `release4`. */
 export interface HealthReport {
   readonly type: 'health';
   readonly problems: readonly HealthProblem[];
@@ -22,6 +23,9 @@ export interface HealthReport {
   readonly disk?: { readonly free: number; readonly total: number } | undefined;
 }
 
+/** A member answers a ping at once, without its disk. Only for members with the feature `release5`. */
+export type HealthMessage = HealthReport | { readonly type: 'ping' } | { readonly type: 'pong' };
+
 const problem = choice<HealthProblem>({
   'cannot-sync': 1,
   'cannot-read': 2,
@@ -30,7 +34,9 @@ const problem = choice<HealthProblem>({
   damaged: 5,
 });
 
-export const healthMessages: MessageLayouts<HealthReport> = {
+export const healthMessages: MessageLayouts<HealthMessage> = {
+  ping: [158, {}],
+  pong: [159, {}],
   health: [
     150,
     {

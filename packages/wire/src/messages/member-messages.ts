@@ -6,7 +6,7 @@ import { type KeptJournalMessage, keptJournalMessages } from './kept-journal.ts'
 import { type JournalMessage, journalMessages } from './prefix-watch.ts';
 import { type GossipMessage, gossipMessages } from './gossip.ts';
 import { type HealingMessage, healingMessages } from './healing.ts';
-import { healthMessages, type HealthReport } from './health.ts';
+import { type HealthMessage, healthMessages } from './health.ts';
 import { type PurgeMessage, purgeMessages } from './purge.ts';
 import { type RebalanceMessage, rebalanceMessages } from './rebalance.ts';
 import { type RedisAddress, redisAddressMessages } from './redis-address.ts';
@@ -24,7 +24,7 @@ export type MemberMessage =
   | AtomicStepMessage
   | GossipMessage
   | HealingMessage
-  | HealthReport
+  | HealthMessage
   | JournalMessage
   | KeptJournalMessage
   | PurgeMessage

@@ -4,6 +4,7 @@ import type { Message } from './message.ts';
 const replyTypes = {
   'gossip-syn': 'gossip-ack',
   'gossip-summary': 'gossip-summary-ack',
+  ping: 'pong',
   'replica-write': 'replica-write-reply',
   'repair-write': 'replica-write-reply',
   'hint-write': 'replica-write-reply',

@@ -373,6 +373,8 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
   }),
   'hint-read': record({ type: fc.constant('hint-read'), partition: u16, key }),
   lives: record({ type: fc.constant('lives') }, { sender: life, receiver: life }),
+  ping: fc.constant({ type: 'ping' }),
+  pong: fc.constant({ type: 'pong' }),
   health: record(
     {
       type: fc.constant('health'),

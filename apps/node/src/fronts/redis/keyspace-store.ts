@@ -29,7 +29,6 @@ import {
   type Store,
 } from '@kv/resp';
 import { type AtomicPart, type ChangeCondition } from '@kv/wire';
-import type { Tenant } from '@kv/wire/internal';
 import { openKeyspace } from './open-keyspace.ts';
 import { refuse, unavailable, unknownOutcome } from './refusals.ts';
 import { ask, changeOnce, retry, tryTimeoutMs as timeoutMs } from './retries.ts';
@@ -99,7 +98,7 @@ export class KeyspaceStore implements Store<Version> {
     const parts = changes.map(partOf);
     const [{ key, condition, to } = {}] = parts;
     if (parts.length > 1 || key === undefined || to === undefined) return this.#commitAtomically(parts, options);
-    if (condition?.type === 'none' && !this.isLinearizable) return this.#write(key, to, options.tenant);
+    if (condition?.type === 'none' && !this.isLinearizable) return this.#write(key, to, options);
     return (await this.#change(key, to, options, condition)).outcome === 'applied';
   }
 
@@ -127,7 +126,7 @@ export class KeyspaceStore implements Store<Version> {
     const cursor = from && cursorAt(from, keyspaceId, prefix);
     const request = { keyspace, prefix, cursor, limit, values: false, tenant };
     return retry(async () => {
-      const page = await ask<ScanResult>((done) => entrance.scan(undefined, request, done));
+      const page = await ask<ScanResult>((done, refused) => entrance.scan(undefined, request, done, refused));
       if (page.outcome !== 'page') return unavailable(page.outcome);
       return {
         keys: page.entries.map(({ key }) => key),
@@ -178,15 +177,16 @@ export class KeyspaceStore implements Store<Version> {
     }, retryUntil);
   }
 
-  /** Writes to an eventual keyspace. It is not retried: hints bring the write to owners that missed it. */
-  async #write(key: Uint8Array, to: Write, tenant: Tenant | undefined): Promise<boolean> {
+  /** Writes to an eventual keyspace. It is retried only if it has not started: hints bring it to owners that missed it. */
+  async #write(key: Uint8Array, to: Write, { tenant, retryUntil }: RequestOptions): Promise<boolean> {
     const { entrance } = this.#member;
     const { keyspace } = this;
-    const { outcome } = await ask<PutResult>((done, refused) => {
+    const write: Parameters<typeof ask<PutResult>>[0] = (done, refused) => {
       if (to.type === 'delete') return entrance.delete(undefined, { keyspace, key, tenant }, done, refused);
       const { value, contentType, ttlMs, deadline } = to;
       entrance.put(undefined, { keyspace, key, value, contentType, ttlMs, deadline, tenant }, done, refused);
-    }).catch(refuse);
+    };
+    const { outcome } = await retry(() => ask(write), retryUntil);
     if (outcome === 'applied' || outcome === 'superseded') return true;
     throw (outcome === 'rejected' ? unavailable : unknownOutcome)('too-few-replicas');
   }

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type ChangeResult, RequestError } from '@kv/cluster-node';
 import type { Version } from '@kv/quorum';
 import { ReplyError } from '@kv/resp';
-import { refuse, unavailable, unknownOutcome } from './refusals.ts';
+import { asReplyError, unavailable, unknownOutcome } from './refusals.ts';
 
 export const tryTimeoutMs = 3000;
 const pausesMs = [10, 50, 200, 500];
@@ -27,7 +27,7 @@ export async function retry<Result>(
 ): Promise<Result> {
   let wasUnknown = false;
   for (let tries = 0; ; tries++) {
-    const result = await tryOnce().catch(refuse);
+    const result = await tryOnce().catch(refuseUnlessBusy);
     if (!(result instanceof ReplyError)) return result;
     const pauseMs = pausesMs[tries];
     if (pauseMs === undefined) throw result;
@@ -37,6 +37,13 @@ export async function retry<Result>(
     wasUnknown ||= isOwedTry;
     await sleep(pauseMs);
   }
+}
+
+/** A Redis client does not repeat a command that was refused as `BUSY`. While the node does, the client waits and sends less. */
+function refuseUnlessBusy(error: unknown): ReplyError {
+  const replied = asReplyError(error);
+  if (replied instanceof ReplyError && error instanceof RequestError && error.code === 'BUSY') return replied;
+  throw replied;
 }
 
 /**

@@ -27,6 +27,7 @@ import { KeyspaceSeeker } from '../routing/keyspace-seeker.ts';
 import { LazyContact } from '../routing/lazy-contact.ts';
 import type { Place } from '../routing/placement.ts';
 import { type RequestDriverDependencies, runRequest } from '../routing/request-driver.ts';
+import type { QueuePorts } from '../routing/queue-wait.ts';
 import { SendQueue } from '../routing/send-queue.ts';
 import { type Fetched, type FetchOptions, fetchTopology } from '../routing/topology-fetch.ts';
 import { type ClusterInfo, TopologyView } from '../routing/topology-view.ts';
@@ -122,7 +123,12 @@ export class Cluster implements ClusterView {
       fetchTopology: (address, options) => this.#fetch(address, options),
       replaced: (tried) => this.#replaced(tried),
     });
-    const queuePorts = { clock: ports.clock, timers: ports.timers, heardAt: () => this.#sessions.heardAt };
+    const queuePorts: QueuePorts = {
+      clock: ports.clock,
+      timers: ports.timers,
+      heardAt: () => this.#sessions.heardAt,
+      settledAt: () => this.#queue.settledAt,
+    };
     this.#callClock = new CallClock(ports, timeoutMs);
     const isStrong = (name: string): boolean => this.topology.keyspace(name).mode === 'strong';
     const boundLatency = (ms: number): (() => void) => this.#queue.boundLatency(ms);

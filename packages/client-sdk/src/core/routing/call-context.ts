@@ -4,7 +4,7 @@ import { KvError } from '../values/errors.ts';
 import { type CallOptions, checkTimeout } from '../values/options.ts';
 import { onAbort } from './signals.ts';
 
-/** Higher: larger bursts get through. Lower: a caller learns sooner that the nodes cannot keep up. */
+/** The longest wait while nodes only refuse. Higher: a call outlasts longer overloads. Lower: its caller learns of them sooner. */
 const maxQueuedMs = 60_000;
 
 export class CallContext {
@@ -16,7 +16,7 @@ export class CallContext {
   /** Sent to nodes, which continue the trace. Undefined if the call is not traced. */
   readonly traceparent: string | undefined;
   #deadline: number;
-  /** The time that the call may still spend in queues without using up its timeout. */
+  /** The time that the call may still wait for busy nodes without using up its timeout. */
   #freeMs: number;
   /** Waiting is accounted for up to this moment. */
   #knownTo: number;
@@ -36,9 +36,14 @@ export class CallContext {
     return this.#deadline;
   }
 
-  /**
-   * Records that the call was queued between these moments, and postpones the deadline as far as its allowance goes.
-   */
+  /** Records that the call was in a queue that advanced between these moments. A default timeout does not count this time. */
+  paused(from: number, to: number): void {
+    if (this.hasOwnTimeout) return;
+    this.#deadline += Math.max(0, to - Math.max(from, this.#knownTo));
+    this.#knownTo = Math.max(to, this.#knownTo);
+  }
+
+  /** Records that the call waited for busy nodes between these moments, and postpones the deadline as far as its allowance goes. */
   waited(from: number, to: number): void {
     const free = Math.max(0, Math.min(to - Math.max(from, this.#knownTo), this.#freeMs));
     this.#knownTo = Math.max(to, this.#knownTo);

@@ -7,6 +7,8 @@ import { onAbort } from './signals.ts';
 export interface QueuePorts extends Pick<ClientPorts, 'clock' | 'timers'> {
   /** The time of the last answer from any node, in monotonic milliseconds. */
   readonly heardAt: () => number;
+  /** The time at which a request last got its result. Until then the client's queues have advanced. */
+  readonly settledAt: () => number;
 }
 
 export interface QueueWaitTerms {
@@ -48,7 +50,7 @@ export class QueueWait {
   /** Fails when the time of the call is over. Time in which nodes answered may not count: then the wait goes on. */
   #watchTime(): Timer {
     return this.#ports.timers.set(Math.max(0, this.#leftMs), () => {
-      this.#terms.call.waited(this.#since, this.#ports.heardAt());
+      this.#countWait(this.#ports.heardAt());
       if (this.#leftMs > 0) this.#timer = this.#watchTime();
       else this.fail(this.#terms.late());
     });
@@ -62,6 +64,11 @@ export class QueueWait {
   #stop(): void {
     this.#timer.cancel();
     this.#forgetSignal();
-    this.#terms.call.waited(this.#since, this.#ports.clock.monotonicMs());
+    this.#countWait(this.#ports.clock.monotonicMs());
+  }
+
+  #countWait(until: number): void {
+    this.#terms.call.paused(this.#since, this.#ports.settledAt());
+    this.#terms.call.waited(this.#since, until);
   }
 }

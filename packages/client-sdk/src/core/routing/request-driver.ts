@@ -35,6 +35,8 @@ export interface RequestDriverDependencies {
 }
 
 const maxHeadStartMs = 100;
+/** A ping must be answered within this many hedge delays. */
+const pingWaits = 2;
 const never = Number.POSITIVE_INFINITY;
 /** A node refuses a stamp that is too far ahead, or so old that an earlier write with it may be forgotten. */
 const stampRefusals: ReadonlySet<string> = new Set(['STAMP_TOO_FAR_AHEAD', 'OPERATION_FORGOTTEN', 'WRITE_TOO_OLD']);
@@ -73,6 +75,8 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
   /** The moment at which to check the latest node for silence. */
   #silentAt = never;
   #hedgeDelayMs = 0;
+  /** When the latest node was pinged, because it was silent and the budget allowed no hedge. */
+  #pingedAt = never;
   /** A write fails if it is still unsent at this moment. */
   #sendBy = never;
   /**
@@ -125,7 +129,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     this.#dependencies.hedges.earn();
     this.#dependencies.alarm.add(this);
     try {
-      this.#message = this.request.message();
+      this.#message ??= this.request.message();
     } catch (error) {
       this.#finish(() => this.refuse(error));
       return;
@@ -167,17 +171,22 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
 
   /**
    * Hedges once the node is silent. A node that answers other requests is busy, not silent, and a hedge would add load.
-   * In an overloaded cluster many nodes are silent for a while, so a budget limits early hedges.
+   * A node may also be silent because all requests of this client wait there. So a budget limits early hedges, unless the node
+   * does not answer a ping either.
    */
   #judgeSilence(now: number): void {
     const session = (this.#unsent ?? this.#sent?.at(-1))?.session;
     if (session === undefined) return;
     const { hedges, sessions } = this.#dependencies;
     const silentMs = now - Math.max(this.#askedAt, session.heardAt);
-    const isShort = this.#hedgeDelayMs < maxHedgeDelayMs;
-    if (silentMs >= this.#hedgeDelayMs && isShort && !hedges.take()) this.#hedgeDelayMs = maxHedgeDelayMs;
-    if (silentMs < this.#hedgeDelayMs) {
-      this.#silentAt = now + Math.max(1, this.#hedgeDelayMs - silentMs);
+    // A node that has answered this request's ping is alive, so it gets the longest delay.
+    if (session.heardAt > this.#pingedAt) this.#hedgeDelayMs = maxHedgeDelayMs;
+    const delayMs = this.#hedgeDelayMs;
+    if (silentMs < delayMs) return void (this.#silentAt = now + Math.max(1, delayMs - silentMs));
+    if (delayMs < maxHedgeDelayMs && this.#pingedAt === never && !hedges.take()) {
+      session.ping();
+      this.#pingedAt = now;
+      this.#silentAt = now + pingWaits * delayMs;
       return;
     }
     this.#silentAt = never;
@@ -201,6 +210,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
       if (this.request.kind === 'write' && this.#sendBy === never) this.#sendBy = this.#askedAt + this.#beginWithinMs;
     }
     this.#pause?.cancel();
+    this.#pingedAt = never;
     this.#hedgeDelayMs = hedgeDelayMs(session.quickestMs, this.#foundSilent);
     this.#silentAt = this.#askedAt + this.#hedgeDelayMs;
     this.#dependencies.alarm.heed(this);
@@ -263,6 +273,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     }
     if (verdict.type === 'settled') {
       if (verdict.observed !== undefined) this.#dependencies.clock.observed(verdict.observed);
+      this.#dependencies.queue.settledAt = this.#now();
       this.#finish(() => this.#resolve(verdict.result));
     } else if (verdict.type === 'try-again') this.#ended(verdict.error, pending, verdict.harmless);
     else {
@@ -310,8 +321,11 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     const isBusy = code === 'BUSY';
     this.#countBusyTime(isBusy);
     if (isBusy && this.request.kind === 'write' && this.#uncertain === 0 && this.#beginWithinMs === 0)
-      this.#fail(error);
-    else this.#backOff(this.#attempts.ended(pending.session.address, isBusy));
+      return this.#fail(error);
+    const backoffMs = this.#attempts.ended(pending.session.address, isBusy);
+    const mayWait = isBusy && this.#uncertain === 0 && !this.#attempts.isAnyInFlight && !this.#settled;
+    if (!mayWait || !this.#dependencies.queue.takesBack(this, pending.sentAt, () => this.#suspend()))
+      this.#backOff(backoffMs);
   }
 
   /**
@@ -353,15 +367,22 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     return { isInDoubt: this.#uncertain !== 0, last: this.#lastError, isWaitingToSend: this.#isWaitingToSend };
   }
 
+  /** Stops watching the time and the signal, until the request begins again. */
+  #suspend(): void {
+    this.#pause?.cancel();
+    this.#forgetSignal?.();
+    this.#silentAt = never;
+    this.#sendBy = never;
+    this.#dependencies.alarm.delete(this);
+  }
+
   #finish(settle: () => void): void {
     if (this.#settled) return;
     this.#settled = true;
-    this.#pause?.cancel();
-    this.#forgetSignal?.();
+    this.#suspend();
     this.#dropUnsent();
     for (const pending of this.#sent ?? []) pending.session.forget(pending);
     settle();
-    this.#dependencies.alarm.delete(this);
     this.#dependencies.queue.left(this, this.#now() - this.#beganAt);
   }
 

@@ -1,6 +1,6 @@
 /**
- * Adapts the number of requests in flight to what the nodes answer promptly. Overloaded nodes would answer every
- * request too late, and waste their work.
+ * Adapts the number of requests in flight to what the nodes answer promptly. An overloaded node refuses the rest as `BUSY`,
+ * and one of an earlier release answers them too late.
  */
 
 /** Higher: a burst reaches full speed sooner. Lower: less of it fails if the nodes are already busy. */
@@ -19,6 +19,8 @@ export class SendLimit {
   readonly #bounds = new Set<{ readonly ms: number }>();
   /** The lowest of the bounds. It rises only when the limit is adjusted. */
   #boundMs = Number.POSITIVE_INFINITY;
+  /** When a refusal last halved the limit, in monotonic milliseconds. */
+  #cutAt = Number.NEGATIVE_INFINITY;
 
   get requests(): number {
     return this.#requests;
@@ -30,6 +32,15 @@ export class SendLimit {
     this.#bounds.add(bound);
     this.#boundMs = Math.min(this.#boundMs, ms);
     return () => void this.#bounds.delete(bound);
+  }
+
+  /** Halves the limit because a node was busy. The other requests that were sent under the old limit do not halve it again. */
+  refused(sentAt: number, now: number): void {
+    if (sentAt <= this.#cutAt) return;
+    this.#cutAt = now;
+    this.#requests = Math.max(minLimit, this.#requests / 2);
+    this.#ended = 0;
+    this.#late = 0;
   }
 
   /**

@@ -18,19 +18,25 @@ const overheadBytes = 2048;
 /** The share of its timeout that a request needs to run. It is refused if it cannot start with this much left. */
 export const runTimeShare = 0.5;
 
+type Kind = Request<unknown>['kind'];
+
 export interface Queued {
   readonly request: Pick<Request<unknown>, 'kind' | 'bytes'>;
   readonly call: CallContext;
-  /** Called when the queue admits the request. {@link SendQueue.left} must follow when it ends. */
+  /** Called when the queue admits the request. {@link SendQueue.left} must follow when it ends, unless it is taken back. */
   begin(): void;
   /** Called in place of `begin`: QUEUE_FULL, BUSY, ABORTED or CLOSED. */
   refuse(error: KvError): void;
 }
 
 export class SendQueue {
+  /** When a request last got its result, in monotonic milliseconds. */
+  settledAt: number = Number.NEGATIVE_INFINITY;
   readonly #ports: QueuePorts;
   readonly #waiting = { read: new Set<QueueWait>(), write: new Set<QueueWait>() };
-  #lastLetIn: Request<unknown>['kind'] = 'write';
+  /** The requests that a node has refused. They go before the others of their kind. */
+  readonly #takenBack = { read: new Set<QueueWait>(), write: new Set<QueueWait>() };
+  #lastLetIn: Kind = 'write';
   #waitingBytes = 0;
   readonly #limit = new SendLimit();
   #inFlight = 0;
@@ -44,7 +50,22 @@ export class SendQueue {
 
   enter(queued: Queued): void {
     if (this.#hasRoom) this.#begin(queued);
-    else this.#wait(queued);
+    else this.#wait(queued, this.#waiting);
+  }
+
+  /**
+   * Records that a busy node has refused an admitted request. If too many are in flight, the request waits here again, where that
+   * costs the nodes nothing.
+   * @param suspend called first if the request is taken back
+   */
+  takesBack(queued: Queued, sentAt: number, suspend: () => void): boolean {
+    this.#limit.refused(sentAt, this.#ports.clock.monotonicMs());
+    if (this.#inFlight <= this.#limit.requests) return false;
+    suspend();
+    this.#inFlight -= 1;
+    this.#bytesInFlight -= queued.request.bytes;
+    this.#wait(queued, this.#takenBack);
+    return true;
   }
 
   /** Records the end of an admitted request. */
@@ -62,7 +83,8 @@ export class SendQueue {
 
   /** Fails all queued requests. */
   close(): void {
-    for (const waiting of [...this.#waiting.read, ...this.#waiting.write]) waiting.fail(closedError());
+    for (const { read, write } of [this.#takenBack, this.#waiting])
+      for (const waiting of [...read, ...write]) waiting.fail(closedError());
   }
 
   get #hasRoom(): boolean {
@@ -78,9 +100,9 @@ export class SendQueue {
   #letIn(): void {
     this.#isLettingIn = true;
     while (this.#hasRoom) {
-      const { read, write } = this.#waiting;
-      const isReadNext = write.size === 0 || (read.size > 0 && this.#lastLetIn === 'write');
-      const [next] = isReadNext ? read : write;
+      const [read, write] = [this.#firstOf('read'), this.#firstOf('write')];
+      const isReadNext = write === undefined || (read !== undefined && this.#lastLetIn === 'write');
+      const next = isReadNext ? read : write;
       if (next === undefined) break;
       this.#lastLetIn = isReadNext ? 'read' : 'write';
       next.enter();
@@ -88,21 +110,26 @@ export class SendQueue {
     this.#isLettingIn = false;
   }
 
-  #wait(queued: Queued): void {
+  #firstOf(kind: Kind): QueueWait | undefined {
+    const line = this.#takenBack[kind].size > 0 ? this.#takenBack[kind] : this.#waiting[kind];
+    return line.size === 0 ? undefined : line.values().next().value;
+  }
+
+  #wait(queued: Queued, lines: Record<Kind, Set<QueueWait>>): void {
     const { call } = queued;
     const { kind, bytes } = queued.request;
     const held = bytes + overheadBytes;
     if (this.#waitingBytes + held > maxWaitingBytes) return queued.refuse(queueFull());
     this.#waitingBytes += held;
     const over = (error?: KvError): void => {
-      this.#waiting[kind].delete(waiting);
+      lines[kind].delete(waiting);
       this.#waitingBytes -= held;
       if (error === undefined) this.#begin(queued);
       else queued.refuse(error);
     };
     const neededMs = call.hasOwnTimeout ? call.timeoutMs * runTimeShare : 0;
     const waiting = new QueueWait(this.#ports, { call, neededMs, late: neverSent, over });
-    this.#waiting[kind].add(waiting);
+    lines[kind].add(waiting);
   }
 }
 

@@ -120,7 +120,7 @@ export class Session {
   #features = 0;
   #isOutdated = false;
   #heardAt: number;
-  /** The operation id of the last {@link ping}. */
+  /** The operation id of the {@link ping} that has no answer yet. */
   #pingId: number | undefined;
 
   constructor(
@@ -193,6 +193,7 @@ export class Session {
 
   /** Asks for something that a node answers at once. The answer only moves {@link heardAt}: it does not show that the node serves. */
   ping(): void {
+    if (this.#state !== 'open' || this.#pingId !== undefined) return;
     this.#pingId = this.#sent.nextId();
     this.#link.send(encodeFrame({ ...greeting, operationId: this.#pingId }, { type: 'topology-request' }));
   }
@@ -273,7 +274,7 @@ export class Session {
       this.#greet(frame.message);
       return;
     }
-    if (frame.header.operationId === this.#pingId) return;
+    if (frame.header.operationId === this.#pingId) return void (this.#pingId = undefined);
     const pending = this.#sent.get(frame.header.operationId);
     const ageMs = pending === undefined ? Number.POSITIVE_INFINITY : this.#heardAt - pending.sentAt;
     this.#handlers.heard(frame.header, this.#clockIn(frame.header, ageMs));

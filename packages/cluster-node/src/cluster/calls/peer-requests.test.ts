@@ -2,12 +2,14 @@ import { decodeFrame, type Message, type ReplicaRead } from '@kv/wire';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { defaultOptions } from '../../base/options.ts';
 import type { Transport } from '../../base/ports.ts';
+import { ProcessorWatch } from '../../base/processor-watch.ts';
 import { MemberServer } from '../../node/member-server.ts';
 import type { Parts } from '../../node/parts.ts';
 import { replicaService } from '../../replica/replica-service.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
 import type { Handshake } from './handshake.ts';
 import { PeerRequests } from './peer-requests.ts';
+import { Responsiveness } from './responsiveness.ts';
 
 const question: ReplicaRead = { type: 'replica-read', partition: 1, key: Uint8Array.of(7), want: 'version' };
 const answer: Message = { type: 'replica-read-reply', found: 'absent' };
@@ -30,11 +32,12 @@ describe('PeerRequests', () => {
   function make(self: string, knowsFeature: Handshake['knowsFeature'] = () => true): PeerRequests {
     const transport: Transport = {
       queuedBytes: (to) => (to === 'slow' ? queued : 0),
-      send: (to, address, frame) => sent.push({ to, address, frame }),
+      send: (to, address, frame) => decodeFrame(frame).message.type !== 'ping' && sent.push({ to, address, frame }),
     };
     const serve: MemberServer['serve'] = (asked, reply) => reply(asked.message === question ? answer : question);
     const services = [replicaService({ topology: () => ({ state: {} }) } as never)];
     const real = new MemberServer({ options: defaultOptions, services } as never);
+    const processor = new ProcessorWatch({ clock: time, timers: time });
     return new PeerRequests({
       ...{
         self,
@@ -43,6 +46,8 @@ describe('PeerRequests', () => {
         server: { serve, isReplyTo: real.isReplyTo.bind(real) },
         handshake: { knowsFeature },
       },
+      processor,
+      responsiveness: new Responsiveness(processor),
       random: { next: () => 0.999_999_999_9 },
       clocks: { outgoingStamp: () => ({ ms: 5, counter: 6 }) },
       membership: { addressOf: (member: string) => `${member}:1` },

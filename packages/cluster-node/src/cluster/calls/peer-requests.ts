@@ -8,6 +8,7 @@ import {
   features,
   type FrameHeader,
   highestOperationId,
+  isReply,
   type Message,
   OpenRequests,
   type Question,
@@ -22,6 +23,7 @@ import type { PlacedTopology } from '../topology/topology.ts';
 import type { InboundRequest, Reply } from './handler.ts';
 import type { Handshake } from './handshake.ts';
 import { downgradeFor, traceFor } from './older-members.ts';
+import type { Responsiveness } from './responsiveness.ts';
 
 /** `refused` guarantees that the member did nothing. After `unreachable` it may have executed the request. */
 export type PeerFailure = 'refused' | 'unreachable';
@@ -57,7 +59,12 @@ interface LocalServer {
   isReplyTo(request: Question, reply: Message): boolean;
 }
 
-interface PeerRequestsParts extends Uses<'clock' | 'framePool' | 'options' | 'random' | 'self' | 'transport'> {
+/** A member that owes a reply about a key gets a ping after this long without any reply. */
+const pingAfterMs = 100;
+
+interface PeerRequestsParts
+  extends Uses<'clock' | 'framePool' | 'options' | 'processor' | 'random' | 'self' | 'transport'> {
+  readonly responsiveness: Responsiveness;
   readonly clocks: MemberClocks;
   readonly handshake: Handshake;
   readonly membership: { addressOf(member: string): string };
@@ -105,7 +112,7 @@ export class PeerRequests {
    * replies.
    */
   askViaRelay(requests: readonly PeerRequest[], write: ReplicaWrite): void {
-    const { self, clock, handshake } = this.#parts;
+    const { self, clock, handshake, responsiveness } = this.#parts;
     const first = requests.find(({ to }) => !this.isFull(to));
     const canForward = requests.every(({ to }) => handshake.knowsFeature(to, features.centres, false));
     if (first === undefined || requests.length === 1 || !canForward) {
@@ -117,6 +124,7 @@ export class PeerRequests {
       if (request === first) return [];
       const operationId = this.#open.nextId();
       this.#open.add({ operationId, request, relayed });
+      responsiveness.asked(request.to);
       return [{ member: request.to, operationId }];
     });
     this.#sendRequest(first, { coordinator: self, others, ...write, type: 'relayed-write' });
@@ -126,6 +134,7 @@ export class PeerRequests {
     const { to, keyspaceId, epoch, deadline, traceparent, tenant } = request;
     const operationId = this.#open.nextId();
     this.#open.add({ operationId, request });
+    if ('key' in message || message.type === 'attempt-query') this.#parts.responsiveness.asked(to);
     const deadlineMs = Math.max(1, Math.ceil(deadline - this.#parts.clock.monotonicMs()));
     this.send(to, message, { operationId, keyspaceId, epoch, deadlineMs, traceparent, tenant, isAsked: true });
   }
@@ -153,7 +162,7 @@ export class PeerRequests {
     message: Message,
     { operationId = 0, keyspaceId = 0, deadlineMs = 0, epoch, traceparent, tenant, isAsked = false }: SendOptions = {},
   ): void {
-    const { transport, membership, handshake, clocks, topology, framePool } = this.#parts;
+    const { transport, membership, handshake, clocks, topology, framePool, processor } = this.#parts;
     const address = membership.addressOf(to);
     // The recipient is not a member, and has not been heard since this member started.
     if (address === '') return;
@@ -161,7 +170,9 @@ export class PeerRequests {
     const planned = epoch ?? topology().epoch;
     const known = tenant && handshake.knowsFeature(to, features.release4, false) ? tenant : undefined;
     const stamp = clocks.outgoingStamp();
-    const header = { operationId, keyspaceId, deadlineMs, epoch: planned, stamp, tenant: known };
+    // A reply has no deadline. Its field tells the asker how long work waits for the processor here.
+    const ms = isReply(message) ? Math.round(processor.delayMs) : deadlineMs;
+    const header = { operationId, keyspaceId, deadlineMs: ms, epoch: planned, stamp, tenant: known };
     const frame = encodeTraced(header, downgradeFor(to, handshake, message), trace, framePool);
     transport.send(to, address, frame, isAsked);
   }
@@ -197,6 +208,22 @@ export class PeerRequests {
   sweep(now: number): void {
     this.#end(({ request }) => request.deadline < now, deadlinePassed);
     this.#resendDirectly(({ at }) => now >= at + this.#parts.options.hintAfterMs);
+    this.#pingQuietMembers(now);
+  }
+
+  /** A member whose only request waits for its disk would otherwise look silent. */
+  #pingQuietMembers(now: number): void {
+    const { handshake, options, responsiveness } = this.#parts;
+    const [owing, pinged] = [new Set<string>(), new Set<string>()];
+    for (const { request } of this.#open.all()) {
+      if ('key' in request.message) owing.add(request.to);
+      else if (request.message.type === 'ping') pinged.add(request.to);
+    }
+    for (const to of owing) {
+      if (pinged.has(to) || !responsiveness.isSilent(to, pingAfterMs)) continue;
+      if (!handshake.knowsFeature(to, features.release5, false)) continue;
+      void this.call({ to, keyspaceId: 0, message: { type: 'ping' }, deadline: now + options.hintAfterMs });
+    }
   }
 
   /** Sends relayed requests again without the relay, which is unreachable or late and may never have forwarded them. */

@@ -20,6 +20,7 @@ import type { RecordKey } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
 import type { InboundRequest, Reply } from '../../cluster/calls/handler.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { memberOfActor } from '../../replica/dot-actor.ts';
@@ -29,7 +30,6 @@ import type { Refused } from '../request/request-driver.ts';
 import { checkSendQueues, knownKeyspace, PartitionPlans, type RequestPlan } from '../request/request-plan.ts';
 import type { Intents, Priority, RegisterReading, Retry, StrongRequest } from '../strong/dependencies.ts';
 import { holdsFor } from '../strong/register-change.ts';
-import { emptyReceipt } from '../strong/proposal-queue.ts';
 import { reasonOf } from '../strong/proposer.ts';
 import { readResult } from '../strong/strong-coordinator.ts';
 import {
@@ -41,7 +41,6 @@ import {
   checkedParts,
   limitsOf,
 } from './atomic-request.ts';
-import { BulkQueue } from './bulk-queue.ts';
 import { IntentWaiters, type Settler } from './intent-waiters.ts';
 import {
   ignoringRefusal,
@@ -54,12 +53,15 @@ import { type AtomicChangeResult, changeAtomically, readAtomically, settle } fro
 import { readPass, type Wanted } from './read-pass.ts';
 import { forBulkChanges, forIntents, IntentRequirement, type RequirementParts } from './require-intents.ts';
 import { type Run, RunningAttempts } from './running-attempts.ts';
-import { SlowStart } from './slow-start.ts';
 
-interface AtomicParts extends RegisterParts, RequirementParts, Uses<'durations' | 'self' | 'timers' | 'traffic'> {
+interface AtomicParts
+  extends RegisterParts,
+    RequirementParts,
+    Uses<'durations' | 'processor' | 'self' | 'timers' | 'traffic'> {
   readonly addresses: AddressBook;
   readonly membership: Membership;
   readonly peers: PeerRequests;
+  readonly responsiveness: Responsiveness;
 }
 
 /** A change of more keys may take so long that its client sends it to other members too. */
@@ -74,8 +76,6 @@ export class AtomicCoordinator implements Intents, Settler {
   readonly #shared: SharedByRegisters;
   readonly #requirement: IntentRequirement;
   readonly #bulkRequirement: IntentRequirement;
-  readonly #slowStart: SlowStart;
-  readonly #bulkQueue: BulkQueue;
 
   constructor(parts: AtomicParts) {
     const waiters = new IntentWaiters(parts, this);
@@ -84,8 +84,6 @@ export class AtomicCoordinator implements Intents, Settler {
     this.#shared = { parts, plans: new PartitionPlans(parts), waiters };
     this.#requirement = new IntentRequirement(parts, forIntents);
     this.#bulkRequirement = new IntentRequirement(parts, forBulkChanges);
-    this.#slowStart = new SlowStart(parts);
-    this.#bulkQueue = new BulkQueue(parts);
   }
 
   /**
@@ -96,8 +94,7 @@ export class AtomicCoordinator implements Intents, Settler {
     const { backupBarrier, clock, counters, deadlineClock, options } = this.#parts;
     if (backupBarrier.delay(() => this.change(request, done, refused), refused)) return;
     const startedAt = clock.monotonicMs();
-    const isBulk = request.parts.length > maxAtomicKeys && request.parts.some(({ to }) => to !== undefined);
-    const { keyspace, registers, run } = this.#begin(request, isBulk ? this.#bulkQueue : undefined);
+    const { keyspace, registers, run } = this.#begin(request);
     const parts = checkedParts(request.parts, keyspace, {
       limits: limitsOf(request),
       maxValueBytes: options.maxValueBytes,
@@ -113,10 +110,7 @@ export class AtomicCoordinator implements Intents, Settler {
       countAnswer(this.#parts, changeCounters[result.outcome], clock.monotonicMs() - startedAt, answered);
       done(result);
     };
-    const changing = isBulk
-      ? this.#changeInBulk(registers, parts, request.operation, { run, plan: plans[0] as RequestPlan })
-      : this.#change(registers, parts, request.operation);
-    run.during(changing).then(answer, orThrow(refused));
+    run.during(this.#change(registers, parts, request.operation)).then(answer, orThrow(refused));
   }
 
   /** The callbacks and errors are those of {@link change}. */
@@ -195,33 +189,8 @@ export class AtomicCoordinator implements Intents, Settler {
     operation: Version | undefined,
   ): Promise<AtomicChangeResult> {
     if (parts.every(({ to }) => to === undefined)) return this.#check(registers, parts, operation);
-    await this.#requirement.ensure();
-    return this.#slowStart.run(parts.length, registers.deadline, (hasWaited) => {
-      const mayBeRepeated = operation !== undefined && (hasWaited || parts.length > maxQuickKeys);
-      return this.#write(registers, parts, operation, mayBeRepeated);
-    });
-  }
-
-  /** The turn of the change lasts until it has released its keys. */
-  async #changeInBulk(
-    registers: KeyspaceRegisters,
-    parts: readonly AtomicPart[],
-    operation: Version | undefined,
-    { run, plan }: { readonly run: Run; readonly plan: RequestPlan },
-  ): Promise<AtomicChangeResult> {
-    await this.#bulkRequirement.ensure();
-    const hasTurn = await this.#bulkQueue.enter(registers.deadline);
-    if (!hasTurn) return { outcome: 'unavailable', reason: 'deadline', receipt: emptyReceipt(plan) };
-    run.onEnd = (): void => this.#bulkQueue.leave();
-    return this.#write(registers, parts, operation, operation !== undefined);
-  }
-
-  async #write(
-    registers: KeyspaceRegisters,
-    parts: readonly AtomicPart[],
-    operation: Version | undefined,
-    mayBeRepeated: boolean,
-  ): Promise<AtomicChangeResult> {
+    await (parts.length > maxAtomicKeys ? this.#bulkRequirement : this.#requirement).ensure();
+    const mayBeRepeated = operation !== undefined && parts.length > maxQuickKeys;
     for (;;) {
       const stamp = operation ?? (await registers.newAttempt());
       const result = await changeAtomically(registers, stamp, parts, mayBeRepeated);
@@ -277,10 +246,7 @@ export class AtomicCoordinator implements Intents, Settler {
   }
 
   /** @throws RequestError NOT_READY, UNKNOWN_KEYSPACE, NOT_SUPPORTED */
-  #begin(
-    { keyspace: name, timeoutMs, traceparent, tenant }: AtomicOptions,
-    bulk?: BulkQueue,
-  ): {
+  #begin({ keyspace: name, timeoutMs, traceparent, tenant }: AtomicOptions): {
     readonly keyspace: TopologyKeyspace;
     readonly registers: KeyspaceRegisters;
     readonly run: Run;
@@ -296,7 +262,7 @@ export class AtomicCoordinator implements Intents, Settler {
     return {
       keyspace,
       run,
-      registers: this.#registers({ keyspaceId: keyspace.id, deadline, traceparent, tenant, run, bulk }),
+      registers: this.#registers({ keyspaceId: keyspace.id, deadline, traceparent, tenant, run }),
     };
   }
 

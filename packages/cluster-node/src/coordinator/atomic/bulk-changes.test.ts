@@ -12,7 +12,6 @@ import {
   resultOf,
   second,
   set,
-  slowDown,
   stall,
   start,
   total,
@@ -73,7 +72,7 @@ it('needs release 0.4.0 on every member only for more than 128 keys, and then sh
   expect(() => first.node!.checkHello(helloOfRelease3())).toThrow('install the version that the other members run');
 });
 
-it('holds its keys in growing waves, and frees all keys although that takes longer than one request may', {
+it('holds its keys in waves, and frees all keys although that takes longer than one request may', {
   tags: 'thorough',
 }, async () => {
   await start({ options: { requestTimeoutMs: 300 } });
@@ -82,7 +81,7 @@ it('holds its keys in growing waves, and frees all keys although that takes long
   const held = new Set<string>();
   hooks.onStep = ({ key, action }) => void (action.kind === 'hold' && held.add(String(key)));
   const begun = beginChange(first, sets(700), { ...bulk, timeoutMs: 60_000 });
-  for (const count of [16, 16 + 32, 48 + 64, 112 + 128, 240 + 128]) {
+  for (const count of [128, 256, 384]) {
     await until(() => held.size >= count);
     expect(held.size).toBe(count);
   }
@@ -93,7 +92,7 @@ it('holds its keys in growing waves, and frees all keys although that takes long
   expect(total('intentsAbandoned')).toBe(0);
 });
 
-it('delays only other bulk changes while it waits for a key, and these fail without a trace', {
+it('delays no other change while it waits for a key', {
   tags: 'thorough',
 }, async () => {
   await start();
@@ -103,33 +102,10 @@ it('delays only other bulk changes while it waits for a key, and these fail with
   const stuck = beginChange(first, [set('held', '2'), ...sets(1000)], { ...bulk, timeoutMs: 60_000 });
   await until(() => holds > 0);
   expect((await change(first, sets(10, '1', 8), { timeoutMs: 1500 })).outcome).toBe('applied');
-  const hurried = await change(first, sets(200, 'hurried', 9), { ...bulk, timeoutMs: 400 });
-  expect(hurried).toMatchObject({ outcome: 'unavailable', reason: 'deadline' });
-  const patient = beginChange(first, sets(130, 'patient', 10), { ...bulk, timeoutMs: 60_000 });
+  expect((await change(first, sets(200, '1', 9), { ...bulk, timeoutMs: 1500 })).outcome).toBe('applied');
   expect(stuck).toEqual({});
   giveUp();
-  for (const each of [stuck, patient]) expect((await resultOf(each)).outcome).toBe('applied');
-  expect(await get(second, '000000001')).toBe('absent');
-});
-
-it('overloaded members apply the bulk changes that they begin, and serve small ones meanwhile', {
-  tags: 'thorough',
-}, async () => {
-  await start();
-  await change(first, sets(129), bulk);
-  slowDown(0.5);
-  // The length of a key tells its caller.
-  const begun = new Set<number>();
-  hooks.onStep = ({ key }) => void begun.add(key.length - 5);
-  const burst = Array.from({ length: 18 }, (_, caller) =>
-    beginChange(cluster.members[caller % 3]!, sets(200, '1', 5 + caller), { ...bulk, timeoutMs: 5000 }),
-  );
-  while (burst.some(({ result }) => result === undefined)) {
-    expect((await change(first, sets(2), { timeoutMs: 1000 })).outcome).toBe('applied');
-  }
-  const outcomes = burst.map(({ result }) => result?.outcome);
-  expect(new Set(outcomes)).toEqual(new Set(['applied', 'unavailable']));
-  expect(outcomes).toEqual(burst.map((_, caller) => (begun.has(caller) ? 'applied' : 'unavailable')));
+  expect((await resultOf(stuck)).outcome).toBe('applied');
 });
 
 it('is completed by the owners if its coordinator dies after the commit', { tags: 'thorough' }, async () => {

@@ -26,7 +26,7 @@ export interface Settler {
   settleIfAbandoned(recordKey: RecordKey, intent: Intent): Promise<void>;
 }
 
-interface WaiterParts extends Uses<'clock' | 'counters' | 'timers'> {
+interface WaiterParts extends Uses<'clock' | 'counters' | 'processor' | 'timers'> {
   readonly handshake: Handshake;
   readonly peers: PeerRequests;
 }
@@ -36,6 +36,8 @@ interface WaiterParts extends Uses<'clock' | 'counters' | 'timers'> {
  * dead coordinator. It is well below the time after which a member takes over a change that it has forwarded.
  */
 const lookMs = 100;
+/** An attempt waits for a processor about this often. On a busy member, earlier looks would only add work. */
+const delaysPerAttempt = 30;
 /** In a line that moves, a request waits for this share of its time. The rest is for its answer to arrive in time. */
 const waitShare = 0.75;
 
@@ -168,13 +170,13 @@ export class IntentWaiters {
   }
 
   #lookLater(line: Line): void {
-    const { clock, timers } = this.#parts;
+    const { clock, processor, timers } = this.#parts;
     line.timer = timers.set(lookMs, () => {
       const { recordKey, intent, since, waiters } = line;
       this.#lookLater(line);
       for (const { forwardedBy } of waiters) this.reassure(forwardedBy);
       // The key changes hands, so its holder lives.
-      if (clock.monotonicMs() - since < lookMs / 2) return;
+      if (clock.monotonicMs() - since < lookMs / 2 + delaysPerAttempt * processor.delayMs) return;
       this.#once(line, 'look', async () => {
         if (await this.#settler.isHeld(recordKey, intent.attempt))
           await this.#settler.settleIfAbandoned(recordKey, intent);

@@ -13,7 +13,6 @@ import { planChange } from '../strong/plan-change.ts';
 import { emptyReceipt } from '../strong/proposal-queue.ts';
 import type { StrongCoordinator } from '../strong/strong-coordinator.ts';
 import type { applyStep, StepContext, StepResult } from './apply-step.ts';
-import type { BulkQueue } from './bulk-queue.ts';
 import type { IntentWaiters } from './intent-waiters.ts';
 import type { readPastIntent, Registers, StepAnswer } from './protocol.ts';
 import type { Run } from './running-attempts.ts';
@@ -44,8 +43,6 @@ export interface Scope {
   readonly isHere?: boolean | undefined;
   /** Absent if the work makes no attempts of its own. */
   readonly run?: Run | undefined;
-  /** Present for a bulk change. */
-  readonly bulk?: BulkQueue | undefined;
 }
 
 /** The methods reject with a RequestError if the keyspace was dropped, or this member no longer serves. */
@@ -86,14 +83,12 @@ export class KeyspaceRegisters implements Registers {
   }
 
   withNewDeadline(): Registers {
-    const { keyspaceId, traceparent, tenant, isHere, run, bulk } = this.#scope;
-    return new KeyspaceRegisters(this.#shared, { keyspaceId, traceparent, tenant, isHere, run, bulk });
+    const { keyspaceId, traceparent, tenant, isHere, run } = this.#scope;
+    return new KeyspaceRegisters(this.#shared, { keyspaceId, traceparent, tenant, isHere, run });
   }
 
   wave(steps: readonly AtomicStep[]): Promise<StepAnswer[]> {
-    const { bulk } = this.#scope;
-    const answers = steps.slice(0, bulk?.waveSize ?? maxAtomicKeys).map((step) => this.step(step));
-    return bulk === undefined ? Promise.all(answers) : bulk.timeWave(answers);
+    return Promise.all(steps.slice(0, maxAtomicKeys).map((step) => this.step(step)));
   }
 
   /** Every step waits while a backup begins. So a backup that has a step also has the steps that it depends on. */

@@ -4,11 +4,14 @@
  */
 import { formatVersion, type Version } from '@kv/quorum';
 import type { Uses } from '../../base/basics.ts';
+import { deadlinePassed } from '../../base/refusals.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import { memberOfActor } from '../../replica/dot-actor.ts';
 
 export interface AttemptParts extends Uses<'clock' | 'timers'> {
   readonly peers: PeerRequests;
+  readonly responsiveness: Responsiveness;
   readonly strong: { readonly roundMs: number };
 }
 
@@ -24,8 +27,6 @@ export interface Run {
   attempt(attempt: Version): void;
   /** Keeps the attempt running until the work has settled. */
   during<Result>(work: Promise<Result>): Promise<Result>;
-  /** Is called when the request and its work in the background have ended. */
-  onEnd?: () => void;
 }
 
 type AttemptState = 'running' | 'over' | 'silent';
@@ -40,7 +41,7 @@ export class RunningAttempts {
 
   newRun(): Run {
     let [name, works] = ['', 0];
-    const run: Run = {
+    return {
       attempt: (attempt) => {
         this.#running.delete(name);
         name = formatVersion(attempt);
@@ -50,36 +51,35 @@ export class RunningAttempts {
         works += 1;
         return work.finally(() => {
           works -= 1;
-          if (works > 0) return;
-          this.#running.delete(name);
-          run.onEnd?.();
+          if (works === 0) this.#running.delete(name);
         });
       },
     };
-    return run;
   }
 
   runsHere(attempt: Version): boolean {
     return this.#running.has(formatVersion(attempt));
   }
 
-  /** Asks the coordinator of an attempt. */
+  /** Asks the coordinator of an attempt. If it does not answer in time but answers other requests, the attempt counts as running. */
   stateOf(attempt: Version): Promise<AttemptState> {
-    const { clock, peers, strong, timers } = this.#parts;
+    const { clock, peers, responsiveness, strong, timers } = this.#parts;
+    const to = memberOfActor(attempt.actor);
     const waitMs = Math.max(minSilenceMs, 3 * strong.roundMs);
     return new Promise((resolve) => {
-      const timer = timers.set(waitMs, () => resolve('silent'));
+      const unanswered = (): AttemptState => (responsiveness.isSilent(to, waitMs) ? 'silent' : 'running');
+      const timer = timers.set(waitMs, () => resolve(unanswered()));
       const end = (state: AttemptState): void => {
         timer.cancel();
         resolve(state);
       };
       peers.ask({
-        to: memberOfActor(attempt.actor),
+        to,
         keyspaceId: 0,
         message: { type: 'attempt-query', attempt },
         deadline: clock.monotonicMs() + waitMs,
         answered: ({ isRunning }) => end(isRunning ? 'running' : 'over'),
-        failed: () => end('silent'),
+        failed: (_, reason) => end(reason === deadlinePassed ? unanswered() : 'silent'),
       });
     });
   }

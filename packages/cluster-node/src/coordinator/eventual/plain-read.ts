@@ -2,7 +2,9 @@
 import { newerOf, type ReadEffect, type ReadOperation, sameVersion, type Version } from '@kv/quorum';
 import { countStoredRead } from '../../base/count-requests.ts';
 import { heldIn, type HeldRecord, isLiveWithoutBytes, type StoredRecord } from '../../base/record.ts';
+import { busy } from '../../base/refusals.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
+import { lookAgainMs } from '../../cluster/calls/responsiveness.ts';
 import { ReadDriver, type StoredReadResult } from '../request/read-driver.ts';
 import type { Answer, ReplicaCall } from '../request/request-driver.ts';
 import type { OwnRead } from './own-read.ts';
@@ -42,6 +44,15 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
     this.lateAt = now + this.dependencies.options.hintAfterMs;
     this.machine = this.dependencies.strategies.readOperation(this.plan, now);
     return this.machine.start();
+  }
+
+  /** A fallback replaces only a silent owner: a slow one may hold a write that no fallback has. */
+  protected override onLate(now: number): readonly Effect[] {
+    const { options, responsiveness } = this.dependencies;
+    const silent = new Set(this.awaited.filter((owner) => responsiveness.isSilent(owner, options.hintAfterMs)));
+    if (silent.size > 0) return this.machine.late(silent.size);
+    if (this.plan.sloppy === true) this.lateAt = now + lookAgainMs;
+    return [];
   }
 
   protected execute(effect: Effect): void {
@@ -124,6 +135,8 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
   ): readonly Effect[] {
     if (message.type === 'replica-write') return this.machine.repairFailed(to);
     if (message.type === 'hint-read') return this.machine.hintFailed(to, failure, reason, now);
+    const { options, responsiveness } = this.dependencies;
+    if (reason === busy && !responsiveness.isSilent(to, options.hintAfterMs)) this.machine.withoutFallbacks();
     return this.machine.fail(to, failure, reason, now);
   }
 }

@@ -7,9 +7,12 @@
  */
 import type { ReplicaAnswer, Version, WriteEffect, WriteOperation, WriteResult } from '@kv/quorum';
 import type { ReplicaWrite } from '@kv/wire';
+import { targetDelayMs } from '../../base/processor-watch.ts';
 import type { StoredRecord } from '../../base/record.ts';
+import { busy } from '../../base/refusals.ts';
 import type { PutResult } from '../../base/requests.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
+import { lookAgainMs } from '../../cluster/calls/responsiveness.ts';
 import { belowWatermark } from '../../replica/ranges/watermarks.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import { type Answer, ReplicaCall, type RequestContext, RequestDriver } from '../request/request-driver.ts';
@@ -25,7 +28,8 @@ export class PlainWrite extends RequestDriver<WriteEffect, PutResult> {
   protected machine!: WriteOperation;
   protected readonly version: Version;
   readonly #message: ReplicaWrite;
-  #wasLate = false;
+  /** When the present attempt began, in monotonic milliseconds. */
+  #begunAt = 0;
 
   constructor(
     dependencies: CoordinatorDependencies,
@@ -43,7 +47,7 @@ export class PlainWrite extends RequestDriver<WriteEffect, PutResult> {
     const { strategies, options } = this.dependencies;
     this.machine = strategies.writeOperation(this.plan, this.version, now);
     this.lateAt = now + options.hintAfterMs;
-    this.#wasLate = false;
+    this.#begunAt = now;
     return this.#sendToRemoteCentres(this.machine.start());
   }
 
@@ -55,15 +59,21 @@ export class PlainWrite extends RequestDriver<WriteEffect, PutResult> {
   }
 
   /**
-   * Tells the state machine which owners are late. A late owner may be overloaded, and a hint would add one more write
-   * to its load. So once the client has its answer, hints are stored only after four times `hintAfterMs`.
+   * A fallback replaces only a silent owner: reads still ask a slow one, and would miss the write. A hint also adds one more write to
+   * the owner's load. So once the client has its answer, hints are stored only after four times `hintAfterMs`, and for an owner that
+   * lacks processor time only at the deadline.
    */
   protected override onTimer(now: number): void {
     if (now < this.lateAt) return;
-    const isVeryLate = this.#wasLate && this.machine.answered;
-    this.lateAt = now + 3 * this.dependencies.options.hintAfterMs;
-    this.#wasLate = true;
-    this.run(isVeryLate ? this.machine.expire() : this.machine.late());
+    const { options, responsiveness } = this.dependencies;
+    const { answered, awaited } = this.machine;
+    const silent = awaited.filter((owner) => responsiveness.isSilent(owner, options.hintAfterMs));
+    const hintAt = this.#begunAt + 4 * options.hintAfterMs;
+    this.lateAt = now + (answered ? options.hintAfterMs : lookAgainMs);
+    const isBusy = (owner: string): boolean => !silent.includes(owner) && responsiveness.delayOf(owner) > targetDelayMs;
+    if (!answered) this.run(this.machine.late(silent));
+    else if (now < hintAt) this.lateAt = hintAt;
+    else if (!awaited.some(isBusy)) this.run(this.machine.expire());
   }
 
   protected execute(effect: WriteEffect): void {
@@ -84,8 +94,10 @@ export class PlainWrite extends RequestDriver<WriteEffect, PutResult> {
     reason: string,
     now: number,
   ): readonly WriteEffect[] {
-    if (message.type !== 'hint-write') return this.machine.fail(to, failure, reason, now);
-    return this.machine.hintFailed(to, message.intendedOwner, failure, reason, now);
+    if (message.type === 'hint-write') return this.machine.hintFailed(to, message.intendedOwner, failure, reason, now);
+    const { options, responsiveness } = this.dependencies;
+    if (reason === busy && !responsiveness.isSilent(to, options.hintAfterMs)) this.machine.withoutFallbacks();
+    return this.machine.fail(to, failure, reason, now);
   }
 
   /** Sends the write once to a remote data centre. One of these owners gets it and relays it to the others. */

@@ -3,6 +3,7 @@ import type { ReadOperation, ReplicaPlan, WriteOperation } from '@kv/quorum';
 import type { Factory, Uses } from '../../base/basics.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { StampSource } from '../../cluster/clocks/stamp-source.ts';
 import type { TopologyFollower } from '../../cluster/consensus/topology-follower.ts';
@@ -22,6 +23,7 @@ export interface CoordinatorDependencies
   readonly handshake: Handshake;
   readonly health: Health;
   readonly replica: Replica;
+  readonly responsiveness: Responsiveness;
   readonly stamps: StampSource;
   readonly strategies: {
     readonly readOperation: <Value>(plan: ReplicaPlan, startedAt: number) => ReadOperation<Value>;

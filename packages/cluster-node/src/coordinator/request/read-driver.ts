@@ -96,6 +96,11 @@ export abstract class ReadDriver<
     return Math.min(this.#hedgeAt, super.nextWakeAt());
   }
 
+  /** The replicas whose reply the read still waits for. */
+  protected get awaited(): string[] {
+    return this.#awaited.map(({ to }) => to);
+  }
+
   #endWait(call: ReplicaCall): boolean {
     const index = this.#awaited.indexOf(call);
     if (index >= 0) this.#awaited.splice(index, 1);

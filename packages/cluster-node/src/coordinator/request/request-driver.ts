@@ -144,7 +144,12 @@ export abstract class RequestDriver<
   protected onTimer(now: number): void {
     if (now < this.lateAt) return;
     this.lateAt = never;
-    this.run(this.machine.late?.() ?? []);
+    this.run(this.onLate(now));
+  }
+
+  /** Called at `lateAt`, which it may set again. */
+  protected onLate(_now: number): readonly Effect[] {
+    return this.machine.late?.() ?? [];
   }
 
   protected nextWakeAt(): number {

@@ -4,6 +4,7 @@ import type { Intent, PendingIntent, RegisterValue } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import type { ChangeResult } from '../../base/requests.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
+import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import type { BallotSource } from '../../cluster/clocks/ballot-source.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { StampSource } from '../../cluster/clocks/stamp-source.ts';
@@ -16,11 +17,12 @@ import type { changeOnce } from './register-change.ts';
 
 export interface StrongDependencies
   extends ReadDriverDependencies,
-    Uses<'codec' | 'durations' | 'hlc' | 'random' | 'ready' | 'timers' | 'traffic'> {
+    Uses<'codec' | 'durations' | 'hlc' | 'processor' | 'random' | 'ready' | 'timers' | 'traffic'> {
   readonly atomic: Intents;
   readonly ballots: BallotSource;
   readonly clocks: MemberClocks;
   readonly handshake: Handshake;
+  readonly responsiveness: Responsiveness;
   readonly stamps: StampSource;
   readonly strategies: {
     readonly changeOnce: typeof changeOnce;

@@ -1,8 +1,10 @@
-import type { Receipt, Version } from '@kv/quorum';
+import { HedgeBudget, type Receipt, type Version } from '@kv/quorum';
 import { Alarm } from '@kv/wire';
 import { describe, expect, it } from 'vitest';
+import { ProcessorWatch } from '../../base/processor-watch.ts';
 import { tombstoneRecord } from '../../base/record.ts';
 import type { PeerRequest } from '../../cluster/calls/peer-requests.ts';
+import { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
 import type { StampedChange, StrongDependencies, StrongRequest } from './dependencies.ts';
 import { forward } from './forward-change.ts';
@@ -15,7 +17,13 @@ function forwarded(timeoutMs = 5000, answeredAt = new Map<string, number>(), usu
   const time = new VirtualTime();
   const asked: PeerRequest[] = [];
   const made: (StampedChange & { mayBeMade: boolean })[] = [];
+  const processor = new ProcessorWatch({ clock: time, timers: time });
+  const [responsiveness, hedges] = [new Responsiveness(processor), new HedgeBudget(0.05)];
+  responsiveness.asked('first');
   const dependencies = {
+    processor,
+    responsiveness,
+    hedges,
     self: 'second',
     clock: time,
     alarm: new Alarm({ clock: time, timers: time }),
@@ -46,7 +54,7 @@ function forwarded(timeoutMs = 5000, answeredAt = new Map<string, number>(), usu
   const links = { lostAt: new Map(), answeredAt, waitedAt: new Map(), silentAt: new Map(), usualMs };
   expect(forward(dependencies, links, stamped, here)).toBe(true);
   expect(asked).toMatchObject([{ to: 'first', message: { operation: stamp } }]);
-  return { time, stamped, made, anew, results, own, question: asked[0]! };
+  return { time, stamped, made, anew, results, own, responsiveness, hedges, question: asked[0]! };
 }
 
 describe('a change that the first owner of its key does not make', () => {
@@ -63,6 +71,23 @@ describe('a change that the first owner of its key does not make', () => {
     const { stamped, made, anew, results, question } = forwarded();
     question.answered({ type: 'change-reply', outcome: 'unknown', reason: 'forgotten', receipt: {} as Receipt });
     expect([made, anew, results]).toEqual([[], [stamped.change], []]);
+  });
+
+  it.each([
+    ['lacks processor time', 30, 10, 0],
+    ['is idle, but the budget for repeats is used up', 0, 0, 0],
+    ['is idle, and so probably stuck', 0, 10, 1],
+  ])('whose owner answers other requests and %s', (_, delayMs, tokens, takeovers) => {
+    const { time, made, responsiveness, hedges } = forwarded();
+    for (let left = 10; left > tokens; left -= 1) hedges.take();
+    for (let waited = 0; waited < 1000; waited += 100) {
+      responsiveness.replied('first', delayMs);
+      time.advance(100);
+    }
+    expect(made).toHaveLength(takeovers);
+    // Silence needs no budget.
+    time.advance(500);
+    expect(made).toHaveLength(1);
   });
 
   it('waits as long as the owner answers others: it is busy, not gone', () => {

@@ -12,7 +12,9 @@ import {
   type Sleeper,
 } from '@kv/wire';
 import type { RegisterConfirm } from '@kv/wire/internal';
+import { targetDelayMs } from '../../base/processor-watch.ts';
 import type { ChangeResult } from '../../base/requests.ts';
+import { lookAgainMs } from '../../cluster/calls/responsiveness.ts';
 import { appliedResult } from './change-messages.ts';
 import type { StampedChange, StrongDependencies, StrongRequest, Withdraw } from './dependencies.ts';
 import type { PlannedChange } from './plan-change.ts';
@@ -38,6 +40,9 @@ const timeoutFactor = 2;
  * The usual time rises to a slower answer's at once, and falls towards a faster one's by this share of the difference.
  */
 const fallRate = 0.2;
+
+/** An owner gets no changes while its wait for the processor exceeds four times this member's by this much. */
+const starvedByMs = 5 * targetDelayMs;
 
 /** Times for each other member, in monotonic milliseconds. */
 export interface LinkTimes {
@@ -125,7 +130,7 @@ export function forwardToOwner(
   { lostAt, answeredAt, waitedAt, silentAt, usualMs }: LinkTimes,
   job: Forwardable<Forwarded>,
 ): boolean {
-  const { self, membership, handshake, clock, alarm, peers } = dependencies;
+  const { self, membership, handshake, clock, alarm, hedges, peers, processor, responsiveness } = dependencies;
   const { keyspaceId, plan, deadline, traceparent, tenant } = job.request;
   const now = clock.monotonicMs();
   const isRecent = (at: number | undefined): boolean => at !== undefined && now - at < linkDistrustMs;
@@ -139,6 +144,7 @@ export function forwardToOwner(
     membership.stateOf(owner) === 'alive' &&
     !isRecent(lostAt.get(owner)) &&
     !isSilent(owner) &&
+    responsiveness.delayOf(owner) < starvedByMs + 4 * processor.delayMs &&
     handshake.knowsFeature(owner, job.needs, false);
   const first = plan.replicas.find((owner) => owner === self || isUp(owner));
   if (first === undefined || first === self) return false;
@@ -152,19 +158,27 @@ export function forwardToOwner(
   const isTooLate = (): boolean => clock.monotonicMs() > latestStart;
   /** Set once this member makes the change beside the owner. */
   let withdraw: Withdraw | undefined;
+  /** An owner that answers other requests may be stuck, for example cut off from the voters. But it is probably busy. */
+  const mayTakeOver = (): boolean =>
+    responsiveness.isSilent(first, timeoutMs) ||
+    (Math.max(processor.delayMs, responsiveness.delayOf(first)) < targetDelayMs / 2 && hedges.take());
+  let nextLookAt = 0;
+  hedges.earn();
   // The next tick would also notice the missing answer, but perhaps long after the deadline.
   const timeout: Sleeper = {
     operationId: 0,
     get wakesAt() {
-      const at = Math.max(now, answeredAt.get(first) ?? 0) + timeoutMs;
+      const at = Math.max(nextLookAt, Math.max(now, answeredAt.get(first) ?? 0) + timeoutMs);
       return at <= latestStart ? at : deadline;
     },
-    wake: () =>
+    wake: (at) => {
+      if (at >= deadline) return end(job.timeOut);
+      if (!mayTakeOver()) return void (nextLookAt = at + lookAgainMs);
       end(() => {
-        if (clock.monotonicMs() >= deadline) return job.timeOut();
-        silentAt.set(first, clock.monotonicMs());
+        silentAt.set(first, at);
         withdraw = job.make(true);
-      }),
+      });
+    },
   };
   const end = (next: () => void): void => {
     if (timeout.operationId === 0) return;

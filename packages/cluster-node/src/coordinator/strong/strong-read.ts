@@ -24,6 +24,9 @@ interface RegisterAnswer {
   readonly receipt: Receipt;
 }
 
+/** A read that asks a third owner waits for a processor about this often. */
+const delaysPerRead = 12;
+
 /** It asks the nearest majority first, and only the nearest owner for the value. */
 export class StrongRead extends ReadDriver<Effect, RegisterAnswer, StrongDependencies> {
   protected machine!: RegisterRead<RegisterValue>;
@@ -35,7 +38,9 @@ export class StrongRead extends ReadDriver<Effect, RegisterAnswer, StrongDepende
     this.#ledger = new RequestLedger(this.plan, now);
     this.#responders.clear();
     // If the owners that answer disagree, a round must follow. So a silent owner gets at most half of the time that is left.
-    this.lateAt = now + Math.min(this.dependencies.options.hedgeAfterMs, (this.requestContext.deadline - now) / 2);
+    const { options, processor } = this.dependencies;
+    const waitMs = options.hedgeAfterMs + delaysPerRead * processor.delayMs;
+    this.lateAt = now + Math.min(waitMs, (this.requestContext.deadline - now) / 2);
     return this.machine.start();
   }
 

@@ -27,6 +27,8 @@ export interface ClientCall {
   /** The epoch in which the client planned the request. Default: the current one. */
   readonly epoch?: number | undefined;
   readonly timeoutMs?: number | undefined;
+  /** The longest wait before the request starts. Default: half of its timeout. */
+  readonly maxWaitMs?: number | undefined;
   /** The parent span for the requests to other members. */
   readonly traceparent?: string | undefined;
   readonly answer: (reply: Message) => void;

@@ -1,5 +1,5 @@
 /**
- * The table of all requests that a client may send, with the kind, the rights and the handler of each. The entrance
+ * The table of all requests that a client may send, with the kind, the rights, the work and the handler of each. The entrance
  * applies it, whichever protocol brought the request.
  */
 import type { AtomicPart, ChangeTo, Message, MessageType, Verb } from '@kv/wire';
@@ -9,6 +9,8 @@ import type { ClientCall, HandlerParts } from './client-call.ts';
 import { serveAtomicRead, serveGet, serveGetSiblings, serveScan } from './read-handlers.ts';
 import { serveChangeKeyspace, serveTopology } from './topology-handlers.ts';
 import type { WatchEntrance } from './watch-entrance.ts';
+import type { Work } from './work-queue.ts';
+import { readWork, scanWork, workOfChange, workOfKeys, workOfParts, writeWork } from './work.ts';
 import { serveAtomicChange, serveChange, serveDelete, servePut, servePutSibling } from './write-handlers.ts';
 
 /** Decides how much memory a request reserves. See admission.ts. */
@@ -33,6 +35,8 @@ export interface ClientRequest<Type extends MessageType = MessageType> {
   readonly kind: RequestKind | 'none';
   /** The number of keys that a read reserves memory for. Default: one. */
   keys?(message: OfType<Message, Type>): number;
+  /** The work for which the request may have to wait. Default: none, so it starts at once. */
+  work?(message: OfType<Message, Type>, keyspaceId: number): Work | undefined;
   /** Returns the permissions that the caller must all have. */
   rights(operation: OfType<Operation, Type>, keyspace: string): Permission | Permission[];
   /** Runs after the request was admitted and its rights were checked. */
@@ -49,47 +53,56 @@ export const clientRequests: { readonly [Type in MessageType]?: ClientRequest<Ty
   get: {
     kind: 'read',
     rights: ({ key }, keyspace) => ({ verbs: ['get'], keyspace, key }),
+    work: () => readWork,
     serve: serveGet,
   },
   put: {
     kind: 'write',
     rights: ({ key }, keyspace) => ({ verbs: ['put'], keyspace, key }),
+    work: () => writeWork,
     serve: servePut,
   },
   delete: {
     kind: 'write',
     rights: ({ key }, keyspace) => ({ verbs: ['delete'], keyspace, key }),
+    work: () => writeWork,
     serve: serveDelete,
   },
   change: {
     kind: 'write',
     rights: ({ key, to, wantCurrent }, keyspace) => ({ verbs: verbsOfChange(to.type, wantCurrent), keyspace, key }),
+    work: workOfChange,
     serve: serveChange,
   },
   'get-siblings': {
     kind: 'read',
     rights: ({ key }, keyspace) => ({ verbs: ['get'], keyspace, key }),
+    work: () => readWork,
     serve: serveGetSiblings,
   },
   'put-sibling': {
     kind: 'write',
     rights: ({ key, content }, keyspace) => ({ verbs: [content === undefined ? 'delete' : 'put'], keyspace, key }),
+    work: () => writeWork,
     serve: servePutSibling,
   },
   'atomic-change': {
     kind: 'write',
     rights: ({ parts }, keyspace) => rightsOfParts(parts, keyspace),
+    work: ({ parts }, keyspaceId) => workOfParts(parts, keyspaceId),
     serve: serveAtomicChange,
   },
   'atomic-read': {
     kind: 'read',
     keys: ({ keys }) => Math.max(1, keys.length),
     rights: ({ keys }, keyspace) => [anyToken, ...keys.map((key): Permission => ({ verbs: ['get'], keyspace, key }))],
+    work: ({ keys }) => workOfKeys(keys.length),
     serve: serveAtomicRead,
   },
   scan: {
     kind: 'scan',
     rights: ({ prefix, values }, keyspace) => ({ verbs: values ? ['scan', 'get'] : ['scan'], keyspace, key: prefix }),
+    work: () => scanWork,
     serve: serveScan,
   },
   watch: {

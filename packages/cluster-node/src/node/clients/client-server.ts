@@ -7,6 +7,7 @@ import { lockContentType } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import { refusal } from '../../base/refusals.ts';
+import { expired, hasExpiredInSocket } from '../../cluster/calls/expired-frames.ts';
 import { failureIn } from '../../cluster/calls/handler.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import { checkName } from '../../cluster/topology/renames.ts';
@@ -21,10 +22,13 @@ import type { Entrance } from './entrance.ts';
 /** Sends an answer to a client, and calls `left` once the answer has left this process or was discarded. */
 export type Reply = (frame: Uint8Array, left: () => void) => void;
 
-interface ClientServerParts extends Uses<'counters' | 'framePool' | 'ready' | 'tracer'> {
+interface ClientServerParts extends Uses<'counters' | 'framePool' | 'processor' | 'ready' | 'tracer'> {
   readonly clocks: MemberClocks;
   readonly topology: () => PlacedTopology;
 }
+
+/** The SDK sends a refused request again, and a wait costs it nothing. It suspects a node that answers nothing for a second. */
+const maxWaitMs = 750;
 
 const noBytes = new Uint8Array(0);
 
@@ -68,6 +72,7 @@ export class ClientServer {
       if (busy === undefined) send(frame, span && failureIn(answered));
       else refuse(busy);
     };
+    if (hasExpiredInSocket(this.#parts, header)) return refuse(expired);
     try {
       if (kind !== 'none') share = entrance.admit(client, kind, header.keyspaceId, bytes);
       if (share !== undefined) entrance.admission.moreReads(share, keys - 1);
@@ -85,7 +90,8 @@ export class ClientServer {
         }
         const timeoutMs = deadlineMs === 0 ? undefined : deadlineMs;
         const parent = span?.traceparent ?? traceparent;
-        entrance.serve(message, { caller, client, keyspace, epoch, timeoutMs, traceparent: parent, answer, refuse });
+        const call = { caller, client, keyspace, epoch, timeoutMs, maxWaitMs, traceparent: parent, answer, refuse };
+        entrance.serve(message, call);
       } catch (error) {
         refuse(error);
       }

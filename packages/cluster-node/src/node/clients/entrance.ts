@@ -4,13 +4,14 @@
  * - `refresh` asks the voters for the topology if the member does not know the keyspace;
  * - `admit` reserves memory for the request;
  * - `authorize` checks that the member has not stepped back, and the rights of the caller;
- * - `serve` runs the handler of a message. The methods from `get` on do the same for a protocol that needs results
- *   instead of reply messages.
+ * - `serve` runs the handler of a message, once the work queue lets it start. The methods from `get` on do the same for a
+ *   protocol that needs results instead of reply messages.
  *
  * The methods that run a request call `authorize` themselves. A caller of `undefined` may do everything.
  */
 import type { KeyspaceMode, Message, TopologyKeyspace } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
+import { maxTimeoutMs } from '../../base/options.ts';
 import type {
   ChangeRequest,
   ChangeResult,
@@ -20,7 +21,9 @@ import type {
   PutRequest,
   PutResult,
   RequestCondition,
+  RequestOptions,
 } from '../../base/requests.ts';
+import { flowOf } from '../../base/tenants.ts';
 import type { TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
 import type { Refreshed } from '../../cluster/consensus/topology-follower.ts';
 import type { KeyspaceChangeRequest } from '../../cluster/consensus/topology-service.ts';
@@ -40,6 +43,8 @@ import type { Admission } from './admission.ts';
 import { BudgetShare, type ClientBudget } from './byte-budget.ts';
 import type { ClientCall, KeyspaceRef } from './client-call.ts';
 import { clientRequest, type Operation, type RequestKind } from './client-requests.ts';
+import type { Slot, Work, WorkQueue } from './work-queue.ts';
+import { readWork, scanWork, workOfChange, workOfKeys, workOfParts, writeWork } from './work.ts';
 
 /** The part of a member that works on keys and keyspaces. `ClusterNode` documents the methods. */
 export interface DataMember {
@@ -84,18 +89,34 @@ export type KeyWriteResult =
 
 type Handle = (message: Message, call: ClientCall) => void;
 
+/** The fields of a request that decide how it waits. */
+interface Waitable extends Pick<RequestOptions, 'timeoutMs' | 'tenant'>, Pick<ClientCall, 'keyspace' | 'maxWaitMs'> {}
+
+type Begin<Request, Result> = (request: Request, done: (result: Result) => void, refused: Refused) => void;
+
+/** Makes requests wait for their turn. */
+interface Pacing {
+  readonly queue: WorkQueue;
+  readonly requestTimeoutMs: number;
+}
+
 export class Entrance {
   readonly admission: Admission;
   readonly #member: DataMember;
   readonly #access: Pick<AccessControl, 'check'>;
   readonly #handle: Handle | undefined;
+  readonly #pacing: Pacing | undefined;
 
-  /** @param handle runs the handler of a message. Without it, {@link serve} refuses all messages */
-  constructor(member: DataMember, access: Pick<AccessControl, 'check'>, handle?: Handle) {
+  /**
+   * @param handle runs the handler of a message. Without it, {@link serve} refuses all messages
+   * @param pacing without it, every request starts at once
+   */
+  constructor(member: DataMember, access: Pick<AccessControl, 'check'>, handle?: Handle, pacing?: Pacing) {
     this.admission = member.admission;
     this.#member = member;
     this.#access = access;
     this.#handle = handle;
+    this.#pacing = pacing;
   }
 
   get topology(): PlacedTopology {
@@ -157,18 +178,29 @@ export class Entrance {
    */
   serve(message: Message, call: ClientCall): void {
     this.authorize(call.caller, call.keyspace, message);
-    if (this.#handle === undefined) throw new RequestError('NOT_SUPPORTED', 'this member serves no messages');
-    this.#handle(message, call);
+    const handle = this.#handle;
+    if (handle === undefined) throw new RequestError('NOT_SUPPORTED', 'this member serves no messages');
+    const { caller, client, keyspace, epoch, timeoutMs, maxWaitMs, traceparent } = call;
+    this.#inTurn<Waitable, Message>(
+      clientRequest(message.type).work?.(message, this.#idOf(keyspace)),
+      { keyspace, timeoutMs, maxWaitMs, tenant: client.tenant },
+      call.answer,
+      call.refuse,
+      (left, answer, refuse) =>
+        handle(message, { caller, client, keyspace, epoch, timeoutMs: left.timeoutMs, traceparent, answer, refuse }),
+    );
   }
 
+  /** Without `refused` the request starts at once, however busy the member is. */
   get(caller: Caller | undefined, request: GetRequest, done: (result: GetResult) => void, refused?: Refused): void {
     this.authorize(caller, request.keyspace, { type: 'get', key: request.key });
-    this.#member.get(request, done, refused);
+    if (refused === undefined) return this.#member.get(request, done);
+    this.#inTurn(readWork, request, done, refused, (...call) => this.#member.get(...call));
   }
 
   put(caller: Caller | undefined, request: PutRequest, done: (result: PutResult) => void, refused: Refused): void {
     this.authorize(caller, request.keyspace, { type: 'put', key: request.key });
-    this.#member.put(request, done, refused);
+    this.#inTurn(writeWork, request, done, refused, (...call) => this.#member.put(...call));
   }
 
   delete(
@@ -178,7 +210,7 @@ export class Entrance {
     refused: Refused,
   ): void {
     this.authorize(caller, request.keyspace, { type: 'delete', key: request.key });
-    this.#member.delete(request, done, refused);
+    this.#inTurn(writeWork, request, done, refused, (...call) => this.#member.delete(...call));
   }
 
   /** Does not require the right to read the key. So do not show the client the `current` value of a conflict. */
@@ -190,7 +222,7 @@ export class Entrance {
   ): void {
     const { keyspace, key, to } = request;
     this.authorize(caller, keyspace, { type: 'change', key, to, wantCurrent: false });
-    this.#member.change(request, done, refused);
+    this.#inTurn(workOfChange(request), request, done, refused, (...call) => this.#member.change(...call));
   }
 
   /** Each key needs the rights of its write. A key that is only checked needs the right to read it. */
@@ -203,7 +235,8 @@ export class Entrance {
     this.authorize(caller, request.keyspace, { type: 'atomic-change', parts: request.parts });
     if (this.#member.atomicChange === undefined)
       throw new RequestError('NOT_SUPPORTED', 'this member makes no atomic changes');
-    this.#member.atomicChange(request, done, refused);
+    const work = workOfParts(request.parts, this.#idOf(request.keyspace));
+    this.#inTurn(work, request, done, refused, (...call) => this.#member.atomicChange?.(...call));
   }
 
   atomicRead(
@@ -215,13 +248,16 @@ export class Entrance {
     this.authorize(caller, request.keyspace, { type: 'atomic-read', keys: request.keys });
     if (this.#member.atomicRead === undefined)
       throw new RequestError('NOT_SUPPORTED', 'this member makes no atomic reads');
-    this.#member.atomicRead(request, done, refused);
+    const work = workOfKeys(request.keys.length);
+    this.#inTurn(work, request, done, refused, (...call) => this.#member.atomicRead?.(...call));
   }
 
-  scan(caller: Caller | undefined, request: ScanRequest, done: (result: ScanResult) => void): void {
+  /** Without `refused` the request starts at once, however busy the member is. */
+  scan(caller: Caller | undefined, request: ScanRequest, done: (result: ScanResult) => void, refused?: Refused): void {
     const { keyspace, prefix = new Uint8Array(0), values = true } = request;
     this.authorize(caller, keyspace, { type: 'scan', prefix, values });
-    this.#member.scan(request, done);
+    if (refused === undefined) return this.#member.scan(request, done);
+    this.#inTurn(scanWork, request, done, refused, (begun, ended) => this.#member.scan(begun, ended));
   }
 
   changeKeyspace(
@@ -267,9 +303,39 @@ export class Entrance {
     this.put(caller, put, written, refused);
   }
 
+  /**
+   * Begins a request now, or when the work queue lets it start. Its timeout is then shorter by the wait.
+   * @throws the error of `begin`, if the request did not wait
+   */
+  #inTurn<Request extends Waitable, Result>(
+    work: Work | undefined,
+    request: Request,
+    done: (result: Result) => void,
+    refuse: Refused,
+    begin: Begin<Request, Result>,
+  ): void {
+    if (work === undefined || this.#pacing === undefined) return begin(request, done, refuse);
+    const { queue, requestTimeoutMs } = this.#pacing;
+    const slot = queue.enter(work);
+    if (slot !== undefined) return beginIn(slot, request, done, refuse, begin);
+    const { keyspace, timeoutMs = requestTimeoutMs, maxWaitMs, tenant } = request;
+    queue.wait(work, {
+      flow: flowOf(tenant, this.#idOf(keyspace)),
+      timeoutMs: Math.min(timeoutMs, maxTimeoutMs),
+      maxWaitMs,
+      start: (given, leftMs) => beginIn(given, { ...request, timeoutMs: leftMs }, done, refuse, begin),
+      refuse,
+    });
+  }
+
   #find(keyspace: KeyspaceRef): TopologyKeyspace | undefined {
     const { topology } = this.#member;
     return typeof keyspace === 'string' ? topology.keyspace(keyspace) : topology.keyspaceById(keyspace);
+  }
+
+  /** Returns 0 for an unknown name. */
+  #idOf(keyspace: KeyspaceRef): number {
+    return typeof keyspace === 'number' ? keyspace : (this.#find(keyspace)?.id ?? 0);
   }
 
   #nameOf(keyspace: KeyspaceRef): string {
@@ -283,5 +349,30 @@ export class Entrance {
    */
   #copiesOf(keyspace: KeyspaceRef): number {
     return this.#find(keyspace)?.replicas ?? (typeof keyspace === 'number' ? maxReplicas : 0);
+  }
+}
+
+/** The slot is free again after the answer, so that a request which waits for it cannot be answered first. */
+function beginIn<Request, Result>(
+  slot: Slot,
+  request: Request,
+  done: (result: Result) => void,
+  refuse: Refused,
+  begin: Begin<Request, Result>,
+): void {
+  const ending =
+    <Value>(end: (value: Value) => void) =>
+    (value: Value): void => {
+      try {
+        end(value);
+      } finally {
+        slot();
+      }
+    };
+  try {
+    begin(request, ending(done), ending(refuse));
+  } catch (error) {
+    slot();
+    throw error;
   }
 }

@@ -33,10 +33,10 @@ function placesOf(key: string): (TestMember | undefined)[] {
   return [owner, keeper].map((id) => cluster.members.find((member) => member.id === id));
 }
 
-/** The member is there, but no write reaches it. */
+/** The member is there, but no write reaches it, and it answers no ping. */
 function deafen(member: TestMember): void {
   member.intercept = (frame, from) => {
-    if (decodeFrame(frame).message.type !== 'replica-write') member.node?.receive(from, frame);
+    if (!['replica-write', 'ping'].includes(decodeFrame(frame).message.type)) member.node?.receive(from, frame);
   };
 }
 

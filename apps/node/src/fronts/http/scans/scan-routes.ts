@@ -25,8 +25,8 @@ export function addScanRoutes(app: Hono<{ Bindings: HttpBindings }>, dependencie
     const { encoding, ...request } = readPageRequest(incoming);
     const entrance = dependencies.entrance();
     const { tenant } = await enter(context.env, entrance, 'scan', request.keyspace);
-    const result = await new Promise<ScanResult>((resolve) =>
-      entrance.scan(callerOf(incoming), { tenant, ...request }, resolve),
+    const result = await new Promise<ScanResult>((resolve, reject) =>
+      entrance.scan(callerOf(incoming), { tenant, ...request }, resolve, reject),
     );
     const headers = { 'content-type': 'application/json', 'cache-control': 'no-cache' };
     return new Response(pageAnswer(result, encoding, nameOf), { headers });

@@ -1,0 +1,39 @@
+import { expect, it } from 'vitest';
+import { BusyProcess } from '../testing/busy-process.ts';
+import { targetDelayMs } from './processor-watch.ts';
+
+it('follows the lateness of timers, and returns to 0', () => {
+  const process = new BusyProcess();
+  process.run(2000, 40);
+  expect(process.processor.delayMs).toBeCloseTo(40, 0);
+  process.run(2000);
+  expect(process.processor.delayMs).toBeLessThan(targetDelayMs / 2);
+});
+
+it('takes a pause neither for load nor for the silence of others', () => {
+  const process = new BusyProcess();
+  process.pause(15_000);
+  expect(process.processor.listenedMs()).toBeLessThanOrEqual(250);
+  process.run(100);
+  expect(process.processor.delayMs).toBe(0);
+  expect(process.processor.listenedMs()).toBeLessThanOrEqual(350);
+});
+
+it('counts frames as old after a pause, until the process has caught up', () => {
+  const process = new BusyProcess();
+  expect(process.processor.backlogAgeMs()).toBe(0);
+  process.pause(15_000);
+  expect(process.processor.backlogAgeMs()).toBeGreaterThan(14_000);
+  process.run(200, 50);
+  expect(process.processor.backlogAgeMs()).toBeGreaterThan(14_000);
+  process.run(100);
+  expect(process.processor.backlogAgeMs()).toBe(0);
+});
+
+it('counts frames as new again even if its timer never fires, as under fake timers', () => {
+  const process = new BusyProcess();
+  process.pause(15_000);
+  process.processor.backlogAgeMs();
+  process.pause(600);
+  expect(process.processor.backlogAgeMs()).toBe(0);
+});

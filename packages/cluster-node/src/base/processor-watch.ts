@@ -1,0 +1,96 @@
+/**
+ * Measures how long work waits for this member's processor: a timer fires late by the work that was ahead of it. Distance and a slow
+ * disk do not delay a timer, so this delay tells overload from other slowness.
+ */
+import type { Clock, Timer, Timers } from './ports.ts';
+
+/** The delay that admission aims at. Higher: more work shares each sync and each socket write. Lower: quiet clients wait less. */
+export const targetDelayMs = 10;
+
+/** The intervals of the samples: while the delay matters, and otherwise. */
+const quickMs = 20;
+const relaxedMs = 250;
+/** The weight of the newest sample in the average. */
+const newestShare = 0.3;
+/** A sample that is this late means that the process did not run at all. */
+const pauseFromMs = 1000;
+/** The longest time after a pause in which frames count as sent before or during it. */
+const maxCatchUpMs = 500;
+
+interface Pause {
+  readonly beganAt: number;
+  readonly endedAt: number;
+}
+
+export class ProcessorWatch {
+  /** The recent wait for the processor, in milliseconds. A single pause does not count. */
+  delayMs = 0;
+  /** Called after each sample. Returns true to get the next one soon. */
+  onSample: () => boolean = () => false;
+  readonly #ports: { readonly clock: Clock; readonly timers: Timers };
+  #timer: Timer | undefined;
+  /** When the next sample is due, in monotonic milliseconds. */
+  #dueAt = Number.POSITIVE_INFINITY;
+  #isQuick = false;
+  #lastLateMs = 0;
+  #totalLateMs = 0;
+  #pause: Pause | undefined;
+
+  constructor(ports: { readonly clock: Clock; readonly timers: Timers }) {
+    this.#ports = ports;
+  }
+
+  start(): void {
+    this.#sampleIn(relaxedMs);
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#dueAt = Number.POSITIVE_INFINITY;
+  }
+
+  /** Asks for the next sample soon. */
+  hurry(): void {
+    if (this.#isQuick || this.#dueAt === Number.POSITIVE_INFINITY) return;
+    // Replacing a timer that is overdue would lose its sample.
+    if (this.#dueAt <= this.#ports.clock.monotonicMs() + quickMs) return;
+    this.#timer?.cancel();
+    this.#sampleIn(quickMs);
+  }
+
+  /**
+   * A monotonic clock, in milliseconds, that stands still while this process is behind with its work. Measure the silence of others
+   * with it: their replies may be waiting in this member's sockets.
+   */
+  listenedMs(): number {
+    return Math.min(this.#ports.clock.monotonicMs(), this.#dueAt) - this.#totalLateMs;
+  }
+
+  /** How long a frame that is read now may have waited in a socket because this process was paused. Usually 0. */
+  backlogAgeMs(): number {
+    const now = this.#ports.clock.monotonicMs();
+    // After a pause the sockets may be read before the timers run.
+    if (now - this.#dueAt >= pauseFromMs && this.#pause?.beganAt !== this.#dueAt)
+      this.#pause = { beganAt: this.#dueAt, endedAt: now };
+    const pause = this.#pause;
+    return pause === undefined || now - pause.endedAt > maxCatchUpMs ? 0 : now - pause.beganAt;
+  }
+
+  #sampleIn(ms: number): void {
+    this.#isQuick = ms === quickMs;
+    this.#dueAt = this.#ports.clock.monotonicMs() + ms;
+    this.#timer = this.#ports.timers.set(ms, this.#sample);
+  }
+
+  readonly #sample = (): void => {
+    const lateMs = Math.max(0, this.#ports.clock.monotonicMs() - this.#dueAt);
+    const isCatchingUp = this.backlogAgeMs() > 0 && lateMs > targetDelayMs;
+    if (!isCatchingUp) this.#pause = undefined;
+    this.delayMs += newestShare * (Math.min(lateMs, this.#lastLateMs) - this.delayMs);
+    this.#lastLateMs = lateMs;
+    this.#totalLateMs += lateMs;
+    // The listener may use this watch, so the next sample is set first.
+    this.#sampleIn(Math.max(lateMs, this.delayMs) > targetDelayMs / 2 ? quickMs : relaxedMs);
+    if (this.onSample()) this.hurry();
+  };
+}

@@ -1,0 +1,27 @@
+/**
+ * A frame says how much time its request has left, but not when it was sent. After a pause of this process, all frames in its sockets
+ * would look new, and the member would spend its first seconds on requests for which nobody waits.
+ */
+import type { FrameHeader } from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
+import { RequestError } from '../../base/errors.ts';
+import type { PlacedTopology } from '../topology/topology.ts';
+
+interface ExpiryParts extends Uses<'processor'> {
+  readonly topology: () => PlacedTopology;
+}
+
+/** The frame may be young after all, so its sender gets an answer. */
+export const expired: RequestError = new RequestError(
+  'BUSY',
+  'this node was paused for longer than the request may take; nothing was done: try again',
+);
+
+/** True if a pause has probably outlasted the request. A member that is alone refuses nothing: no other has served the request. */
+export function hasExpiredInSocket(
+  { processor, topology }: ExpiryParts,
+  { deadlineMs, keyspaceId }: FrameHeader,
+): boolean {
+  if (deadlineMs === 0 || keyspaceId === 0 || processor.backlogAgeMs() <= deadlineMs) return false;
+  return topology().state.members.length > 1;
+}

@@ -1,0 +1,77 @@
+/**
+ * Tells a slow member from a silent one. Repeating a request helps only if its member is silent: a slow one just gets more to do.
+ *
+ * Only replies count, because a member that merely sends may not hear this one. Each reply names its sender's wait for the processor.
+ */
+import { type ProcessorWatch, targetDelayMs } from '../../base/processor-watch.ts';
+
+interface Peer {
+  /** The last reply, or the first request after it, by {@link ProcessorWatch.listenedMs}. */
+  silentSince: number;
+  /** True if it was {@link Responsiveness.asked} since the last reply. */
+  isAsked: boolean;
+  delayMs: number;
+}
+
+/** A request that is late, but whose member is not silent, checks again after this long. */
+export const lookAgainMs = 50;
+
+/** A member sends once in each turn of its event loop, and a turn takes about this many times its delay. */
+const turnFactor = 4;
+/** With three owners, the replies of one are half of all. So a single slow owner, which a quorum does not need, stays below this. */
+const delayedShare = 0.6;
+
+export class Responsiveness {
+  readonly #processor: ProcessorWatch;
+  readonly #peers = new Map<string, Peer>();
+  /** Counts since the last call of {@link areMostDelayed}. */
+  #replies = 0;
+  #delayedReplies = 0;
+
+  constructor(processor: ProcessorWatch) {
+    this.#processor = processor;
+  }
+
+  /** Records a request that the member should answer soon. A long poll is none. */
+  asked(member: string): void {
+    const peer = this.#peerOf(member);
+    if (peer.isAsked) return;
+    peer.isAsked = true;
+    peer.silentSince = this.#processor.listenedMs();
+  }
+
+  /** Records a reply, even one that came too late. @param delayMs 0 from a member of release 0.4.0 */
+  replied(member: string, delayMs: number): void {
+    const peer = this.#peerOf(member);
+    peer.isAsked = false;
+    peer.silentSince = this.#processor.listenedMs();
+    peer.delayMs = delayMs;
+    this.#replies += 1;
+    if (delayMs > targetDelayMs) this.#delayedReplies += 1;
+  }
+
+  /** True if a member that was {@link asked} has answered nothing at all for this long, beside its usual pauses. */
+  isSilent(member: string, forMs: number): boolean {
+    const peer = this.#peers.get(member);
+    return peer !== undefined && this.#processor.listenedMs() - peer.silentSince >= forMs + turnFactor * peer.delayMs;
+  }
+
+  /** The wait for the processor that the member last reported, in milliseconds. */
+  delayOf(member: string): number {
+    return this.#peers.get(member)?.delayMs ?? 0;
+  }
+
+  /** True if most replies since the last call came from members that lack processor time. */
+  areMostDelayed(): boolean {
+    const areMost = this.#delayedReplies > delayedShare * this.#replies;
+    this.#replies = 0;
+    this.#delayedReplies = 0;
+    return areMost;
+  }
+
+  #peerOf(member: string): Peer {
+    let peer = this.#peers.get(member);
+    if (peer === undefined) this.#peers.set(member, (peer = { silentSince: 0, isAsked: false, delayMs: 0 }));
+    return peer;
+  }
+}

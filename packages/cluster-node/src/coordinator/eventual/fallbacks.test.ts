@@ -1,0 +1,57 @@
+/** A fallback counts for a silent owner, and never for one that still answers. */
+import { setImmediate } from 'node:timers/promises';
+import { decodeFrame, encodeFrame } from '@kv/wire';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { TestCluster } from '../../testing/test-cluster.ts';
+import type { TestMember } from '../../testing/test-member.ts';
+
+const keyspace = 'single';
+const sloppy = { keyspace, sloppy: true };
+
+let cluster: TestCluster;
+let owner: TestMember;
+let coordinator: TestMember;
+beforeEach(async () => {
+  cluster = await TestCluster.start({ turn: setImmediate, members: 3, keyspaces: [{ name: keyspace, replicas: 1 }] });
+  await cluster.elapse(100);
+  const { topology } = cluster.members[0]!.node!;
+  const [id] = topology.owners(topology.keyspace(keyspace)!, topology.partitionOf(new TextEncoder().encode('key')));
+  owner = cluster.members.find((member) => member.id === id)!;
+  coordinator = cluster.members.find((member) => member !== owner)!;
+});
+afterEach(() => cluster.close());
+
+const isAboutKey = (frame: Uint8Array) => 'key' in decodeFrame(frame).message;
+
+it('waits for an owner that takes two seconds for each key, so a read finds the write', async () => {
+  owner.intercept = (frame, from) =>
+    void cluster.time.set(isAboutKey(frame) ? 2000 : 0, () => owner.node?.receive(from, frame));
+  expect(await cluster.put(coordinator, 'key', 'value', sloppy)).toMatchObject({
+    outcome: 'applied',
+    receipt: { mode: 'strict' },
+  });
+  expect(await cluster.get(coordinator, 'key', sloppy)).toMatchObject({
+    outcome: 'found',
+    receipt: { mode: 'strict' },
+  });
+});
+
+it('fails if the owner says that it is busy', async () => {
+  owner.intercept = (frame, from) => {
+    if (!isAboutKey(frame)) return owner.node?.receive(from, frame);
+    const header = { ...decodeFrame(frame).header, deadlineMs: 0 };
+    coordinator.node?.receive(owner.id, encodeFrame(header, { type: 'error', code: 'BUSY', message: '' }));
+  };
+  expect((await cluster.put(coordinator, 'key', 'value', sloppy)).outcome).toBe('rejected');
+  expect((await cluster.get(coordinator, 'key', sloppy)).outcome).toBe('unavailable');
+});
+
+it('counts a fallback for a frozen owner after hintAfterMs', async () => {
+  owner.intercept = () => undefined;
+  const begunAt = cluster.time.monotonicMs();
+  expect(await cluster.put(coordinator, 'key', 'value', sloppy)).toMatchObject({
+    outcome: 'applied',
+    receipt: { mode: 'sloppy' },
+  });
+  expect(cluster.time.monotonicMs() - begunAt).toBeLessThanOrEqual(600);
+});

@@ -1,0 +1,154 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import { createCounters } from '../../base/counters.ts';
+import { RequestError } from '../../base/errors.ts';
+import { Responsiveness } from '../../cluster/calls/responsiveness.ts';
+import { BusyProcess } from '../../testing/busy-process.ts';
+import { type Slot, type WaitTerms, type Work, WorkQueue } from './work-queue.ts';
+import { readWork, workOfKeys, writeWork } from './work.ts';
+
+interface Call {
+  slot?: Slot | undefined;
+  leftMs?: number;
+  refusal?: string;
+}
+
+let process: BusyProcess;
+let responsiveness: Responsiveness;
+let queue: WorkQueue;
+beforeEach(() => {
+  process = new BusyProcess();
+  responsiveness = new Responsiveness(process.processor);
+  queue = new WorkQueue({ ...process, counters: createCounters(), responsiveness });
+});
+
+function call(work: Work, terms: Partial<WaitTerms> = {}): Call {
+  const made: Call = { slot: queue.enter(work) };
+  if (made.slot !== undefined) return made;
+  queue.wait(work, {
+    flow: [0],
+    timeoutMs: 60_000,
+    start: (slot, leftMs) => void Object.assign(made, { slot, leftMs }),
+    refuse: ({ code }) => void (made.refusal = code),
+    ...terms,
+  });
+  return made;
+}
+
+const calls = (count: number, work: Work, terms?: Partial<WaitTerms>) =>
+  Array.from({ length: count }, () => call(work, terms));
+const started = (some: readonly Call[]) => some.filter(({ slot }) => slot !== undefined).length;
+const change = (...keys: string[]) => workOfKeys(keys.length, keys);
+
+describe('the limit', () => {
+  it('counts keys, and lets the next request start when one ends', () => {
+    const crowd = calls(100, workOfKeys(4));
+    expect([started(crowd), queue.waiting]).toEqual([32, 68]);
+    crowd[0]?.slot?.();
+    crowd[0]?.slot?.();
+    expect(started(crowd)).toBe(33);
+  });
+
+  it('grows past requests that wait for a disk or a distant member, and shrinks when it is not used', () => {
+    const crowd = calls(4000, writeWork);
+    process.run(400);
+    expect(started(crowd)).toBe(4000);
+    for (const { slot } of crowd) slot?.();
+    process.run(1000);
+    expect([queue.limit, queue.isOverloaded]).toEqual([128, false]);
+  });
+
+  it('shrinks while this member lacks processor time, which counts as overload until some time after', () => {
+    calls(4000, writeWork);
+    process.run(1000, 30);
+    expect([queue.limit, queue.isOverloaded]).toEqual([32, false]);
+    process.run(2000, 30);
+    expect(queue.isOverloaded).toBe(true);
+    process.run(1000);
+    expect(queue.isOverloaded).toBe(true);
+    process.run(2000);
+    expect(queue.isOverloaded).toBe(false);
+  });
+
+  it.each([
+    ['grows although one of two other members is slow', [100, 0], 4000],
+    ['stays small if both are slow', [100, 100], 128],
+  ])('%s', (_, delays, expected) => {
+    const crowd = calls(4000, writeWork);
+    for (let sample = 0; sample < 30; sample += 1) {
+      for (const [member, delayMs] of delays.entries()) responsiveness.replied(`${member}`, delayMs);
+      process.run(20);
+    }
+    expect(started(crowd)).toBe(expected);
+  });
+});
+
+describe('a request that waits', () => {
+  it('starts with the rest of its time', () => {
+    const [running] = calls(128, writeWork);
+    const waiting = call(writeWork, { timeoutMs: 5000 });
+    process.pause(1000);
+    running?.slot?.();
+    expect(waiting.leftMs).toBe(4000);
+  });
+
+  it('is refused after half of its time, or after the longest wait of its protocol', () => {
+    const running = calls(2000, writeWork);
+    const [http, frame] = [call(writeWork, { timeoutMs: 5000 }), call(writeWork, { timeoutMs: 5000, maxWaitMs: 750 })];
+    process.run(1000, 100);
+    expect([http.refusal, frame.refusal]).toEqual([undefined, 'BUSY']);
+    process.run(1700, 100);
+    for (const each of running) each.slot?.();
+    expect([http, frame]).toEqual([{ refusal: 'BUSY' }, { refusal: 'BUSY' }]);
+  });
+
+  it('is refused when the member stops', () => {
+    const last = calls(129, writeWork).at(-1);
+    queue.stop();
+    expect(last?.refusal).toBe('NOT_READY');
+  });
+
+  it('gives its place back if it is invalid, however many such requests follow each other', () => {
+    const running = calls(2, change('a'));
+    const invalid = calls(50_000, change('a'), {
+      start: () => {
+        throw new RequestError('KEY_EMPTY', '');
+      },
+    });
+    for (const { slot } of running) slot?.();
+    expect(invalid.every(({ refusal }) => refusal === 'KEY_EMPTY')).toBe(true);
+    expect([queue.running, queue.waiting]).toEqual([0, 0]);
+  });
+});
+
+describe('fairness', () => {
+  it('starts reads and puts at once beside a crowd of transactions', () => {
+    calls(1000, workOfKeys(8));
+    expect(started([...calls(10, readWork), ...calls(10, writeWork)])).toBe(20);
+  });
+
+  it('lets a quiet tenant go after one request of a crowd', () => {
+    const crowd = calls(1000, writeWork, { flow: [1] });
+    const quiet = call(writeWork, { flow: [2] });
+    for (const { slot } of crowd.slice(0, 2)) slot?.();
+    expect(quiet.slot).toBeDefined();
+  });
+});
+
+describe('atomic changes of a crowded key', () => {
+  it('run two at a time, in their order, and delay no other change', () => {
+    const crowd = Array.from({ length: 500 }, (_, own) => call(change('hot', `${own}`)));
+    expect([started(crowd), queue.running]).toEqual([2, 4]);
+    expect(call(change('cold', '499')).slot).toBeDefined();
+    for (const [index, { slot }] of crowd.entries())
+      expect([slot === undefined, slot?.()], `${index}`).toEqual([false, undefined]);
+    expect([queue.running, queue.waiting]).toEqual([2, 0]);
+  });
+
+  it('do not starve a change of several crowded keys', () => {
+    const [a] = [...calls(2, change('a')), ...calls(2, change('b'))];
+    const large = call(change('a', 'b'));
+    calls(10, change('a'));
+    a?.slot?.();
+    expect(large.slot).toBeDefined();
+  });
+});

@@ -1,0 +1,258 @@
+/**
+ * Limits the work that this member coordinates at once. If all requests began on arrival, each round of each would wait behind all the
+ * others, and most would miss their deadline half done. So a request waits here before it starts, or is refused with nothing done.
+ * Nothing that has started waits here again: steps, releases and the requests of other members are never limited.
+ *
+ * The limit follows the wait for the processor, here and at the members that answer (see `ProcessorWatch`). While they keep up, it grows
+ * past any requests that wait for a key, a disk or a distant member.
+ *
+ * Each kind of work has a lane, so that cheap requests do not wait behind dear ones. Within a lane, tenants take turns.
+ */
+import { FairQueue, type Flow } from '@kv/lsm-storage/internal';
+import type { Uses } from '../../base/basics.ts';
+import { RequestError } from '../../base/errors.ts';
+import { targetDelayMs } from '../../base/processor-watch.ts';
+import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
+import type { Service } from '../../cluster/service.ts';
+import type { Refused } from '../../coordinator/request/request-driver.ts';
+import { CrowdedKeys } from './crowded-keys.ts';
+
+const laneNames = ['read', 'write', 'scan', 'several-keys', 'bulk'] as const;
+
+export interface Work {
+  readonly lane: (typeof laneNames)[number];
+  /** The number of keys that the request works on at once. */
+  readonly cost: number;
+  /** The keys that an atomic change holds. See `CrowdedKeys`. */
+  readonly keys?: readonly string[] | undefined;
+}
+
+export interface WaitTerms {
+  readonly flow: Flow | undefined;
+  readonly timeoutMs: number;
+  /** The longest wait, if the client can wait more cheaply than this member. */
+  readonly maxWaitMs?: number | undefined;
+  /** Runs the request. It has its {@link Slot} by then. */
+  readonly start: (slot: Slot, leftMs: number) => void;
+  readonly refuse: Refused;
+}
+
+/** Call it when the request has its answer. Further calls do nothing. */
+export type Slot = () => void;
+
+interface Waiter {
+  readonly work: Work;
+  /** Both in monotonic milliseconds. */
+  readonly deadline: number;
+  readonly refuseAt: number;
+  /** Undefined once it is refused. It then stays in its lane until its turn, without its request. */
+  terms: WaitTerms | undefined;
+}
+
+class Lane {
+  /** The cost of its requests in progress. */
+  running = 0;
+  /** The moving average of the time that its requests take once they have waited, in milliseconds. */
+  usualMs = 0;
+  readonly waiting = new FairQueue<Waiter>();
+}
+
+interface WorkQueueParts extends Uses<'clock' | 'counters' | 'processor'> {
+  readonly responsiveness: Responsiveness;
+}
+
+/** The limit of a member that has not been busy lately. Higher: a burst needs no wait. Lower: less of a dear burst starts at once. */
+const initialLimit = 128;
+/** Other programs may take the processor too, and then less work would not shorten the delay. */
+const minLimit = 32;
+/** Each lane may use this share of the limit even while the others use all of it. */
+const reservedShare = 0.25;
+/** The factors for the limit after a sample: far below the target delay, near it, and above it. */
+const [quickGrowth, slowGrowth, decline] = [1.25, 1.03, 0.9];
+/** The share of its timeout that a request may spend waiting. */
+const waitShare = 0.5;
+/** Overload begins and ends after this long, so that a burst is none and a lull does not end it. */
+const overloadAfterMs = 2000;
+/** With this delay a member is overloaded even if no request waits here: others send it the work, or it shares its processor. */
+const starvedFromMs = 5 * targetDelayMs;
+
+export class WorkQueue implements Service {
+  /** The most work that may be in progress, in keys. The request that reaches it may exceed it. */
+  limit: number = initialLimit;
+  /** The cost of all requests in progress. */
+  running = 0;
+  /** True while processor time has been short for some seconds. */
+  isOverloaded = false;
+  readonly #parts: WorkQueueParts;
+  readonly #lanes = Object.fromEntries(laneNames.map((name) => [name, new Lane()])) as Record<Work['lane'], Lane>;
+  readonly #waiters = new Set<Waiter>();
+  readonly #crowded = new CrowdedKeys<Waiter>();
+  /** The highest value of `running` since the last sample. */
+  #peak = 0;
+  #isDelayed = false;
+  /** When the present shortage of processor time began, and when it was last seen, in monotonic milliseconds. */
+  #shortSince = 0;
+  #shortAt = Number.NEGATIVE_INFINITY;
+  /** Guards against recursion: a request may end within the call that starts it. */
+  #isStarting = false;
+
+  constructor(parts: WorkQueueParts) {
+    this.#parts = parts;
+    parts.processor.onSample = (): boolean => this.#adjust();
+  }
+
+  /** The number of requests that wait. */
+  get waiting(): number {
+    return this.#waiters.size;
+  }
+
+  /** Returns undefined if the request must {@link wait}. */
+  enter(work: Work): Slot | undefined {
+    const lane = this.#lanes[work.lane];
+    return lane.waiting.size === 0 && this.#hasRoom(lane) && !this.#isCrowded(work) ? this.#occupy(work) : undefined;
+  }
+
+  /** Calls `start` or `refuse` once. `refuse` also gets a RequestError that `start` throws. */
+  wait(work: Work, terms: WaitTerms): void {
+    const { clock, processor } = this.#parts;
+    const { flow, timeoutMs, maxWaitMs = Number.POSITIVE_INFINITY } = terms;
+    const lane = this.#lanes[work.lane];
+    const neededMs = Math.max((1 - waitShare) * timeoutMs, this.#isDelayed ? 2 * lane.usualMs : 0);
+    if (neededMs >= timeoutMs) return this.#refuse(terms);
+    const now = clock.monotonicMs();
+    const waiter = {
+      work,
+      deadline: now + timeoutMs,
+      refuseAt: now + Math.min(timeoutMs - neededMs, maxWaitMs),
+      terms,
+    };
+    this.#waiters.add(waiter);
+    lane.waiting.push(waiter, flow);
+    processor.hurry();
+    this.#startWaiting();
+  }
+
+  stop(): void {
+    const stopped = new RequestError('NOT_READY', 'this member is stopping');
+    for (const waiter of this.#waiters) this.#end(waiter)?.refuse(stopped);
+  }
+
+  #hasRoom(lane: Lane): boolean {
+    return this.running < this.limit || lane.running < reservedShare * this.limit;
+  }
+
+  #isCrowded({ keys }: Work): boolean {
+    return keys !== undefined && this.#crowded.isAnyCrowded(keys);
+  }
+
+  /** @param startedAt given if the request's time is to be measured */
+  #occupy({ lane: name, cost, keys }: Work, startedAt?: number): Slot {
+    const lane = this.#lanes[name];
+    if (keys !== undefined) this.#crowded.enter(keys);
+    lane.running += cost;
+    this.running += cost;
+    this.#peak = Math.max(this.#peak, this.running);
+    let isHeld = true;
+    return () => {
+      if (!isHeld) return;
+      isHeld = false;
+      lane.running -= cost;
+      this.running -= cost;
+      if (startedAt !== undefined) lane.usualMs += (this.#parts.clock.monotonicMs() - startedAt - lane.usualMs) / 32;
+      if (keys !== undefined) this.#crowded.leave(keys);
+      if (keys !== undefined || this.#waiters.size > 0) this.#startWaiting();
+    };
+  }
+
+  #startWaiting(): void {
+    if (this.#isStarting) return;
+    this.#isStarting = true;
+    try {
+      for (let waiter = this.#next(); waiter !== undefined; waiter = this.#next()) this.#start(waiter);
+    } finally {
+      this.#isStarting = false;
+    }
+  }
+
+  /** A change that has waited for a key has had its turn in its lane already. */
+  #next(): Waiter | undefined {
+    const freed = this.#crowded.next();
+    if (freed !== undefined) return freed;
+    for (let lane = this.#nextLane(); lane !== undefined; lane = this.#nextLane()) {
+      const waiter = lane.waiting.shift();
+      const { keys = [] } = waiter.work;
+      if (waiter.terms === undefined || !this.#crowded.isAnyCrowded(keys)) return waiter;
+      this.#crowded.wait(keys, waiter);
+    }
+    return undefined;
+  }
+
+  /** Of the lanes that wait, the one with the least work in progress goes first. */
+  #nextLane(): Lane | undefined {
+    let next: Lane | undefined;
+    for (const name of laneNames) {
+      const lane = this.#lanes[name];
+      if (lane.waiting.size > 0 && (next === undefined || lane.running < next.running)) next = lane;
+    }
+    return next !== undefined && this.#hasRoom(next) ? next : undefined;
+  }
+
+  #start(waiter: Waiter): void {
+    const terms = this.#end(waiter);
+    if (terms === undefined) return;
+    const now = this.#parts.clock.monotonicMs();
+    if (now > waiter.refuseAt) return this.#refuse(terms);
+    const slot = this.#occupy(waiter.work, now);
+    try {
+      terms.start(slot, Math.ceil(waiter.deadline - now));
+    } catch (error) {
+      slot();
+      if (!(error instanceof RequestError)) throw error;
+      terms.refuse(error);
+    }
+  }
+
+  #end(waiter: Waiter): WaitTerms | undefined {
+    const { terms } = waiter;
+    waiter.terms = undefined;
+    this.#waiters.delete(waiter);
+    return terms;
+  }
+
+  #refuse({ refuse }: WaitTerms): void {
+    this.#parts.counters.busyRefusals += 1;
+    refuse(overloaded);
+  }
+
+  /** Returns true while requests wait. */
+  #adjust(): boolean {
+    const { clock, processor, responsiveness } = this.#parts;
+    const { delayMs } = processor;
+    const now = clock.monotonicMs();
+    const isWanted = laneNames.some((name) => this.#lanes[name].waiting.size > 0);
+    this.#isDelayed = responsiveness.areMostDelayed() || delayMs > targetDelayMs;
+    if (this.#isDelayed) this.limit = Math.max(minLimit, decline * Math.min(this.limit, 2 * this.#peak));
+    else if (isWanted) this.limit *= delayMs < targetDelayMs / 2 ? quickGrowth : slowGrowth;
+    // A limit that nobody uses was not tested, and the next burst may be of dearer work.
+    else this.limit = Math.min(slowGrowth * this.limit, Math.max(initialLimit, Math.min(this.limit, 2 * this.#peak)));
+    this.#peak = this.running;
+    this.#judgeOverload((this.#waiters.size > 0 && this.#isDelayed) || delayMs >= starvedFromMs, now);
+    for (const waiter of this.#waiters) {
+      if (now > waiter.refuseAt) this.#refuse(this.#end(waiter) as WaitTerms);
+    }
+    this.#startWaiting();
+    return this.#waiters.size > 0;
+  }
+
+  #judgeOverload(isShort: boolean, now: number): void {
+    if (now - this.#shortAt > overloadAfterMs) this.#shortSince = now;
+    if (isShort) this.#shortAt = now;
+    this.isOverloaded = this.#shortAt - this.#shortSince >= overloadAfterMs;
+  }
+}
+
+/** One error serves all refusals, because a stack trace would cost more than the rest of a refusal. */
+const overloaded = new RequestError(
+  'BUSY',
+  'this node has more work than it can do; nothing was done: try again later',
+);

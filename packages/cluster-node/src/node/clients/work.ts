@@ -1,0 +1,29 @@
+/** The work that each kind of request causes, as `WorkQueue` counts it. */
+import { type AtomicPart, maxAtomicKeys } from '@kv/wire';
+import { lockContentType } from '@kv/wire/internal';
+import { nameOfKey } from '../../base/range.ts';
+import type { ChangeRequest } from '../../base/requests.ts';
+import type { Work } from './work-queue.ts';
+
+export const readWork: Work = { lane: 'read', cost: 1 };
+export const writeWork: Work = { lane: 'write', cost: 1 };
+/** A page asks several owners, and may take some rounds. */
+export const scanWork: Work = { lane: 'scan', cost: 8 };
+
+export function workOfKeys(count: number, keys?: readonly string[]): Work {
+  return { lane: count > maxAtomicKeys ? 'bulk' : 'several-keys', cost: Math.max(1, count), keys };
+}
+
+/** A change that only checks its keys holds none. */
+export function workOfParts(parts: readonly AtomicPart[], keyspaceId: number): Work {
+  const writes = parts.some(({ to }) => to !== undefined);
+  return workOfKeys(
+    parts.length,
+    writes ? parts.map(({ key }) => nameOfKey({ partition: 0, keyspaceId, key })) : undefined,
+  );
+}
+
+/** Returns undefined for the write of a lock, which never waits: a late renewal would end the work of its holder. */
+export function workOfChange({ to }: { readonly to: Pick<ChangeRequest['to'], 'type'> }): Work | undefined {
+  return 'contentType' in to && to.contentType === lockContentType ? undefined : writeWork;
+}

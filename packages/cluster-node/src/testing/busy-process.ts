@@ -1,0 +1,35 @@
+/** A `ProcessorWatch` on a clock of its own, whose one timer fires as late as the test says. */
+import { ProcessorWatch } from '../base/processor-watch.ts';
+
+export class BusyProcess {
+  readonly clock = { monotonicMs: (): number => this.#now, wallMs: (): number => this.#now };
+  readonly processor: ProcessorWatch = new ProcessorWatch({
+    clock: this.clock,
+    timers: {
+      set: (delayMs, run) => {
+        this.#timer = { at: this.#now + delayMs, run };
+        return { cancel: () => undefined };
+      },
+    },
+  });
+  #now = 0;
+  #timer = { at: 0, run: (): void => undefined };
+
+  constructor() {
+    this.processor.start();
+  }
+
+  /** Lets time pass in which nothing runs. */
+  pause(ms: number): void {
+    this.#now += ms;
+  }
+
+  run(ms: number, lateMs = 0): void {
+    const end = this.#now + ms;
+    while (this.#timer.at + lateMs <= end) {
+      this.#now = Math.max(this.#now, this.#timer.at + lateMs);
+      this.#timer.run();
+    }
+    this.#now = end;
+  }
+}
