@@ -19,7 +19,7 @@ const lower = { counter: 1, proposer: 'other' };
 const higher = { counter: 1000, proposer: 'other' };
 
 /** A member that is the only voter. It outbids the first value that it is asked to accept, and adopts every epoch that is decided. */
-function changer(time: VirtualTime, known: TopologyState = first): TopologyChanger {
+function changer(time: VirtualTime, known: TopologyState = first, replyMs = 0): TopologyChanger {
   let accepts = 0;
   const replyTo = (message: Message): AcceptorReply<TopologyState> => {
     if (message.type === 'topology-prepare') return { type: 'promised', accepted: { ballot: lower, value: first } };
@@ -29,7 +29,8 @@ function changer(time: VirtualTime, known: TopologyState = first): TopologyChang
   const topologyCalls = {
     ask: ({ message, answered }: { message: Message; answered: (answer: object) => void }) => {
       if (message.type === 'topology-adopt') answered({ type: 'topology-adopted', epoch: message.topology.epoch });
-      else answered({ type: 'topology-reply', reply: replyTo(message) });
+      else if (replyMs === 0) answered({ type: 'topology-reply', reply: replyTo(message) });
+      else time.set(replyMs, () => answered({ type: 'topology-reply', reply: replyTo(message) }));
     },
   };
   const engine = { batch: () => Promise.resolve() };
@@ -72,4 +73,16 @@ it('a change whose own proposal may have been decided and forgotten is unknown, 
       [code === 'OPERATION_FORGOTTEN' ? 'unknown' : 'refused'],
     ]);
   }
+});
+
+it('a change that slow voters did not finish in time succeeds within the time that the changer then asks for', () => {
+  const time = new VirtualTime();
+  const slow = changer(time, first, 900);
+  const outcomes: string[] = [];
+  const next = (current: TopologyState): TopologyState => ({ ...current, epoch: current.epoch + 1 });
+  slow.agree(next, 1000, ({ outcome }) => outcomes.push(outcome));
+  time.advance(2000);
+  slow.agree(next, slow.neededMs, ({ outcome }) => outcomes.push(outcome));
+  time.advance(60_000);
+  expect(outcomes).toEqual(['unknown', 'changed']);
 });

@@ -49,6 +49,10 @@ const replyMarginMs = 50;
 const pollMs = 100;
 /** The broadcast is repeated to a member that has not replied for this long. */
 const resendAfterMs = 500;
+/** Members that lack processor time take this long for a round. */
+const maxRoundMs = 2000;
+/** A change takes three rounds, and more if it is outbid. Its broadcast takes another. */
+const roundsOfChange = 16;
 
 /** `settled` means that the epoch found in the register is decided now, and the change itself is still to be made. */
 type Verdict =
@@ -68,11 +72,16 @@ const memberWentSilent = new RequestError(
 export class TopologyChanger {
   readonly #parts: TopologyChangerParts;
   /** Shared by all changes, so that a new one does not outbid the others before they can finish. */
-  readonly #roundTimer = new RoundTimer();
+  readonly #roundTimer = new RoundTimer(maxRoundMs);
   #operations = 0;
 
   constructor(parts: TopologyChangerParts) {
     this.#parts = parts;
+  }
+
+  /** The time that a change needs while the voters answer as slowly as they have lately. */
+  get neededMs(): number {
+    return roundsOfChange * this.#roundTimer.roundMs;
   }
 
   /**
@@ -301,7 +310,8 @@ export class TopologyChanger {
         topologyCalls.ask({
           ...{ to, keyspaceId: 0, message: messageOf(request), deadline, failed },
           answered: ({ reply }) => {
-            roundTimer.record(clock.monotonicMs() - askedAt);
+            // A voter that the majority did not wait for says nothing about the length of a round.
+            if (!operation.answered) roundTimer.record(clock.monotonicMs() - askedAt);
             answered(reply);
           },
         });

@@ -9,7 +9,11 @@ import { VirtualTime } from '../../testing/virtual-time.ts';
 import { advance } from './advance.ts';
 import { MoveLeader, type MoveLeaderParts } from './move-leader.ts';
 
-const withoutSplits = { handshake: { allHaveRelease4: () => true }, options: { splitBelowCopies: 0 } };
+const usualParts = {
+  changer: { neededMs: 0 },
+  handshake: { allHaveRelease4: () => true },
+  options: { splitBelowCopies: 0 },
+};
 const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
 const memberOf = (n: number) => ({ id: idOf(n), name: `m${n}`, address: `m:${n}`, weight: 1 });
 const clusterOf = (members: readonly number[], partitions = 8): TopologyState =>
@@ -27,7 +31,7 @@ it('a member that leads again ignores the reports from when it led before', () =
   const agreed: TopologyState[] = [];
   let [now, isFirstUp] = [0, false];
   const moveLeader = new MoveLeader({
-    ...withoutSplits,
+    ...usualParts,
     self: idOf(2),
     clock: { monotonicMs: () => now, wallMs: () => now },
     topology: () => new RingTopology(state),
@@ -57,7 +61,7 @@ function leaderTurns(warned: unknown[] = []): (given: TopologyState) => Promise<
   let now = 0;
   let state: TopologyState;
   const moveLeader = new MoveLeader({
-    ...withoutSplits,
+    ...usualParts,
     self: idOf(1),
     clock: { monotonicMs: () => (now += 1000) },
     topology: () => new RingTopology(state),
@@ -120,7 +124,7 @@ it('a member that leaves does not go because it kept no hints earlier', () => {
   let [now, state]: [number, TopologyState] = [0, first];
   const agreed: TopologyState[] = [];
   const moveLeader = new MoveLeader({
-    ...withoutSplits,
+    ...usualParts,
     self: idOf(1),
     clock: { monotonicMs: () => now, wallMs: () => now },
     topology: () => new RingTopology(state),
@@ -153,7 +157,7 @@ it.each([
   const state = { ...first, owners: first.owners.map((__, n) => n % 3), elastic: { ...emptyElastic, leaving: [3] } };
   const agreed: TopologyState[] = [];
   new MoveLeader({
-    ...withoutSplits,
+    ...usualParts,
     self: idOf(1),
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
     topology: () => new RingTopology(state),
@@ -180,7 +184,7 @@ it('a member that leads again forgets which members were silent when it led befo
   const topology = new RingTopology(begunToJoin());
   let [now, isFirstUp, epochs] = [0, false, 0];
   const moveLeader = new MoveLeader({
-    ...withoutSplits,
+    ...usualParts,
     room: { isLacking: () => false },
     self: idOf(2),
     clock: { monotonicMs: () => now, wallMs: () => now },
@@ -207,7 +211,7 @@ it('a member that leads again recomputes the ring, also for the same member: it 
   let [isFirstUp, answer] = [false, (): void => undefined];
   const moveLeader = new MoveLeader({
     room: { isLacking: () => false },
-    ...withoutSplits,
+    ...usualParts,
     ...{ self: idOf(2), ready: () => true, stateOf: () => 'alive' },
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
     topology: () => new RingTopology(state),
@@ -237,7 +241,7 @@ function leaderFrom(first: TopologyState) {
   const time = { now: 0 };
   let [epochs, state] = [0, first];
   const moveLeader = new MoveLeader({
-    ...withoutSplits,
+    ...usualParts,
     room: { isLacking: () => false },
     self: idOf(1),
     clock: { monotonicMs: () => time.now, wallMs: () => time.now },
@@ -285,7 +289,7 @@ it('an idle leader scans for due steps four times a second, however often member
   const topology = new RingTopology(begunToJoin());
   let [now, looks] = [0, 0];
   const moveLeader = new MoveLeader({
-    ...withoutSplits,
+    ...usualParts,
     room: { isLacking: () => false },
     self: idOf(1),
     clock: { monotonicMs: () => now, wallMs: () => now },
@@ -314,7 +318,7 @@ it('a ring that is yet to be computed when the member stops is not agreed on', a
     const clock = { monotonicMs: () => (now = Math.min(100, now + 10)), wallMs: () => now };
     const ready = (): boolean => isReady;
     const moveLeader = new MoveLeader({
-      ...withoutSplits,
+      ...usualParts,
       ...{ self: idOf(1), clock, ready, slices: new TimeSlices({ clock, ready, timers }) },
       topology: () => topology,
       stateOf: () => 'alive',
@@ -330,4 +334,26 @@ it('a ring that is yet to be computed when the member stops is not agreed on', a
     return epochs;
   };
   expect([await agreed(true), await agreed(false)]).toEqual([0, 1]);
+});
+
+it.each([
+  [100, 2000],
+  [9000, 9000],
+])('if the voters need %i ms, the leader gives them %i ms', (neededMs, givenMs) => {
+  const first = clusterOf([1, 2, 3, 4]);
+  const state = { ...first, owners: first.owners.map((_, n) => n % 3), elastic: { ...emptyElastic, leaving: [3] } };
+  const timeouts: number[] = [];
+  const moveLeader = new MoveLeader({
+    ...usualParts,
+    changer: { neededMs },
+    self: idOf(1),
+    clock: { monotonicMs: () => 0, wallMs: () => 0 },
+    topology: () => new RingTopology(state),
+    stateOf: () => 'alive',
+    leader: () => idOf(1),
+    agree: (_: unknown, timeoutMs: number) => timeouts.push(timeoutMs),
+  } as unknown as MoveLeaderParts);
+  moveLeader.onReport(idOf(4), { type: 'moves-told', reports: [], hintsLeft: 0 });
+  moveLeader.tick();
+  expect(timeouts).toEqual([givenMs]);
 });

@@ -30,6 +30,7 @@ type Next = (current: TopologyState) => TopologyState;
 
 export interface MoveLeaderParts extends Uses<'clock' | 'corrected' | 'log' | 'options' | 'ready' | 'self' | 'slices'> {
   readonly agree: TopologyChanger['agree'];
+  readonly changer: Pick<TopologyChanger, 'neededMs'>;
   readonly handshake: Handshake;
   readonly leader: () => string | undefined;
   readonly incarnations: Incarnations;
@@ -47,6 +48,7 @@ export interface MoveLeaderParts extends Uses<'clock' | 'corrected' | 'log' | 'o
 const maxBatchWaitMs = 1000;
 /** Finding due steps scans all moving ranges. If none is due, the next scan waits this long. */
 const rescanMs = 250;
+/** Slow voters get longer. Otherwise every attempt would end half done, and the next one would begin again. */
 const agreeWithinMs = 2000;
 /** Steps no longer wait for a member that has been silent for this long. */
 const awayMs = 30_000;
@@ -173,10 +175,10 @@ export class MoveLeader {
   };
 
   #agree(next: Next): void {
-    const { agree, clock, ready } = this.#parts;
+    const { agree, changer, clock, ready } = this.#parts;
     this.#isBusy = true;
     this.#nextAt = clock.monotonicMs() + maxBatchWaitMs;
-    agree(next, agreeWithinMs, ({ outcome }) => {
+    agree(next, Math.max(agreeWithinMs, changer.neededMs), ({ outcome }) => {
       this.#isBusy = false;
       // A ring that was not agreed on is computed once more.
       if (outcome !== 'changed') this.#computedFor = '';
