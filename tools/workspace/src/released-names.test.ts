@@ -7,11 +7,11 @@ import { listFiles, root } from './repository.ts';
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 
 /** Where the options of a command are told to whoever types it. */
-const usages: Readonly<Record<string, string>> = {
+const usages: Readonly<Record<string, string | string[]>> = {
   'npm start': 'tools/workspace/commands/start-cluster.mjs',
   'npm run node': 'tools/workspace/commands/run-node.mjs',
   'npm run simulate': 'packages/simulation/src/cli/arguments.ts',
-  'npm run bench': 'tools/bench/src/storage/storage-arguments.ts',
+  'npm run bench': ['tools/bench/src/command-line.ts', 'tools/bench/src/storage/storage-arguments.ts'],
   'npm run e2e': 'test-e2e/src/cli.ts',
   'node apps/node/dist/main.js': 'docs/reference/options.md',
 };
@@ -19,8 +19,9 @@ const usages: Readonly<Record<string, string>> = {
 function commands(): Names {
   const { scripts } = JSON.parse(read('package.json')) as { readonly scripts: object };
   const found: Record<string, string> = { 'npm run': Object.keys(scripts).join(' ') };
-  for (const [command, path] of Object.entries(usages)) {
-    found[command] = (read(path).match(/--[a-z][a-z-]*|\bKV_[A-Z_]+/g) ?? []).join(' ');
+  for (const [command, paths] of Object.entries(usages)) {
+    const text = [paths].flat().map(read).join('\n');
+    found[command] = (text.match(/--[a-z][a-z-]*|\bKV_[A-Z_]+/g) ?? []).join(' ');
   }
   return found;
 }

@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { UsageError } from '../command-line.ts';
-import { parseClusterArguments } from './cluster-arguments.ts';
+import { clusterCommandLine } from './cluster-arguments.ts';
 import { engineNames } from './engines.ts';
+
+const parseClusterArguments = clusterCommandLine.parse;
 
 describe('the command line', () => {
   it('measures everything when nothing is said', () => {

@@ -2,14 +2,10 @@
 import { connect, type KvClient } from '@kv/client-sdk';
 import { findInstalled } from '../cluster/installed.ts';
 import { withServers } from '../cluster/servers/with-servers.ts';
-import { defaultDataFolder, parseOptions, readInteger, readNames } from '../command-line.ts';
-import { packageVersion } from '../measurement/package-version.ts';
-import { describePlatform } from '../measurement/platform.ts';
-import type { Progress } from '../progress.ts';
-import { describeSetting } from '../report/describe.ts';
+import { commandLine, integer, names, option } from '../command-line.ts';
 import { formatNumber } from '../report/formatting.ts';
 import { describeTargets, judge, type Target, type TargetResult } from '../report/targets.ts';
-import type { Suite } from '../suite.ts';
+import type { Context, Suite } from '../suite.ts';
 import { type Effort, inserts, jobs, mongodbInserts, queries, type Sample } from './workloads.ts';
 
 const workloads = ['collection-insert', 'collection-query', 'queue'] as const;
@@ -35,50 +31,22 @@ interface Report {
   readonly targets: readonly TargetResult<Ratio>[];
 }
 
-const usual = { records: '1000000', jobs: '100000', seconds: '5', rounds: '3' };
-const small = { records: '500', jobs: '200', seconds: '1', rounds: '1' };
+export const collectionsSuite: Suite<Arguments, Report> = {
+  name: 'collections',
+  summary: 'inserts, queries and queues of @kv/collections',
+  commandLine: commandLine({
+    workloads: option('--workloads NAMES', 'what is measured', names(workloads), workloads.join()),
+    records: option('--records N', 'of the large collection; the small one has a hundredth', integer(1e8), 1e6, 500),
+    jobs: option('--jobs N', 'how many jobs the used queue has finished', integer(1e7), 100_000, 200),
+    seconds: option('--seconds N', 'how long each measurement takes', integer(600), 5, 1),
+    rounds: option('--rounds N', 'how often each side is measured', integer(99), 3, 1),
+  }),
+  measure,
+  print,
+};
 
-const usage = `npm run bench -- collections [options]
-
-  --json               print the report as JSON, and the tables to standard error
-  --quick              little data and one short round, to see that everything works
-  --workloads NAMES    ${workloads.join(', ')} (default: all)
-  --records N          of the large collection; the small one has a hundredth (default ${usual.records})
-  --jobs N             how many jobs the used queue has finished (default ${usual.jobs})
-  --seconds N          how long each measurement takes (default ${usual.seconds})
-  --rounds N           how often each side is measured (default ${usual.rounds})
-  --data DIR           a folder on the disk to be measured; what is put there is removed (default /var/tmp)
-  --help
-`;
-
-export const collectionsSuite: Suite<Arguments, Report> = { usage, parse, measure, print, isWhole: () => true };
-
-function parse(argv: readonly string[]): Arguments | undefined {
-  const values = parseOptions(
-    argv,
-    ['workloads', 'records', 'jobs', 'seconds', 'rounds', 'data'],
-    ['json', 'quick', 'help'],
-  );
-  if (values.help === true) return undefined;
-  const quick = values.quick === true;
-  const defaults = quick ? small : usual;
-  return {
-    json: values.json === true,
-    quick,
-    workloads: readNames('--workloads', values.workloads, workloads) ?? workloads,
-    records: readInteger('--records', values.records ?? defaults.records, 1e8),
-    jobs: readInteger('--jobs', values.jobs ?? defaults.jobs, 1e7),
-    seconds: readInteger('--seconds', values.seconds ?? defaults.seconds, 600),
-    rounds: readInteger('--rounds', values.rounds ?? defaults.rounds, 99),
-    data: values.data ?? defaultDataFolder(),
-  };
-}
-
-async function measure(args: Arguments, progress: Progress, signal: AbortSignal): Promise<Report> {
-  const { data, quick, records } = args;
-  const versions = { ours: packageVersion('@kv/collections') };
-  const setting = { quick, startedAt: new Date().toISOString(), platform: describePlatform(data), versions };
-  progress.print(describeSetting(setting));
+async function measure(args: Arguments, { progress, signal }: Context): Promise<Report> {
+  const { data, records } = args;
   const common = { seconds: args.seconds, rounds: args.rounds, signal };
   const onOurs = async (
     workload: (typeof workloads)[number],
@@ -113,7 +81,6 @@ async function measure(args: Arguments, progress: Progress, signal: AbortSignal)
     { workload: 'queue', meaning: `after ${args.jobs} jobs ÷ at first`, sides: [used, many], must: 0.8, aim: 1, unit },
   ];
   return {
-    ...setting,
     targets: judge(ratios, ({ sides: [a, b] }) =>
       a === undefined || b === undefined ? undefined : a.perSecond / b.perSecond,
     ),

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { failuresIn, judgeElastic } from './elastic-report.ts';
+import { judgeElastic } from './elastic-report.ts';
 import type { Elastic } from './elastic-run.ts';
 
 const phase = { seconds: 60, done: 60_000, failed: {}, p50Us: 1000, p99Us: 10_000 };
@@ -27,10 +27,5 @@ describe('what a run with a node that joins and leaves says', () => {
     [{ joining: { ...move, p99Us: 60_000 } }, 'latency missed'],
   ])('is bad with %j', (change, missed) => {
     expect(reached({ ...good, ...change })).toContain(missed);
-  });
-
-  it('counts the calls that failed in every phase', () => {
-    const failed = { BUSY: 2, TIMEOUT: 1 };
-    expect(failuresIn({ ...good, before: { ...phase, failed }, leaving: { ...move, failed } })).toBe(6);
   });
 });

@@ -1,9 +1,9 @@
 /** What a run found, as `--json` prints it, and as text. */
-import { describeRun, type Run } from '../report/describe.ts';
-import { alignColumns, formatDuration, formatNumber, formatSize } from '../report/formatting.ts';
+import type { Findings, Run } from '../report/describe.ts';
 import { describeTargets, judge, type Target, type TargetResult } from '../report/targets.ts';
-import type { LoadOptions, Phase } from './elastic-load.ts';
+import type { LoadOptions } from './elastic-load.ts';
 import type { Elastic } from './elastic-run.ts';
+import { describePhases } from './under-load-report.ts';
 
 export interface ElasticReport extends Elastic, LoadOptions, Run {
   readonly suite: 'elastic';
@@ -34,39 +34,13 @@ export function judgeElastic({ before, joining, leaving }: Elastic): TargetResul
   return judge(targets, ({ workload }) => figures[workload]);
 }
 
-/** Calls that failed, in all phases. */
-export function failuresIn({ before, joining, between, leaving }: Elastic): number {
-  const counts = [before, joining, between, leaving].flatMap(({ failed }) => Object.values(failed));
-  return counts.reduce((sum, count) => sum + count, 0);
-}
-
-export function printReport(report: ElasticReport, print: (line: string) => void): void {
-  const { values, valueBytes, perSecond, before, joining, between, leaving, staleReads, lost } = report;
-  for (const line of describeRun(report)) print(line);
-  print(
-    `\n${formatNumber(values)} values of ${formatSize(valueBytes)}, ${perSecond} operations per second, half of them writes\n`,
-  );
-  const phases: [string, Phase][] = [
-    ['three nodes', before],
-    ['a fourth node joins', joining],
-    ['four nodes', between],
-    ['the fourth node leaves', leaving],
-  ];
-  const rows = phases.map(([name, phase]) => [name, ...describePhase(phase)]);
-  for (const line of alignColumns([['', 'seconds', 'done', 'failed', 'p50', 'p99'], ...rows], 1)) print(line);
-  print(
-    `\nlost writes: ${lost}, stale reads: ${staleReads}, reads that missed a sloppy write: ${report.sloppyMisses}\n`,
-  );
+export function printElasticReport(report: Findings<ElasticReport>, print: (line: string) => void): void {
+  const phases = {
+    'three nodes': report.before,
+    'a fourth node joins': report.joining,
+    'four nodes': report.between,
+    'the fourth node leaves': report.leaving,
+  };
+  for (const line of describePhases(report, phases)) print(line);
   for (const line of describeTargets(report.targets, ({ workload }) => meanings[workload] ?? '')) print(line);
-}
-
-export function describePhase({ seconds, done, failed, p50Us = 0, p99Us = 0 }: Phase): string[] {
-  const failures = Object.entries(failed).map(([code, count]) => `${count} ${code}`);
-  return [
-    seconds.toFixed(1),
-    formatNumber(done),
-    failures.join(', ') || '0',
-    formatDuration(p50Us),
-    formatDuration(p99Us),
-  ];
 }

@@ -1,11 +1,9 @@
 /** Reports the cost of a join, as JSON and as text. */
-import { describeRun, type Run } from '../report/describe.ts';
 import { alignColumns, formatMiB, formatNumber, formatSize } from '../report/formatting.ts';
 import { describeTargets, judge, type Target, type TargetResult } from '../report/targets.ts';
 import type { Join } from './join-run.ts';
 
-export interface JoinReport extends Run {
-  readonly suite: 'join';
+export interface JoinReport {
   readonly values: number;
   readonly valueBytes: number;
   readonly join: Join;
@@ -27,7 +25,6 @@ function timesStreaming({ giversSeconds, receiverSeconds, emptySeconds, streamed
 export function printJoinReport(report: JoinReport, print: (line: string) => void): void {
   const { values, valueBytes, join, targets } = report;
   const { seconds, giversSeconds, receiverSeconds, cleanupSeconds, emptySeconds, streamed } = join;
-  for (const line of describeRun(report)) print(line);
   print(
     `\n${formatNumber(values)} values of ${formatSize(valueBytes)}; the new node got ${formatMiB(streamed.bytes)}\n`,
   );

@@ -2,22 +2,12 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '@kv/client-sdk';
-import { LocalCluster } from '@kv/local-cluster';
-import { usualMemoryBudgetMib } from '../cluster/servers/servers.ts';
 import { listFiles } from '../measurement/directory.ts';
 import { ElasticLoad } from './elastic-load.ts';
 import { PlanWatch } from './plan-watch.ts';
 import { processorSeconds, untilQuiet } from './quiet.ts';
 import { type Streamed, streamFiles } from './stream-files.ts';
-
-export interface JoinOptions {
-  readonly values: number;
-  readonly valueBytes: number;
-  /** A new folder, which the caller removes. */
-  readonly data: string;
-  readonly say: (what: string) => void;
-  readonly signal: AbortSignal;
-}
+import { type EventOptions, startNodes } from './under-load.ts';
 
 /** Processor time is in seconds, over all threads and with the kernel's work for them. */
 interface JoinCost {
@@ -41,7 +31,7 @@ export interface Join extends JoinCost {
 const streamRuns = 3;
 const dataFile = /\.(run|values|log)$/;
 
-export async function runJoin(options: JoinOptions): Promise<Join> {
+export async function runJoin(options: EventOptions): Promise<Join> {
   const { data, say, signal } = options;
   const empty = await joinOnce({ ...options, values: 0, data: join(data, 'empty') });
   const { cost, files } = await joinOnce({ ...options, data: join(data, 'cluster') });
@@ -51,22 +41,15 @@ export async function runJoin(options: JoinOptions): Promise<Join> {
 }
 
 /** `files` are the data files of the new node. */
-async function joinOnce(options: JoinOptions): Promise<{ readonly cost: JoinCost; readonly files: string[] }> {
-  const { values, valueBytes, data, say, signal } = options;
-  const environment = { KV_MEMORY_BUDGET: String(usualMemoryBudgetMib) };
-  await using cluster = await LocalCluster.start({
-    nodes: 3,
-    port: 'free',
-    data,
-    environment,
-    signal,
-  });
+async function joinOnce(options: EventOptions): Promise<{ readonly cost: JoinCost; readonly files: string[] }> {
+  const { values, say, signal } = options;
+  await using cluster = await startNodes(options);
   await cluster.waitReady();
   const givers = cluster.nodes;
   say(`writing ${values} values`);
   {
     await using client = await connect({ nodes: givers.map(({ address }) => address) });
-    await new ElasticLoad(client.keyspace<Uint8Array>('default'), { values, valueBytes, perSecond: 0 }).fill();
+    await new ElasticLoad(client.keyspace<Uint8Array>('default'), options).fill();
   }
   say('waiting for compactions');
   await untilQuiet(givers, signal);

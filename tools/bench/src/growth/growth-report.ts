@@ -1,5 +1,5 @@
 /** The report of `npm run bench -- growth`, its targets, and its text. */
-import { describeDuration, type Run } from '../report/describe.ts';
+import type { Findings, Run } from '../report/describe.ts';
 import { alignColumns, formatDuration, formatMiB, formatNumber, formatSize } from '../report/formatting.ts';
 import { describeTargets, judge, type Target, type TargetResult } from '../report/targets.ts';
 import type { Operations, SizeResult } from './growth-run.ts';
@@ -56,13 +56,12 @@ export function describeSizeResult(size: SizeResult): string[] {
   ];
 }
 
-export function printConclusion(report: GrowthReport, print: (line: string) => void): void {
+export function printConclusion(report: Findings<GrowthReport>, print: (line: string) => void): void {
   if (report.targets.length > 0) {
     print('\nfigures to reach');
     const describe = ({ unit }: Target): string => (unit === '×' ? 'largest size ÷ smallest' : 'beyond the budget');
     for (const line of describeTargets(report.targets, describe)) print(line);
   }
-  print(describeDuration(report));
 }
 
 function describeOperations(name: string, operations: Operations): string[] {

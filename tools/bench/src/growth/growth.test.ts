@@ -1,11 +1,10 @@
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
-import { describeShortage, describeSizeResult, judgeGrowth } from './growth-report.ts';
-import { runGrowth, type SizeResult } from './growth-run.ts';
-import { parseGrowthArguments } from './growth-suite.ts';
+import { describe, expect, it } from 'vitest';
+import { describeShortage, judgeGrowth } from './growth-report.ts';
+import type { SizeResult } from './growth-run.ts';
+import { growthSuite } from './growth-suite.ts';
 import { fitSeries } from './series.ts';
+
+const parseGrowthArguments = growthSuite.commandLine.parse;
 
 describe('the command line', () => {
   it('asks for 1 and 10 GB, and for 1 and 10 million small keys', () => {
@@ -63,25 +62,5 @@ describe('the targets', () => {
 
   it('need two sizes', () => {
     expect(judgeGrowth([size(1, 100, 100, 100)], 256)).toEqual([]);
-  });
-});
-
-describe.runIf(process.platform === 'linux')('a run, with real nodes', () => {
-  it('reports each size, and removes its data', { tags: 'soak' }, async () => {
-    const data = mkdtempSync(join(tmpdir(), 'bench-test-'));
-    onTestFinished(() => rmSync(data, { recursive: true }));
-    const sizes: SizeResult[] = [];
-    const request = { memoryBudgetMib: 16, seconds: 0.05, rounds: 1, restarts: [], data };
-    const listener = { say: () => undefined, measured: (size: SizeResult) => void sizes.push(size) };
-    await runGrowth({ valueBytes: 10_000, keys: [20, 50] }, request, listener, new AbortController().signal);
-    expect(sizes.map((size) => describeSizeResult(size)[0])).toEqual([
-      '\n20 values of 10 kB on each node (0.20 MB)',
-      '\n50 values of 10 kB on each node (0.50 MB)',
-    ]);
-    for (const { put, getCold, diskBytes, memoryBytes, keys } of sizes) {
-      expect(Math.min(put.operations, getCold.operations, memoryBytes)).toBeGreaterThan(0);
-      expect(diskBytes).toBeGreaterThan(keys * 5000);
-    }
-    expect(readdirSync(data)).toEqual([]);
   });
 });

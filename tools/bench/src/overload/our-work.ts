@@ -37,8 +37,17 @@ export async function openOurWork({ workload, addresses, checkout }: Target): Pr
   }
   if (workload === 'scan') {
     await storePages((key) => keyspace.set(key, value, { w: 3, timeoutMs: 60_000 }));
-    const call: Work['call'] = async (timeoutMs) =>
-      checkPage((await keyspace.scanPage({ prefix: anyPage(), limit: pageEntries, timeoutMs })).entries);
+    const call: Work['call'] = async (timeoutMs) => {
+      const [prefix, entries]: [string, unknown[]] = [anyPage(), []];
+      let cursor: string | undefined;
+      // A node may end a page before its limit.
+      do {
+        const page = await keyspace.scanPage({ prefix, limit: pageEntries - entries.length, cursor, timeoutMs });
+        entries.push(...page.entries);
+        cursor = page.cursor;
+      } while (entries.length < pageEntries && cursor !== undefined);
+      checkPage(entries);
+    };
     return { explain, call };
   }
   return { explain, call: (timeoutMs) => keyspace.set(anyKey('k'), value, { timeoutMs }) };

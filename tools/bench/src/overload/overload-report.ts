@@ -1,6 +1,6 @@
 /** The report of the bench `overload`: its targets, its tables and its plot. */
 import type { Missing } from '../cluster/installed.ts';
-import { describeDuration, describeMachine, type Run } from '../report/describe.ts';
+import { describeMachine, type Findings, type Run } from '../report/describe.ts';
 import { alignColumns, formatDuration, formatNumber, markdownTable } from '../report/formatting.ts';
 import { drawChart } from '../report/line-chart.ts';
 import { describeTargets, judge, type Target, type TargetResult } from '../report/targets.ts';
@@ -118,18 +118,19 @@ export function describeRow(row: Row, effort: Effort): string[] {
   ];
 }
 
-export function describeConclusion(report: OverloadReport): string[] {
+export function describeConclusion(report: Findings<OverloadReport>): string[] {
   const { targets, effort, rows, missing, failures, plot } = report;
   return [
     '',
-    ...describeTargets(targets, ({ load, figure }) => `${nameOf(load, effort)}: ${figures[figure]}`),
+    ...(targets.length === 0
+      ? []
+      : describeTargets(targets, ({ load, figure }) => `${nameOf(load, effort)}: ${figures[figure]}`)),
     ...rows
       .filter(({ fourTimes }) => fellShort(fourTimes))
       .map(({ workload, engine }) => `${workload}, ${engine}: the clients could not offer four times the capacity`),
-    ...missing.map(({ engine, install }) => `${engine} is not installed: ${install}`),
+    ...missing.map(({ engine, install }) => `missing: ${engine}; this installs it: ${install}`),
     ...failures.map((failure) => `failed: ${failure}`),
     `plot: ${plot}`,
-    describeDuration(report),
   ];
 }
 

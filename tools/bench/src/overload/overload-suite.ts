@@ -1,15 +1,13 @@
 /** `npm run bench -- overload`: offers three nodes more work than they can do, beside etcd. */
 import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { findInstalled } from '../cluster/installed.ts';
 import { withServers } from '../cluster/servers/with-servers.ts';
-import { defaultDataFolder, parseOptions, readInteger, readNames, UsageError } from '../command-line.ts';
-import { describePlatform } from '../measurement/platform.ts';
-import type { Progress } from '../progress.ts';
-import { describeSetting } from '../report/describe.ts';
+import { choice, commandLine, integer, option, optional, path, UsageError } from '../command-line.ts';
+import type { Findings } from '../report/describe.ts';
 import { writePlot } from '../report/line-chart.ts';
-import type { Suite } from '../suite.ts';
+import type { Context, Suite } from '../suite.ts';
 import { Clients } from './clients.ts';
 import {
   describeConclusion,
@@ -39,24 +37,36 @@ interface OverloadArguments {
 const usual = { warmUpSeconds: 6, stepSeconds: 3, recoverySeconds: 6.5 };
 const small = { warmUpSeconds: 0.5, stepSeconds: 0.5, recoverySeconds: 2 };
 
-const usage = `npm run bench -- overload [options]
+const nodeProgram = (checkout: string): string => join(checkout, 'apps/node/dist/main.js');
 
-  --json               print the report as JSON
-  --quick              short phases and few callers, to see that everything works
-  --engine NAMES       ${engineNames.join(', ')} (default both)
-  --workload NAMES     ${workloadNames.join(', ')} (default all)
-  --seconds N          how long each overload lasts (default 8)
-  --callers N          the size of the crowd (default 4096)
-  --timeout-ms N       of each call at a fixed rate (default 2000)
-  --baseline DIR       another built checkout; its capacity counts as the best rate if it is higher
-  --plot FILE          where the drawing goes
-  --data DIR           a folder on the disk to be measured; what is put there is removed (default /var/tmp)
-  --help
-`;
+function builtCheckout(text: string, flag: string): string {
+  if (existsSync(nodeProgram(text))) return path(text, flag);
+  throw new UsageError(`${flag} takes a built checkout, but there is no ${nodeProgram(text)}`);
+}
 
-export const overloadSuite: Suite<OverloadArguments, OverloadReport> = {
-  usage,
-  parse,
+const options = {
+  namedEngines: choice('--engine', engineNames),
+  workloads: choice('--workload', workloadNames),
+  overloadSeconds: option('--seconds N', 'how long each overload lasts', integer(3600), 8, 1),
+  callers: option('--callers N', 'the size of the crowd', integer(100_000), 4096, 16),
+  timeoutMs: option('--timeout-ms N', 'of each call at a fixed rate', integer(600_000), 2000),
+  baseline: optional(
+    '--baseline DIR',
+    'another built checkout; its capacity is the best rate if it is higher',
+    builtCheckout,
+  ),
+  plot: option('--plot FILE', 'where the drawing goes', path, join(tmpdir(), 'kv-overload.svg')),
+};
+
+export const overloadSuite: Suite<OverloadArguments, Findings<OverloadReport>> = {
+  name: 'overload',
+  summary: 'three nodes that get more work than they can do, beside etcd',
+  commandLine: commandLine(options, ({ workloads, overloadSeconds, callers, timeoutMs, ...values }) => ({
+    ...values,
+    workloads: workloads ?? workloadNames,
+    effort: { ...(values.quick ? small : usual), overloadSeconds, callers, timeoutMs },
+  })),
+  versions: ({ namedEngines }) => findInstalled(namedEngines ?? engineNames, []).versions,
   measure,
   print: (report, print) => describeConclusion(report).forEach((line) => print(line)),
   isWhole: ({ rows, missing, failures }) =>
@@ -65,40 +75,10 @@ export const overloadSuite: Suite<OverloadArguments, OverloadReport> = {
     !rows.some(({ engine, fourTimes }) => engine === 'ours' && fellShort(fourTimes)),
 };
 
-const nodeProgram = (checkout: string): string => join(checkout, 'apps/node/dist/main.js');
-
-function parse(argv: readonly string[]): OverloadArguments | undefined {
-  const texts = ['engine', 'workload', 'seconds', 'callers', 'timeout-ms', 'baseline', 'plot', 'data'] as const;
-  const values = parseOptions(argv, texts, ['json', 'quick', 'help']);
-  if (values.help === true) return undefined;
-  const quick = values.quick === true;
-  return {
-    json: values.json === true,
-    quick,
-    namedEngines: readNames('--engine', values.engine, engineNames),
-    workloads: readNames('--workload', values.workload, workloadNames) ?? workloadNames,
-    effort: {
-      ...(quick ? small : usual),
-      overloadSeconds: readInteger('--seconds', values.seconds ?? (quick ? '1' : '8'), 3600),
-      callers: readInteger('--callers', values.callers ?? (quick ? '16' : '4096'), 100_000),
-      timeoutMs: readInteger('--timeout-ms', values['timeout-ms'] ?? '2000', 600_000),
-    },
-    baseline: values.baseline && resolve(values.baseline),
-    plot: resolve(values.plot ?? join(tmpdir(), 'kv-overload.svg')),
-    data: values.data ?? defaultDataFolder(),
-  };
-}
-
-async function measure(args: OverloadArguments, progress: Progress, signal: AbortSignal): Promise<OverloadReport> {
-  const { quick, data, effort, baseline, plot, namedEngines } = args;
-  if (baseline !== undefined && !existsSync(nodeProgram(baseline))) {
-    throw new UsageError(`--baseline takes a built checkout, but there is no ${nodeProgram(baseline)}`);
-  }
+async function measure(args: OverloadArguments, { progress, signal }: Context): Promise<Findings<OverloadReport>> {
+  const { data, effort, baseline, plot, namedEngines } = args;
   writePlot(plot, '');
-  const started = performance.now();
-  const { engines, versions, missing } = findInstalled(namedEngines ?? engineNames, namedEngines ?? []);
-  const setting = { quick, startedAt: new Date().toISOString(), platform: describePlatform(data), versions };
-  progress.print(describeSetting(setting));
+  const { engines, missing } = findInstalled(namedEngines ?? engineNames, namedEngines ?? []);
 
   /** Each measurement gets new nodes and clients, so that it inherits no backlog. */
   const withSubject = <Result>(
@@ -138,16 +118,5 @@ async function measure(args: OverloadArguments, progress: Progress, signal: Abor
       }
     }
   }
-  const seconds = (performance.now() - started) / 1000;
-  return {
-    suite: 'overload',
-    ...setting,
-    seconds,
-    effort,
-    rows,
-    targets: judgeOverload(rows),
-    missing,
-    failures,
-    plot,
-  };
+  return { effort, rows, targets: judgeOverload(rows), missing, failures, plot };
 }

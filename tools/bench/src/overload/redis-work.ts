@@ -37,7 +37,7 @@ export function openRedisWork({ redisAddresses }: Target): Work {
     explain(error) {
       // ioredis wraps the error of EXEC if a queued command failed.
       const { message } = (error as { previousErrors?: Error[] }).previousErrors?.[0] ?? (error as Error);
-      const code = /^(?:TRYAGAIN|UNKNOWN|POOL_FULL)\b/.exec(message)?.[0];
+      const code = /^(?:TRYAGAIN|UNKNOWN|MASTERDOWN|LOADING|POOL_FULL)\b/.exec(message)?.[0];
       if (code !== undefined) return { code, isUnknown: code === 'UNKNOWN' };
       return message === 'Connection is closed.' ? { code: 'CLOSED', isUnknown: true } : undefined;
     },

@@ -13,17 +13,13 @@ export interface Run {
   readonly versions: Readonly<Partial<Record<string, string>>>;
 }
 
-/** Where and with what it was measured. */
-export function describeRun(run: Run): string[] {
-  return [...describeSetting(run), describeDuration(run)];
-}
+/** The part of a run that is known before it begins. */
+export type Setting = Omit<Run, 'seconds'>;
 
-export function describeDuration({ seconds }: Run): string {
-  return `measured in ${Math.round(seconds)} s`;
-}
+/** The part of a report that its suite measures. The runner adds the rest. */
+export type Findings<Report> = Omit<Report, keyof Run | 'suite'>;
 
-/** The part of {@link describeRun} that is known before the run. */
-export function describeSetting({ quick, platform, versions }: Omit<Run, 'seconds'>): string[] {
+export function describeSetting({ quick, platform, versions }: Setting): string[] {
   const { ceiling } = platform;
   return [
     ...(quick ? ['QUICK: small sets, one round; these figures say that it works, not how fast it is'] : []),

@@ -1,7 +1,6 @@
 /** `npm run bench -- space`: the bytes that the storage engine writes and keeps for documents. */
-import { defaultDataFolder, parseOptions, readInteger, readMemoryBudget } from '../command-line.ts';
-import { inNewFolder } from '../elastic/in-new-folder.ts';
-import { describeRun, type Run } from '../report/describe.ts';
+import { commandLine, integer, memoryBudget, option } from '../command-line.ts';
+import { withFolder } from '../measurement/directory.ts';
 import { alignColumns, formatNumber } from '../report/formatting.ts';
 import { describeTargets, judge, type Target, type TargetResult } from '../report/targets.ts';
 import type { Suite } from '../suite.ts';
@@ -17,8 +16,7 @@ interface SpaceTarget extends Target {
   readonly figure: keyof Space;
 }
 
-interface SpaceReport extends Run, SpaceRequest {
-  readonly suite: 'space';
+interface SpaceReport extends SpaceRequest {
   readonly space: Space;
   readonly targets: readonly TargetResult<SpaceTarget>[];
 }
@@ -40,48 +38,28 @@ const targets: readonly SpaceTarget[] = [
   { workload: 'overwrite', figure: 'maxFiles', must: 2, aim: 1.6, unit: '×' },
 ];
 
-const usage = `npm run bench -- space [options]
-
-  --json               print the report as JSON
-  --quick              little data and no idle time, to see that everything works
-  --documents N        how many there are (default 100000)
-  --memory-budget MIB  of the engine (default 32)
-  --data DIR           a folder on the disk to be measured; what is put there is removed (default /var/tmp)
-  --help
-`;
-
-export const spaceSuite: Suite<SpaceArguments, SpaceReport> = {
-  usage,
-  parse,
-  async measure(args, progress, signal) {
-    const { documents, memoryBudgetMib, idleSeconds } = args;
-    progress.say(`writing ${documents} documents ${1 + overwritesPerKey} times`);
-    const { run, found: space } = await inNewFolder(args, (folder) => runSpace(args, folder, signal));
-    const judged = args.quick ? [] : judge(targets, ({ figure }) => space[figure]);
-    return { suite: 'space', ...run, documents, memoryBudgetMib, idleSeconds, space, targets: judged };
-  },
-  print: (report, print) => describeSpace(report).forEach((line) => print(line)),
-  isWhole: () => true,
+const options = {
+  documents: option('--documents N', 'how many there are', integer(100_000_000), 100_000, 5000),
+  memoryBudgetMib: option('--memory-budget MIB', 'of the engine', memoryBudget, 32, 16),
 };
 
-function parse(argv: readonly string[]): SpaceArguments | undefined {
-  const options = parseOptions(argv, ['documents', 'memory-budget', 'data'], ['json', 'quick', 'help']);
-  if (options.help === true) return undefined;
-  const quick = options.quick === true;
-  return {
-    json: options.json === true,
-    quick,
-    documents: readInteger('--documents', options.documents ?? (quick ? '5000' : '100000'), 100_000_000),
-    memoryBudgetMib: readMemoryBudget(options['memory-budget']) ?? (quick ? 16 : 32),
-    idleSeconds: quick ? 0 : 15,
-    data: options.data ?? defaultDataFolder(),
-  };
-}
+export const spaceSuite: Suite<SpaceArguments, SpaceReport> = {
+  name: 'space',
+  summary: 'the bytes that the storage engine writes and keeps',
+  commandLine: commandLine(options, (values) => ({ ...values, idleSeconds: values.quick ? 0 : 15 })),
+  async measure(args, { say, signal }) {
+    const { documents, memoryBudgetMib, idleSeconds } = args;
+    say(`writing ${documents} documents ${1 + overwritesPerKey} times`);
+    const space = await withFolder(args.data, (folder) => runSpace(args, folder, signal));
+    const judged = args.quick ? [] : judge(targets, ({ figure }) => space[figure]);
+    return { documents, memoryBudgetMib, idleSeconds, space, targets: judged };
+  },
+  print: (report, print) => describeSpace(report).forEach((line) => print(line)),
+};
 
 function describeSpace(report: SpaceReport): string[] {
   const rows = (Object.keys(labels) as (keyof Space)[]).map((name) => [labels[name], formatNumber(report.space[name])]);
   return [
-    ...describeRun(report),
     `\n${formatNumber(report.documents)} documents, a memory budget of ${report.memoryBudgetMib} MiB\n`,
     ...alignColumns(rows, 1),
     ...(report.targets.length === 0 ? [] : ['', ...describeTargets(report.targets, ({ figure }) => labels[figure])]),

@@ -1,6 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { UsageError } from '../command-line.ts';
-import { parseStorageArguments } from './storage-arguments.ts';
+import { storageCommandLine } from './storage-arguments.ts';
+
+const parseStorageArguments = storageCommandLine.parse;
 
 describe('the command line', () => {
   it('measures everything when nothing is said', () => {
@@ -52,6 +54,7 @@ describe('the command line', () => {
     [['--workload', 'memory', '--value-bytes', '100'], 'memory is measured with --value-bytes 10000'],
     [['--rounds', '3'], '--rounds'],
     [['quick'], 'quick'],
+    [['--data', 'missing'], '--data takes an existing folder, got "missing"'],
   ])('refuses %j', (line, message) => {
     expect(() => parseStorageArguments(line)).toThrow(UsageError);
     expect(() => parseStorageArguments(line)).toThrow(message);

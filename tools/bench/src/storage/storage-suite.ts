@@ -1,54 +1,41 @@
 /** `npm run bench -- storage`: measures the storage engine beside its peers. */
 import { UsageError } from '../command-line.ts';
-import { describeFileSystem, type FileSystemFacts } from '../measurement/file-system.ts';
+import type { FileSystemFacts } from '../measurement/file-system.ts';
 import { packageVersion } from '../measurement/package-version.ts';
-import { describePlatform } from '../measurement/platform.ts';
-import type { Progress } from '../progress.ts';
 import { formatMiB } from '../report/formatting.ts';
-import type { Suite } from '../suite.ts';
+import type { Context, Suite } from '../suite.ts';
 import { printReport } from './report/print-report.ts';
 import { makeReport, type StorageReport } from './report/storage-report.ts';
 import { runCampaign } from './run/campaign.ts';
 import type { Step } from './run/plan.ts';
-import { parseStorageArguments, type StorageArguments, usage } from './storage-arguments.ts';
+import { type StorageArguments, storageCommandLine } from './storage-arguments.ts';
 
 const GIB = 1024 ** 3;
 
 export const storageSuite: Suite<StorageArguments, StorageReport> = {
-  usage,
-  parse: parseStorageArguments,
+  name: 'storage',
+  summary: 'the speed of the storage engine, beside LevelDB, LMDB and SQLite',
+  commandLine: storageCommandLine,
+  versions: ({ engines }) =>
+    Object.fromEntries(engines.map((name) => [name, packageVersion(name === 'ours' ? '@kv/lsm-storage' : name)])),
   measure,
   print: printReport,
   isWhole: ({ failures }) => failures.length === 0,
 };
 
-async function measure(args: StorageArguments, progress: Progress, signal: AbortSignal): Promise<StorageReport> {
-  const started = performance.now();
-  const startedAt = new Date().toISOString();
-  const fileSystem = describeFileSystem(args.data);
+async function measure(args: StorageArguments, { setting, say, signal }: Context): Promise<StorageReport> {
+  const { fileSystem } = setting.platform;
   requireSpace(args, fileSystem);
   const refused = args.workloads.filter(({ durable }) => durable && fileSystem.inMemory);
   const workloads = args.workloads.filter((workload) => !refused.includes(workload));
   if (workloads.length === 0) {
     throw new UsageError(`${args.data} is in memory (${fileSystem.type}), where nothing is durable: name a --data DIR`);
   }
-  const platform = describePlatform(args.data);
   const events = {
-    stepBegun: (step: Step, number: number, count: number) => progress.say(`${number}/${count} ${describeStep(step)}`),
+    stepBegun: (step: Step, number: number, count: number) => say(`${number}/${count} ${describeStep(step)}`),
   };
   const campaign = await runCampaign({ ...args, workloads }, args.data, events, signal);
-  const seconds = (performance.now() - started) / 1000;
-  const facts = {
-    quick: args.quick,
-    startedAt,
-    seconds,
-    platform,
-    versions: Object.fromEntries(
-      args.engines.map((name) => [name, packageVersion(name === 'ours' ? '@kv/lsm-storage' : name)]),
-    ),
-    refused: refused.map(({ name }) => name),
-  };
-  return makeReport(facts, campaign);
+  return makeReport({ ...setting, seconds: 0, refused: refused.map(({ name }) => name) }, campaign);
 }
 
 function describeStep({ processes, valueBytes, round }: Step): string {

@@ -1,7 +1,6 @@
 /** The report of `npm run bench -- sustained`, its target, and its text. */
 import type { Missing } from '../cluster/installed.ts';
 import { median } from '../measurement/median.ts';
-import { describeRun, type Run } from '../report/describe.ts';
 import { alignColumns, formatNumber } from '../report/formatting.ts';
 import { describeTargets, judge, type Target, type TargetResult } from '../report/targets.ts';
 import type { Sustained, Window } from './sustained-run.ts';
@@ -13,8 +12,7 @@ export interface SustainedData {
   readonly systems: readonly Sustained[];
 }
 
-export interface SustainedReport extends Run, SustainedData {
-  readonly suite: 'sustained';
+export interface SustainedReport extends SustainedData {
   readonly memoryBudgetMib: number;
   readonly missing: readonly Missing[];
   readonly targets: readonly TargetResult[];
@@ -56,7 +54,6 @@ export function judgeSustained(systems: readonly Sustained[]): TargetResult[] {
 export function describeSustained(report: SustainedReport): string[] {
   const { documents, memoryBudgetMib, systems, targets, missing, plot } = report;
   return [
-    ...describeRun(report),
     `\n${formatNumber(documents)} documents on each of three nodes, a memory budget of ${memoryBudgetMib} MiB`,
     ...systems.flatMap((system) => describeSystem(system, report)),
     '',

@@ -1,10 +1,7 @@
-import { readdirSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { expect, it } from 'vitest';
-import { withFolder } from '../measurement/directory.ts';
 import { plotWindows } from './plot-windows.ts';
 import { judgeSustained } from './sustained-report.ts';
-import { runSustained, type Sustained } from './sustained-run.ts';
+import type { Sustained } from './sustained-run.ts';
 
 function system(p99s: readonly number[], failed = 0): Sustained {
   const rest = { p50Us: 500, puts: 10, writtenBytes: 60_000, diskBytes: 3e6, memoryBytes: 2 ** 28 };
@@ -21,15 +18,4 @@ it('draws a point for each window, scaled to the highest one', () => {
   const svg = plotWindows({ documents: 1000, compressedBytes: 2000, systems: [system([1000, 4000])] });
   expect(svg).toContain('<polyline class="ours" points="380,329 690,254"/>');
   expect(svg).not.toContain('NaN');
-});
-
-it.runIf(process.platform === 'linux')('records real nodes, and removes their data', { tags: 'soak' }, async () => {
-  await withFolder(tmpdir(), async (data) => {
-    const request = { documents: 100, memoryBudgetMib: 16, windows: 2, windowSeconds: 0.5, data };
-    const { windows } = await runSustained('ours', request, () => undefined, new AbortController().signal);
-    expect(windows.map(({ seconds }) => seconds)).toEqual([0.5, 1]);
-    expect(windows.reduce((sum, { puts }) => sum + puts, 0)).toBeGreaterThan(0);
-    for (const { diskBytes, memoryBytes } of windows) expect(Math.min(diskBytes, memoryBytes)).toBeGreaterThan(150_000);
-    expect(readdirSync(data)).toEqual([]);
-  });
 });

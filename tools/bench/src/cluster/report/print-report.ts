@@ -1,6 +1,6 @@
 /** The report as text: its tables, and after them the figures to reach. */
 import { readDelayMs } from '../../measurement/slow-disk.ts';
-import { describeDuration, describeFailures, describeOptions, describeSize } from '../../report/describe.ts';
+import { describeFailures, describeOptions, describeSize } from '../../report/describe.ts';
 import { formatDuration, formatNumber, formatSize } from '../../report/formatting.ts';
 import { describeTargets } from '../../report/targets.ts';
 import { coldBudgets } from '../run/campaign.ts';
@@ -28,7 +28,6 @@ export function printConclusion(report: ClusterReport, print: (line: string) => 
   for (const line of describeFailures(report.failures)) print(line);
   for (const { engine, install } of report.missing) print(`missing: ${engine}; this installs it: ${install}`);
   for (const { workload, install } of report.skipped) print(`skipped: ${workload}; it needs: ${install}`);
-  print(describeDuration(report));
 }
 
 const head = ['', 'engine', 'ops/s', 'ours is', 'p50', 'p99', 'p99.9', 'nodes CPU/op', 'client CPU/op'];

@@ -1,5 +1,5 @@
 /** The report as text: where it was measured, a table per size of values, and the figures to reach. */
-import { describeFailures, describeOptions, describeRun, describeSize } from '../../report/describe.ts';
+import { describeFailures, describeOptions, describeSize } from '../../report/describe.ts';
 import { formatDuration, formatMiB, formatNumber, formatSize } from '../../report/formatting.ts';
 import { findRatio } from '../../report/ratios.ts';
 import { describeTargets } from '../../report/targets.ts';
@@ -8,7 +8,6 @@ import type { StorageReport } from './storage-report.ts';
 import { type StorageTarget, targets } from './storage-targets.ts';
 
 export function printReport(report: StorageReport, print: (line: string) => void): void {
-  for (const line of describeRun(report)) print(line);
   for (const valueBytes of new Set(report.rows.map((row) => row.valueBytes))) {
     print(`\nvalues of ${formatSize(valueBytes)}`);
     for (const line of describeSize(report.rows, valueBytes, head, (row) => describeRow(row, report))) print(line);

@@ -1,0 +1,97 @@
+/** The suites that load values into three nodes, and then measure one event: a join, a leave or a split. */
+import { type CommonArguments, commandLine, integer, maxValueBytes, option } from '../command-line.ts';
+import { withFolder } from '../measurement/directory.ts';
+import { documentBytes } from '../measurement/documents.ts';
+import type { TargetResult } from '../report/targets.ts';
+import type { AnySuite, Suite } from '../suite.ts';
+import type { LoadOptions } from './elastic-load.ts';
+import { judgeElastic, printElasticReport } from './elastic-report.ts';
+import { runElastic } from './elastic-run.ts';
+import { judgeJoin, printJoinReport } from './join-report.ts';
+import { runJoin } from './join-run.ts';
+import { judgeSplit, printSplitReport } from './split-report.ts';
+import { runSplit } from './split-run.ts';
+import { isFaultless } from './under-load-report.ts';
+import type { EventOptions } from './under-load.ts';
+
+/** The usual value, and that with `--quick`. */
+type Defaults = readonly [usual: number, quick: number];
+
+type EventReport<Found> = Found & LoadOptions & { readonly targets: readonly TargetResult[] };
+
+interface ClusterEvent<Found> {
+  readonly name: string;
+  readonly summary: string;
+  readonly values: Defaults;
+  readonly valueBytes: Defaults;
+  /** Absent if no client runs during the event. */
+  readonly load?: { readonly perSecond: Defaults; readonly phaseSeconds: Defaults };
+  readonly run: (options: EventOptions) => Promise<Found>;
+  readonly judge: (found: Found) => TargetResult[];
+  readonly print: (report: EventReport<NoInfer<Found>>, print: (line: string) => void) => void;
+  readonly isWhole?: (report: NoInfer<Found>) => boolean;
+}
+
+function eventSuite<Found extends object>(
+  event: ClusterEvent<Found>,
+): Suite<CommonArguments & LoadOptions, EventReport<Found>> {
+  const { load, run } = event;
+  const data = {
+    values: option('--values N', 'how many values there are', integer(100_000_000), ...event.values),
+    valueBytes: option(
+      '--value-bytes N',
+      `${documentBytes} means documents`,
+      integer(maxValueBytes),
+      ...event.valueBytes,
+    ),
+  };
+  const rate =
+    load && option('--rate N', 'operations per second, half of them writes', integer(100_000), ...load.perSecond);
+  return {
+    ...event,
+    commandLine: rate
+      ? commandLine({ ...data, perSecond: rate })
+      : commandLine(data, (args) => ({ ...args, perSecond: 0 })),
+    async measure({ values, valueBytes, perSecond, quick, data: parent }, { say, signal }) {
+      const options = { values, valueBytes, perSecond };
+      const phaseSeconds = load?.phaseSeconds[quick ? 1 : 0] ?? 0;
+      const found = await withFolder(parent, (folder) => run({ ...options, phaseSeconds, data: folder, say, signal }));
+      return { ...options, ...found, targets: event.judge(found) };
+    },
+  };
+}
+
+export const eventSuites: readonly AnySuite[] = [
+  eventSuite({
+    name: 'elastic',
+    summary: 'the latency while a fourth node joins and leaves',
+    values: [100_000, 4000],
+    valueBytes: [10_000, 1000],
+    load: { perSecond: [1000, 300], phaseSeconds: [60, 5] },
+    run: runElastic,
+    judge: judgeElastic,
+    print: printElasticReport,
+    isWhole: (report) => isFaultless(report, [report.before, report.joining, report.between, report.leaving]),
+  }),
+  eventSuite({
+    name: 'join',
+    summary: 'the processor time of a join, beside that of streaming the same files',
+    // The new node then gets 1 GB.
+    values: [270_000, 4000],
+    valueBytes: [10_000, 10_000],
+    run: async (options: EventOptions) => ({ join: await runJoin(options) }),
+    judge: ({ join }) => judgeJoin(join),
+    print: printJoinReport,
+  }),
+  eventSuite({
+    name: 'split',
+    summary: 'the latency while the partitions split',
+    values: [200_000, 1000],
+    valueBytes: [documentBytes, documentBytes],
+    load: { perSecond: [1000, 100], phaseSeconds: [30, 3] },
+    run: runSplit,
+    judge: judgeSplit,
+    print: printSplitReport,
+    isWhole: (report) => isFaultless(report, [report.before, report.splitting, report.after]),
+  }),
+];
