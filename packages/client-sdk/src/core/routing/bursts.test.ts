@@ -67,6 +67,42 @@ describe('many calls at once', () => {
     expect(cluster.time.now - startedAt).toBeLessThanOrEqual(65_000);
   });
 
+  it('wait for as long as the queue advances', { tags: 'thorough' }, async () => {
+    for (const node of cluster.nodes) node.worksForMs = 2000;
+    const startedAt = cluster.time.now;
+    expect(await outcomes(Array.from({ length: 1000 }, (_, n) => values.set(`${n}`, n)))).toEqual({ done: 1000 });
+    expect(cluster.time.now - startedAt).toBeGreaterThan(100_000);
+  });
+
+  it('wait in the client once the nodes refuse them, and keep their versions', async () => {
+    // The nodes together do 100 writes a second.
+    const [written, busy] = [writeReply(cluster, 'applied'), refuse('BUSY')];
+    await outcomes(Array.from({ length: 2000 }, (_, n) => values.set(`${n}`, n)));
+    let [freeAt, refusals] = [cluster.time.now, 0];
+    const versions = new Set<string>();
+    cluster.everywhere((message, node) => {
+      const waitMs = Math.max(0, freeAt - cluster.time.now);
+      versions.add(JSON.stringify('version' in message && message.version));
+      node.worksForMs = Math.min(waitMs, 750);
+      if (waitMs > 750) refusals += 1;
+      else freeAt = cluster.time.now + waitMs + 10;
+      return (waitMs > 750 ? busy : written)(message, node);
+    });
+    const startedAt = cluster.time.now;
+    expect(await outcomes(Array.from({ length: 3000 }, (_, n) => values.set(`${n}`, n)))).toEqual({ done: 3000 });
+    expect(cluster.time.now - startedAt).toBeLessThan(1.1 * 30_000);
+    expect(refusals).toBeLessThan(2000);
+    expect(versions.size).toBe(3000);
+  });
+
+  it('all leave a frozen node soon, although the budget for hedges is used up', async () => {
+    await outcomes(Array.from({ length: 500 }, (_, n) => values.set(`${n}`, n)));
+    cluster.node(0).isDumb = true;
+    const startedAt = cluster.time.now;
+    expect(await outcomes(Array.from({ length: 300 }, (_, n) => values.set(`${n}`, n)))).toEqual({ done: 300 });
+    expect(cluster.time.now - startedAt).toBeLessThan(300);
+  });
+
   it('do not wait for nodes that are silent', async () => {
     cluster.everywhere(() => 'silence');
     const startedAt = cluster.time.now;

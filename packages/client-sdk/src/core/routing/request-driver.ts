@@ -25,7 +25,7 @@ export interface RequestDriverDependencies {
   readonly queue: SendQueue;
   /** Limits how many requests may hedge early. */
   readonly hedges: HedgeBudget;
-  readonly sessions: Pick<Sessions, 'with' | 'bestFirst' | 'foundSilent' | 'isUnreached' | 'areOutOfReach'>;
+  readonly sessions: Pick<Sessions, 'with' | 'bestFirst' | 'foundSilent' | 'heardAt' | 'isUnreached' | 'areOutOfReach'>;
   /** The addresses that the client was given. They may be the only ones that it can reach. */
   readonly seeds: readonly string[];
   /** The error for a client whose cluster is gone, if these addresses have all failed and another cluster answers at a seed. */
@@ -172,15 +172,15 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
   /**
    * Hedges once the node is silent. A node that answers other requests is busy, not silent, and a hedge would add load.
    * A node may also be silent because all requests of this client wait there. So a budget limits early hedges, unless the node
-   * does not answer a ping either.
+   * does not answer a ping either, while another node answers.
    */
   #judgeSilence(now: number): void {
     const session = (this.#unsent ?? this.#sent?.at(-1))?.session;
     if (session === undefined) return;
     const { hedges, sessions } = this.#dependencies;
     const silentMs = now - Math.max(this.#askedAt, session.heardAt);
-    // A node that has answered this request's ping is alive, so it gets the longest delay.
-    if (session.heardAt > this.#pingedAt) this.#hedgeDelayMs = maxHedgeDelayMs;
+    const isAloneSilent = session.heardAt <= this.#pingedAt && sessions.heardAt >= session.heardAt + this.#hedgeDelayMs;
+    if (this.#pingedAt !== never && !isAloneSilent) this.#hedgeDelayMs = maxHedgeDelayMs;
     const delayMs = this.#hedgeDelayMs;
     if (silentMs < delayMs) return void (this.#silentAt = now + Math.max(1, delayMs - silentMs));
     if (delayMs < maxHedgeDelayMs && this.#pingedAt === never && !hedges.take()) {

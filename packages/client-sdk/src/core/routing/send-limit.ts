@@ -21,6 +21,8 @@ export class SendLimit {
   #boundMs = Number.POSITIVE_INFINITY;
   /** When a refusal last halved the limit, in monotonic milliseconds. */
   #cutAt = Number.NEGATIVE_INFINITY;
+  /** The limit after that. Above it the limit grows by an eighth instead of doubling, so that few requests are refused again. */
+  #cutTo = maxLimit;
 
   get requests(): number {
     return this.#requests;
@@ -38,7 +40,8 @@ export class SendLimit {
   refused(sentAt: number, now: number): void {
     if (sentAt <= this.#cutAt) return;
     this.#cutAt = now;
-    this.#requests = Math.max(minLimit, this.#requests / 2);
+    this.#cutTo = Math.max(minLimit, this.#requests / 2);
+    this.#requests = this.#cutTo;
     this.#ended = 0;
     this.#late = 0;
   }
@@ -52,7 +55,8 @@ export class SendLimit {
     if (afterMs > Math.min(timeoutMs * lateShare, this.#boundMs)) this.#late += 1;
     if (this.#ended < this.#requests) return;
     const isTooMuch = this.#late > this.#ended / 2;
-    this.#requests = isTooMuch ? Math.max(minLimit, this.#requests / 2) : Math.min(maxLimit, this.#requests * 2);
+    const factor = isTooMuch ? 0.5 : this.#requests < this.#cutTo ? 2 : 1.125;
+    this.#requests = Math.min(maxLimit, Math.max(minLimit, factor * this.#requests));
     this.#ended = 0;
     this.#late = 0;
     this.#boundMs = Number.POSITIVE_INFINITY;
