@@ -91,7 +91,8 @@ describe('many calls at once', () => {
     const startedAt = cluster.time.now;
     expect(await outcomes(Array.from({ length: 3000 }, (_, n) => values.set(`${n}`, n)))).toEqual({ done: 3000 });
     expect(cluster.time.now - startedAt).toBeLessThan(1.1 * 30_000);
-    expect(refusals).toBeLessThan(2000);
+    // The limit halves from 1,024, which alone costs up to 2,048 refusals.
+    expect(refusals).toBeLessThan(2500);
     expect(versions.size).toBe(3000);
   });
 
