@@ -55,8 +55,8 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
   protected found: Found | undefined;
   /** How many fallbacks answered or failed. */
   protected readonly others: { told: number; failed: number } = { told: 0, failed: 0 };
-  /** The fallbacks that count. */
-  protected fallbacks: readonly string[];
+  /** The owners that failed only because they are busy. No fallback replaces them. */
+  protected busy: readonly string[] = [];
   protected isLate = false;
   #answered = false;
 
@@ -64,7 +64,6 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
   constructor(plan: ReplicaPlan, startedAt: number) {
     const { replicas, down = [] } = plan;
     this.plan = plan;
-    this.fallbacks = countedFallbacks(plan);
     this.ledger = new RequestLedger(plan, startedAt);
     this.owners = replicas.map((name) => ({
       name,
@@ -181,8 +180,10 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     const { needed, sloppy = false } = this.plan;
     if (this.got < needed) {
       const failed = this.#count(({ state }) => state === 'failed') + this.others.failed;
-      const servers = this.owners.length + this.fallbacks.length;
-      return servers - failed < needed ? [this.#answer('unavailable')] : [];
+      const servers = this.owners.length + countedFallbacks(this.plan).length;
+      return Math.min(servers - failed, this.owners.length - this.busy.length) < needed
+        ? [this.#answer('unavailable')]
+        : [];
     }
     const missing = this.missing();
     if (missing.length > 0) return missing.flatMap((holders) => this.#fetchFromOne(holders));

@@ -8,6 +8,7 @@
  */
 import { compareVersions, type Version } from '../versions/version.ts';
 import { answerIn, type Owner, QuorumRead, type QuorumReadEffect, type QuorumReadResult } from './quorum-read.ts';
+import { countedFallbacks } from './replica-plan.ts';
 import { type Failure, fallback } from './request-ledger.ts';
 
 export type { ReadFailure } from './quorum-read.ts';
@@ -51,6 +52,9 @@ interface FetchHint {
 export type ReadEffect<Value> = QuorumReadEffect<{ readonly version: Version; readonly value: Value }, FetchHint>;
 
 export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, FetchHint> {
+  /** The most owners that were silent at once. */
+  #silent = 0;
+
   /** An owner's reply. A delayed duplicate does not undo a repair that the same owner has confirmed since. */
   receive(replica: string, { version, value }: Held<Value>, now: number): ReadEffect<Value>[] {
     const owner = this.ownerThat(replica);
@@ -106,22 +110,29 @@ export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, 
   /**
    * Marks the owners that have not replied as late. A sloppy read then asks one fallback for each missing reply, and no
    * longer waits for late owners to hold the result.
-   * @param silent the number of owners that a fallback may replace. Default: all
+   * @param silent the number of owners that fallbacks may replace, over all calls. Default: all
    */
   late(silent: number = this.owners.length): ReadEffect<Value>[] {
     if (this.answered || this.plan.sloppy !== true) return [];
     this.isLate = true;
-    return [...this.askOthers(Math.min(silent, this.plan.needed - this.got)), ...this.advance()];
+    this.#silent = Math.max(this.#silent, silent);
+    return [...this.askOthers(this.plan.needed - this.got), ...this.advance()];
   }
 
-  /** Asks no further fallback. Call it before `fail` if the owner is only busy: it may hold a write that no fallback has. */
-  withoutFallbacks(): void {
-    this.fallbacks = this.fallbacks.filter((server) => this.ledger.hasAsked(fallback(server)));
+  /** Call it before `fail` if an owner is only busy. No fallback replaces it then: it may hold a write that no fallback has. */
+  markBusy(owner: string): void {
+    if (!this.busy.includes(owner)) this.busy = [...this.busy, owner];
   }
 
+  /** Each owner that is down, has failed or is silent may be replaced by one fallback. */
   protected override askOthers(count: number): ReadEffect<Value>[] {
-    const unasked = this.fallbacks.filter((server) => !this.ledger.hasAsked(fallback(server)));
-    return unasked.slice(0, Math.max(0, count)).map((from) => {
+    const fallbacks = countedFallbacks(this.plan);
+    const unasked = fallbacks.filter((server) => !this.ledger.hasAsked(fallback(server)));
+    const away = this.owners.filter(
+      ({ name, isDown, state }) => (isDown || state === 'failed') && !this.busy.includes(name),
+    );
+    const replaced = fallbacks.length - unasked.length - this.others.failed;
+    return unasked.slice(0, Math.max(0, Math.min(count, away.length + this.#silent - replaced))).map((from) => {
       this.ledger.asked(fallback(from));
       return { type: 'fetch-hint', from };
     });

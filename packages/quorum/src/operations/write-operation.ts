@@ -80,13 +80,14 @@ export class WriteOperation {
   readonly #version: Version;
   readonly #ledger: RequestLedger;
   readonly #owners: readonly Owner[];
-  #fallbacks: readonly string[];
+  readonly #fallbacks: readonly string[];
   /** The fallbacks that have not been asked. Until the answer each server gets only one request, so each counts once. */
   #spare: readonly string[];
   readonly #durableOwners: string[] = [];
   #durableFallbacks = none;
   /** The servers that are down or have failed, and have not stored the write since. */
   #failed: readonly string[];
+  #busy = none;
   #winner: Version | undefined;
   #answered = false;
   #over = false;
@@ -176,10 +177,10 @@ export class WriteOperation {
     return this.#owners.filter(isAwaited).map(({ name }) => name);
   }
 
-  /** Asks no further fallback. Call it before {@link fail} if the owner is only busy: reads would ask it, and miss the write. */
-  withoutFallbacks(): void {
-    this.#fallbacks = this.#fallbacks.filter((server) => !this.#spare.includes(server));
-    this.#spare = none;
+  /** Call it before {@link fail} if an owner is only busy. No fallback replaces it then: reads would ask it, and miss the write. */
+  markBusy(owner: string): void {
+    const isReplaced = this.#owners.some(({ name, keeper }) => name === owner && keeper !== undefined);
+    if (!isReplaced && !this.#busy.includes(owner)) this.#busy = [...this.#busy, owner];
   }
 
   /**
@@ -231,7 +232,7 @@ export class WriteOperation {
   /** Finds a server to keep a hint for the owner, unless it has one. */
   #provideFor(owner: Owner): WriteEffect[] {
     if (owner.isProvided || owner.keeper !== undefined) return [];
-    const to = this.#takeFallback(owner);
+    const to = this.#busy.includes(owner.name) ? undefined : this.#takeFallback(owner);
     if (to !== undefined) return [this.#hand(to, owner)];
     owner.keeper = this.#plan.coordinator;
     return this.#answered ? this.#askCoordinator() : [];
@@ -274,6 +275,7 @@ export class WriteOperation {
 
   #mayBeMet(): boolean {
     const { replicas, needed } = this.#plan;
+    if (replicas.length - this.#busy.length < needed) return false;
     return replicas.length - this.#failed.length >= needed || this.#possibleCopies() >= needed;
   }
 

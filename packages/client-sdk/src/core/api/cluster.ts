@@ -127,7 +127,7 @@ export class Cluster implements ClusterView {
       clock: ports.clock,
       timers: ports.timers,
       heardAt: () => this.#sessions.heardAt,
-      settledAt: () => this.#queue.settledAt,
+      settledAt: () => Math.max(this.#queue.settledAt, this.#lockQueue.settledAt),
     };
     this.#callClock = new CallClock(ports, timeoutMs);
     const isStrong = (name: string): boolean => this.topology.keyspace(name).mode === 'strong';

@@ -59,8 +59,8 @@ interface LocalServer {
   isReplyTo(request: Question, reply: Message): boolean;
 }
 
-/** A member that owes a reply about a key gets a ping after this long without any reply. */
-const pingAfterMs = 100;
+/** A member that owes a reply about a key gets a ping at the first tick after this long without any reply. */
+const pingAfterMs = 25;
 
 interface PeerRequestsParts
   extends Uses<'clock' | 'framePool' | 'options' | 'processor' | 'random' | 'self' | 'transport'> {

@@ -23,6 +23,8 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
   protected machine!: ReadOperation<StoredRecord>;
   /** Set once an owner has returned a live value without its bytes. */
   #others: Promise<OtherCopies> | undefined;
+  /** The owners that have not acknowledged their repair yet. */
+  #repairing: Set<string> | undefined;
   /** Set only during `startWith`, if the local read is still pending. */
   #own: OwnRead | undefined;
 
@@ -49,10 +51,10 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
   /** A fallback replaces only a silent owner: a slow one may hold a write that no fallback has. */
   protected override onLate(now: number): readonly Effect[] {
     const { options, responsiveness } = this.dependencies;
-    const silent = new Set(this.awaited.filter((owner) => responsiveness.isSilent(owner, options.hintAfterMs)));
-    if (silent.size > 0) return this.machine.late(silent.size);
+    const asked = new Set([...this.awaited, ...(this.#repairing ?? [])]);
+    const silent = [...asked].filter((owner) => responsiveness.isSilent(owner, options.hintAfterMs));
     if (this.plan.sloppy === true) this.lateAt = now + lookAgainMs;
-    return [];
+    return silent.length === 0 ? [] : this.machine.late(silent.length);
   }
 
   protected execute(effect: Effect): void {
@@ -63,6 +65,7 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
       case 'fetch-hint':
         return this.ask(effect.from, { type: 'hint-read', partition, key });
       case 'repair':
+        (this.#repairing ??= new Set()).add(effect.to);
         return this.repair(effect.to, { type: 'replica-write', partition, key, ...effect.value });
       case 'answer': {
         const read = { plan: this.plan, nowMs: this.requestContext.nowMs };
@@ -75,6 +78,7 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
   protected onReply({ to, message }: ReplicaCall, answer: Answer, now: number): readonly Effect[] {
     if (answer.type === 'replica-write-reply') {
       this.dependencies.counters.repairsAcknowledged += 1;
+      this.#repairing?.delete(to);
       return this.machine.repaired(to, answer.version);
     }
     if (answer.type !== 'replica-read-reply') return [];
@@ -136,7 +140,7 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
     if (message.type === 'replica-write') return this.machine.repairFailed(to);
     if (message.type === 'hint-read') return this.machine.hintFailed(to, failure, reason, now);
     const { options, responsiveness } = this.dependencies;
-    if (reason === busy && !responsiveness.isSilent(to, options.hintAfterMs)) this.machine.withoutFallbacks();
+    if (reason === busy && !responsiveness.isSilent(to, options.hintAfterMs)) this.machine.markBusy(to);
     return this.machine.fail(to, failure, reason, now);
   }
 }

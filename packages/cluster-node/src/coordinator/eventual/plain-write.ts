@@ -96,7 +96,7 @@ export class PlainWrite extends RequestDriver<WriteEffect, PutResult> {
   ): readonly WriteEffect[] {
     if (message.type === 'hint-write') return this.machine.hintFailed(to, message.intendedOwner, failure, reason, now);
     const { options, responsiveness } = this.dependencies;
-    if (reason === busy && !responsiveness.isSilent(to, options.hintAfterMs)) this.machine.withoutFallbacks();
+    if (reason === busy && !responsiveness.isSilent(to, options.hintAfterMs)) this.machine.markBusy(to);
     return this.machine.fail(to, failure, reason, now);
   }
 

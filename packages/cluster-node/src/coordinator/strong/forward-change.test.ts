@@ -80,7 +80,7 @@ describe('a change that the first owner of its key does not make', () => {
   ])('whose owner answers other requests and %s', (_, delayMs, tokens, takeovers) => {
     const { time, made, responsiveness, hedges } = forwarded();
     for (let left = 10; left > tokens; left -= 1) hedges.take();
-    for (let waited = 0; waited < 1000; waited += 100) {
+    for (let waited = 0; waited < 500; waited += 100) {
       responsiveness.replied('first', delayMs);
       time.advance(100);
     }
@@ -88,6 +88,19 @@ describe('a change that the first owner of its key does not make', () => {
     // Silence needs no budget.
     time.advance(500);
     expect(made).toHaveLength(1);
+  });
+
+  it('is taken over without budget from an owner that only answers pings, however busy it is', () => {
+    for (const delayMs of [0, 10, 1000]) {
+      const { time, made, responsiveness, hedges } = forwarded();
+      while (hedges.take());
+      while (made.length === 0 && time.monotonicMs() < 5000) {
+        responsiveness.replied('first', delayMs);
+        time.advance(50);
+      }
+      expect(time.monotonicMs()).toBe({ 0: 600, 10: 900, 1000: 2500 }[delayMs]);
+      expect(made).toHaveLength(1);
+    }
   });
 
   it('waits as long as the owner answers others: it is busy, not gone', () => {

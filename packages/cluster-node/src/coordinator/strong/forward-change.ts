@@ -44,6 +44,9 @@ const fallRate = 0.2;
 /** An owner gets no changes while its wait for the processor exceeds four times this member's by this much. */
 const starvedByMs = 5 * targetDelayMs;
 
+/** A forwarded change waits for a processor about this often. */
+const delaysPerChange = 30;
+
 /** Times for each other member, in monotonic milliseconds. */
 export interface LinkTimes {
   /** When the link to the member was last lost. */
@@ -158,22 +161,26 @@ export function forwardToOwner(
   const isTooLate = (): boolean => clock.monotonicMs() > latestStart;
   /** Set once this member makes the change beside the owner. */
   let withdraw: Withdraw | undefined;
-  /** An owner that answers other requests may be stuck, for example cut off from the voters. But it is probably busy. */
-  const mayTakeOver = (): boolean =>
-    responsiveness.isSilent(first, timeoutMs) ||
-    (Math.max(processor.delayMs, responsiveness.delayOf(first)) < targetDelayMs / 2 && hedges.take());
+  const lastChance = now + totalMs / 2;
+  const progressAt = (): number => Math.max(now, answeredAt.get(first) ?? 0);
+  /** An owner that answers other requests but makes no changes is busy or stuck, for example cut off from the voters. */
+  const mayTakeOver = (at: number): boolean => {
+    const delayMs = Math.max(processor.delayMs, responsiveness.delayOf(first));
+    const isStuck = at - progressAt() >= 2 * timeoutMs + delaysPerChange * delayMs || at + lookAgainMs > lastChance;
+    return isStuck || responsiveness.isSilent(first, timeoutMs) || (delayMs < targetDelayMs / 2 && hedges.take());
+  };
   let nextLookAt = 0;
   hedges.earn();
   // The next tick would also notice the missing answer, but perhaps long after the deadline.
   const timeout: Sleeper = {
     operationId: 0,
     get wakesAt() {
-      const at = Math.max(nextLookAt, Math.max(now, answeredAt.get(first) ?? 0) + timeoutMs);
+      const at = Math.max(nextLookAt, progressAt() + timeoutMs);
       return at <= latestStart ? at : deadline;
     },
     wake: (at) => {
       if (at >= deadline) return end(job.timeOut);
-      if (!mayTakeOver()) return void (nextLookAt = at + lookAgainMs);
+      if (!mayTakeOver(at)) return void (nextLookAt = at + lookAgainMs);
       end(() => {
         silentAt.set(first, at);
         withdraw = job.make(true);

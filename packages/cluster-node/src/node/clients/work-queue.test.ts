@@ -122,8 +122,8 @@ describe('a request that waits', () => {
 
 describe('fairness', () => {
   it('starts reads and puts at once beside a crowd of transactions', () => {
-    calls(1000, workOfKeys(8));
-    expect(started([...calls(10, readWork), ...calls(10, writeWork)])).toBe(20);
+    for (let own = 0; own < 1000; own += 1) call(change(`a${own}`, `b${own}`));
+    expect(started([...calls(10, readWork), ...calls(10, writeWork), ...calls(10, workOfKeys(2))])).toBe(30);
   });
 
   it('lets a quiet tenant go after one request of a crowd', () => {

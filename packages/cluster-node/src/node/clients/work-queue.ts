@@ -17,7 +17,7 @@ import type { Service } from '../../cluster/service.ts';
 import type { Refused } from '../../coordinator/request/request-driver.ts';
 import { CrowdedKeys } from './crowded-keys.ts';
 
-const laneNames = ['read', 'write', 'scan', 'several-keys', 'bulk'] as const;
+const laneNames = ['read', 'write', 'scan', 'atomic-read', 'atomic-change', 'bulk'] as const;
 
 export interface Work {
   readonly lane: (typeof laneNames)[number];
@@ -52,7 +52,7 @@ interface Waiter {
 class Lane {
   /** The cost of its requests in progress. */
   running = 0;
-  /** The moving average of the time that its requests take once they have waited, in milliseconds. */
+  /** The moving average of the time that its requests take from their start, in milliseconds. */
   usualMs = 0;
   readonly waiting = new FairQueue<Waiter>();
 }
@@ -145,8 +145,9 @@ export class WorkQueue implements Service {
     return keys !== undefined && this.#crowded.isAnyCrowded(keys);
   }
 
-  /** @param startedAt given if the request's time is to be measured */
-  #occupy({ lane: name, cost, keys }: Work, startedAt?: number): Slot {
+  #occupy({ lane: name, cost, keys }: Work): Slot {
+    const { clock } = this.#parts;
+    const startedAt = clock.monotonicMs();
     const lane = this.#lanes[name];
     if (keys !== undefined) this.#crowded.enter(keys);
     lane.running += cost;
@@ -158,7 +159,7 @@ export class WorkQueue implements Service {
       isHeld = false;
       lane.running -= cost;
       this.running -= cost;
-      if (startedAt !== undefined) lane.usualMs += (this.#parts.clock.monotonicMs() - startedAt - lane.usualMs) / 32;
+      lane.usualMs += (clock.monotonicMs() - startedAt - lane.usualMs) / 32;
       if (keys !== undefined) this.#crowded.leave(keys);
       if (keys !== undefined || this.#waiters.size > 0) this.#startWaiting();
     };
@@ -202,7 +203,7 @@ export class WorkQueue implements Service {
     if (terms === undefined) return;
     const now = this.#parts.clock.monotonicMs();
     if (now > waiter.refuseAt) return this.#refuse(terms);
-    const slot = this.#occupy(waiter.work, now);
+    const slot = this.#occupy(waiter.work);
     try {
       terms.start(slot, Math.ceil(waiter.deadline - now));
     } catch (error) {

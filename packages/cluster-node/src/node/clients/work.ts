@@ -10,8 +10,10 @@ export const writeWork: Work = { lane: 'write', cost: 1 };
 /** A page asks several owners, and may take some rounds. */
 export const scanWork: Work = { lane: 'scan', cost: 8 };
 
+/** @param keys the keys of a change. A read has none */
 export function workOfKeys(count: number, keys?: readonly string[]): Work {
-  return { lane: count > maxAtomicKeys ? 'bulk' : 'several-keys', cost: Math.max(1, count), keys };
+  const lane = count > maxAtomicKeys ? 'bulk' : keys === undefined ? 'atomic-read' : 'atomic-change';
+  return { lane, cost: Math.max(1, count), keys };
 }
 
 /** A change that only checks its keys holds none. */
@@ -23,7 +25,7 @@ export function workOfParts(parts: readonly AtomicPart[], keyspaceId: number): W
   );
 }
 
-/** Returns undefined for the write of a lock, which never waits: a late renewal would end the work of its holder. */
+/** Returns undefined for a put of a lock, which never waits: a late renewal would end the work of its holder. */
 export function workOfChange({ to }: { readonly to: Pick<ChangeRequest['to'], 'type'> }): Work | undefined {
   return 'contentType' in to && to.contentType === lockContentType ? undefined : writeWork;
 }
