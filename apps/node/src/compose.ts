@@ -143,7 +143,7 @@ class Node implements RunningNode {
       // If it fails, it is tried again soon.
       this.#makeRoom().catch(() => undefined);
     }, faultTickMs).unref();
-    const members = () => this.#member?.status().members ?? origin.members;
+    const members = () => this.#member?.members ?? origin.members;
     const access = () => this.#member?.access;
     const gate = credentials && new Gate(credentials, { clusterId, members, access, faults, log, clock: systemClock });
     this.#gate = gate;
@@ -334,7 +334,7 @@ class Node implements RunningNode {
 
   /** If the disk is full, deletes what this node keeps for backups, so that it can accept writes again. */
   async #makeRoom(): Promise<void> {
-    if (this.#closing !== undefined || this.#member?.status().diskFullForMs === undefined) return;
+    if (this.#closing !== undefined || this.#member?.isDiskFull !== true) return;
     await this.#copy.remove();
     await this.#keptLog.endAll();
   }

@@ -35,15 +35,22 @@ export interface RequestedExchanges {
   readonly leftByPeer: ReadonlyMap<string, number>;
 }
 
-/** One peer's pairings that are not in progress, by due time. */
 interface PeerQueues {
+  /** All pairings of the peer. */
+  readonly confirmations: DueQueue<Confirmation>;
+  /** This and `others` have the pairings that are not in progress. */
   readonly marked: DueQueue<Job>;
   readonly others: DueQueue<Job>;
 }
 
+/** `dueAt` is the time of the pairing's last confirmation. */
+interface Confirmation extends Due {
+  readonly range: string;
+}
+
 /** A pairing with its schedule. `dueAt` is the time of its next exchange. */
 interface Job extends Pairing, Due {
-  confirmedAt: number;
+  readonly confirmation: Confirmation;
   /** When the exchange in progress began. */
   startedAt: number | undefined;
   /** True if the two sides are known to differ. */
@@ -67,7 +74,7 @@ export class RepairSchedule {
   readonly #concurrency: number;
   /** By range, then by peer. */
   readonly #jobs = new Map<string, Map<string, Job>>();
-  readonly #waiting = new Map<string, PeerQueues>();
+  readonly #queues = new Map<string, PeerQueues>();
   #underWay = 0;
 
   /** @throws AntiEntropyError INVALID_OPTION */
@@ -106,11 +113,21 @@ export class RepairSchedule {
   add({ range, peer }: Pairing, dueAt: number, confirmedAt: number): void {
     const jobs = this.#jobs.get(range) ?? new Map<string, Job>();
     if (jobs.has(peer)) return;
+    const confirmation = { range, dueAt: confirmedAt, index: undefined };
     const job: Job = {
-      ...{ range, peer, dueAt, confirmedAt, request: undefined },
-      ...{ index: undefined, startedAt: undefined, marked: false, startedMarked: false, failures: 0 },
+      range,
+      peer,
+      dueAt,
+      confirmation,
+      request: undefined,
+      index: undefined,
+      startedAt: undefined,
+      marked: false,
+      startedMarked: false,
+      failures: 0,
     };
     this.#jobs.set(range, jobs.set(peer, job));
+    this.#queuesOf(peer).confirmations.add(confirmation);
     this.#queueOf(job).add(job);
   }
 
@@ -123,9 +140,10 @@ export class RepairSchedule {
     if (jobs.size === 0) this.#jobs.delete(range);
     if (job.startedAt !== undefined) this.#underWay -= 1;
     else this.#queueOf(job).remove(job);
+    const { confirmations } = this.#queuesOf(peer);
+    confirmations.remove(job.confirmation);
     // A removed peer may never come back, so its empty queues are dropped.
-    const waiting = this.#waiting.get(peer);
-    if (waiting?.marked.first === undefined && waiting?.others.first === undefined) this.#waiting.delete(peer);
+    if (confirmations.first === undefined) this.#queues.delete(peer);
   }
 
   /**
@@ -161,7 +179,7 @@ export class RepairSchedule {
   /** Begins the most overdue exchange with a `reachable` peer. The caller must call {@link finished} for it. */
   begin(now: number, reachable: (peer: string) => boolean): Pairing | undefined {
     if (this.#underWay >= this.#concurrency) return undefined;
-    const there = [...this.#waiting].flatMap(([peer, jobs]) => (reachable(peer) ? [jobs] : []));
+    const there = [...this.#queues].flatMap(([peer, jobs]) => (reachable(peer) ? [jobs] : []));
     const due = earliest(there, 'marked', now) ?? earliest(there, 'others', now);
     if (due === undefined) return undefined;
     this.#queueOf(due).remove(due);
@@ -179,7 +197,10 @@ export class RepairSchedule {
     if (job?.startedAt === undefined) return;
     this.#underWay -= 1;
     if (confirmed) {
-      job.confirmedAt = job.startedAt;
+      const { confirmations } = this.#queuesOf(peer);
+      confirmations.remove(job.confirmation);
+      job.confirmation.dueAt = job.startedAt;
+      confirmations.add(job.confirmation);
       job.failures = 0;
       if (job.request === 'begun') job.request = undefined;
     }
@@ -201,12 +222,13 @@ export class RepairSchedule {
    * no pairing matches.
    */
   debt(now: number, isMeant: (peer: string) => boolean = () => true): RepairDebt | undefined {
-    let oldest: Job | undefined;
-    for (const jobs of this.#jobs.values()) {
-      for (const job of jobs.values())
-        if ((oldest === undefined || job.confirmedAt < oldest.confirmedAt) && isMeant(job.peer)) oldest = job;
+    let oldest: (Confirmation & Pairing) | undefined;
+    for (const [peer, { confirmations }] of this.#queues) {
+      const { first } = confirmations;
+      if (first === undefined || (oldest !== undefined && oldest.dueAt <= first.dueAt)) continue;
+      if (isMeant(peer)) oldest = { ...first, peer };
     }
-    return oldest && { range: oldest.range, peer: oldest.peer, ageMs: Math.max(0, now - oldest.confirmedAt) };
+    return oldest && { range: oldest.range, peer: oldest.peer, ageMs: Math.max(0, now - oldest.dueAt) };
   }
 
   /**
@@ -219,7 +241,7 @@ export class RepairSchedule {
     for (const peer of peers) {
       const job = jobs?.get(peer);
       if (job === undefined) return undefined;
-      min = Math.min(min, job.confirmedAt);
+      min = Math.min(min, job.confirmation.dueAt);
     }
     return min;
   }
@@ -229,13 +251,20 @@ export class RepairSchedule {
   }
 
   #queueOf({ peer, marked }: Job): DueQueue<Job> {
-    let jobs = this.#waiting.get(peer);
-    if (jobs === undefined) this.#waiting.set(peer, (jobs = { marked: new DueQueue(), others: new DueQueue() }));
-    return marked ? jobs.marked : jobs.others;
+    return this.#queuesOf(peer)[marked ? 'marked' : 'others'];
+  }
+
+  #queuesOf(peer: string): PeerQueues {
+    let queues = this.#queues.get(peer);
+    if (queues === undefined) {
+      queues = { confirmations: new DueQueue(), marked: new DueQueue(), others: new DueQueue() };
+      this.#queues.set(peer, queues);
+    }
+    return queues;
   }
 }
 
-function earliest(peers: readonly PeerQueues[], kind: keyof PeerQueues, now: number): Job | undefined {
+function earliest(peers: readonly PeerQueues[], kind: 'marked' | 'others', now: number): Job | undefined {
   const due = peers.flatMap((jobs) => jobs[kind].first ?? []).filter(({ dueAt }) => dueAt <= now);
   return due.reduce<Job | undefined>((first, job) => (first && first.dueAt <= job.dueAt ? first : job), undefined);
 }

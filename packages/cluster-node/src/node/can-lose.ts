@@ -3,6 +3,7 @@ import { majority } from '@kv/quorum';
 import type { TopologyMember } from '@kv/wire';
 import type { StateOf } from '../base/member-state.ts';
 import type { HealthProblem, MemberHealth } from '../cluster/health/member-health.ts';
+import { distinctRanges } from '../cluster/topology/distinct-ranges.ts';
 import { dataCentreOf, type DomainOf, largestShare, rackOf } from '../cluster/topology/failure-domains.ts';
 import { ownersIn } from '../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../cluster/topology/topology.ts';
@@ -57,7 +58,7 @@ export function canLose({ health, membership, stateOf, topology: current }: CanL
   };
   const [alive, intact] = [aliveWithout(), aliveWithout('damaged')];
   const [writable, healthy] = [aliveWithout('no-room'), aliveWithout('no-room', 'damaged')];
-  const lists = ownerLists(topology);
+  const lists = distinctRanges(topology).map((range) => ownersIn(topology, range));
   const spare = (counted: Counted, needed: (copies: number) => number): number =>
     lists.reduce((least, owners) => Math.min(least, counted(owners).length - needed(owners.length)), members.length);
   // Damage affects only some keys, and probably other keys on each member. So it uses up the margin, but proves no shortage.
@@ -79,15 +80,4 @@ export function canLose({ health, membership, stateOf, topology: current }: CanL
     ...(members.some(({ rack }) => rack !== undefined) && { rack: afterLosing(rackOf) }),
     ...(members.some(({ dataCentre }) => dataCentre !== undefined) && { dataCentre: afterLosing(dataCentreOf) }),
   };
-}
-
-/** The owners of all ranges. Keyspaces with the same copies share their lists, except for ranges that move. */
-function ownerLists(topology: PlacedTopology): (readonly string[])[] {
-  const { keyspaces, owners, elastic } = topology.state;
-  const distinct = new Map(keyspaces.map((keyspace) => [topology.targetOwners(keyspace, 0), keyspace]));
-  const placed = [...distinct.values()].flatMap((each) =>
-    owners.map((_, partition) => topology.owners(each, partition)),
-  );
-  const moving = (elastic?.moving ?? []).filter(({ keyspaceId }) => topology.keyspaceById(keyspaceId) !== undefined);
-  return [...placed, ...moving.map((range) => ownersIn(topology, range))];
 }

@@ -52,7 +52,7 @@ import { WatchEntrance } from './clients/watch-entrance.ts';
 import { receiveFrame } from './frame-router.ts';
 import { type ClusterNodeConfig, openParts } from './open-parts.ts';
 import { type MemberInputs, Parts } from './parts.ts';
-import { type NodeStatus, statusOf } from './status.ts';
+import { membersOf, type NodeStatus, statusOf } from './status.ts';
 import { defaultStrategies, type Strategies } from './strategies.ts';
 
 export class ClusterNode {
@@ -175,6 +175,15 @@ export class ClusterNode {
   /** The measured offsets of the other members' wall clocks. */
   get clockOffsets(): NodeStatus['clockOffsets'] {
     return this.#parts.clocks.offsets.all();
+  }
+
+  /** The members as the status lists them. They cost far less than the whole status, so a request may ask for them. */
+  get members(): NodeStatus['members'] {
+    return membersOf(this.#parts);
+  }
+
+  get isDiskFull(): boolean {
+    return this.#parts.failures.freeSpace.fullForMs !== undefined;
   }
 
   get topology(): PlacedTopology {

@@ -115,8 +115,7 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
   const handBacks = parts.handBack.status();
   const ready = parts.ready() && !health.hasSteppedBack;
   const topology = parts.topology();
-  const { clusterId, partitions, members, keyspaces } = topology.state;
-  const [keyspace] = keyspaces;
+  const { clusterId, partitions, keyspaces } = topology.state;
   const self = topology.member(identity.nodeId);
   return {
     clusterId,
@@ -132,10 +131,10 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
     clockAheadMs: Math.max(0, parts.hlc.latest.ms - clock.wallMs()),
     clockCorrectionMs: Math.round(clocks.offsets.correctionMs),
     clockOffsets: clocks.offsets.all(),
-    members: members.map((member) => memberStatus(member, parts, keyspace)),
+    members: membersOf(parts),
     canLose: canLose(parts),
     keyspaces: keyspaces.map((each) => viewKeyspace(topology.state, each)),
-    ...(parts.sizes.isOn && { estimatedSizes: keyspaces.flatMap(({ name }) => parts.sizes.estimate(name) ?? []) }),
+    ...(parts.sizes.isOn && { estimatedSizes: parts.sizes.estimates(keyspaces) }),
     storage: parts.engine.stats(),
     ...(cutOffForMs !== undefined && { cutOffForMs }),
     ...(diskFullForMs !== undefined && { diskFullForMs }),
@@ -155,6 +154,11 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
     scaling: parts.scaling.status(),
     counters: { ...parts.counters },
   };
+}
+
+export function membersOf(parts: Parts): MemberStatus[] {
+  const { members, keyspaces } = parts.topology().state;
+  return members.map((member) => memberStatus(member, parts, keyspaces[0]));
 }
 
 function memberStatus(

@@ -36,7 +36,16 @@ import { cursorAt, positionOf } from './scan-position.ts';
 
 export type RedisMember = Pick<
   ClusterNode,
-  'entrance' | 'health' | 'refusal' | 'issueVersion' | 'wallMs' | 'status' | 'sizes' | 'redisAddresses'
+  | 'id'
+  | 'members'
+  | 'entrance'
+  | 'health'
+  | 'refusal'
+  | 'issueVersion'
+  | 'wallMs'
+  | 'status'
+  | 'sizes'
+  | 'redisAddresses'
 >;
 
 const msForEachKey = 10;

@@ -20,7 +20,9 @@ function viewOf(isServing: boolean, ...states: string[]) {
     health: { problems: state === 'cut off' ? ['no-majority'] : [] },
   }));
   const member = {
-    status: () => ({ id: '0', members, health: members[0]!.health }),
+    id: '0',
+    members,
+    health: members[0]!.health ?? { problems: [] },
     redisAddresses: { of: () => 'a:1' },
   };
   const { peers, canJudge } = viewPeers(member as unknown as Parameters<typeof viewPeers>[0], isServing);

@@ -23,10 +23,13 @@ export function publicRedisAddress(listening: ListenAddress, ownAddress: string,
 }
 
 /** @param isServing false if this node cannot serve keys */
-export function viewPeers(member: Pick<RedisMember, 'status' | 'redisAddresses'>, isServing: boolean): PeerView {
-  const { id: self, members, health } = member.status();
+export function viewPeers(
+  member: Pick<RedisMember, 'id' | 'members' | 'health' | 'redisAddresses'>,
+  isServing: boolean,
+): PeerView {
+  const { id: self, members, health } = member;
   // A large cluster that has lost only its voters still serves most keys.
-  const servesWithoutVoters = isServing && health?.problems.includes('no-majority') === true;
+  const servesWithoutVoters = isServing && health.problems.includes('no-majority');
   const peerOf = ({ id, name, generation, state, health: theirs }: MemberStatus): Peer => {
     const address = generation === undefined ? undefined : member.redisAddresses.of(id, generation);
     const isCutOff = !servesWithoutVoters && theirs?.problems.includes('no-majority') === true;

@@ -197,7 +197,7 @@ export class RedisServer {
 function whyDown(member: RedisMember): string | undefined {
   const { refusal, health } = member;
   if (refusal !== undefined || health.problems.length === 0) return refusal;
-  return isCutOff(member.status()) ? `this node is cut off: ${health.reason}` : undefined;
+  return isCutOff(member) ? `this node is cut off: ${health.reason}` : undefined;
 }
 
 /** The address that the client has reached. With TLS it must have a host that the node's certificate names. */

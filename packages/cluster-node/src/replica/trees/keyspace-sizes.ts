@@ -4,7 +4,7 @@
  */
 import type { TopologyKeyspace } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
-import type { Range, RecordKey } from '../../base/range.ts';
+import { type Range, rangeNumbered, type RecordKey } from '../../base/range.ts';
 import type { Service } from '../../cluster/service.ts';
 import type { SharedRanges } from '../../cluster/topology/shared-ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
@@ -30,9 +30,10 @@ type CountedRange = Range & { readonly keys: number };
 
 /** The ranges of a keyspace that this member owns and has counted. */
 interface Counted {
-  readonly ranges: number;
+  readonly keyspace: TopologyKeyspace;
+  ranges: number;
   /** Those that have keys. */
-  readonly used: readonly CountedRange[];
+  readonly used: CountedRange[];
 }
 
 /** The most ranges of a keyspace that are measured. Higher: more exact if sizes vary. Lower: fewer reads of indexes. */
@@ -68,13 +69,18 @@ export class KeyspaceSizes implements Service {
 
   /** Returns undefined if estimates are turned off, or if this member has counted no range of the keyspace. */
   estimate(name: string): KeyspaceSize | undefined {
-    const keyspace = this.isOn ? this.#parts.topology().keyspace(name) : undefined;
-    if (keyspace === undefined) return undefined;
-    const { ranges, used } = this.#counted(keyspace);
-    if (ranges === 0) return undefined;
-    const keys = this.#scaled(keysIn(used), ranges);
-    const newBytes = this.#scaled(this.#newBytes.get(keyspace.id) ?? 0, ranges);
-    return { keyspace: name, keys, bytes: keys === 0 ? 0 : (this.#measuredBytes.get(keyspace.id) ?? 0) + newBytes };
+    const keyspace = this.#parts.topology().keyspace(name);
+    return keyspace && this.estimates([keyspace])[0];
+  }
+
+  /** Leaves out the keyspaces for which {@link estimate} returns undefined. */
+  estimates(keyspaces: readonly TopologyKeyspace[]): KeyspaceSize[] {
+    return (this.isOn ? this.#count(keyspaces) : []).flatMap(({ keyspace: { id, name }, ranges, used }) => {
+      if (ranges === 0) return [];
+      const keys = this.#scaled(keysIn(used), ranges);
+      const newBytes = this.#scaled(this.#newBytes.get(id) ?? 0, ranges);
+      return { keyspace: name, keys, bytes: keys === 0 ? 0 : (this.#measuredBytes.get(id) ?? 0) + newBytes };
+    });
   }
 
   tick(): void {
@@ -89,7 +95,7 @@ export class KeyspaceSizes implements Service {
   async #measure(): Promise<void> {
     const { engine, topology } = this.#parts;
     const { runBytes, valueBytes, memtableBytes } = engine.stats();
-    const counted = topology().state.keyspaces.map((keyspace) => ({ keyspace, ...this.#counted(keyspace) }));
+    const counted = this.#count(topology().state.keyspaces);
     const state = [runBytes, valueBytes, ...counted.map(({ ranges }) => ranges)].join();
     if (state === this.#measuredState) return;
 
@@ -124,18 +130,29 @@ export class KeyspaceSizes implements Service {
     return bytes === 0 ? 0 : (bytes * keysIn(used)) / keysIn(sample);
   }
 
-  /** Ranges that this member is still receiving are left out, and so are those whose trees are being built. */
-  #counted(keyspace: TopologyKeyspace): Counted {
-    const { self, sharedRanges, topology, trees } = this.#parts;
-    const used: CountedRange[] = [];
-    let ranges = 0;
-    for (const partition of sharedRanges.partitionsWith(self, topology(), keyspace)) {
-      const tree = trees.peek({ partition, keyspaceId: keyspace.id });
-      if (tree?.complete !== true) continue;
-      ranges += 1;
-      if (tree.keys > 0) used.push({ partition, keyspaceId: keyspace.id, keys: tree.keys });
+  /**
+   * Ranges that this member is still receiving are left out, and so are those whose trees are being built. Empty ranges cost nothing.
+   */
+  #count(keyspaces: readonly TopologyKeyspace[]): Counted[] {
+    const { self, sharedRanges, trees } = this.#parts;
+    const topology = this.#parts.topology();
+    const isOwn = (range: Range): boolean => topology.moveOf(range)?.owners.includes(self) ?? true;
+    const byId = new Map<number, Counted>();
+    for (const keyspace of keyspaces) {
+      const ranges = sharedRanges.partitionsWith(self, topology, keyspace).length;
+      byId.set(keyspace.id, { keyspace, ranges, used: [] });
     }
-    return { ranges, used };
+    for (const number of trees.unbuilt) {
+      const range = rangeNumbered(number);
+      const counted = byId.get(range.keyspaceId);
+      if (counted !== undefined && isOwn(range)) counted.ranges -= 1;
+    }
+    for (const { range, tree } of trees.tracked) {
+      const { partition, keyspaceId } = range;
+      const { complete, keys } = tree;
+      if (complete && keys > 0 && isOwn(range)) byId.get(keyspaceId)?.used.push({ partition, keyspaceId, keys });
+    }
+    return [...byId.values()];
   }
 }
 

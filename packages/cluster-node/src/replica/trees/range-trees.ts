@@ -204,8 +204,14 @@ export class RangeTrees {
     return bytes;
   }
 
-  get hasUnbuilt(): boolean {
-    return this.#unbuilt.size > 0;
+  /** The numbers of the ranges whose trees are not complete. */
+  get unbuilt(): ReadonlySet<number> {
+    return this.#unbuilt;
+  }
+
+  /** The ranges that have a tree of their own. All others are empty or {@link unbuilt}. */
+  get tracked(): Iterable<{ readonly range: Range; readonly tree: TreeView }> {
+    return this.#trees.values();
   }
 
   /**

@@ -1,4 +1,5 @@
 import { beforeEach, expect, it } from 'vitest';
+import { atOnce } from '../../base/time-slices.ts';
 import { RepairPlan, type Survey, type SurveyResult } from './repair-plan.ts';
 
 const intervalMs = 60_000;
@@ -14,16 +15,16 @@ beforeEach(() => {
 const begin = (now: number): Survey => plan.beginSurvey(now, all) as Survey;
 
 it('confirms equal ranges as of the start of the survey', () => {
-  plan.surveyed(begin(100), found(), 400);
+  atOnce(plan.surveyed(begin(100), found(), 400));
   expect(plan.debt(1000)).toEqual({ peer: 'b', ageMs: 900 });
   expect([plan.beginExchange(1000, all), plan.beginSurvey(intervalMs, all)]).toEqual([undefined, undefined]);
 });
 
 it('keeps the debt of a range that differs until its exchange is confirmed', () => {
-  plan.surveyed(begin(0), found(7), 0);
+  atOnce(plan.surveyed(begin(0), found(7), 0));
   expect(plan.beginExchange(0, all)).toEqual({ range: 7, peer: 'b' });
   plan.exchanged(false, 0);
-  plan.surveyed(begin(intervalMs), found(7), intervalMs);
+  atOnce(plan.surveyed(begin(intervalMs), found(7), intervalMs));
   expect(plan.debt(intervalMs)).toEqual({ range: 7, peer: 'b', ageMs: intervalMs + 5000 });
   plan.beginExchange(intervalMs, all);
   plan.exchanged(true, intervalMs);
@@ -39,7 +40,7 @@ it.each([
     const survey = plan.beginSurvey(now, all);
     if (survey === undefined) continue;
     times.push(now / 1000);
-    plan.surveyed(survey, result, now);
+    atOnce(plan.surveyed(survey, result, now));
   }
   expect(times).toEqual([0, 1, 3, 7, 15, 31, 63, 123]);
   expect(plan.debt(130_000)?.ageMs).toBe(135_000);
@@ -48,29 +49,39 @@ it.each([
 it('lets only a survey that begins after a request fulfil it', () => {
   const before = begin(0);
   plan.request(() => [7, 8], 10);
-  plan.surveyed(before, found(), 20);
+  atOnce(plan.surveyed(before, found(), 20));
   expect([...plan.requested(all)]).toEqual([['b', 2]]);
-  plan.surveyed(begin(20), found(8), 30);
+  atOnce(plan.surveyed(begin(20), found(8), 30));
   expect([...plan.requested(all)]).toEqual([['b', 1]]);
 });
 
 it('keeps the debt when ranges get other numbers, and ignores what began before', () => {
-  plan.surveyed(begin(0), found(7), 0);
+  atOnce(plan.surveyed(begin(0), found(7), 0));
   plan.beginExchange(0, all);
   const outdated = begin(intervalMs);
   plan.forgetRanges(intervalMs);
-  plan.surveyed(outdated, found(), intervalMs);
+  atOnce(plan.surveyed(outdated, found(), intervalMs));
   expect(plan.debt(intervalMs)).toEqual({ peer: 'b', ageMs: intervalMs + 5000 });
-  plan.surveyed(begin(intervalMs), found(7), intervalMs);
+  atOnce(plan.surveyed(begin(intervalMs), found(7), intervalMs));
   plan.exchanged(true, intervalMs);
   expect(plan.debt(intervalMs)).toEqual({ range: 7, peer: 'b', ageMs: intervalMs + 5000 });
 });
 
 it('forgets the debt of a range and of a peer that are no longer shared', () => {
-  plan.surveyed(begin(0), found(7), 0);
+  atOnce(plan.surveyed(begin(0), found(7), 0));
   plan.retain(() => false);
   expect(plan.debt(0)).toEqual({ peer: 'b', ageMs: 0 });
   plan.mark(8, 'b');
   plan.setPeers(new Set(), 0, 0);
   expect(plan.debt(0)).toBeUndefined();
+});
+
+it('takes a result with many ranges in short steps, and keeps a range that is marked between two of them', () => {
+  const ranges = Array.from({ length: 4096 }, (_, range) => range);
+  expect([...plan.surveyed(begin(0), found(...ranges), 0)].length).toBeGreaterThanOrEqual(16);
+  const steps = plan.surveyed(begin(intervalMs), found(), intervalMs);
+  steps.next();
+  plan.mark(4000, 'b');
+  expect([...steps].length).toBeGreaterThanOrEqual(15);
+  expect(plan.debt(intervalMs)).toEqual({ range: 4000, peer: 'b', ageMs: intervalMs + 5000 });
 });

@@ -7,6 +7,7 @@
  * Ranges are given by their numbers, and times in monotonic milliseconds.
  */
 import { type Pairing, type Random, RepairSchedule } from '@kv/anti-entropy';
+import type { Steps } from '../../base/time-slices.ts';
 
 /** A survey in progress. */
 export interface Survey {
@@ -46,6 +47,8 @@ interface Debt {
 const retryMs = 1000;
 /** The exchanges of ranges that differ are spread over this share of the interval, and surveys come up to as much earlier. */
 const spread = 0.25;
+/** After a start or a split, a survey may find all ranges different. Adding or removing this many takes about a millisecond. */
+const singlesPerStep = 256;
 
 export class RepairPlan {
   readonly #random: Random;
@@ -138,22 +141,39 @@ export class RepairPlan {
     return peer.survey;
   }
 
-  /** @param result undefined if the survey failed */
-  surveyed(survey: Survey, result: SurveyResult | undefined, now: number): void {
+  /**
+   * The survey counts as running until the last step, so it still notes the ranges that are marked between two steps.
+   * @param result undefined if the survey failed
+   * @param isShared false for a range that has moved away since the survey began
+   */
+  *surveyed(
+    survey: Survey,
+    result: SurveyResult | undefined,
+    now: number,
+    isShared: (range: number) => boolean = () => true,
+  ): Steps<void> {
     const id = survey.peer;
     const peer = this.#peers.get(id);
-    if (peer?.survey !== survey) return;
+    const isCurrent = (): boolean => this.#peers.get(id)?.survey === survey;
+    if (peer === undefined || !isCurrent()) return;
+    const withinMs = this.#intervalMs * (result?.wasAsked === true ? spread : 1);
+    let looked = 0;
+    for (const ranges of result === undefined ? [] : [peer.singles, result.singles]) {
+      for (const range of ranges) {
+        const isRunning = this.#exchange?.peer === id && Number(this.#exchange.range) === range;
+        if (result?.singles.has(range) !== true) {
+          if (!survey.marked.has(range) && !isRunning) this.#remove(range, id, peer);
+        } else if (!peer.singles.has(range) && isShared(range)) {
+          this.#add(range, id, peer, now + this.#random.next() * withinMs);
+        }
+        if (++looked % singlesPerStep === 0) yield;
+        if (!isCurrent()) return;
+      }
+    }
     peer.survey = undefined;
+    if (result !== undefined) peer.confirmedAt = survey.startedAt;
     if (result?.isEarly === false) peer.retries = 0;
     else peer.surveyAt = Math.min(peer.surveyAt, now + retryMs * 2 ** peer.retries++);
-    if (result === undefined) return;
-    const running = this.#exchange?.peer === id ? Number(this.#exchange.range) : undefined;
-    for (const range of peer.singles) {
-      if (!result.singles.has(range) && !survey.marked.has(range) && range !== running) this.#remove(range, id, peer);
-    }
-    const withinMs = this.#intervalMs * (result.wasAsked ? spread : 1);
-    for (const range of result.singles) this.#add(range, id, peer, now + this.#random.next() * withinMs);
-    peer.confirmedAt = survey.startedAt;
   }
 
   /** Begins the most overdue exchange of a single, unless one is in progress. The caller must call {@link exchanged} for it. */

@@ -137,7 +137,7 @@ export class Repairer {
       trees.retryUnreadable();
     }
     if (!this.#isBuilding) void this.#buildTrees(now < this.#busyBuildFrom ? 0 : now + busyBuildMs);
-    if (!trees.hasUnbuilt || now >= (this.#startedAt ?? 0) + firstBuildMs) this.#beginSurveys();
+    if (trees.unbuilt.size === 0 || now >= (this.#startedAt ?? 0) + firstBuildMs) this.#beginSurveys();
     this.#beginExchange();
     this.#noteConfirmed();
   }
@@ -187,6 +187,7 @@ export class Repairer {
    * True once each range has been compared with every other live owner since this member started. It then stays true.
    */
   get caughtUp(): boolean {
+    if (this.#caughtUp) return true;
     const now = this.#parts.clock.monotonicMs();
     const runsForMs = now - (this.#startedAt ?? 0);
     // Near owners can be confirmed while a far one is still unheard or suspect.
@@ -195,7 +196,7 @@ export class Repairer {
     const ofAlive = this.#plan.debt(now, mayBeAlive);
     // A member that starts before its network works hears no other member at first, and still lacks the writes that it missed.
     const debt = ofAlive ?? (runsForMs < aloneMs ? this.#plan.debt(now) : undefined);
-    this.#caughtUp ||= debt === undefined || debt.ageMs <= runsForMs;
+    this.#caughtUp = debt === undefined || debt.ageMs <= runsForMs;
     return this.#caughtUp;
   }
 
@@ -228,14 +229,13 @@ export class Repairer {
   }
 
   async #survey(begun: Survey): Promise<void> {
-    const { clock, counters } = this.#parts;
+    const { clock, counters, ready, slices } = this.#parts;
     this.#surveys += 1;
     const result = await survey(this.#parts, begun.peer);
-    this.#surveys -= 1;
     if (result === undefined) counters.exchangesFailed += 1;
-    // Ranges may have moved away meanwhile.
-    const singles = [...(result?.singles ?? [])].filter((number) => this.#isShared(rangeNumbered(number), begun.peer));
-    this.#plan.surveyed(begun, result && { ...result, singles: new Set(singles) }, clock.monotonicMs());
+    const isShared = (number: number): boolean => this.#isShared(rangeNumbered(number), begun.peer);
+    if (ready()) await slices.run(this.#plan.surveyed(begun, result, clock.monotonicMs(), isShared));
+    this.#surveys -= 1;
     this.#beginSurveys();
   }
 

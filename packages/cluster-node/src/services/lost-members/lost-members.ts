@@ -157,6 +157,7 @@ export class LostMembers implements Service {
       topology,
       isUp: (member) => this.#parts.stateOf(member) === 'alive' && (answers?.has(member) ?? true),
       hasDamage: (member, range) => reportsDamage(answers?.get(member), range),
+      damaged: [...(answers?.values() ?? [])].flatMap(({ damaged = [] }) => damaged),
     };
   }
 

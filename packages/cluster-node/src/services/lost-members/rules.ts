@@ -6,9 +6,11 @@ import { majority } from '@kv/quorum';
 import type { TopologyMember, TopologyState } from '@kv/wire';
 import type { Range } from '../../base/range.ts';
 import { centresOf } from '../../cluster/topology/data-centres.ts';
+import { distinctRanges } from '../../cluster/topology/distinct-ranges.ts';
 import { dataCentreOf, rackOf } from '../../cluster/topology/failure-domains.ts';
 import { machinesOf } from '../../cluster/topology/machines.ts';
-import { copiesWanted, hasWholeCopy, isVacant, stayingOwners } from '../../cluster/topology/places.ts';
+import { copiesWanted, isVacant, stayingOwners } from '../../cluster/topology/places.ts';
+import { ownersIn } from '../../cluster/topology/ranges.ts';
 import { withRemoved } from '../../cluster/topology/removed-members.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { MemberChange } from '../rebalance/member-change.ts';
@@ -22,6 +24,8 @@ export interface Situation {
   readonly isUp: (member: string) => boolean;
   /** True if the member has lost keys of the range. Only ranges of the lost members are asked for. */
   readonly hasDamage: (member: string, range: Range) => boolean;
+  /** The ranges in which members have reported damage. In all others, a member has damage everywhere or nowhere. */
+  readonly damaged: readonly Range[];
 }
 
 /** Why members that are down are still members. */
@@ -100,27 +104,22 @@ function failureDomain([member]: Lost, { topology: { state }, isUp }: Situation)
   return `all machines of the rack ${member.rack} are down: ${advice}`;
 }
 
-function liveOwners(lost: Lost, { topology, isUp, hasDamage }: Situation): string | undefined {
-  const { keyspaces, partitions } = topology.state;
-  for (const keyspace of keyspaces) {
-    for (let partition = 0; partition < partitions; partition += 1) {
-      if (!lost.some(({ id }) => topology.holds(id, keyspace, partition))) continue;
-      const owners = topology.owners(keyspace, partition);
-      const range = { partition, keyspaceId: keyspace.id };
-      const { step } = topology.moveOf(range) ?? {};
-      // The copy of a place that is being handed over is still with its sender.
-      const holders = owners.flatMap((owner) =>
-        hasWholeCopy(owner, topology, keyspace, partition) ? owner : (step?.from ?? []),
-      );
-      const live = holders.filter(isUp);
-      const whole = live.filter((owner) => !hasDamage(owner, range));
-      if (whole.length >= majority(owners.length)) continue;
-      const damaged = live.find((owner) => hasDamage(owner, range));
-      const damage = damaged === undefined ? '' : `, and ${topology.member(damaged)?.name} has damaged data`;
-      const found = `${live.length} of the ${owners.length} copies of some keys of keyspace ${keyspace.name} answer`;
-      const advice = `Start the others, or run kv invite --replace ${lost[0].name}`;
-      return `only ${found}${damage}: acknowledged writes could be lost. ${advice}`;
-    }
+function liveOwners(lost: Lost, { topology, isUp, damaged, hasDamage }: Situation): string | undefined {
+  const isLost = (member: string | undefined): boolean => lost.some(({ id }) => id === member);
+  for (const range of [...distinctRanges(topology), ...damaged]) {
+    const owners = ownersIn(topology, range);
+    const { step } = topology.moveOf(range) ?? {};
+    if (!owners.some(isLost) && !isLost(step?.from) && !isLost(step?.to)) continue;
+    // The copy of a place that is being handed over is still with its sender.
+    const holders = owners.map((owner) => (owner === step?.to ? step.from : owner));
+    const live = holders.filter((holder): holder is string => holder !== undefined && isUp(holder));
+    const harmed = live.filter((holder) => hasDamage(holder, range));
+    if (live.length - harmed.length >= majority(owners.length)) continue;
+    const damage = harmed[0] === undefined ? '' : `, and ${topology.member(harmed[0])?.name} has damaged data`;
+    const keyspace = topology.keyspaceById(range.keyspaceId)?.name;
+    const found = `${live.length} of the ${owners.length} copies of some keys of keyspace ${keyspace} answer`;
+    const advice = `Start the others, or run kv invite --replace ${lost[0].name}`;
+    return `only ${found}${damage}: acknowledged writes could be lost. ${advice}`;
   }
   return undefined;
 }
