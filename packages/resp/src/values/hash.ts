@@ -8,12 +8,11 @@
 import { isUtf8 } from 'node:buffer';
 import { bytesOf, ReplyError, textOf } from '../protocol/reply.ts';
 import type { Entry } from '../store/store.ts';
+import { HashFields } from './hash-fields.ts';
 
 export const hashContentType = 'application/vnd.kv.hash+json';
 
-/** Fields and values in their stored form. */
-type Fields = Map<string, string>;
-/** The same for a change. An undefined value removes the field. */
+/** HashFields and values in their stored form. An undefined value removes the field. */
 type Edits = ReadonlyMap<string, string | undefined>;
 
 /** How an entry came about whose value is not built yet. */
@@ -24,7 +23,7 @@ interface Origin {
   readonly bytes: number;
 }
 
-const parsed = new WeakMap<Entry, Fields>();
+const parsed = new WeakMap<Entry, HashFields>();
 const origins = new WeakMap<Entry, Origin>();
 /** Begins a text that is stored in base64. */
 const binaryMark = '\0';
@@ -38,7 +37,7 @@ export function wrongType(): ReplyError {
 /** The fields of one entry. Do not use the object after {@link Hash.with}. */
 export class Hash {
   readonly #entry: Entry | undefined;
-  readonly #fields: Fields;
+  readonly #fields: HashFields;
 
   /**
    * @param entry undefined for a key without a value, which counts as an empty hash
@@ -55,7 +54,7 @@ export class Hash {
   }
 
   has(field: string): boolean {
-    return this.#fields.has(toStored(field));
+    return this.#fields.get(toStored(field)) !== undefined;
   }
 
   get(field: string): string | undefined {
@@ -64,7 +63,7 @@ export class Hash {
   }
 
   pairs(): [field: string, value: string][] {
-    return Array.from(this.#fields, ([field, value]) => [fromStored(field), fromStored(value)]);
+    return this.#fields.pairs().map(([field, value]) => [fromStored(field), fromStored(value)]);
   }
 
   /**
@@ -88,8 +87,8 @@ export class Hash {
 
 /** Builds a whole hash. The caller checks the size of its value. */
 export function hashEntry(pairs: Iterable<readonly [field: string, value: string]>, deadline?: number): Entry {
-  const fields = new Map(Array.from(pairs, ([field, value]) => [toStored(field), toStored(value)]));
-  return { value: encode(fields), contentType: hashContentType, deadline };
+  const fields = new HashFields(Array.from(pairs, ([field, value]) => [toStored(field), toStored(value)]));
+  return { value: fields.encode(), contentType: hashContentType, deadline };
 }
 
 /** Gives a changed hash another deadline without building its value. Returns undefined for any other entry. */
@@ -99,7 +98,7 @@ export function changedHashWithDeadline(entry: Entry, deadline: number | undefin
 }
 
 /** @param fields those of the base, which loses them */
-function derive(origin: Origin, fields: Fields, deadline: number | undefined): Entry {
+function derive(origin: Origin, fields: HashFields, deadline: number | undefined): Entry {
   if (origin.base !== undefined) parsed.delete(origin.base);
   apply(origin.edits, fields);
   const entry = lazyEntry(deadline);
@@ -114,7 +113,7 @@ function lazyEntry(deadline: number | undefined): Entry {
     contentType: hashContentType,
     deadline,
     get value() {
-      value ??= encode(fieldsOf(entry));
+      value ??= fieldsOf(entry).encode();
       origins.delete(entry);
       return value;
     },
@@ -122,8 +121,8 @@ function lazyEntry(deadline: number | undefined): Entry {
   return entry;
 }
 
-function fieldsOf(entry: Entry | undefined): Fields {
-  if (entry === undefined) return new Map();
+function fieldsOf(entry: Entry | undefined): HashFields {
+  if (entry === undefined) return new HashFields();
   const known = parsed.get(entry);
   if (known !== undefined) return known;
   const history: Edits[] = [];
@@ -132,40 +131,14 @@ function fieldsOf(entry: Entry | undefined): Fields {
     history.push(origin.edits);
     first = origin.base;
   }
-  const fields = first === undefined ? new Map<string, string>() : decode(first.value);
+  const fields = first === undefined ? new HashFields() : HashFields.decode(first.value);
   for (const edits of history.reverse()) apply(edits, fields);
   parsed.set(entry, fields);
   return fields;
 }
 
-function apply(edits: Edits, fields: Fields): void {
-  for (const [field, value] of edits) {
-    if (value === undefined) fields.delete(field);
-    else fields.set(field, value);
-  }
-}
-
-function encode(fields: Fields): Uint8Array {
-  const pairs = Array.from(fields, ([field, value]) => `${JSON.stringify(field)}:${JSON.stringify(value)}`);
-  return Buffer.from(`{${pairs.join(',')}}`);
-}
-
-/** A client of another protocol can store anything under the content type of a hash. */
-function decode(value: Uint8Array): Fields {
-  const object = isUtf8(value) ? parseJson(Buffer.from(value).toString()) : undefined;
-  if (typeof object === 'object' && object !== null && !Array.isArray(object)) {
-    const pairs = Object.entries(object as Record<string, unknown>);
-    if (pairs.every((pair): pair is [string, string] => typeof pair[1] === 'string')) return new Map(pairs);
-  }
-  throw new ReplyError('the value has the content type of a hash, but is not a JSON object of strings');
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+function apply(edits: Edits, fields: HashFields): void {
+  for (const [field, value] of edits) fields.set(field, value);
 }
 
 function pairBytes(field: string, value: string | undefined): number {
