@@ -53,8 +53,11 @@ export interface Job {
    * only for the commands that share a key of `needs` with it.
    */
   readonly isBarrier: boolean;
-  /** True if `run` at once puts all its work into the executor's queues for single keys, which keep the order. */
-  readonly keepsKeyOrder?: boolean;
+  /**
+   * True if `run` at once puts all its work into the executor's queues for single keys, which keep the order. The plans for
+   * `several-keys` keep their order only among each other.
+   */
+  readonly keepsKeyOrder?: boolean | 'several-keys';
   /** True if it needs nothing of the store, and so also works while the store cannot be opened. */
   readonly isLocal?: boolean;
   readonly needs: readonly { readonly keys: readonly string[]; readonly rights: readonly Right[] }[];

@@ -13,7 +13,7 @@ export function jobOf(store: Store, plan: Plan, bytes: number): Job {
     store,
     demand: { kind: effect === 'read' ? 'read' : 'write', bytes, keys: Math.min(keys.length, maxAtomicKeys) },
     isBarrier: keys.length === 0,
-    keepsKeyOrder: keys.length === 1,
+    keepsKeyOrder: plan.isScript === true && new Set(keys).size > 1 ? 'several-keys' : keys.length === 1,
     needs: needsOf(plan),
     run: (reservation) => Executor.of(store).run(plan, reservation),
   };

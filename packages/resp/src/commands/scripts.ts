@@ -48,12 +48,16 @@ function evaluate(by: 'text' | 'sha', isReadOnly: boolean): Command {
       mode: writes ? 'write' : 'read',
       denied: writes ? deniedWrites(client, keys) : [],
       protocol: client.protocol,
-      client: client.id,
+      ...callerOf(client),
     };
     const effect = writes && keys.length > 0 ? 'update' : 'read';
-    return { keys, effect, rights: ['get'], run: notAtOnce, runTogether, call, runner };
+    return { keys, effect, rights: ['get'], isScript: true, run: notAtOnce, runTogether, call, runner };
   };
   return { arity: -3, keys: [0, 0, 0], writes: !isReadOnly, plan };
+}
+
+function callerOf({ id, host }: Client): Pick<ScriptCall, 'client' | 'owner'> {
+  return { client: id, owner: host.budget?.tenant?.owner };
 }
 
 function notAtOnce(): never {
@@ -88,7 +92,7 @@ async function runTogether(plans: readonly Plan[], draft: Draft): Promise<Reply[
 
 async function load(script: Script, client: Client): Promise<Reply> {
   const runner = runnerOf(client);
-  const call: ScriptCall = { script, keys: [], args: [], mode: 'check', denied: [], protocol: 2, client: client.id };
+  const call: ScriptCall = { script, keys: [], args: [], mode: 'check', denied: [], protocol: 2, ...callerOf(client) };
   const { replies } = await runner.run({ calls: [call], keys: [], now: 0, maxValueBytes: 0 });
   const [reply = ''] = replies;
   if (!reply.startsWith('-')) return script.sha;

@@ -6,27 +6,17 @@
 import { bytesOf, type Reply, ReplyError } from '../protocol/reply.ts';
 import type { Reservation } from '../store/host.ts';
 import type { Store } from '../store/store.ts';
-import { needsThread, type Plan } from './plan.ts';
-import { giveUpAfterMs, requestOptions, transact } from './transact.ts';
+import { Draft } from './draft.ts';
+import { maxBatch, needsThread, type Plan, repliesOf, type Waiting } from './plan.ts';
+import { SeveralKeys } from './several-keys.ts';
+import { requestOptions, reserveBuilt, transact } from './transact.ts';
 import { Turns } from './turns.ts';
 
-interface Waiting {
-  readonly plan: Plan;
-  readonly reservation: Reservation;
-  readonly resolve: (reply: Reply) => void;
-  readonly reject: (error: unknown) => void;
-}
-
-/** This many additions of safe integers cannot overflow 64 bits on the way to their sum. */
-const maxBatch = 512;
 /**
  * Batches that use the store at once. Redis clients expect to wait for a busy server. If all their pipelines went to the
  * store together, its requests would time out instead, with unknown outcomes.
  */
 const maxRunning = 512;
-/** A plan with more keys than this is as much work as many batches, so only `maxRunningLarge` of them run at once. */
-const largeKeys = 128;
-const maxRunningLarge = 2;
 const maxSafe = BigInt(Number.MAX_SAFE_INTEGER);
 const executors = new WeakMap<Store, Executor>();
 
@@ -34,15 +24,12 @@ export class Executor {
   readonly #store: Store;
   /** Has the keys that are in use. */
   readonly #queues = new Map<string, Waiting[]>();
-  /** For each key, the end of the last plan for several keys that uses it: true if the store was unavailable. */
-  readonly #lastOfSeveral = new Map<string, Promise<boolean>>();
-  /** By their effect and keys, the scripts for several keys that wait for earlier plans. */
-  readonly #waitingScripts = new Map<string, { readonly plans: Plan[]; readonly replies: Promise<Reply[]> }>();
   readonly #turns = new Turns(maxRunning);
-  readonly #largeTurns = new Turns(maxRunningLarge);
+  readonly #severalKeys: SeveralKeys;
 
   private constructor(store: Store) {
     this.#store = store;
+    this.#severalKeys = new SeveralKeys(store, this.#turns);
   }
 
   static of(store: Store): Executor {
@@ -59,61 +46,31 @@ export class Executor {
     if (!this.#store.isLinearizable && (effect === 'update' || (key !== undefined && !isSingle))) {
       return Promise.reject(needsLinearizable());
     }
-    if (!isSingle) return this.#runInOrder(plan, reservation);
+    if (plan.isScript === true && effect === 'read' && needsThread(plan)) return this.#runOnCopy(plan, reservation);
     return new Promise((resolve, reject) => {
       const waiting = { plan, reservation, resolve, reject };
+      if (!isSingle) return this.#severalKeys.add(waiting);
       const queue = this.#queues.get(key);
       if (queue === undefined) void this.#drain(key, [waiting]);
       else queue.push(waiting);
     });
   }
 
-  /**
-   * Plans that share keys would abort each other in the store, so each waits for those that came before it. Scripts for
-   * the same keys that wait together share one commit, as the commands for one key do.
-   */
-  #runInOrder(plan: Plan, reservation: Reservation): Promise<Reply> {
-    const name = needsThread(plan) && plan.parts === undefined ? JSON.stringify([plan.effect, plan.keys]) : undefined;
-    let batch = name === undefined ? undefined : this.#waitingScripts.get(name);
-    if (batch === undefined || batch.plans.length >= maxBatch) {
-      const plans: Plan[] = [];
-      const close = (): void => void (name !== undefined && this.#waitingScripts.delete(name));
-      batch = { plans, replies: this.#enqueue(plan.keys, plans, close, reservation) };
-      if (name !== undefined) this.#waitingScripts.set(name, batch);
-    }
-    const index = batch.plans.push(plan) - 1;
-    return batch.replies.then((replies) => replies[index] ?? null);
-  }
-
-  /** @param close is called when the wait is over. Until then, `plans` may grow */
-  #enqueue(
-    keys: readonly string[],
-    plans: readonly Plan[],
-    close: () => void,
-    reservation: Reservation,
-  ): Promise<Reply[]> {
-    const last = this.#lastOfSeveral;
-    const earlier = Promise.all(keys.flatMap((key) => last.get(key) ?? [])).finally(close);
-    const reply = this.#runAfter(earlier, plans, reservation);
-    const ended = reply.then(() => false, isUnavailable);
-    for (const key of keys) last.set(key, ended);
-    void ended.then(() => keys.forEach((key) => last.get(key) === ended && last.delete(key)));
+  /** A script that cannot write needs its keys only for the read. However long it runs then, no command for them waits. */
+  async #runOnCopy(plan: Plan, reservation: Reservation): Promise<Reply> {
+    const { keys } = plan;
+    let copy = new Draft(this.#store, [], []);
+    const run = (draft: Draft): Reply => {
+      copy = new Draft(
+        this.#store,
+        keys,
+        keys.map((key) => ({ entry: draft.get(key), version: undefined })),
+      );
+      return null;
+    };
+    if (keys.length > 0) await this.run({ ...plan, run, runTogether: undefined }, reservation);
+    const [reply = null] = await repliesOf([plan], copy, (built) => reserveBuilt(built, reservation));
     return reply;
-  }
-
-  async #runAfter(earlier: Promise<boolean[]>, plans: readonly Plan[], reservation: Reservation): Promise<Reply[]> {
-    const startedAt = performance.now();
-    // While the store is unavailable, the timeouts of a whole queue must not add up.
-    if ((await earlier).includes(true) && performance.now() - startedAt > giveUpAfterMs) {
-      throw new ReplyError('earlier commands for these keys could not be served; nothing was changed', 'TRYAGAIN');
-    }
-    const turns = plans.some(({ keys }) => keys.length > largeKeys) ? this.#largeTurns : this.#turns;
-    await turns.begin(reservation.tenant);
-    try {
-      return await transact(this.#store, plans, reservation);
-    } finally {
-      turns.end();
-    }
   }
 
   async #drain(key: string, queue: Waiting[]): Promise<void> {
@@ -167,8 +124,4 @@ function rejectBatch(batch: readonly Waiting[], error: unknown): Waiting[] {
   const failure = isUnknown ? new ReplyError('the key could not be read', 'TRYAGAIN', { cause: error }) : error;
   for (const { reject } of reads) reject(failure);
   return [];
-}
-
-function isUnavailable(error: unknown): boolean {
-  return error instanceof ReplyError && (error.code === 'TRYAGAIN' || error.code === 'UNKNOWN');
 }

@@ -1,6 +1,6 @@
 /** A command on keys is a pure function of their values. So it can be repeated, batched, and be part of a transaction. */
 import { asReply, type Reply } from '../protocol/reply.ts';
-import type { Right } from '../store/host.ts';
+import type { Reservation, Right } from '../store/host.ts';
 import type { Draft } from './draft.ts';
 
 export interface Plan {
@@ -18,6 +18,8 @@ export interface Plan {
   readonly adds?: bigint;
   /** Its steps in their order, such as the commands of a transaction. They decide its rights, and which keys are read. */
   readonly parts?: readonly Plan[];
+  /** True for a script outside a transaction. It may share a commit with the scripts for other keys. */
+  readonly isScript?: boolean;
   /** @throws ReplyError, but only before its first write */
   run(draft: Draft): Reply;
   /**
@@ -26,6 +28,17 @@ export interface Plan {
    */
   readonly runTogether?: ((plans: readonly Plan[], draft: Draft) => Promise<Reply[]>) | undefined;
 }
+
+/** A plan whose caller waits for its reply. */
+export interface Waiting {
+  readonly plan: Plan;
+  readonly reservation: Reservation;
+  readonly resolve: (reply: Reply) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/** The most plans that share a commit. This many additions of safe integers cannot overflow 64 bits on the way to their sum. */
+export const maxBatch = 512;
 
 export const needsThread = (plan: Plan): boolean => plan.runTogether !== undefined;
 

@@ -18,7 +18,25 @@ export function requestOptions({ tenant }: Reservation): RequestOptions & { read
 }
 
 /** Runs the plans in their order as one atomic step, and returns their replies. */
-export async function transact(store: Store, plans: readonly Plan[], reservation: Reservation): Promise<Reply[]> {
+export function transact(store: Store, plans: readonly Plan[], reservation: Reservation): Promise<Reply[]> {
+  return tryToCommit(store, plans, reservation, true) as Promise<Reply[]>;
+}
+
+/** Like {@link transact}, but after a conflict it resolves to undefined, with nothing changed. */
+export function transactOnce(
+  store: Store,
+  plans: readonly Plan[],
+  reservation: Reservation,
+): Promise<Reply[] | undefined> {
+  return tryToCommit(store, plans, reservation, false);
+}
+
+async function tryToCommit(
+  store: Store,
+  plans: readonly Plan[],
+  reservation: Reservation,
+  repeats: boolean,
+): Promise<Reply[] | undefined> {
   const options = requestOptions(reservation);
   const { tenant, retryUntil } = options;
   let keys = keysToRead(plans);
@@ -39,6 +57,7 @@ export async function transact(store: Store, plans: readonly Plan[], reservation
     // A turn delays the other writers, so it is claimed only after a conflict. The attempt after a claim uses the turn.
     const wantsTurn = attempt % 2 === 1;
     if (changes.length === 0 || (await store.commit(changes, { tenant, retryUntil, wantsTurn }))) return replies;
+    if (!repeats) return undefined;
     if (performance.now() > retryUntil) {
       throw new ReplyError(
         `other clients kept changing the keys for ${giveUpAfterMs} ms; nothing was changed`,
@@ -51,6 +70,6 @@ export async function transact(store: Store, plans: readonly Plan[], reservation
 }
 
 /** The reply of a script is no view of a value that was read, so it needs memory of its own. */
-function reserveBuilt(reply: Reply, reservation: Reservation): void {
+export function reserveBuilt(reply: Reply, reservation: Reservation): void {
   if (reply instanceof Fixed && reply[2].length > smallBytes) reservation.grow(reply[2].length);
 }

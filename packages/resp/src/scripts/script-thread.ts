@@ -3,62 +3,89 @@ import { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import type { ScriptCall, ScriptResult, ScriptTask } from '../store/script-runner.ts';
+import { processorMsOf } from './thread-time.ts';
 
-/** The worker's answer to a list of tasks. */
-export interface Slice {
-  /** Those of the first tasks, at least one. */
-  readonly results: readonly ScriptResult[];
-  /** True if the worker stopped because its calls took long or returned much. */
-  readonly isSliceUsed: boolean;
+/** The worker sends one for each task that it has finished. */
+export interface Finished {
+  readonly result: ScriptResult;
+  /** How long each call took. */
+  readonly spentMs: readonly number[];
+  /** True at the end of the list, and if the worker leaves the other tasks because its calls took long or returned much. */
+  readonly isLast: boolean;
 }
 
-/** The thread has ended, and all results of the list are lost. */
+/** The memory that both threads see. Each array has one number. */
+export interface Progress {
+  /** How many calls of the present list the worker has begun. */
+  readonly begun: Int32Array;
+  /** The system's id of the worker, or 0. */
+  readonly threadId: Int32Array;
+}
+
+/** The thread has ended before it finished the list. */
 interface Loss {
   readonly failure: string;
   /** The call that was running. Undefined if the thread had not begun. */
   readonly call: ScriptCall | undefined;
 }
 
-const timeLimitMs = 1000;
-/** The watchdog counts checks, not time, so that a pause of the whole process ends no script. */
-const maxChecks = 10;
+interface Running {
+  readonly tasks: readonly ScriptTask[];
+  readonly take: (result: ScriptResult, spentMs: readonly number[]) => void;
+  readonly finish: (loss?: Loss) => void;
+}
+
+/** In processor time, so that neither a busy machine nor a pause of the process ends a script. */
+export const timeLimitMs = 1000;
+const checkEveryMs = 100;
 /** For JavaScript. Lua has 64 MiB of its own, which are fixed in its WebAssembly module. */
 const resourceLimits = { maxOldGenerationSizeMb: 128, maxYoungGenerationSizeMb: 8 };
 
 export class ScriptThread {
   hasEnded = false;
-  /** The number of calls of the present list that the worker has begun. */
   readonly #begun = new Int32Array(new SharedArrayBuffer(4));
+  readonly #threadId = new Int32Array(new SharedArrayBuffer(4));
   readonly #worker: Worker;
-  #running: { readonly tasks: readonly ScriptTask[]; readonly finish: (outcome: Slice | Loss) => void } | undefined;
+  #running: Running | undefined;
 
   constructor() {
     const { entry, execArgv } = workerProgram();
-    this.#worker = new Worker(entry, { workerData: this.#begun, env: {}, execArgv, resourceLimits });
-    this.#worker.on('message', (slice: Slice) => this.#running?.finish(slice));
-    this.#worker.on('error', (error: Error) => this.#lose(this.#describe(error)));
-    this.#worker.on('exit', () => this.#lose('the interpreter has ended'));
+    const workerData: Progress = { begun: this.#begun, threadId: this.#threadId };
+    this.#worker = new Worker(entry, { workerData, env: {}, execArgv, resourceLimits });
+    this.#worker.on('message', ({ result, spentMs, isLast }: Finished) => {
+      this.#running?.take(result, spentMs);
+      if (isLast) this.#running?.finish();
+    });
+    // Results may still arrive after an error, but not after the exit.
+    let reason = 'the interpreter has ended';
+    this.#worker.on('error', (error: Error) => (reason = this.#describe(error)));
+    this.#worker.on('exit', () => this.#lose(reason));
     this.#worker.unref();
   }
 
-  /** Call it again only when the promise has resolved. */
-  run(tasks: readonly ScriptTask[]): Promise<Slice | Loss> {
+  /**
+   * Call it again only when the promise has resolved.
+   * @param take gets the results of the first tasks, in their order
+   */
+  run(tasks: readonly ScriptTask[], take: Running['take']): Promise<Loss | undefined> {
     Atomics.store(this.#begun, 0, 0);
     this.#worker.postMessage(tasks);
-    let [seen, checks] = [0, 0];
+    let last = { begun: 0, processorMs: 0, ranMs: 0 };
     const watchdog = setInterval(() => {
       const begun = Atomics.load(this.#begun, 0);
-      checks = begun > 0 && begun === seen ? checks + 1 : 0;
-      seen = begun;
-      if (checks >= maxChecks) this.#lose(`the script ran for more than ${timeLimitMs} ms`);
-    }, timeLimitMs / maxChecks);
+      const processorMs = processorMsOf(Atomics.load(this.#threadId, 0));
+      // The time of the whole process grows faster than that of one thread can.
+      const moreMs = Math.min(checkEveryMs, processorMs - last.processorMs);
+      last = { begun, processorMs, ranMs: begun > 0 && begun === last.begun ? last.ranMs + moreMs : 0 };
+      if (last.ranMs >= timeLimitMs) this.#lose(`the script ran for more than ${timeLimitMs} ms`);
+    }, checkEveryMs);
     return new Promise((resolve) => {
-      const finish = (outcome: Slice | Loss): void => {
+      const finish = (loss?: Loss): void => {
         clearInterval(watchdog);
         this.#running = undefined;
-        resolve(outcome);
+        resolve(loss);
       };
-      this.#running = { tasks, finish };
+      this.#running = { tasks, take, finish };
     });
   }
 

@@ -3,25 +3,26 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { Draft } from '../execution/draft.ts';
 import { asReply, encodeReply, ReplyError, textOf } from '../protocol/reply.ts';
 import { MemoryStore } from '../store/memory-store.ts';
-import type { ScriptCall, ScriptResult, ScriptTask } from '../store/script-runner.ts';
+import type { ScriptCall, ScriptTask } from '../store/script-runner.ts';
 import type { Store } from '../store/store.ts';
 import { copyOf, entryOf } from '../values/key-copy.ts';
 import { Interpreter } from './interpreter.ts';
 import { runCommand } from './run-command.ts';
-import type { Slice } from './script-thread.ts';
+import type { Finished, Progress } from './script-thread.ts';
+import { ownThreadId } from './thread-time.ts';
 
-/** After this time, or this many bytes of replies, the server gets what is done, and chooses who goes next. */
+/** After this time, or this many bytes of replies, the server chooses who goes next. */
 const sliceMs = 20;
 const sliceBytes = 4 * 1024 * 1024;
 
-const begun = workerData as Int32Array;
+const { begun, threadId } = workerData as Progress;
+Atomics.store(threadId, 0, ownThreadId());
 
-function runSlice(lua: Interpreter, tasks: readonly ScriptTask[]): Slice {
+function runSlice(lua: Interpreter, tasks: readonly ScriptTask[]): void {
   const endsAt = performance.now() + sliceMs;
-  const results: ScriptResult[] = [];
   let bytes = 0;
   let isSliceUsed = false;
-  for (const { calls, keys, now, maxValueBytes } of tasks) {
+  for (const [index, { calls, keys, now, maxValueBytes }] of tasks.entries()) {
     // The store gives the draft its clock and its limits, and holds no keys.
     const store: Store = Object.assign(new MemoryStore(() => now), { maxValueBytes });
     const states = keys.map((copy) => ({ entry: entryOf(copy), version: undefined }));
@@ -31,21 +32,25 @@ function runSlice(lua: Interpreter, tasks: readonly ScriptTask[]): Slice {
       states,
     );
     const replies: string[] = [];
+    const spentMs: number[] = [];
     for (const call of calls) {
+      const startedAt = performance.now();
       Atomics.add(begun, 0, 1);
       const reply = runCall(lua, call, store, draft);
       replies.push(reply);
       bytes += reply.length;
-      isSliceUsed = bytes > sliceBytes || performance.now() > endsAt;
+      const endedAt = performance.now();
+      spentMs.push(endedAt - startedAt);
+      isSliceUsed = bytes > sliceBytes || endedAt > endsAt;
       if (isSliceUsed) break;
     }
     const writes = draft
       .changes()
       .flatMap(({ key, to }) => (to === 'keep' ? [] : [copyOf(textOf(key), to === 'delete' ? undefined : to)]));
-    results.push({ replies, writes });
-    if (isSliceUsed) break;
+    const isLast = isSliceUsed || index === tasks.length - 1;
+    parentPort?.postMessage({ result: { replies, writes }, spentMs, isLast } satisfies Finished);
+    if (isLast) return;
   }
-  return { results, isSliceUsed };
 }
 
 /** Any other exception than a `ReplyError` ends the thread: the interpreter cannot be trusted after it. */
@@ -68,5 +73,5 @@ function runCall(lua: Interpreter, call: ScriptCall, store: Store, draft: Draft)
 console.error = () => undefined;
 
 void Interpreter.load().then((lua) =>
-  parentPort?.on('message', (tasks: readonly ScriptTask[]) => parentPort?.postMessage(runSlice(lua, tasks))),
+  parentPort?.on('message', (tasks: readonly ScriptTask[]) => runSlice(lua, tasks)),
 );

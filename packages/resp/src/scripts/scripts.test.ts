@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ReplyError, textOf } from '../protocol/reply.ts';
 import type { Guard, Host } from '../store/host.ts';
@@ -155,6 +156,29 @@ describe('atomicity', () => {
     },
   );
 
+  it('lets scripts that share one of their keys share a commit, and keeps the order of a pipeline', async () => {
+    const store = new MemoryStore();
+    const commits = vi.spyOn(store, 'commit');
+    const calls = Array.from({ length: 60 }, (_, index) => lua(count, `own-${index % 20}`, 'shared'));
+    const replies = await open(store)(...calls, 'INCR own-0', calls[0]!);
+    expect(replies).toEqual([...calls.map((_, index) => `:${1 + Math.floor(index / 20)}`), ':4', ':5']);
+    expect(commits.mock.calls.length).toBeLessThan(10);
+  });
+
+  it.each([
+    ['refuses the write of one', () => Promise.reject(new ReplyError('no')), '-ERR no'],
+    ['finds a conflict', () => Promise.resolve(false), ':1'],
+  ])('runs the scripts of a shared commit one by one if the store %s', async (_, fail, reply) => {
+    const store = new MemoryStore();
+    const commit = store.commit.bind(store);
+    vi.spyOn(store, 'commit').mockImplementation((changes) => {
+      const fails = changes.some(({ key }) => textOf(key) === 'b') && (changes.length > 2 || reply !== ':1');
+      return fails ? fail() : commit(changes);
+    });
+    const replies = await open(store)(...['a', 'b', 'c', 'a'].map((key) => lua(count, key, 'shared')));
+    expect(replies).toEqual([':1', reply, ':1', ':2']);
+  });
+
   it('runs scripts inside MULTI, between other commands', async () => {
     const failing = lua("redis.call('del', KEYS[1]) error('no')", 'a');
     const replies = await open()('MULTI', 'SET a 5', lua(count, 'a'), failing, lua(count, 'b'), 'INCR a', 'EXEC');
@@ -223,6 +247,7 @@ describe('isolation', () => {
 
 describe('limits', () => {
   const endless = 'while true do pcall(function() while true do end end) end';
+  const crashing = "local function f() ('a'):gsub('a', f) end f()";
 
   it.each([
     ['a loop', endless, /^-ERR the script ran for more than 1000 ms; nothing was changed$/],
@@ -231,23 +256,71 @@ describe('limits', () => {
       `${mebibyte} pcall(function() return ${Array(65).fill('s').join('..')} end)`,
       /^-ERR .* more than 64 MiB of memory/,
     ],
-    ['a script that crashes the interpreter', "local function f() ('a'):gsub('a', f) end f()", /^-ERR .* crashed/],
+    ['a script that crashes the interpreter', crashing, /^-ERR .* crashed/],
   ])('ends %s, and serves the other callers of its key', async (_, source, error) => {
     const greedy = lua(`redis.call('set', KEYS[1], 100) ${source}`, 'a');
     const replies = await open()(lua(count, 'a'), lua(count, 'a'), greedy, lua(count, 'a'));
     expect(replies).toEqual([':1', ':2', like(error), ':3']);
   });
 
-  it('lets another connection go before the next slow script of a pipeline', async () => {
-    const runOf = (client: number, source: string) => {
-      const script = scripts.remember(source);
-      const call = { script, keys: [], args: [], mode: 'read', denied: [], protocol: 2, client } as const;
-      return scripts.run({ calls: [call], keys: [], now: 0, maxValueBytes: 0 }).then(() => order.push(client));
-    };
+  /** Returns the connections in the order in which their scripts ended. */
+  async function orderOf(...calls: [client: number, source: string, owner?: number][]): Promise<number[]> {
+    const own = new Scripts();
+    onTestFinished(() => own.close());
     const order: number[] = [];
-    const slow = 'local start = os.clock() while os.clock() - start < 0.03 do end';
-    await Promise.all([runOf(1, slow), runOf(1, slow), runOf(1, slow), runOf(2, 'return 1')]);
-    expect(order).toEqual([1, 2, 1, 1]);
+    const runs = calls.map(async ([client, source, owner]) => {
+      const script = own.remember(source);
+      const call = { script, keys: [], args: [], mode: 'read', denied: [], protocol: 2, client, owner } as const;
+      await own.run({ calls: [call], keys: [], now: 0, maxValueBytes: 0 });
+      order.push(client);
+    });
+    await Promise.all(runs);
+    return order;
+  }
+  const slow = (name = '') => `local start = os.clock() while os.clock() - start < 0.03 do end return '${name}'`;
+
+  it('lets another connection go before the next slow script of a pipeline', async () => {
+    expect(await orderOf([1, slow('a')], [1, slow('b')], [1, slow('c')], [2, 'return 1'])).toEqual([1, 2, 1, 1]);
+  });
+
+  it('lets another owner go before the other connections of an owner with a slow script', async () => {
+    const order = await orderOf([1, slow('a'), 7], [2, slow('b'), 7], [3, slow('c'), 7], [4, 'return 1', 8]);
+    expect(order).toEqual([1, 4, 2, 3]);
+  });
+
+  it('lets a quick script go before new connections with a script that was slow', async () => {
+    expect(await orderOf([1, slow()], [2, slow()], [3, slow()], [4, 'return 1'])).toEqual([1, 4, 2, 3]);
+  });
+
+  it('answers a script although the next one ends the thread', async () => {
+    expect(await orderOf([1, 'return 1'], [2, crashing], [3, crashing])).toEqual([1, 2, 3]);
+  });
+
+  it('does not count the time in which a script had no processor', async () => {
+    const own = new Scripts();
+    onTestFinished(() => own.close());
+    const run = open(undefined, { scripts: own });
+    await run(lua('return 1'));
+    const intervals = vi.spyOn(globalThis, 'setInterval');
+    onTestFinished(() => intervals.mockRestore());
+    const script = own.remember(slow('done'));
+    const call = { script, keys: [], args: [], mode: 'read', denied: [], protocol: 2, client: 1 } as const;
+    const result = own.run({ calls: [call], keys: [], now: 0, maxValueBytes: 0 });
+    await setImmediate();
+    // The watchdog's checks come much faster than the thread gets time, as on a starved machine.
+    const [check] = intervals.mock.calls[0]!;
+    for (let checks = 0; checks < 500; checks += 1) check();
+    expect((await result).replies).toEqual(['$4\r\ndone\r\n']);
+  });
+
+  it('serves the commands for a key while a read-only script for it runs', async () => {
+    const [own, store] = [new Scripts(), new MemoryStore()];
+    const trips = vi.spyOn(own, 'run').mockReturnValue(new Promise(() => undefined));
+    openSession(store, { scripts: own }).send(bulk('EVAL_RO', endless, '1', 'a'));
+    await vi.waitUntil(() => trips.mock.calls.length > 0, { interval: 1 });
+    expect(
+      await open(store)(lua(count, 'a'), ['EVAL_RO', "return redis.call('get', KEYS[1])", '1', 'a'], 'DEL a'),
+    ).toEqual([':1', '1', ':1']);
   });
 
   it('bounds what one command copies into a script', async () => {

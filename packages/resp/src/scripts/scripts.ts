@@ -2,10 +2,11 @@
  * Runs the scripts of all connections in one worker thread, which starts at the first script. The tasks that arrive while
  * the thread works go to it in one message. If a script exceeds a limit, the thread is ended, and a new one runs the others.
  */
-import { ReplyError } from '../protocol/reply.ts';
-import type { ScriptResult, ScriptRunner, ScriptTask } from '../store/script-runner.ts';
+import { encodeReply, ReplyError } from '../protocol/reply.ts';
+import type { ScriptCall, ScriptResult, ScriptRunner, ScriptTask } from '../store/script-runner.ts';
+import { RunningTimes } from './running-times.ts';
 import { ScriptCache } from './script-cache.ts';
-import { ScriptThread } from './script-thread.ts';
+import { ScriptThread, timeLimitMs } from './script-thread.ts';
 
 interface Waiting {
   readonly task: ScriptTask;
@@ -15,9 +16,12 @@ interface Waiting {
 
 /** Tasks that the thread does not reach in its slice are copied to it again. */
 const maxTasksInMessage = 64;
+/** Copying this many bytes of values holds the server's thread for about a millisecond. */
+const maxBytesInMessage = 1024 * 1024;
 
 /** Lua for `EVAL`. Give all sessions the same object as `scripts`. It needs the package `lua-redis-wasm`. */
 export class Scripts extends ScriptCache implements ScriptRunner {
+  readonly #times = new RunningTimes();
   #waiting: Waiting[] = [];
   #thread: ScriptThread | undefined;
   #isWorking = false;
@@ -43,20 +47,17 @@ export class Scripts extends ScriptCache implements ScriptRunner {
     while (this.#waiting.length > 0 && !this.#isClosed) {
       const thread = this.#liveThread();
       if (thread === undefined) break;
-      const sent = this.#waiting.slice(0, maxTasksInMessage);
-      const outcome = await thread.run(sent.map(({ task }) => task));
-      if ('results' in outcome) {
-        this.#waiting.splice(0, outcome.results.length);
-        outcome.results.forEach((result, index) => sent[index]?.resolve(result));
-        const last = outcome.results.length - 1;
-        const call = sent[last]?.task.calls[(outcome.results[last]?.replies.length ?? 0) - 1];
-        if (outcome.isSliceUsed) this.#sendBack(call?.client);
-      } else if (this.#isClosed) break;
-      else if (outcome.call === undefined) this.#rejectAll(new ReplyError(outcome.failure));
-      else {
-        outcome.call.failure = outcome.failure;
-        this.#sendBack(outcome.call.client);
-      }
+      this.#waiting = this.#times.sorted(this.#waiting, ({ task }) => task.calls[0]);
+      const tasks = firstTasks(this.#waiting);
+      // Each result is taken at once: a later script of the message may end the thread.
+      const loss = await thread.run(tasks, (result, spentMs) => {
+        const { task, resolve } = this.#waiting.shift() as Waiting;
+        spentMs.forEach((ms, index) => this.#times.charge(task.calls[index] as ScriptCall, ms));
+        resolve(result);
+      });
+      if (loss === undefined || this.#isClosed) continue;
+      if (loss.call === undefined) this.#rejectAll(new ReplyError(loss.failure));
+      else this.#fail(loss.call, loss.failure);
     }
     if (this.#isClosed) this.#rejectAll(new ReplyError('the server is stopping; nothing was changed', 'TRYAGAIN'));
     this.#isWorking = false;
@@ -73,13 +74,27 @@ export class Scripts extends ScriptCache implements ScriptRunner {
     }
   }
 
-  /** Lets all other connections go before one whose script was slow. */
-  #sendBack(client: number | undefined): void {
-    const isTheirs = ({ task }: Waiting): number => Number(task.calls[0]?.client === client);
-    this.#waiting.sort((a, b) => isTheirs(a) - isTheirs(b));
+  /** Any failure costs a new thread, so it counts as a script that has used all its time. */
+  #fail(call: ScriptCall, failure: string): void {
+    call.failure = failure;
+    this.#times.charge(call, timeLimitMs);
+    // If calls before it have lost their results, the task runs again.
+    if (this.#waiting[0]?.task.calls[0] !== call) return;
+    this.#waiting.shift()?.resolve({ replies: [encodeReply(new ReplyError(failure), call.protocol)], writes: [] });
   }
 
   #rejectAll(error: ReplyError): void {
     for (const { reject } of this.#waiting.splice(0)) reject(error);
   }
+}
+
+function firstTasks(waiting: readonly Waiting[]): ScriptTask[] {
+  const tasks: ScriptTask[] = [];
+  let bytes = 0;
+  for (const { task } of waiting) {
+    if (tasks.length === maxTasksInMessage || bytes >= maxBytesInMessage) break;
+    tasks.push(task);
+    for (const [, value = ''] of task.keys) bytes += value.length;
+  }
+  return tasks;
 }

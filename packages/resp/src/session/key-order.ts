@@ -2,7 +2,7 @@ import type { Job } from '../commands/command.ts';
 
 interface Place {
   readonly keys: readonly string[];
-  readonly keepsKeyOrder: boolean;
+  readonly keepsKeyOrder: NonNullable<Job['keepsKeyOrder']>;
   hasStarted: boolean;
   wake: (() => void) | undefined;
 }
@@ -59,7 +59,7 @@ export class KeyOrder {
       const line = this.#lines.get(key) ?? [];
       if (line[0] === place) return true;
       const before = line[line.lastIndexOf(place) - 1];
-      return place.keepsKeyOrder && before?.keepsKeyOrder === true && before.hasStarted;
+      return place.keepsKeyOrder !== false && before?.keepsKeyOrder === place.keepsKeyOrder && before.hasStarted;
     });
   }
 

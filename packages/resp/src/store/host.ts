@@ -66,6 +66,8 @@ export interface Demand {
 
 /** The part of the server's memory that one connection may use. */
 export interface Budget {
+  /** Its owner takes turns with other owners at the thread for scripts. Default: all connections have one owner. */
+  readonly tenant?: Tenant | undefined;
   /** Reserves memory for a command while it runs. @throws ReplyError if there is no room */
   reserve(store: Store, demand: Demand): Reservation;
   /** Reports the size of the connection's buffers. Returns false if there is no room for them. */

@@ -11,8 +11,10 @@ export interface ScriptCall {
   /** The rights that the caller lacks for its keys. */
   readonly denied: readonly { readonly key: string; readonly right: 'put' | 'delete' }[];
   readonly protocol: Protocol;
-  /** The id of the connection. Connections with slow scripts take turns. */
+  /** The id of the connection. */
   readonly client: number;
+  /** See `Tenant`. */
+  readonly owner?: number | undefined;
   /** Set once the call has exceeded a limit. It then gets this error, and does not run again. */
   failure?: string;
 }

@@ -3,8 +3,14 @@ import { bytesOf, textOf } from '../protocol/reply.ts';
 import type { KeyCopy } from '../store/script-runner.ts';
 import type { Entry } from '../store/store.ts';
 
+/** The scripts that share a read share its text too. */
+const texts = new WeakMap<Entry, string>();
+
 export function copyOf(key: string, entry: Entry | undefined): KeyCopy {
-  return entry === undefined ? [key] : [key, textOf(entry.value), entry.contentType, entry.deadline];
+  if (entry === undefined) return [key];
+  const text = texts.get(entry) ?? textOf(entry.value);
+  texts.set(entry, text);
+  return [key, text, entry.contentType, entry.deadline];
 }
 
 export function entryOf(copy: KeyCopy): Entry | undefined {

@@ -28,6 +28,10 @@ export class ConnectionHost implements Guard, Budget {
     this.reset();
   }
 
+  get tenant(): Budget['tenant'] {
+    return this.#budget.tenant;
+  }
+
   get isAuthenticated(): boolean {
     return this.#gate === undefined || this.#caller !== undefined;
   }

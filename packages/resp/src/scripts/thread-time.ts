@@ -1,0 +1,30 @@
+/** Lets one thread read the processor time of another. Node 20 has no call for that. */
+import { readFileSync, readlinkSync } from 'node:fs';
+
+/** Linux reports times in these steps on all architectures that Node runs on. */
+const msPerTick = 10;
+
+/** Returns the system's id of the calling thread, or 0 if the system does not tell. */
+export function ownThreadId(): number {
+  try {
+    return Number(readlinkSync('/proc/thread-self').split('/').at(-1));
+  } catch {
+    return 0;
+  }
+}
+
+/** In milliseconds. If the system does not tell the thread's time, this is the time of the whole process. */
+export function processorMsOf(threadId: number): number {
+  try {
+    const stat = readFileSync(`/proc/self/task/${threadId}/stat`, 'latin1');
+    // The thread's name comes before these fields, and may contain spaces.
+    const [user, system] = stat
+      .slice(stat.lastIndexOf(')') + 2)
+      .split(' ')
+      .slice(11);
+    return (Number(user) + Number(system)) * msPerTick;
+  } catch {
+    const { user, system } = process.cpuUsage();
+    return (user + system) / 1000;
+  }
+}
