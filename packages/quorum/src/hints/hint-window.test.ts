@@ -31,6 +31,19 @@ describe('the window of hints in flight', () => {
     expect(rounds(window, 100, () => 4)).toBe(64);
   });
 
+  it("stays small if its hints queue with the requests of the owner's clients", () => {
+    const window = new HintWindow();
+    const queuedWith = (clients: number) => (inFlight: number) => 2 * (clients + inFlight);
+    const sizes = Array.from({ length: 300 }, () => rounds(window, 1, queuedWith(8)));
+    expect(Math.max(...sizes)).toBeLessThanOrEqual(20);
+  });
+
+  it('opens again if the owner stays slow whatever the window is', () => {
+    const window = new HintWindow();
+    rounds(window, 100, () => 4);
+    expect(rounds(window, 200, () => 100)).toBe(64);
+  });
+
   it('halves once for a whole window that was slow', () => {
     const window = new HintWindow();
     rounds(window, 12, () => 4);

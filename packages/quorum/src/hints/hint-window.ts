@@ -17,6 +17,11 @@ const toleratedMs = 5;
 /** How quickly the usual latency follows shorter and longer samples. */
 const fallRate = 0.5;
 const riseRate = 0.02;
+/**
+ * The first size of the window. Only up to this size may the usual latency rise. A larger window may itself cause the latency, and would
+ * grow to its bound however much it delays the owner's clients.
+ */
+const smallSize = 4;
 /** The first and the maximum pause after a failure, in milliseconds. */
 const minPauseMs = 250;
 const maxPauseMs = 4000;
@@ -34,7 +39,7 @@ export class HintWindow {
 
   constructor({ maxInFlight = 64, maxBytes = 1024 * 1024 }: HintWindowOptions = {}) {
     this.#limits = { maxInFlight, maxBytes };
-    this.#size = Math.min(4, maxInFlight);
+    this.#size = Math.min(smallSize, maxInFlight);
   }
 
   /** The number of hints that may be in flight. */
@@ -61,7 +66,8 @@ export class HintWindow {
     const isTimely = this.#ended(bytes);
     this.#pauseMs = minPauseMs;
     const usualMs = this.#usualMs ?? latencyMs;
-    this.#usualMs = usualMs + (latencyMs - usualMs) * (latencyMs < usualMs ? fallRate : riseRate);
+    const mayRise = isTimely && this.size <= smallSize;
+    this.#usualMs = usualMs + (latencyMs - usualMs) * (latencyMs < usualMs ? fallRate : mayRise ? riseRate : 0);
     if (latencyMs > toleratedFactor * usualMs + toleratedMs) {
       if (isTimely) this.#halve();
     } else {
