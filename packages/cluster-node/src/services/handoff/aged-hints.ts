@@ -27,9 +27,11 @@ export interface AgedHintsParts extends Uses<'corrected' | 'ready'> {
   readonly topology: () => PlacedTopology;
 }
 
-/** The number of hints in one read. Only their metas are read. */
-const readAtOnce = 64;
-/** The pause after a pass is this multiple of its duration, up to `maxRestMs`: an owner may refuse a hint for days. */
+/** The number of hints that are read and settled together. It is small, because their values may all be in memory. */
+const readAtOnce = 16;
+/**
+ * The pause after a pass that dropped nothing is this multiple of its duration, up to `maxRestMs`: an owner may refuse a hint for days.
+ */
 const restFactor = 4;
 const maxRestMs = 30_000;
 
@@ -44,7 +46,7 @@ export class AgedHints {
     this.#parts = parts;
   }
 
-  /** Begins a pass over all groups that may hold aged hints, one hint after the other. */
+  /** Begins a pass over all groups that may hold aged hints. */
   tick(): void {
     const { backupBarrier, hints, corrected, topology } = this.#parts;
     if (backupBarrier.areHeld || corrected.monotonicMs() < this.#nextPassAt) return;
@@ -89,32 +91,37 @@ export class AgedHints {
     const { corrected, ready } = this.#parts;
     const startedAt = corrected.monotonicMs();
     this.#nextPassAt = Number.POSITIVE_INFINITY;
+    let hasDropped = false;
     for (const group of groups) {
-      if (ready() && this.#rangesOf(group).some((range) => this.#holders(range).length > 0)) await this.#settle(group);
+      const hasHolders = ready() && this.#rangesOf(group).some((range) => this.#holders(range).length > 0);
+      if (hasHolders && (await this.#settle(group))) hasDropped = true;
     }
     const now = corrected.monotonicMs();
-    this.#nextPassAt = now + Math.min(maxRestMs, restFactor * (now - startedAt));
+    this.#nextPassAt = hasDropped ? now : now + Math.min(maxRestMs, restFactor * (now - startedAt));
   }
 
-  async #settle(group: HintsOfRange): Promise<void> {
+  /** Resolves to true if it has dropped a hint. */
+  async #settle(group: HintsOfRange): Promise<boolean> {
     const { hints, corrected, ready } = this.#parts;
     const counted = { owner: group.intendedOwner, range: nameOfRange(group) };
     hints.ledger.beginLook(counted);
     let oldestMs = Number.POSITIVE_INFINITY;
-    let dropped = 0;
+    const dropped = { orphans: 0, aged: 0 };
+    const settle = async (hint: HintMeta): Promise<void> => {
+      const { ms } = versionOfMeta(hint.meta);
+      const isOrphan = this.#isOrphan(hint);
+      const isUnwanted = isOrphan || hints.ledger.isTooOld(ms, corrected.wallMs());
+      if (isUnwanted && (await this.#isHeld(hint)) && hints.drop(hint)) dropped[isOrphan ? 'orphans' : 'aged'] += 1;
+      else oldestMs = Math.min(oldestMs, ms);
+    };
     for (let page = await hints.reader.metas(group, undefined, readAtOnce); ; ) {
-      for (const hint of page) {
-        const { ms } = versionOfMeta(hint.meta);
-        const isOrphan = this.#isOrphan(hint);
-        const isUnwanted = isOrphan || hints.ledger.isTooOld(ms, corrected.wallMs());
-        if (isUnwanted && (await this.#isHeld(hint)) && hints.drop(hint)) dropped += Number(!isOrphan);
-        else oldestMs = Math.min(oldestMs, ms);
-      }
+      await Promise.all(page.map(settle));
       if (page.length < readAtOnce || !ready()) break;
       page = await hints.reader.metas(group, page.at(-1)?.key, readAtOnce);
     }
     hints.ledger.endLook(counted, oldestMs);
-    if (dropped > 0) hints.tellDropped(group, dropped, 'too-old');
+    if (dropped.aged > 0) hints.tellDropped(group, dropped.aged, 'too-old');
+    return dropped.orphans + dropped.aged > 0;
   }
 
   /** The live owners that must hold the group's writes. For orphans it is empty unless all owners are alive. */
