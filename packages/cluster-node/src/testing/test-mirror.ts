@@ -12,6 +12,7 @@ export class TestMirror {
   readonly seen: string[] = [];
   cursor: Uint8Array | undefined;
   caller: Caller | undefined;
+  wantsUnreadable = false;
   readonly #cluster: TestCluster;
   readonly #keyspace: string;
   readonly #prefix: Uint8Array;
@@ -45,6 +46,7 @@ export class TestMirror {
       received,
       expired: [],
       waitMs,
+      wantsUnreadable: this.wantsUnreadable,
       ...(cursor && { cursor }),
     } as const;
     let outcome: ChangesReply | Error | undefined;

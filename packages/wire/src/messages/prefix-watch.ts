@@ -4,7 +4,7 @@
  */
 import { longBytes, shortBytes } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
-import { maxKeyBytes, meta } from '../layout/fields.ts';
+import { key, maxKeyBytes, meta } from '../layout/fields.ts';
 import type { Layout } from '../layout/layout.ts';
 import { boolean, choice, u16, u32, u48, u64 } from '../layout/scalars.ts';
 import { type Want, want } from './want.ts';
@@ -31,6 +31,8 @@ export interface Changes {
   /** Keys whose values should have expired. They are read again. */
   readonly expired: readonly Uint8Array[];
   readonly waitMs: number;
+  /** True asks for {@link ChangesReply.unreadable}. Only for nodes with the feature `release5`. */
+  readonly wantsUnreadable?: boolean;
 }
 
 export interface ChangesReply extends PollReply {
@@ -42,6 +44,8 @@ export interface ChangesReply extends PollReply {
   readonly cursor?: Uint8Array;
   /** True if the node cannot reach enough members now. Another node may be able to. */
   readonly stalled: boolean;
+  /** A key that the node cannot read. It holds the cursor back, so another node would repeat all changes since then. */
+  readonly unreadable?: Uint8Array;
 }
 
 /** A place in one member's journal of a keyspace. */
@@ -125,8 +129,8 @@ const entries = list(struct<JournalEntry>({ position: u64, ...keySignal }), maxP
 const records = list(optional(struct<HeldKey>({ meta, value: longBytes })), maxPollKeys);
 
 export const changesMessages: MessageLayouts<ChangesMessage> = {
-  changes: [144, { prefix, cursor, watcher: u48, received: u48, expired: pollKeys, waitMs: u16 }],
-  'changes-reply': [145, { ...pollReply, states, event, cursor, stalled: boolean }],
+  changes: [144, { prefix, cursor, watcher: u48, received: u48, expired: pollKeys, waitMs: u16, wantsUnreadable: trailing(boolean) }],
+  'changes-reply': [145, { ...pollReply, states, event, cursor, stalled: boolean, unreadable: trailing(key) }],
 };
 
 export const journalMessages: MessageLayouts<JournalMessage> = {

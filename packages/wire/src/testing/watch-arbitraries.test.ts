@@ -32,7 +32,7 @@ const journalRead = { type: fc.constant('journal-read' as const), since: safe, p
 export const watchMessages = {
   changes: record(
     { type: fc.constant('changes' as const), prefix, watcher: u48, received: u48, expired: few(key), waitMs: u16 },
-    { cursor },
+    { cursor, wantsUnreadable: fc.boolean() },
   ),
   'changes-reply': record(
     {
@@ -41,7 +41,7 @@ export const watchMessages = {
       states: few(record(keyState, stateDetails)),
       stalled: fc.boolean(),
     },
-    { cursor, event: fc.constantFrom('reset' as const, 'synced' as const) },
+    { cursor, unreadable: key, event: fc.constantFrom('reset' as const, 'synced' as const) },
   ),
   'journal-read': fc.oneof(
     record(journalRead, { after: place }),

@@ -2,7 +2,7 @@
 import { formatVersion } from '@kv/quorum';
 import { ChangesFollower, type ChangesReply, type KeyState, type Message } from '@kv/wire';
 import { abortError } from '../routing/call-context.ts';
-import { Poller, pollWaitMs } from '../routing/poller.ts';
+import { Poller } from '../routing/poller.ts';
 import type { Verdict } from '../routing/request.ts';
 import { toBase64url } from '../values/base64url.ts';
 import { KvError } from '../values/errors.ts';
@@ -61,7 +61,8 @@ export async function* changesOf<Value>(
   const follower = new ChangesFollower({ prefix, cursor: options.cursor, encode: toBase64url, decode: decodeCursor });
   let handedOut = options.cursor;
   for (;;) {
-    const [reply] = await poller.ask({ message: follower.nextPoll(nowMs(), pollWaitMs), judge, signal });
+    const message = { ...follower.nextPoll(nowMs(), poller.waitMs), wantsUnreadable: true };
+    const [reply] = await poller.ask({ message, judge, signal });
     const last = reply.event === undefined ? reply.states.at(-1) : undefined;
     for (const state of reply.states) {
       if (signal?.aborted === true) throw abortError({ signal });

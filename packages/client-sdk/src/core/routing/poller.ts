@@ -6,7 +6,7 @@
  * lowest count for a long time, and would get every poll even if it is dead.
  */
 import type { Stamp } from '@kv/quorum';
-import type { Message } from '@kv/wire';
+import { type Message, nameOfBytes } from '@kv/wire';
 import type { ClientPorts } from '../transport/ports.ts';
 import type { Session } from '../transport/session.ts';
 import type { Sessions } from '../transport/sessions.ts';
@@ -43,6 +43,15 @@ const answerWithinMs = 5000;
 const pingAfterMs = 500;
 /** A key may lack a majority at every node. So a stalled watcher moves only this often. */
 const moveEveryMs = 10_000;
+/** A node reads a failed key again each second. So after this time it has found a key that has become readable everywhere. */
+const rereadMs = 2000;
+/** How many other nodes are asked for an unreadable key, each time that the watcher may move. */
+const probedNodes = 2;
+
+interface PollReply {
+  readonly stalled: boolean;
+  readonly unreadable?: Uint8Array;
+}
 
 export class Poller {
   readonly #dependencies: PollerDependencies;
@@ -51,7 +60,10 @@ export class Poller {
   #address: string | undefined;
   /** The nodes that the poller has left in this round. */
   readonly #tried = new Set<string>();
+  /** When the poller last left a stalled node, or began to look for a better one. */
   #movedAt = Number.NEGATIVE_INFINITY;
+  /** Set while the node cannot read a key. `better` is a node that could read it at the time `at`. */
+  #stall: { readonly key: string; better?: { readonly address: string; readonly at: number } } | undefined;
 
   /** @param near a key whose owners are tried first */
   constructor(dependencies: PollerDependencies, keyspace: string, near: Uint8Array) {
@@ -60,8 +72,13 @@ export class Poller {
     this.#near = near;
   }
 
+  /** How long the next poll should wait. The poller moves only between two polls. */
+  get waitMs(): number {
+    return this.#stall === undefined ? pollWaitMs : rereadMs / 2;
+  }
+
   /** @throws KvError for a failure that no retry can mend */
-  async ask<Reply extends { readonly stalled: boolean }>(poll: Poll<Reply>): Promise<[Reply, Route]> {
+  async ask<Reply extends PollReply>(poll: Poll<Reply>): Promise<[Reply, Route]> {
     const { ports, sessions, replaced } = this.#dependencies;
     /** The last route for which a node has said that its keyspace no longer exists. */
     let gone: Route | undefined;
@@ -73,10 +90,10 @@ export class Poller {
       throwIfAborted(poll);
       if (failures > 0 && poll.mayRetry?.() === false) throw abortError({ signal: undefined });
       if (route === undefined) continue;
-      const session = sessions.with((this.#address ??= this.#choose(route)));
+      const session = sessions.with((this.#address ??= this.#choose(route) as string));
       if (session === undefined) throw closedError();
       const verdict = await this.#send(session, route, poll);
-      if (verdict.type === 'settled') return [this.#heard(verdict.result), route];
+      if (verdict.type === 'settled') return [this.#heard(verdict.result, route, poll.signal), route];
       const { error } = verdict;
       if (poll.mayRetry?.() === false) throw error;
       // The keyspace may have lost its name and got it back. Then its id is the same, and only the epoch differs.
@@ -104,24 +121,57 @@ export class Poller {
     return topology().route(this.#keyspace, this.#near, { name: 'r' });
   }
 
-  #choose({ addresses }: Route): string {
-    const candidates = this.#dependencies.sessions.bestFirst(addresses);
+  #choose({ addresses }: Route, except?: string): string | undefined {
+    const candidates = this.#dependencies.sessions.bestFirst(addresses).filter((address) => address !== except);
     if (candidates.every((address) => this.#tried.has(address))) this.#tried.clear();
-    return candidates.find((address) => !this.#tried.has(address)) as string;
+    return candidates.find((address) => !this.#tried.has(address));
   }
 
   #leave(): void {
     if (this.#address !== undefined) this.#tried.add(this.#address);
-    this.#address = undefined;
+    this.#address = this.#stall = undefined;
   }
 
-  #heard<Reply extends { readonly stalled: boolean }>(reply: Reply): Reply {
+  /** An unreadable key holds the cursor back, and a move repeats all changes since. So it is made only to a node that can read the key. */
+  #heard<Reply extends PollReply>(reply: Reply, route: Route, signal: AbortSignal | undefined): Reply {
+    const { stalled, unreadable } = reply;
     const now = this.#dependencies.ports.clock.monotonicMs();
-    if (reply.stalled && now >= this.#movedAt + moveEveryMs) {
-      this.#movedAt = now;
+    const key = unreadable && nameOfBytes(unreadable);
+    if (key !== this.#stall?.key) this.#stall = key === undefined ? undefined : { key };
+    const { better } = this.#stall ?? {};
+    if (better !== undefined) {
+      if (now < better.at + rereadMs) return reply;
       this.#leave();
+      this.#address = better.address;
+    } else if (stalled && now >= this.#movedAt + moveEveryMs) {
+      this.#movedAt = now;
+      if (unreadable === undefined) this.#leave();
+      else void this.#probe(unreadable, route, signal);
     }
     return reply;
+  }
+
+  /** Looks for another node that can read the key. A node drops the watcher of such a probe, because nobody polls it again. */
+  async #probe(key: Uint8Array, route: Route, signal: AbortSignal | undefined): Promise<void> {
+    const { ports, sessions } = this.#dependencies;
+    const stall = this.#stall;
+    const keys = { add: [key], remove: [] };
+    const message = { type: 'watch', watcher: 0, sequence: 1, received: 0, ...keys, waitMs: rereadMs } as const;
+    // If the caller may not watch the key, only a move can tell.
+    const judge = (answer: Message): Verdict<boolean> => ({
+      type: 'settled',
+      result: answer.type === 'watch-reply' && answer.states.length + answer.refused.length > 0,
+    });
+    for (let probes = 0; probes < probedNodes && stall && stall === this.#stall && !signal?.aborted; probes += 1) {
+      const address = this.#choose(route, this.#address);
+      const session = address === undefined ? undefined : sessions.with(address);
+      if (session === undefined) return;
+      this.#tried.add(session.address);
+      const verdict = await this.#send(session, route, { message, judge, signal });
+      if (verdict.type !== 'settled' || !verdict.result) continue;
+      stall.better = { address: session.address, at: ports.clock.monotonicMs() };
+      return;
+    }
   }
 
   #send<Reply>(session: Session, { epoch, keyspaceId }: Route, poll: Poll<Reply>): Promise<Verdict<Reply>> {

@@ -1,6 +1,6 @@
 import { features, type KeyspaceChange, type Message, packQuorum } from '@kv/wire';
 import { expect, it } from 'vitest';
-import { understoodWith, withoutRelease4 } from './older-nodes.ts';
+import { understoodWith, withoutRelease4, withoutRelease5 } from './older-nodes.ts';
 
 const all = Object.values(features).reduce((bits, feature) => bits | feature, 0);
 const old = all & ~features.centres;
@@ -60,4 +60,11 @@ it('a node of release 0.3.0 gets no addition with a bound, which it could not re
     expect(() => withoutRelease4(all & ~features.release4, message)).toThrow('min and max need release 0.4.0');
     expect(withoutRelease4(all, message)).toBe(message);
   }
+});
+
+it('a node of release 0.4.0 is not asked which key it cannot read', () => {
+  const poll = { type: 'changes', prefix: new Uint8Array(0), watcher: 0, received: 0, expired: [], waitMs: 0 } as const;
+  const asking = { ...poll, wantsUnreadable: true };
+  expect(withoutRelease5(all & ~features.release5, asking)).toEqual(poll);
+  expect(withoutRelease5(all, asking)).toBe(asking);
 });

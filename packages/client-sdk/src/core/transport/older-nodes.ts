@@ -5,7 +5,7 @@ import { KvError } from '../values/errors.ts';
 
 /**
  * Adapts a message to a node with these features. The build for the web leaves this out, because only releases from 0.3.0 on take
- * WebSockets. So a feature of a later release goes into {@link withoutRelease4}.
+ * WebSockets. So a feature of a later release goes into {@link withoutRelease5}.
  * @throws Error if the adapted message would mean something else
  */
 export function understoodWith(known: number, message: Message): Message {
@@ -51,6 +51,13 @@ export function understoodWith(known: number, message: Message): Message {
   // This node counts the time to live from the arrival of the request.
   const { deadline: _, ...rest } = understood;
   return rest;
+}
+
+/** Adapts a message to a node of release 0.4.0. Both builds use it. */
+export function withoutRelease5(known: number, message: Message): Message {
+  if ((known & features.release5) !== 0 || message.type !== 'changes') return message;
+  const { wantsUnreadable: _, ...poll } = message;
+  return poll;
 }
 
 /** Adapts a message to a node of release 0.3.0. Both builds use it. @throws KvError MEMBERS_TOO_OLD */

@@ -16,7 +16,7 @@ import {
   OpenRequests,
 } from '@kv/wire';
 import { messageOf } from '../values/errors.ts';
-import { traceWith, type understoodWith, withoutRelease4 } from './older-nodes.ts';
+import { traceWith, type understoodWith, withoutRelease4, withoutRelease5 } from './older-nodes.ts';
 import { graceMs, OwedAnswers } from './owed-answers.ts';
 import type { ClientPorts, Clock, Link, Timer } from './ports.ts';
 import { isWebSocketUrl } from './web-socket-url.ts';
@@ -222,7 +222,7 @@ export class Session {
     let frame: Uint8Array;
     let isScan: boolean;
     try {
-      const given = withoutRelease4(this.#features, waiter.message(pending));
+      const given = withoutRelease4(this.#features, withoutRelease5(this.#features, waiter.message(pending)));
       const message = this.#handlers.understoodWith?.(this.#features, given) ?? given;
       isScan = message.type === 'scan';
       const header = waiter.header(pending.operationId);

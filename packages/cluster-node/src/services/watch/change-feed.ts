@@ -117,7 +117,11 @@ export class ChangeFeed implements Watcher {
   get isStalled(): boolean {
     const replicas = this.#parts.topology().keyspaceById(this.#context.keyspaceId)?.replicas ?? 1;
     const failing = [...this.#polls.values()].filter(({ isFailing, source }) => isFailing && !isFinished(source));
-    return this.#reader.isFailing || failing.length >= majority(replicas);
+    return this.unreadable !== undefined || failing.length >= majority(replicas);
+  }
+
+  get unreadable(): Uint8Array | undefined {
+    return this.#reader.unreadable;
   }
 
   /** Reads a key again, whose value should have expired. */

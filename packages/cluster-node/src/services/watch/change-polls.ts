@@ -201,7 +201,9 @@ export class ChangePolls {
       poll.wait(request.waitMs, () => {
         poll.sent += 1;
         if (feed.hasGap) this.feeds.close(poll);
-        done(feed.hasGap ? undefined : { watcher: poll.id, sent: poll.sent, stalled: feed.isStalled, ...feed.take() });
+        const unreadable = request.wantsUnreadable === true ? feed.unreadable : undefined;
+        const stall = { stalled: feed.isStalled, ...(unreadable && { unreadable }) };
+        done(feed.hasGap ? undefined : { watcher: poll.id, sent: poll.sent, ...stall, ...feed.take() });
       });
     });
   }

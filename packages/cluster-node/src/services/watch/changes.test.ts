@@ -215,6 +215,10 @@ describe('the changes of a prefix', () => {
     await cluster.put(alone, other, '2');
     await mirror.catchUp(alone);
     expect([mirror.contents, (await mirror.poll(alone)).stalled]).toEqual([[`${other}=2`], true]);
+    // A client of an earlier release could not decode the key.
+    expect(await mirror.poll(alone)).not.toHaveProperty('unreadable');
+    mirror.wantsUnreadable = true;
+    expect((await mirror.poll(alone)).unreadable).toEqual(Uint8Array.from(Buffer.from('k')));
     const resumed = Object.assign(new TestMirror(cluster), { cursor: mirror.cursor });
     const fetched: string[] = [];
     cluster.tap((message) => {

@@ -43,7 +43,7 @@ export class ClientKeys implements KeyWatcher<ReadState>, KeyListener {
   }
 
   get isStalled(): boolean {
-    return this.#reader.isFailing;
+    return this.#reader.unreadable !== undefined;
   }
 
   has(key: Uint8Array): boolean {

@@ -105,10 +105,10 @@ export class StateReader<State extends KeyState> {
     return this.#states.size > 0;
   }
 
-  /** True if the last read of some key has failed. */
-  get isFailing(): boolean {
-    for (const { because } of this.#retries.values()) if (because === 'failed') return true;
-    return false;
+  /** Of the keys whose last read has failed, the one that has waited longest. */
+  get unreadable(): Uint8Array | undefined {
+    for (const [{ key }, { because }] of this.#retries) if (because === 'failed') return key;
+    return undefined;
   }
 
   /** Returns the tracked key, or undefined if there is no memory for a new one. */
