@@ -5,7 +5,9 @@ import { changeOf } from '../../cluster/topology/places.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 
-it('the hints for a former owner are gone soon after a join, although each request for them is slow', async () => {
+it('all hints are gone soon after two joins, also those for a former owner, although each request for them is slow', {
+  tags: 'thorough',
+}, async () => {
   // Repair would hide a write that a new owner lacks.
   const options = { repairIntervalMs: 100 * 3_600_000 };
   const cluster = await TestCluster.start({ turn: () => setImmediate(), partitions: 8, options });
@@ -25,12 +27,18 @@ it('the hints for a former owner are gone soon after a join, although each reque
   await cluster.elapse(1000);
   for (let index = 0; index < 600; index += 1) {
     const request = { keyspace: 'default', key: Buffer.from(`k${index}`), value: Buffer.from('v'), contentType: '' };
-    first.node!.put(request, () => undefined, () => undefined);
+    first.node!.put(
+      request,
+      () => undefined,
+      () => undefined,
+    );
   }
   await cluster.elapseUntil(() => hints() === 600);
   for (let joins = 0; joins < 2; joins += 1) slowDown(await cluster.addMember());
-  await cluster.elapseUntil(() => cluster.members.every(({ id }) => changeOf(id, first.node!.topology.state) === undefined));
+  await cluster.elapseUntil(() =>
+    cluster.members.every(({ id }) => changeOf(id, first.node!.topology.state) === undefined),
+  );
   takesWrites = true;
-  await cluster.elapse(15_000);
+  await cluster.elapse(25_000);
   expect(hints()).toBe(0);
 });

@@ -32,13 +32,15 @@ const readAtOnce = 16;
 /**
  * The pause after a pass that dropped nothing is this multiple of its duration, up to `maxRestMs`: an owner may refuse a hint for days.
  */
-const restFactor = 4;
+const restFactor = 4 * readAtOnce;
 const maxRestMs = 30_000;
 
 export class AgedHints {
   readonly #parts: AgedHintsParts;
   /** When the next pass may begin, in monotonic milliseconds; `Infinity` while a pass is under way. */
   #nextPassAt = 0;
+  /** The epoch in which the last pass began. */
+  #passEpoch = 0;
   /** When a pass last took the groups whose owner has only some ranges of their bucket. */
   #mixedRead = { epoch: 0, at: 0 };
 
@@ -49,10 +51,15 @@ export class AgedHints {
   /** Begins a pass over all groups that may hold aged hints. */
   tick(): void {
     const { backupBarrier, hints, corrected, topology } = this.#parts;
+    const { elastic, epoch } = topology().state;
+    // Owners refuse a range while they receive it, so the end of the moves ends the pause.
+    const hasNewOwners = epoch !== this.#passEpoch && elastic?.moving.length === 0;
+    if (hasNewOwners && Number.isFinite(this.#nextPassAt)) this.#nextPassAt = 0;
     if (backupBarrier.areHeld || corrected.monotonicMs() < this.#nextPassAt) return;
     const aged = hints.ledger.aged(corrected.wallMs());
     const groups = aged.map(({ owner, range }) => ({ ...rangeNamed(range), intendedOwner: owner }));
-    if (topology().state.elastic !== undefined) groups.push(...this.#withOrphans());
+    this.#passEpoch = epoch;
+    if (elastic !== undefined) groups.push(...this.#withOrphans());
     if (groups.length > 0) void this.#settleAll(groups);
   }
 

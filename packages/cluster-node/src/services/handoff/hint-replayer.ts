@@ -68,17 +68,23 @@ export class HintReplayer {
     for await (const hint of this.#hintsFor(owner)) {
       while (this.#isOpenTo(owner) && !mayGo(hint)) await nextWakeUp();
       if (!this.#isOpenTo(owner)) break;
-      void this.#deliver(hint, window);
+      // The range may have moved during the wait. The owner would refuse the hint, and each refusal pauses all others.
+      const range = partitioningOf(this.#parts.topology().state).renumbered(hint);
+      if (this.#isServedBy(owner, range)) void this.#deliver(hint, window);
     }
     while (window.inFlight > 0) await nextWakeUp();
     this.#underWay.delete(owner);
   }
 
+  /** While the owner is receiving a range, its hints would wait there and block all others. */
+  #isServedBy(owner: string, range: Range): boolean {
+    const topology = this.#parts.topology();
+    return topology.moveOf(range)?.step?.to !== owner && ownersIn(topology, range).includes(owner);
+  }
+
   async *#hintsFor(owner: string): AsyncIterable<Hint> {
     const { hints, topology } = this.#parts;
-    // While the owner is receiving a range, its hints would wait there and block all others.
-    const isServed = (range: Range): boolean =>
-      topology().moveOf(range)?.step?.to !== owner && ownersIn(topology(), range).includes(owner);
+    const isServed = (range: Range): boolean => this.#isServedBy(owner, range);
     for (const name of hints.ledger.rangesOf(owner)) {
       const bucket = { ...rangeNamed(name), intendedOwner: owner };
       if (!partitioningOf(topology().state).partsOf(bucket).some(isServed)) continue;
