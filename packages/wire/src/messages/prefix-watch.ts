@@ -129,7 +129,10 @@ const entries = list(struct<JournalEntry>({ position: u64, ...keySignal }), maxP
 const records = list(optional(struct<HeldKey>({ meta, value: longBytes })), maxPollKeys);
 
 export const changesMessages: MessageLayouts<ChangesMessage> = {
-  changes: [144, { prefix, cursor, watcher: u48, received: u48, expired: pollKeys, waitMs: u16, wantsUnreadable: trailing(boolean) }],
+  changes: [
+    144,
+    { prefix, cursor, watcher: u48, received: u48, expired: pollKeys, waitMs: u16, wantsUnreadable: trailing(boolean) },
+  ],
   'changes-reply': [145, { ...pollReply, states, event, cursor, stalled: boolean, unreadable: trailing(key) }],
 };
 

@@ -28,7 +28,11 @@ beforeEach(async () => {
     const states = stalled ? [] : [{ key, values: [], receipt: cluster.receipt(2, 2) }];
     return { type: 'watch-reply', ...reply, states, refused: [] };
   });
-  void kv.keyspace().changes().next().catch(() => undefined);
+  void kv
+    .keyspace()
+    .changes()
+    .next()
+    .catch(() => undefined);
   await elapse(500);
   first = polled()[0]!;
 });

@@ -3,8 +3,10 @@ import { idealCopies } from '@kv/hash-ring';
 import { type Elastic, type TopologyKeyspace, type TopologyState, vacant } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
+import type { Range } from '../../base/range.ts';
 import type { TopologyChanger } from '../../cluster/consensus/topology-changer.ts';
 import { centresOf } from '../../cluster/topology/data-centres.ts';
+import { distinctRanges } from '../../cluster/topology/distinct-ranges.ts';
 import { checkMoveCount } from '../../cluster/topology/move-checks.ts';
 import { emptyElastic, growRing, withRing } from '../../cluster/topology/next-ring.ts';
 import { copiesWanted, hasWholeCopy } from '../../cluster/topology/places.ts';
@@ -117,10 +119,13 @@ export class MovePlans {
    */
   getsFirstCopies(member: string): boolean {
     const now = this.#parts.topology();
+    if ((now.state.elastic ?? emptyElastic).moving.length === 0) return false;
     const first = this.#first ?? now;
-    const { keyspaces, owners } = first.state;
-    if (keyspaces.some((keyspace) => owners.some((_, partition) => hasWholeCopy(member, first, keyspace, partition))))
-      return false;
+    const hasCopy = ({ keyspaceId, partition }: Range): boolean => {
+      const keyspace = first.keyspaceById(keyspaceId);
+      return keyspace !== undefined && hasWholeCopy(member, first, keyspace, partition);
+    };
+    if (distinctRanges(first).some(hasCopy)) return false;
     return (now.state.elastic ?? emptyElastic).moving.some(({ keyspaceId, partition }) => {
       const keyspace = now.keyspaceById(keyspaceId);
       if (keyspace === undefined || hasWholeCopy(member, now, keyspace, partition)) return false;
@@ -276,10 +281,14 @@ function copiesBetween(before: PlacedTopology, after: PlacedTopology): number {
     return after.targetOwners(keyspace, partition).filter((member) => !there.includes(member)).length;
   };
   const { keyspaces, owners } = after.state;
-  return keyspaces.reduce(
-    (sum, keyspace) => sum + owners.reduce((all, _, partition) => all + moved(keyspace, partition), 0),
-    0,
-  );
+  // Keyspaces with the same copies share their lists of owners, and so their count.
+  const counts = new Map<readonly string[], number>();
+  return keyspaces.reduce((sum, keyspace) => {
+    const placement = after.targetOwners(keyspace, 0);
+    const count = counts.get(placement) ?? owners.reduce((all, _, partition) => all + moved(keyspace, partition), 0);
+    counts.set(placement, count);
+    return sum + count;
+  }, 0);
 }
 
 /** The minimum number of copies that must move: the sum of what each member lacks of its share. */
