@@ -9,6 +9,8 @@ export type Steps<Result> = Generator<void, Result, void>;
 
 /** Requests wait at most this long, plus the rest of the current step. */
 const sliceMs = 2;
+/** A slice resumes at most about this many of the steps that wait. */
+const maxResumed = 32;
 
 interface TimeSlicesParts {
   readonly clock: Clock;
@@ -18,8 +20,10 @@ interface TimeSlicesParts {
 
 export class TimeSlices {
   readonly #parts: TimeSlicesParts;
-  /** Resolves in a later turn of the event loop, when the next slice may begin. */
-  #sliceEnded: Promise<void> | undefined;
+  /** True until a later turn of the event loop, when the next slice may begin. */
+  #hasSlice = false;
+  /** The steps that wait for a slice, in the order of their arrival. */
+  readonly #waiting: (() => void)[] = [];
   /** When the present slice ends, in monotonic milliseconds. */
   #until = 0;
 
@@ -41,29 +45,43 @@ export class TimeSlices {
   }
 
   /** Like {@link do}, but the step runs even if the member stops first, because a caller waits for its answer. */
-  answer(step: () => void): Promise<void> {
+  answer<Result>(step: () => Result): Promise<Result> {
     return this.#inSlice(step, () => true);
   }
 
   async #inSlice<Result>(step: () => Result, isWanted: () => boolean): Promise<Result> {
-    while (this.#sliceEnded !== undefined && this.#parts.clock.monotonicMs() >= this.#until) {
-      await this.#sliceEnded;
-      if (!isWanted()) return new Promise<never>(() => undefined);
+    while (this.#isUsedUp()) {
+      await new Promise<void>((resume) => {
+        if (this.#waiting.push(resume) <= maxResumed) this.#parts.timers.set(0, this.#resumeNext);
+      });
+      if (isWanted()) continue;
+      this.#resumeNext();
+      return new Promise<never>(() => undefined);
     }
-    this.#sliceEnded ??= this.#begin();
+    if (!this.#hasSlice) this.#begin();
     return step();
   }
 
-  #begin(): Promise<void> {
-    const { clock, timers } = this.#parts;
-    this.#until = clock.monotonicMs() + sliceMs;
-    return new Promise((resume) => {
-      timers.set(0, () => {
-        this.#sliceEnded = undefined;
-        resume();
-      });
-    });
+  #isUsedUp(): boolean {
+    return this.#hasSlice && this.#parts.clock.monotonicMs() >= this.#until;
   }
+
+  #begin(): void {
+    const { clock, timers } = this.#parts;
+    this.#hasSlice = true;
+    this.#until = clock.monotonicMs() + sliceMs;
+    timers.set(0, () => {
+      this.#hasSlice = false;
+      this.#resumeNext();
+    });
+    // Each step gets a timer of its own. The promises of a step settle before the next timer runs, so their work counts too.
+    for (let more = Math.min(this.#waiting.length - 1, maxResumed); more > 0; more -= 1)
+      timers.set(0, this.#resumeNext);
+  }
+
+  readonly #resumeNext = (): void => {
+    if (!this.#isUsedUp()) this.#waiting.shift()?.();
+  };
 }
 
 /** Runs all steps synchronously. */

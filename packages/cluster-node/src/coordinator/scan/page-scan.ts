@@ -23,10 +23,7 @@ import { type CursorOrigin, planScan, type ScanRequest, type ScanResult } from '
 import { StretchReader, type StretchReaderParts } from './stretch-reader.ts';
 import { TreeShortcut, type TreeShortcutParts } from './tree-shortcut.ts';
 
-type ScannerParts = CoordinatorDependencies & PageParts & TreeShortcutParts & Uses<'slices' | 'timers'>;
-
-/** Local answers arrive synchronously. A scan yields to the event loop after this long. */
-const yieldAfterMs = 5;
+type ScannerParts = CoordinatorDependencies & PageParts & TreeShortcutParts & Uses<'slices'>;
 
 /** A page of this size waits for a time slice. Decompressing and encoding a smaller one takes about as long as a few gets. */
 const largePageBytes = 64 * 1024;
@@ -122,17 +119,13 @@ export class Scanner {
   }
 
   async #fill(page: Page, walk: Walk): Promise<PageResult> {
-    const { clock, timers, topology } = this.#parts;
-    let yieldedAt = clock.monotonicMs();
+    const { clock, slices, topology } = this.#parts;
     try {
-      while (!walk.isOver && !page.isFull) {
+      for (let steps = 0; !walk.isOver && !page.isFull; steps += 1) {
         const now = clock.monotonicMs();
         if (now >= page.request.until && page.hasProgressed && walk.hasStretch !== true) break;
-        if (now - yieldedAt >= yieldAfterMs) {
-          await new Promise<void>((resume) => void timers.set(0, resume));
-          yieldedAt = clock.monotonicMs();
-        }
-        const failure = await walk.step();
+        // Local answers arrive synchronously, so many pages at once would hold the thread. A small page needs only one step.
+        const failure = await (steps === 0 ? walk.step() : slices.answer(() => walk.step()));
         if (failure === undefined) continue;
         if (!page.hasProgressed && !this.#hasSplit(page)) return failure;
         break;
