@@ -7,7 +7,7 @@ import { type AutoscalerOptions, withCurrentNames } from './deprecated.ts';
 import { figures, inSeconds, ofAll, ofOne, percent } from './describe.ts';
 import { History, meanOf, type Slot, slotsToAdd, type Utilisation } from './history.ts';
 import { type AutoscalerConfig, type Measure, measures, settle, type Settled } from './options.ts';
-import type { Decision, Situation } from './situation.ts';
+import type { Decision, MemberLoad, Situation } from './situation.ts';
 
 /** A condition is lasting if it holds in this fraction of the slots. */
 const lasting = 0.9;
@@ -23,9 +23,9 @@ const minShortage = 0.01;
 /** A single member may have this multiple of a target, because load is never quite even. */
 const maxAboveTarget = 4 / 3;
 /** These measures cannot exceed 1. */
-const fractions: readonly Measure[] = ['loop', 'disk', 'diskLoad'];
+const fractions: readonly Measure[] = ['loop', 'disk', 'diskLoad', 'overloaded'];
 /** These measures do not say how many members are missing, so they add one at a time. */
-const symptoms: readonly Measure[] = ['latencyMs', 'refused'];
+const symptoms: readonly Measure[] = ['latencyMs', 'refused', 'overloaded'];
 
 export class Autoscaler {
   readonly #options: Settled;
@@ -76,10 +76,12 @@ export class Autoscaler {
     const because = `there are to be ${minMembers} to ${maxMembers} members, not ${members}`;
     const bounded = { members: allowed, rule: 'bounds', because } as const;
     if (isWhole && allowed !== members) return bounded;
-    this.#history.record(nowMs, loads);
+    const isOverloaded = loads.some(({ overloaded }) => overloaded);
+    const blamesProcessor = isOverloaded && this.#targeted.includes('overloaded');
+    this.#history.record(nowMs, blamesProcessor ? loads.map(withoutEffectsOfOverload) : loads);
     const added = this.#add(situation, maxMembers);
     if (isMissing && (added?.members ?? 0) < allowed) return bounded;
-    return added ?? (isWhole ? this.#remove(minMembers) : undefined) ?? this.#stay();
+    return added ?? (isWhole && !isOverloaded ? this.#remove(minMembers) : undefined) ?? this.#stay();
   }
 
   #add(situation: Situation, maxMembers: number): Decision | undefined {
@@ -158,6 +160,7 @@ export class Autoscaler {
     const bearable = (maxAfterwards * left) / this.#members;
     const peaks = this.#targeted.map((measure) => ({ measure, peak: bearable * this.#limitOf(measure) }));
     const isSpare = (slot: Slot): boolean =>
+      slot.overloaded.peak === 0 &&
       peaks.every(({ measure, peak }) => slot[measure].mean <= bearable && slot[measure].peak <= peak);
     const { slotsToRemove } = this.#history;
     this.#hasSpare = this.#history.lasted(slotsToRemove, this.#hasSpare ? stillLasting : lasting, isSpare);
@@ -185,6 +188,11 @@ export class Autoscaler {
     const name = loads[members.indexOf(peak)]?.name ?? 'one member';
     return `${ofOne[measure](name, figure(peak * target))}, above the limit of ${figure(this.#limitOf(measure) * target)}`;
   }
+}
+
+/** A member that lacks processor time also seems to have a busy disk, refuses requests, and slows the reads of all members. */
+function withoutEffectsOfOverload(load: MemberLoad): MemberLoad {
+  return { ...load, latencyMs: 0, ...(load.overloaded ? { diskLoad: 0, refused: 0 } : {}) };
 }
 
 function withinVacancies(decision: Decision, { loads, vacancies = Number.POSITIVE_INFINITY }: Situation): Decision {

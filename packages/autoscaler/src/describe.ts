@@ -10,6 +10,7 @@ export const figures: Readonly<Record<Measure, (value: number) => string>> = {
   latencyMs: (value) => `${Math.round(value)} ms`,
   diskLoad: percent,
   refused: (value) => `${(value * 100).toFixed(1)} %`,
+  overloaded: percent,
 };
 
 /** Describes the average of all members. */
@@ -20,6 +21,7 @@ export const ofAll: Readonly<Record<Measure, (figure: string) => string>> = {
   latencyMs: (figure) => `slow reads of ${figure}`,
   diskLoad: (figure) => `disks ${figure} busy`,
   refused: (figure) => `${figure} of the requests refused as busy`,
+  overloaded: (figure) => `members short of processor time ${figure} of the time`,
 };
 
 /** Describes one member. */
@@ -30,6 +32,7 @@ export const ofOne: Readonly<Record<Measure, (member: string, figure: string) =>
   latencyMs: (member, figure) => `slow reads of ${figure} at ${member}`,
   diskLoad: (member, figure) => `the disk of ${member} ${figure} busy`,
   refused: (member, figure) => `${figure} of the requests refused as busy by ${member}`,
+  overloaded: (member, figure) => `${member} short of processor time ${figure} of the time`,
 };
 
 export function inSeconds(ms: number): string {

@@ -1,5 +1,5 @@
 /** The measures of a member's load. Each can have a target. */
-export const measures = ['operations', 'loop', 'disk', 'latencyMs', 'diskLoad', 'refused'] as const;
+export const measures = ['operations', 'loop', 'disk', 'latencyMs', 'diskLoad', 'refused', 'overloaded'] as const;
 export type Measure = (typeof measures)[number];
 
 /** The targets are for each member, on average. A measure without one is ignored. */
@@ -16,7 +16,7 @@ export type Settled = Readonly<Record<Measure | 'minMembers' | 'maxMembers' | 'o
 
 const ignored = Number.POSITIVE_INFINITY;
 /** Loads may lack these measures, so their default targets do not count as a target. */
-const optional: readonly Measure[] = ['diskLoad', 'refused'];
+const optional: readonly Measure[] = ['diskLoad', 'refused', 'overloaded'];
 const defaults = {
   operations: ignored,
   loop: 0.6,
@@ -24,6 +24,7 @@ const defaults = {
   latencyMs: ignored,
   diskLoad: 0.6,
   refused: 0.01,
+  overloaded: 0.5,
   outAfterMs: 60_000,
   inAfterMs: 300_000,
 };

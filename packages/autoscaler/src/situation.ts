@@ -15,6 +15,8 @@ export interface MemberLoad {
   readonly diskLoad?: number | undefined;
   /** The fraction of its requests that it refuses because it is busy. Default 0. */
   readonly refused?: number | undefined;
+  /** 1 while it lacks processor time, and otherwise 0. Default 0. */
+  readonly overloaded?: number | undefined;
   /** The name of this member in decisions. */
   readonly name?: string | undefined;
 }

@@ -9,8 +9,8 @@ function loadsOf(members: number, busy: number, load: Partial<MemberLoad>): Memb
 }
 
 /** Returns a function that keeps a situation up for some seconds, and returns the last decision. */
-function watch(maxMembers = 20) {
-  const autoscaler = new Autoscaler({ minMembers: 3, maxMembers });
+function watch(maxMembers = 20, targets = {}) {
+  const autoscaler = new Autoscaler({ minMembers: 3, maxMembers, ...targets });
   let nowMs = 0;
   return (seconds: number, situation: Omit<Situation, 'nowMs'>): Decision =>
     Array.from({ length: seconds }, () => autoscaler.decide({ nowMs: (nowMs += 1000), copies: 3, ...situation })).at(
@@ -57,6 +57,38 @@ describe('a few members', () => {
     const run = watch();
     run(70, { loads: loadsOf(8, 1, { disk: 0.99 }) });
     expect(run(70, { loads: loadsOf(9, 1, { disk: 0.88 }) })).toMatchObject({ members: 10, rule: 'disk' });
+  });
+});
+
+describe('overload', () => {
+  const starved = { overloaded: 1, diskLoad: 1, refused: 0.5, latencyMs: 900 };
+
+  it.each([
+    [4, 0.5, 5, 'overloaded', 'members short of processor time 100 % of the time, above the target of 50 % for 60 s'],
+    [1, 0.5, 5, 'overloaded', 'node-1 short of processor time 100 % of the time, above the limit of 67 % for 60 s'],
+    [4, 1, 7, 'loop', 'event loops at work 100 % of the time, above the target of 60 % for 60 s'],
+  ])('of %i members with event loops at %d is blamed on the processor', (busy, loop, members, rule, because) => {
+    const loads = loadsOf(4, busy, { ...starved, loop });
+    expect(watch(20, { latencyMs: 20 })(70, { loads })).toEqual({ members, rule, because });
+  });
+
+  it('keeps the cluster from shrinking, from its first second on', () => {
+    const run = watch();
+    expect(run(400, { loads: loadsOf(6, 0, {}) })).toMatchObject({ members: 5, rule: 'spare' });
+    expect(run(1, { loads: loadsOf(6, 1, starved) })).toMatchObject({ members: 6, rule: 'steady' });
+  });
+
+  it('that recurs keeps the cluster from shrinking in between', () => {
+    const run = watch();
+    for (let round = 0; round < 20; round += 1) {
+      run(2, { loads: loadsOf(6, 1, starved) });
+      expect(run(28, { loads: loadsOf(6, 0, {}) }).members).toBe(6);
+    }
+  });
+
+  it('that one key causes gets no more members', () => {
+    const situation = { loads: loadsOf(6, 3, starved), hotSpot: { name: 'one key', share: 0.9 } };
+    expect(watch()(400, situation)).toMatchObject({ members: 6, rule: 'hot' });
   });
 });
 
