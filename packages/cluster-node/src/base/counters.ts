@@ -49,6 +49,10 @@ export const countedBy = {
     'kv_busy_refusals_total',
     'Requests refused because too much was in progress here, or waited to be sent.',
   ],
+  memoryRefusals: [
+    'kv_memory_refusals_total',
+    'Requests refused because the memory for requests or send queues was full. Each is also a busy refusal.',
+  ],
   siblingsRefused: ['kv_siblings_refused_total', 'Writes refused because their key had too many siblings.'],
   repairsSent: ['kv_repairs_sent_total', 'Repairs that reads sent to replicas that were behind.'],
   repairsAcknowledged: ['kv_repairs_acknowledged_total', 'Repairs that replicas confirmed.'],

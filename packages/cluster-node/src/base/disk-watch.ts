@@ -22,10 +22,14 @@ interface OpenCall extends DiskCall {
 const tickMs = 250;
 /** A call that waits this long is logged. */
 const stalledAfterMs = 2000;
+/** The end of a call may be seen three turns of the event loop late, and a turn takes about four times the processor's delay. */
+const delaysPerCall = 12;
 
 export class DiskWatch {
   /** When the last sync ended, in monotonic milliseconds. */
   syncedAt: number = Number.NEGATIVE_INFINITY;
+  /** The member's `ProcessorWatch`, which is made after the storage has opened. */
+  processor: { readonly delayMs: number } = { delayMs: 0 };
   readonly #ports: Pick<ClusterNodePorts, 'clock' | 'diskStalled' | 'log' | 'timers'>;
   /** The oldest comes first. */
   readonly #open = new Set<OpenCall>();
@@ -46,14 +50,19 @@ export class DiskWatch {
     return call && { kind: call.kind, path: call.path, waitedMs: Math.max(0, this.#ticks - call.tick - 1) * tickMs };
   }
 
-  /** How long a sync takes at present, in milliseconds. */
+  /** How long a sync takes at present, with its waits for the processor, in milliseconds. */
   get syncMs(): number {
     return this.#syncs.usualMs;
   }
 
-  /** How long a read takes at present, in milliseconds. */
-  get readMs(): number {
-    return this.#reads.usualMs;
+  /** How much of the duration of a call may be a wait for the processor at present, in milliseconds. */
+  get processorWaitMs(): number {
+    return delaysPerCall * this.processor.delayMs;
+  }
+
+  /** How long the disk itself takes for its slowest kind of call at present, in milliseconds. */
+  get latencyMs(): number {
+    return Math.max(this.#syncs.diskMs, this.#reads.diskMs, (this.oldest?.waitedMs ?? 0) - this.processorWaitMs);
   }
 
   /** Returns the same ports, with their calls to the disk timed. Compactions are not: they may rightly take minutes. */
@@ -129,7 +138,7 @@ export class DiskWatch {
     const end = (): void => {
       const now = clock.monotonicMs();
       this.#open.delete(open);
-      durations?.add(begunAt, now);
+      durations?.add(begunAt, now, this.processorWaitMs);
       if (kind === 'sync') this.syncedAt = now;
       if (this.#isStalled) this.#report();
     };
@@ -169,14 +178,17 @@ export function describeCall({ kind, path }: DiskCall): string {
 /** The usual duration is the shorter of the last two calls that did not overlap, so that a single pause of the disk does not count. */
 class RecentDurations {
   usualMs = 0;
+  /** The usual duration without the waits for the processor. */
+  diskMs = 0;
   #lastMs = 0;
   #lastEndedAt = Number.NEGATIVE_INFINITY;
 
-  add(begunAt: number, endedAt: number): void {
+  add(begunAt: number, endedAt: number, processorWaitMs: number): void {
     if (begunAt < this.#lastEndedAt) return;
     const ms = endedAt - begunAt;
     this.#lastEndedAt = endedAt;
     this.usualMs = Math.min(this.#lastMs, ms);
+    this.diskMs = Math.max(0, this.usualMs - processorWaitMs);
     this.#lastMs = ms;
   }
 }

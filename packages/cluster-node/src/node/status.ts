@@ -73,6 +73,8 @@ export interface NodeStatus {
   readonly hints: readonly HintStatus[];
   /** Bytes that requests coordinated here hold at the moment. */
   readonly requestBytes: number;
+  /** Absent in the status of an earlier release. */
+  readonly work?: WorkStatus;
   /** Bytes that the watches of this member's clients hold. Absent in the status of an earlier release. */
   readonly watchBytes?: number;
   /** Counts the watches of this member's clients. Absent in the status of an earlier release. */
@@ -83,6 +85,18 @@ export interface NodeStatus {
   readonly handBacks?: readonly HandBackStatus[];
   readonly scaling: ScalingStatus;
   readonly counters: Counters;
+}
+
+/** The admission of the requests that this member coordinates. */
+interface WorkStatus {
+  /** How long work has recently waited for the processor, in milliseconds. */
+  readonly processorDelayMs: number;
+  /** The work from which new requests wait, in keys. */
+  readonly limit: number;
+  /** The work in progress, in keys. */
+  readonly running: number;
+  /** The number of requests that wait to start. */
+  readonly waiting: number;
 }
 
 export interface MemberStatus extends TopologyMember {
@@ -105,7 +119,7 @@ export interface MemberStatus extends TopologyMember {
 }
 
 export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): NodeStatus {
-  const { identity, clock, clocks, repairer, health } = parts;
+  const { identity, clock, clocks, repairer, health, processor, work } = parts;
   const { cutOffForMs } = parts.access;
   const diskFullForMs = parts.failures.freeSpace.fullForMs;
   const disk = parts.failures.freeSpace.space;
@@ -147,6 +161,12 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
     ...(waitingForRoom !== undefined && { waitingForRoom }),
     hints: hintStatus(parts),
     requestBytes: heldBytes,
+    work: {
+      processorDelayMs: Math.round(processor.delayMs),
+      limit: Math.ceil(work.limit),
+      running: work.running,
+      waiting: work.waiting,
+    },
     watchBytes,
     watches: parts.watches.load,
     healing: parts.lostMembers.status(),

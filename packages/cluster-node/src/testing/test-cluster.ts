@@ -312,7 +312,7 @@ export class TestCluster {
       ...(scaling !== undefined && { autoscaler: scaling(member) }),
       ...(diskSpace !== undefined && { diskSpace: () => diskSpace(member) }),
       clock: { wallMs: () => this.time.wallMs() + member.clockAheadMs, monotonicMs: () => this.time.monotonicMs() },
-      timers: this.time,
+      timers: { set: (delayMs, run) => this.time.set(delayMs + member.timersLateMs, run) },
       random: { next: () => this.#nextRandom() },
       transport: {
         send: (to, address, frame) => this.#deliver(member.id, to, address, frame),

@@ -15,6 +15,8 @@ export interface TestMember {
   node: ClusterNode | undefined;
   /** How far its wall clock is ahead of the virtual time. */
   clockAheadMs: number;
+  /** How late its timers fire, as if it lacked processor time. */
+  timersLateMs: number;
   /** Receives the member's frames in its place. */
   intercept: ((frame: Uint8Array, from: string) => void) | undefined;
   /** The simulated size of the send queue to each member. */
@@ -40,6 +42,7 @@ export function newMember(n: number): TestMember {
     stalls: new DiskStalls(),
     node: undefined,
     clockAheadMs: 0,
+    timersLateMs: 0,
     intercept: undefined,
     queuedBytes: new Map(),
     logged: [],

@@ -1,6 +1,6 @@
 /** A member's judgement of its own health, and the question whether it answers at all. */
 import { text } from '../layout/byte-strings.ts';
-import { list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
+import { list, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
 import { boolean, choice, quantity } from '../layout/scalars.ts';
 
 /**
@@ -21,6 +21,8 @@ export interface HealthReport {
   readonly slow: boolean;
   /** In bytes. Absent if the member cannot query its disk. */
   readonly disk?: { readonly free: number; readonly total: number } | undefined;
+  /** True if it lacks processor time. Only for members with the feature `release5`. */
+  readonly overloaded?: boolean;
 }
 
 /** A member answers a ping at once, without its disk. Only for members with the feature `release5`. */
@@ -44,6 +46,7 @@ export const healthMessages: MessageLayouts<HealthMessage> = {
       reason: optional(text(1024)),
       slow: boolean,
       disk: optional(struct({ free: quantity, total: quantity })),
+      overloaded: trailing(boolean),
     },
   ],
 };

@@ -383,7 +383,7 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
       }),
       slow: fc.boolean(),
     },
-    { reason: fc.string(), disk: record({ free: fc.nat(), total: fc.nat() }) },
+    { reason: fc.string(), disk: record({ free: fc.nat(), total: fc.nat() }), overloaded: fc.boolean() },
   ),
   'redis-address': record({ type: fc.constant('redis-address'), generation: fc.nat(), address: fc.string() }),
   traced: record(

@@ -41,8 +41,14 @@ export class HealthReports {
     return this.#received.get(member)?.health;
   }
 
-  receive(from: string, { problems, reason, slow, disk }: HealthReport): void {
-    const health = { problems, ...(reason && { reason }), ...(slow && { slow }), ...(disk && { disk }) };
+  receive(from: string, { problems, reason, slow, overloaded, disk }: HealthReport): void {
+    const health = {
+      problems,
+      ...(reason && { reason }),
+      ...(slow && { slow }),
+      ...(overloaded && { overloaded }),
+      ...(disk && { disk }),
+    };
     this.#received.set(from, { health, at: this.#parts.clock.monotonicMs() });
     this.#unchecked.add(from);
   }
@@ -90,8 +96,10 @@ export class HealthReports {
   }
 
   #sendTo(member: string): void {
-    const { problems, reason, slow = false, disk } = this.#sent;
-    if (this.#understands(member)) this.#parts.peers.send(member, { type: 'health', problems, reason, slow, disk });
+    const { handshake, peers } = this.#parts;
+    const { problems, reason, slow = false, overloaded, disk } = this.#sent;
+    const added = overloaded && handshake.knowsFeature(member, features.release5, false) && { overloaded };
+    if (this.#understands(member)) peers.send(member, { type: 'health', problems, reason, slow, disk, ...added });
     // The address is due whenever a report is: on a new connection, and again in case the frame was lost.
     this.#parts.redisAddresses.sendTo(member);
   }
@@ -100,5 +108,5 @@ export class HealthReports {
 function differs(now: MemberHealth, sent: MemberHealth): boolean {
   const moved = Math.abs((now.disk?.free ?? 0) - (sent.disk?.free ?? 0));
   const hasOtherSpace = now.disk?.total !== sent.disk?.total || moved > spaceStep * (now.disk?.total ?? 0);
-  return now.reason !== sent.reason || now.slow !== sent.slow || hasOtherSpace;
+  return now.reason !== sent.reason || now.slow !== sent.slow || now.overloaded !== sent.overloaded || hasOtherSpace;
 }

@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { StorageError } from '@kv/lsm-storage/core';
-import { decodeFrame } from '@kv/wire';
+import { decodeFrame, features } from '@kv/wire';
 import { afterEach, expect, it, vi } from 'vitest';
 import { TestCluster, type TestClusterSettings } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
@@ -152,4 +152,41 @@ it('a member without a majority says so, and serves what it can', async () => {
   cluster.heal();
   await cluster.elapseUntil(isWhole);
   expect(alone.node!.health.problems).toEqual([]);
+});
+
+it('a member that lacks processor time says so, stays healthy, and never calls its disk slow', async () => {
+  const [first, , starved] = await start();
+  starved.timersLateMs = 60;
+  await cluster.elapse(1000);
+  starved.stalls.delayMs.sync = 400;
+  const seen = new Set<string>();
+  const watch = async (ms: number) => {
+    for (let passed = 0; passed < ms; passed += 250) {
+      await cluster.elapse(250);
+      seen.add(JSON.stringify(viewOf(starved, first).health));
+      expect(isWhole()).toBe(true);
+    }
+  };
+  await watch(10_000);
+  expect(viewOf(starved, first).health).toEqual({ problems: [], overloaded: true });
+  expect(statusOf(starved).work).toMatchObject({ processorDelayMs: 60, running: 0, waiting: 0 });
+
+  // The last durations of its syncs are still long, although the processor is free again.
+  starved.stalls.resume();
+  starved.timersLateMs = 0;
+  await watch(5000);
+  expect(viewOf(starved, first).health).toEqual({ problems: [] });
+  expect([...seen].join()).not.toContain('slow');
+  expect(starved.logged.filter((event) => event.startsWith('overload'))).toEqual(['overloaded', 'overload-ended']);
+});
+
+it('an overloaded member still reports a disk that is really slow, and only that to a member of release 0.4.0', async () => {
+  const [first, older, starved] = await start();
+  const hello = older.node!.hello('node');
+  starved.node!.checkHello({ ...hello, features: hello.features & ~features.release5 });
+  starved.timersLateMs = 60;
+  starved.stalls.delayMs.sync = 1500;
+  await cluster.elapse(12_000);
+  expect(viewOf(starved, first).health).toEqual({ problems: [], slow: true, overloaded: true });
+  expect(viewOf(starved, older).health).toEqual({ problems: [], slow: true });
 });

@@ -15,10 +15,11 @@ import { type DiskFault, DiskProbe, type DiskProbeParts } from './disk-probe.ts'
 import { HealthReports, type HealthReportsParts } from './health-reports.ts';
 import { hasSteppedBack, type HealthProblem, type MemberHealth } from './member-health.ts';
 
-interface HealthParts extends DiskProbeParts, HealthReportsParts, Uses<'failures' | 'log'> {
+interface HealthParts extends DiskProbeParts, HealthReportsParts, Uses<'failures' | 'log' | 'processor'> {
   readonly losses: { readonly ranges: readonly unknown[] };
   readonly membership: { healthChanged(): void };
   readonly stateOf: StateOf;
+  readonly work: { readonly isOverloaded: boolean };
 }
 
 /** Members that start together need a moment to hear each other. */
@@ -40,6 +41,7 @@ export class Health {
 
   constructor(parts: HealthParts) {
     this.#parts = parts;
+    parts.disk.processor = parts.processor;
     this.#probe = new DiskProbe(parts);
     this.#reports = new HealthReports(parts);
   }
@@ -66,7 +68,7 @@ export class Health {
 
   /** Judges this member now, and tells the others if the result has changed. */
   judge(): void {
-    const { failures, losses, membership } = this.#parts;
+    const { failures, losses, membership, work } = this.#parts;
     const before = this.own;
     const fault = this.#judgeDisk();
     const found = new Map<HealthProblem, string>();
@@ -79,6 +81,7 @@ export class Health {
       problems: [...found.keys()],
       ...(found.size > 0 && { reason: [...found.values()].join('; ') }),
       ...(this.#isSlow() && { slow: true }),
+      ...(work.isOverloaded && { overloaded: true }),
       ...(disk !== undefined && { disk }),
     };
     this.#log(before);
@@ -134,14 +137,16 @@ export class Health {
   }
 
   #isSlow(): boolean {
-    const { syncMs, readMs, oldest } = this.#parts.disk;
-    return Math.max(syncMs, readMs, oldest?.waitedMs ?? 0) >= (this.own.slow ? slowFromMs / 2 : slowFromMs);
+    return this.#parts.disk.latencyMs >= (this.own.slow ? slowFromMs / 2 : slowFromMs);
   }
 
   #log(before: MemberHealth): void {
-    const { log } = this.#parts;
+    const { log, processor } = this.#parts;
     const [was, is] = [before, this.own].map(({ problems }) => problems.includes('no-majority'));
     if (is && !was) log.warn('no-majority');
     else if (was && !is && !this.hasSteppedBack) log.info('majority-heard');
+    if (this.own.overloaded === before.overloaded) return;
+    if (this.own.overloaded) log.warn('overloaded', { processorDelayMs: Math.round(processor.delayMs) });
+    else log.info('overload-ended');
   }
 }

@@ -11,6 +11,8 @@ export interface MemberHealth {
   readonly reason?: string;
   /** Present if its disk is slow. The member still counts as healthy, but requests prefer other members. */
   readonly slow?: true;
+  /** Present if it has lacked processor time for some seconds. The member still counts as healthy. */
+  readonly overloaded?: true;
   /** Absent if the member cannot query its disk. */
   readonly disk?: DiskSpace;
 }

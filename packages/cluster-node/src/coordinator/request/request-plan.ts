@@ -308,6 +308,7 @@ export function checkSendQueues(
   if (sloppy) for (const server of fallbacks) if (!peers.isFull(server)) withRoom += 1;
   if (withRoom >= needed || reachableServers(plan) < needed) return;
   counters.busyRefusals += 1;
+  counters.memoryRefusals += 1;
   const waits = `the queues to other members are full: only ${withRoom} can take more`;
   const message = `needed ${needed} servers for the write, but ${waits}; nothing was done: try again later`;
   throw new RequestError('BUSY', message);

@@ -160,6 +160,7 @@ export class Admission extends ByteBudget {
 
   #busy(users = 'the requests in progress', { held, limits }: ByteBudget = this): RequestError {
     this.#counters.busyRefusals += 1;
+    this.#counters.memoryRefusals += 1;
     const used = `${users} use ${held} of ${limits.total} bytes`;
     return new RequestError('BUSY', `${used}; nothing was done: try again later`);
   }

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { diskLoadBetween, diskShareOf } from './load-meter.ts';
 
-const idle = { diskReadMs: 0, syncs: 0, syncMs: 0, stalledMs: 0, stops: 0 };
+const idle = { diskReads: 0, diskReadMs: 0, syncs: 0, syncMs: 0, stalledMs: 0, stops: 0 };
 
 it.each([
   ['does nothing', {}, 0],
@@ -14,7 +14,15 @@ it.each([
   ['delays writes most of the time', { stalledMs: 800 }, 0.8],
   ['is so far behind that writes stop', { stops: 1 }, 1],
 ])('the load of a disk that %s', (_, counts, load) => {
-  expect(diskLoadBetween(idle, { ...idle, ...counts }, 1000, 32)).toBeCloseTo(load);
+  expect(diskLoadBetween(idle, { ...idle, ...counts }, 1000, 32, 0)).toBeCloseTo(load);
+});
+
+it.each([
+  [{ syncs: 10, syncMs: 1000 }, 0],
+  [{ diskReads: 320, diskReadMs: 32_000 }, 0],
+  [{ syncs: 1, syncMs: 1000 }, 0.9],
+])('waits of 100 ms for the processor are no load of the disk: %o', (counts, load) => {
+  expect(diskLoadBetween(idle, { ...idle, ...counts }, 1000, 32, 100)).toBeCloseTo(load);
 });
 
 it.each([

@@ -2,12 +2,14 @@
 import type { StorageStats } from '@kv/lsm-storage/core';
 import type { Uses } from '../../base/basics.ts';
 import type { RequestCounter } from '../../base/count-requests.ts';
+import type { DiskWatch } from '../../base/disk-watch.ts';
 import type { MemberLoad } from '../../base/scaling-ports.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { TrafficMeter } from '../activity/traffic-meter.ts';
 
 export interface LoadMeterParts
   extends Uses<'clock' | 'counters' | 'diskSpace' | 'durations' | 'engine' | 'latencies' | 'options' | 'self'> {
+  readonly disk: DiskWatch;
   readonly topology: () => PlacedTopology;
   readonly traffic: TrafficMeter;
 }
@@ -21,7 +23,7 @@ interface Reading {
   readonly storage: StorageStats;
 }
 
-type DiskCounts = Pick<StorageStats, 'diskReadMs' | 'syncs' | 'syncMs' | 'stalledMs' | 'stops'>;
+type DiskCounts = Pick<StorageStats, 'diskReads' | 'diskReadMs' | 'syncs' | 'syncMs' | 'stalledMs' | 'stops'>;
 
 type DiskBytes = Pick<StorageStats, 'runBytes' | 'valueBytes' | 'garbageBytes' | 'segmentBytes' | 'compactionFailure'>;
 
@@ -42,20 +44,21 @@ export class LoadMeter {
 
   /** Returns the load since the last call. */
   measure(): Omit<MemberLoad, 'loop'> {
-    const { self, diskSpace, latencies, options, topology, traffic } = this.#parts;
+    const { self, disk, diskSpace, latencies, options, topology, traffic } = this.#parts;
     const [before, now] = [this.#last, this.#read()];
     this.#last = now;
     const ms = Math.max(1, now.at - before.at);
     const [answered, refused] = [now.answered - before.answered, now.refused - before.refused];
     const others = topology().state.members.filter(({ id }) => id !== self);
     const known = others.flatMap(({ id }) => latencies.percentileMs(id) ?? []).sort((a, b) => a - b);
+    const readsInFlight = options.storage.readsInFlight ?? defaultReadsInFlight;
     const hotSpot = traffic.hotSpot();
     return {
       operations: (answered * 1000) / ms,
       disk: diskSpace === undefined ? 0 : diskShareOf(now.storage, diskSpace().free, options.storage.garbageRatio),
       // The median over the other members: one slow member is no sign of overload.
       latencyMs: answered === 0 ? 0 : (known[Math.floor(known.length / 2)] ?? 0),
-      diskLoad: diskLoadBetween(before.storage, now.storage, ms, options.storage.readsInFlight ?? defaultReadsInFlight),
+      diskLoad: diskLoadBetween(before.storage, now.storage, ms, readsInFlight, disk.processorWaitMs),
       refused: refused / Math.max(1, answered + refused),
       ...(hotSpot !== undefined && { hotSpot }),
     };
@@ -65,7 +68,9 @@ export class LoadMeter {
     const { clock, counters, durations, engine } = this.#parts;
     const storage = engine.stats();
     const answered = (Object.keys(durations) as RequestCounter[]).reduce((sum, name) => sum + counters[name], 0);
-    return { at: clock.monotonicMs(), answered, refused: counters.busyRefusals + storage.droppedReads, storage };
+    // Other refusals come from overload, which is a measure of its own, or from a crowded key, which no further server relieves.
+    const refused = counters.memoryRefusals + storage.droppedReads;
+    return { at: clock.monotonicMs(), answered, refused, storage };
   }
 }
 
@@ -85,12 +90,20 @@ export function diskShareOf(storage: DiskBytes, freeBytes: number, garbageRatio:
  * Returns how busy the disk was during `ms` milliseconds, from 0 to 1. It is 1 if all slots for reads were taken, if the
  * log waited for slow syncs all the time, or if writes stopped because flushes or compactions were behind. Short
  * delays count by their length: routine garbage collection causes a few on a disk that has time to spare.
+ * @param processorWaitMs the part of each read and sync that does not count
  */
-export function diskLoadBetween(before: DiskCounts, now: DiskCounts, ms: number, readsInFlight: number): number {
+export function diskLoadBetween(
+  before: DiskCounts,
+  now: DiskCounts,
+  ms: number,
+  readsInFlight: number,
+  processorWaitMs: number,
+): number {
   const added = (name: keyof DiskCounts): number => now[name] - before[name];
   if (added('stops') > 0) return 1;
-  const reading = added('diskReadMs') / ms / readsInFlight;
+  const reading = (added('diskReadMs') - added('diskReads') * processorWaitMs) / ms / readsInFlight;
+  const syncMs = Math.max(0, added('syncMs') - added('syncs') * processorWaitMs);
   // Writes share syncs, so a few writers keep the log of any disk syncing all the time. Only slow syncs count in full.
-  const slowness = Math.min(1, added('syncMs') / Math.max(1, added('syncs')) / overloadedSyncMs);
-  return Math.min(1, Math.max(reading, (added('syncMs') / ms) * slowness, added('stalledMs') / ms));
+  const slowness = Math.min(1, syncMs / Math.max(1, added('syncs')) / overloadedSyncMs);
+  return Math.min(1, Math.max(reading, (syncMs / ms) * slowness, added('stalledMs') / ms));
 }

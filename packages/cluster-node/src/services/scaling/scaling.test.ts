@@ -252,3 +252,34 @@ it('the policy learns how many requests a member refuses', async () => {
   expect(policy.asked.map(({ situation }) => situation.loads.map(({ refused }) => refused))).toContainEqual([0, 1, 0]);
   await cluster.close();
 });
+
+it('the policy learns which members are overloaded', async () => {
+  const policy = new Policy();
+  const cluster = await policy.start(false);
+  cluster.members[1]!.timersLateMs = 60;
+  await cluster.elapse(6000);
+  expect(policy.last?.loads.map(({ overloaded }) => overloaded)).toEqual([0, 1, 0]);
+  await cluster.close();
+});
+
+it('changes that are refused because their key is crowded are no load', async () => {
+  const policy = new Policy();
+  const cluster = await policy.start(false, { defaultKeyspace: { mode: 'strong' } });
+  await cluster.elapse(2000);
+  for (const { stalls } of cluster.members) stalls.delayMs.sync = 40;
+  const { entrance, counters } = cluster.members[1]!.node!;
+  const parts = [1, 2].map((byte) => ({
+    key: Uint8Array.of(byte),
+    condition: { type: 'none' } as const,
+    to: { type: 'delete' } as const,
+  }));
+  const ignore = (): void => undefined;
+  for (let count = 0; count < 100; count += 1) {
+    entrance.atomicChange(undefined, { keyspace: 'default', parts, timeoutMs: 1000 }, ignore, ignore);
+  }
+  await cluster.elapse(4000);
+  expect(counters.busyRefusals).toBeGreaterThan(50);
+  const loads = policy.asked.flatMap(({ situation }) => situation.loads);
+  expect(loads.filter(({ refused, overloaded }) => refused !== 0 || overloaded !== 0)).toEqual([]);
+  await cluster.close();
+});

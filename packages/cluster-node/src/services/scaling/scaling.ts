@@ -13,6 +13,7 @@ import type { Handlers } from '../../cluster/calls/handler.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { TopologyChanger } from '../../cluster/consensus/topology-changer.ts';
+import type { Health } from '../../cluster/health/health.ts';
 import type { Service } from '../../cluster/service.ts';
 import { emptyElastic } from '../../cluster/topology/next-ring.ts';
 import { countVacancies } from '../../cluster/topology/places.ts';
@@ -24,6 +25,7 @@ import { downMembers, reasonToWait } from './reason-to-wait.ts';
 interface ScalingParts extends LoadMeterParts, Uses<'faults' | 'log'> {
   readonly agree: TopologyChanger['agree'];
   readonly handshake: Handshake;
+  readonly health: Health;
   readonly leader: () => string | undefined;
   readonly lostMembers: LostMembers;
   readonly peers: PeerRequests;
@@ -140,12 +142,13 @@ export class Scaling implements Service {
   }
 
   #decide({ policy, acts }: ScalingPorts, state: TopologyState, now: number): void {
-    const { lostMembers, stateOf, topology } = this.#parts;
+    const { health, lostMembers, stateOf, topology } = this.#parts;
     const down = downMembers(state, stateOf);
     const loads = state.members.flatMap((member) => {
       const report = this.#loads.get(member.id);
       const isMissing = report === undefined || now - report.at >= keptMs || down.includes(member);
-      return isMissing ? [] : [{ ...report.value, name: member.name }];
+      const overloaded = health.of(member.id)?.overloaded ? 1 : 0;
+      return isMissing ? [] : [{ ...report.value, name: member.name, overloaded }];
     });
     const copies = Math.max(1, ...state.keyspaces.map(({ replicas }) => replicas));
     const isComplete = loads.length + down.length === state.members.length;
