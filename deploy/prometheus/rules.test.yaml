@@ -132,6 +132,18 @@ tests:
     promql_expr_test:
       - { expr: 'count_over_time(ALERTS{alertstate="firing"}[1h])', eval_time: 59m, exp_samples: [] }
 
+  - name: a is overloaded with short lulls, which stalls its writes, and b has one burst
+    interval: 1m
+    input_series:
+      - { series: 'kv_overloaded{job="kv", instance="a"}', values: '1+0x7 0 1+0x7 0 1+0x7' }
+      - { series: 'kv_storage_stalled_seconds_total{job="kv", instance="a"}', values: '0+12x25' }
+      - { series: 'kv_overloaded{job="kv", instance="b"}', values: '0+0x9 1 1 0+0x13' }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 25m
+        exp_samples:
+          - { labels: '{alertname="KvProcessorShort", instance="a"}', value: 1 }
+
   - name: a client writes a key with siblings without reading it, by way of a, and b owns the key
     interval: 1m
     input_series:

@@ -114,6 +114,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} refuses requests because it has too much to do'
           runbook: docs/operations/failure-modes.md#a-node-is-overloaded
+      - alert: KvProcessorShort
+        expr: avg_over_time(kv_overloaded[5m]) > 0.5
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} lacks processor time: send fewer requests, or add processors or servers'
+          runbook: docs/operations/monitoring.md#overload
       - alert: KvEventLoopLate
         expr: nodejs_eventloop_lag_p99_seconds{job="kv"} > 0.2
         for: 10m
@@ -135,8 +142,9 @@ groups:
         annotations:
           summary: 'only {{ $value | humanizePercentage }} of the disk of {{ $labels.instance }} is free'
           runbook: docs/operations/failure-modes.md#a-disk-is-full
+      # Writes also stall if compactions lack processor time.
       - alert: KvDiskSlow
-        expr: rate(kv_storage_stalled_seconds_total[5m]) > 0.1 or kv_disk_slow == 1
+        expr: (rate(kv_storage_stalled_seconds_total[5m]) > 0.1 unless kv_overloaded == 1) or kv_disk_slow == 1
         for: 10m
         labels: { severity: warning }
         annotations:

@@ -1,7 +1,7 @@
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
-import { fetchOutlook } from './outlook.ts';
+import { describeOutlook, fetchOutlook } from './outlook.ts';
 
 let server: Server;
 afterEach(() => void server.close());
@@ -78,4 +78,14 @@ it.each([
   [{ maintenanceMs: 600_000, members: [] }, 'maintenance: no member is removed for 10 minutes'],
 ])('tells what holds healing back: %j', async (healing, text) => {
   expect(await said({ healing }, still)).toEqual([text]);
+});
+
+it.each([
+  [['a'], 'a is'],
+  [['a', 'c'], 'a, c are'],
+])('one line names the overloaded members %j, and says what to do', (names, who) => {
+  const members = ['a', 'b', 'c'].map((name) => ({ name, health: names.includes(name) ? { overloaded: true } : {} }));
+  expect(describeOutlook({ members }, undefined)).toEqual([
+    `${who} overloaded: requests wait for processor time; send fewer, or add processors or servers`,
+  ]);
 });

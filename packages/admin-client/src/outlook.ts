@@ -15,7 +15,7 @@ type LosableDomain = Readonly<Record<'data' | 'availability' | 'voters', boolean
 interface Member {
   readonly name: string;
   readonly state: string;
-  readonly health?: { readonly reason?: string; readonly slow?: true };
+  readonly health?: { readonly reason?: string; readonly slow?: true; readonly overloaded?: true };
 }
 
 interface Healing {
@@ -56,6 +56,7 @@ export function describeOutlook(status: unknown, plan: unknown): string[] {
   };
   return [
     ...members.flatMap(describeHealth),
+    ...describeOverload(members),
     ...(canLose === undefined ? [] : [describeLosable(canLose)]),
     ...(canLose?.rack === undefined ? [] : [describeDomain('rack', canLose.rack)]),
     ...(canLose?.dataCentre === undefined ? [] : [describeDomain('data centre', canLose.dataCentre)]),
@@ -70,6 +71,13 @@ function describeHealth({ name, state, health: { reason, slow } = {} }: Member):
   if (reason !== undefined)
     return [`${name} ${state === 'down' ? 'has stepped back' : 'serves what it can'}: ${reason}`];
   return slow ? [`${name} has a slow disk, so requests prefer the others`] : [];
+}
+
+function describeOverload(members: readonly Member[]): string[] {
+  const names = members.filter(({ health }) => health?.overloaded).map(({ name }) => name);
+  if (names.length === 0) return [];
+  const who = `${names.join(', ')} ${names.length === 1 ? 'is' : 'are'}`;
+  return [`${who} overloaded: requests wait for processor time; send fewer, or add processors or servers`];
 }
 
 function describeLosable({ data, availability, reads = availability }: Losable): string {

@@ -45,7 +45,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await shows('All 3 members are up. Every key stays available if one member fails.');
       expect(
         await region('Members')
-          .getByRole('row', { name: /node-\d.* Up / })
+          .getByRole('row', { name: /node-\d.* (Up|Overloaded) / })
           .count(),
       ).toBe(3);
       await expect

@@ -67,6 +67,19 @@ describe('the health', () => {
     });
   });
 
+  it('names the overloaded members, and says what to do', () => {
+    const members = [1, 2, 3].map((n) => ({ name: `n${n}`, state: 'up', health: n > 1 ? { overloaded: true } : {} }));
+    expect(
+      healthOf({ ready: true, canLose: { data: 2, availability: 1 } } as Status, members as Member[], 0),
+    ).toMatchObject({
+      tone: 'warning',
+      headline: 'All 3 members are up.',
+      warnings: [
+        'n2 and n3 are overloaded: requests wait for processor time. Send fewer, or add processors or servers.',
+      ],
+    });
+  });
+
   it('warns of a token that expires', () => {
     const expiring = [{ kind: 'token', name: 'web', expires: new Date(3 * 86_400_000).toISOString() }];
     expect(health('up up up', 1, { expiring })).toMatch(/^warning: .*The token web expires in 3 days/);

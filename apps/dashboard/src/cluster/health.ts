@@ -59,6 +59,7 @@ function warningsOf(status: Status, members: readonly Member[], nowMs: number): 
   const { name, ready, insecure, healing, certificateExpires } = status;
   const validForMs = certificateExpires === undefined ? Infinity : Date.parse(certificateExpires) - nowMs;
   const crowded = members.filter(({ figures: { disk } = {} }) => disk !== undefined && disk.free < disk.total / 20);
+  const overloaded = members.filter(({ health }) => health?.overloaded).map((member) => member.name);
   return [
     !ready &&
       members.every((member) => member.name !== name || member.state !== 'stepped-back') &&
@@ -67,6 +68,8 @@ function warningsOf(status: Status, members: readonly Member[], nowMs: number): 
     ...members
       .flatMap((member) => (member.health?.reason ? [`${member.name}: ${member.health.reason}.`] : []))
       .slice(0, maxNamed),
+    overloaded.length > 0 &&
+      `${formatNames(overloaded)} ${overloaded.length === 1 ? 'is' : 'are'} overloaded: requests wait for processor time. Send fewer, or add processors or servers.`,
     ...(healing?.members ?? [])
       .slice(0, maxNamed)
       .map((down) => `${down.name} has been down for ${formatDuration(down.downForMs)}: ${down.because}.`),

@@ -47,6 +47,7 @@ const states = {
 export function MemberBadge({ member: { state, change, health } }: { readonly member: Member }): VNode {
   if (state === 'up' && change) return <Badge tone="accent">{change === 'joining' ? 'Joining' : 'Leaving'}</Badge>;
   if (state === 'up' && health?.reason) return <Badge tone="warning">Impaired</Badge>;
+  if (state === 'up' && health?.overloaded) return <Badge tone="warning">Overloaded</Badge>;
   if (state === 'up' && health?.slow) return <Badge tone="warning">Slow disk</Badge>;
   const [tone, text] = states[state];
   return <Badge tone={tone}>{text}</Badge>;

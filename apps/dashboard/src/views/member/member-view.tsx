@@ -54,7 +54,9 @@ function Details({ member, ...props }: ClusterViewProps & { readonly member: Mem
   };
   return (
     <>
-      {(member.state !== 'up' || health?.reason) && <HealthBanner status={props.status} cluster={props.cluster} />}
+      {(member.state !== 'up' || health?.reason || health?.overloaded) && (
+        <HealthBanner status={props.status} cluster={props.cluster} />
+      )}
       <section class="card" aria-label="The member">
         <div class="body">
           <Facts of={facts} />

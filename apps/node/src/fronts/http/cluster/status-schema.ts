@@ -264,6 +264,15 @@ export const statusSchema = z.object({
     )
     .meta({ description: 'The hints that the answering node keeps for each member.' }),
   requestBytes: count.meta({ description: 'Bytes that requests coordinated by the answering node hold.' }),
+  work: z
+    .object({
+      processorDelayMs: count.meta({ description: 'How long work has recently waited for the processor.' }),
+      limit: count.meta({ description: 'The work from which new requests wait, in keys.' }),
+      running: count.meta({ description: 'The work in progress, in keys.' }),
+      waiting: count.meta({ description: 'Requests that wait to start.' }),
+    })
+    .optional()
+    .meta({ description: 'The admission of requests at the answering node.' }),
   watchBytes: count.optional().meta({ description: 'Bytes that watches at the answering node hold.' }),
   watches: z
     .object({ keys: count, feeds: count })

@@ -26,6 +26,8 @@ beforeAll(async () => {
   const eventful = {
     ...status,
     storage: { ...status.storage, diskReadMs: 1500, syncMs: 20, stalledMs: 3000 },
+    health: { problems: [], overloaded: true as const },
+    work: { processorDelayMs: 25, limit: 32, running: 33, waiting: 400 },
     estimatedSizes: [{ keyspace: 'default', keys: 1, bytes: 1 }],
     hints: [{ owner: id, count: 1, bytes: 1, oldestAgeMs: 1, replayed: 1, dropped: 1 }],
     repairDebt: { ...range, peer: id },
@@ -64,6 +66,16 @@ it('each duration in milliseconds also has a metric in seconds', () => {
   const samples = [...exported.matchAll(/^(kv_\w+)_ms_total (.*)$/gm)];
   expect(samples).toHaveLength(3);
   for (const [, name, ms] of samples) expect(exported).toContain(`\n${name}_seconds_total ${Number(ms) / 1000}\n`);
+});
+
+it.each([
+  'kv_overloaded 1',
+  'kv_processor_delay_seconds 0.025',
+  'kv_work_limit 32',
+  'kv_work_running 33',
+  'kv_requests_waiting 400',
+])('an overloaded node exports %s', (sample) => {
+  expect(exported.split('\n')).toContain(sample);
 });
 
 it('the buckets of a histogram have what lasted so long or shorter', () => {

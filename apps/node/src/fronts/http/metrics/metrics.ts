@@ -14,6 +14,7 @@ import { addHandBackMetrics } from './hand-back-metrics.ts';
 import { addHealthMetrics } from './health-metrics.ts';
 import { addClockOffsetMetric, addHintMetrics, nameOf } from './peer-metrics.ts';
 import { addSizeMetrics } from './size-metrics.ts';
+import { addWorkMetrics } from './work-metrics.ts';
 
 interface MetricName {
   readonly name: string;
@@ -105,6 +106,7 @@ export class NodeMetrics {
   readonly #registry = new Registry();
   readonly #metrics = new Map<string, Counter<'outcome'> | Gauge<'outcome'>>();
   readonly #recordHealth = addHealthMetrics(this.#registry);
+  readonly #recordWork = addWorkMetrics(this.#registry);
   readonly #recordHandBacks = addHandBackMetrics(this.#registry);
   readonly #recordSizes = addSizeMetrics(this.#registry);
   readonly #recordClockOffsets = addClockOffsetMetric(this.#registry);
@@ -230,6 +232,7 @@ export class NodeMetrics {
     this.#recordClockOffsets(status);
     this.#recordHints(status);
     this.#recordHealth(status);
+    this.#recordWork(status);
     this.#recordHandBacks(status);
     this.#recordSizes(status);
     this.#requestBytes.set(status.requestBytes);
