@@ -4,6 +4,7 @@
  */
 import type { FileSystem, Manifest, StorageFile } from '@kv/lsm-storage/core';
 import type { ClusterNodePorts, Timer } from './ports.ts';
+import type { ProcessorWatch } from './processor-watch.ts';
 
 export interface DiskCall {
   /** `write` stands for every call that changes a file or a folder. */
@@ -29,7 +30,7 @@ export class DiskWatch {
   /** When the last sync ended, in monotonic milliseconds. */
   syncedAt: number = Number.NEGATIVE_INFINITY;
   /** The member's `ProcessorWatch`, which is made after the storage has opened. */
-  processor: { readonly delayMs: number } = { delayMs: 0 };
+  processor: Pick<ProcessorWatch, 'delayMs' | 'listenedMs'> | undefined;
   readonly #ports: Pick<ClusterNodePorts, 'clock' | 'diskStalled' | 'log' | 'timers'>;
   /** The oldest comes first. */
   readonly #open = new Set<OpenCall>();
@@ -57,7 +58,7 @@ export class DiskWatch {
 
   /** How much of the duration of a call may be a wait for the processor at present, in milliseconds. */
   get processorWaitMs(): number {
-    return delaysPerCall * this.processor.delayMs;
+    return delaysPerCall * (this.processor?.delayMs ?? 0);
   }
 
   /** How long the disk itself takes for its slowest kind of call at present, in milliseconds. */
@@ -133,12 +134,16 @@ export class DiskWatch {
     durations?: RecentDurations,
   ): Promise<Result> {
     const { clock, timers } = this.#ports;
+    const { processor } = this;
     const open = { kind, path, tick: this.#ticks };
     const begunAt = clock.monotonicMs();
+    const listenedAt = processor?.listenedMs() ?? 0;
     const end = (): void => {
       const now = clock.monotonicMs();
       this.#open.delete(open);
-      durations?.add(begunAt, now, this.processorWaitMs);
+      // The processor's delay leaves out single pauses, but the listened time does not advance in them.
+      const listenedMs = (processor?.listenedMs() ?? Number.POSITIVE_INFINITY) - listenedAt;
+      durations?.add(begunAt, now, Math.min(listenedMs, now - begunAt - this.processorWaitMs));
       if (kind === 'sync') this.syncedAt = now;
       if (this.#isStalled) this.#report();
     };
@@ -181,14 +186,16 @@ class RecentDurations {
   /** The usual duration without the waits for the processor. */
   diskMs = 0;
   #lastMs = 0;
+  #lastDiskMs = 0;
   #lastEndedAt = Number.NEGATIVE_INFINITY;
 
-  add(begunAt: number, endedAt: number, processorWaitMs: number): void {
+  add(begunAt: number, endedAt: number, diskMs: number): void {
     if (begunAt < this.#lastEndedAt) return;
     const ms = endedAt - begunAt;
     this.#lastEndedAt = endedAt;
     this.usualMs = Math.min(this.#lastMs, ms);
-    this.diskMs = Math.max(0, this.usualMs - processorWaitMs);
+    this.diskMs = Math.max(0, Math.min(this.#lastDiskMs, diskMs));
+    this.#lastDiskMs = diskMs;
     this.#lastMs = ms;
   }
 }

@@ -12,13 +12,9 @@ export const healthSchema = z.object({
     }),
   reason: z.string().optional().meta({ description: 'The problems in words.' }),
   slow: z.literal(true).optional().meta({ description: 'Its disk answers slowly, so requests prefer other members.' }),
-  overloaded: z
-    .literal(true)
-    .optional()
-    .meta({
-      description:
-        'It lacks processor time, so requests wait or are refused. Send fewer, or add processors or servers.',
-    }),
+  overloaded: z.literal(true).optional().meta({
+    description: 'It lacks processor time, so requests wait or are refused. Send fewer, or add processors or servers.',
+  }),
   disk: z.object({ free: z.number(), total: z.number() }).optional().meta({ description: 'Bytes of its disk.' }),
 });
 

@@ -1,0 +1,27 @@
+import { CrashableFileSystem } from '@kv/lsm-storage/contract';
+import { expect, it } from 'vitest';
+import { BusyProcess } from '../testing/busy-process.ts';
+import { DiskWatch } from './disk-watch.ts';
+import type { ClusterNodePorts } from './ports.ts';
+
+it.each<[string, (process: BusyProcess) => void, number]>([
+  ['a disk that takes 300 ms', (process) => process.run(300), 300],
+  ['a process that pauses for 3 s', (process) => process.pause(3000), 20],
+])('the latency of the disk, after syncs with %s', async (_, wait, latencyMs) => {
+  const process = new BusyProcess();
+  const timers = { set: () => ({ cancel: () => undefined }) };
+  const ports = { clock: process.clock, timers, fileSystem: new CrashableFileSystem() } as unknown as ClusterNodePorts;
+  const watch = new DiskWatch(ports);
+  watch.processor = process.processor;
+  const file = await watch.watch(ports).fileSystem.open('file', 'create');
+  for (let count = 0; count < 3; count += 1) {
+    // Work that waits makes the samples frequent.
+    process.processor.hurry();
+    const synced = file.sync();
+    wait(process);
+    await synced;
+    process.run(1000);
+  }
+  expect(watch.syncMs).toBeGreaterThanOrEqual(300);
+  expect(watch.latencyMs).toBe(latencyMs);
+});
