@@ -93,6 +93,7 @@ export class WorkQueue implements Service {
   /** When the present shortage of processor time began, and when it was last seen, in monotonic milliseconds. */
   #shortSince = 0;
   #shortAt = Number.NEGATIVE_INFINITY;
+  #wasShort = false;
   /** Guards against recursion: a request may end within the call that starts it. */
   #isStarting = false;
 
@@ -246,7 +247,9 @@ export class WorkQueue implements Service {
   }
 
   #judgeOverload(isShort: boolean, now: number): void {
-    if (now - this.#shortAt > overloadAfterMs) this.#shortSince = now;
+    // On a starved member even two consecutive samples may be seconds apart.
+    if (!(isShort && this.#wasShort) && now - this.#shortAt > overloadAfterMs) this.#shortSince = now;
+    this.#wasShort = isShort;
     if (isShort) this.#shortAt = now;
     this.isOverloaded = this.#shortAt - this.#shortSince >= overloadAfterMs;
   }
