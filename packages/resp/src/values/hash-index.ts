@@ -1,6 +1,6 @@
 /**
  * Finds the fields of a stored hash without decoding them. One pass over the bytes checks the JSON and fills a hash table of
- * offsets. Parsing 1 MiB of small fields takes over ten times as long, and most commands need only one field.
+ * offsets. Parsing 1 MiB of small fields takes about ten times as long, and most commands need only one field.
  */
 import { isUtf8 } from 'node:buffer';
 import { randomInt } from 'node:crypto';
@@ -43,7 +43,7 @@ export class HashIndex {
       starts.push((start = end + 1));
     }
     const index = new HashIndex(bytes, starts);
-    return hashes.length > 0 && hashes.every((hash, pair) => index.#insert(pair, hash)) ? index : undefined;
+    return hashes.length > 0 && index.#insertAll(hashes) ? index : undefined;
   }
 
   get size(): number {
@@ -75,19 +75,21 @@ export class HashIndex {
     return this.#starts[pair] as number;
   }
 
-  /** Returns false if the name is there already, or collides too often. */
-  #insert(pair: number, hash: number): boolean {
+  /** Returns false if a name comes twice, or collides too often. */
+  #insertAll(hashes: readonly number[]): boolean {
     const slots = this.#slots;
-    for (let probes = 0; probes < maxProbes; probes += 1) {
-      const slot = (hash + probes) & (slots.length - 1);
-      const other = (slots[slot] as number) - 1;
-      if (other < 0) {
-        slots[slot] = pair + 1;
-        return true;
+    const mask = slots.length - 1;
+    for (let pair = 0; pair < hashes.length; pair += 1) {
+      const hash = hashes[pair] as number;
+      let slot = hash & mask;
+      for (let probes = 0; slots[slot] !== 0; probes += 1, slot = (slot + 1) & mask) {
+        const other = (slots[slot] as number) - 1;
+        if (probes === maxProbes) return false;
+        if (hashes[other] === hash && this.#hasName(other, this.bytes, this.#startOf(pair))) return false;
       }
-      if (this.#hasName(other, this.bytes, this.#startOf(pair))) return false;
+      slots[slot] = pair + 1;
     }
-    return false;
+    return true;
   }
 
   /** True if the pair's name is the JSON string that begins at this offset of `source`. */
@@ -102,8 +104,9 @@ export class HashIndex {
 /** Returns the offset after the string that begins at `start`, or -1 if `JSON.stringify` cannot have written it. */
 function endOfString(bytes: Buffer, start: number): number {
   if (bytes[start] !== quote) return -1;
-  for (let at = start + 1; at < bytes.length; at += 1) {
+  for (let at = start + 1, { length } = bytes; at < length; at += 1) {
     const byte = bytes[at] as number;
+    if (byte > quote && byte !== backslash) continue;
     if (byte === quote) return at + 1;
     if (byte < 0x20) return -1;
     if (byte !== backslash) continue;
