@@ -59,6 +59,10 @@ export class Attempts {
     return this.#tried?.some(({ isInFlight }) => isInFlight) === true;
   }
 
+  isInFlight(candidate: string): boolean {
+    return this.#triedAt(candidate)?.isInFlight === true;
+  }
+
   /** Restricts later attempts to this node. `undefined` lifts the restriction. */
   pinTo(candidate: string | undefined): void {
     this.#only = candidate;

@@ -272,6 +272,27 @@ describe('a write that one node refuses while another has not answered yet', () 
     expect(putVersions(cluster)).toHaveLength(2);
   });
 
+  it('waits for the other node after BUSY, as long as that node answers', async () => {
+    cluster.everywhere((message, node) => {
+      const isFirst = firstAsked(node);
+      node.worksForMs = isFirst ? 900 : 0;
+      cluster.time.set(10, () => (node.worksForMs = 0));
+      return (isFirst ? writeReply(cluster, 'applied') : refuse('BUSY'))(message, node);
+    });
+    expect((await cluster.settle(values.set('a', 'x'))).outcome).toBe('applied');
+    expect(putVersions(cluster)).toHaveLength(2);
+  });
+
+  it('goes on after BUSY if the other node stays silent', async () => {
+    cluster.everywhere((message, node) => {
+      if (firstAsked(node)) node.worksForMs = 60_000;
+      return (asked.length === 2 ? refuse('BUSY') : writeReply(cluster, 'applied'))(message, node);
+    });
+    const startedAt = cluster.time.now;
+    expect((await cluster.settle(values.set('a', 'x'))).outcome).toBe('applied');
+    expect(cluster.time.now - startedAt).toBeLessThan(200);
+  });
+
   it('succeeds if the other node applies it', async () => {
     refuseAfterHedging(writeReply(cluster, 'applied'), 'FORBIDDEN');
     expect((await cluster.settle(values.set('a', 'x'))).outcome).toBe('applied');

@@ -162,11 +162,24 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     if (to !== undefined) this.#send(to);
   }
 
-  #backOff(forMs: number): void {
+  /**
+   * After `BUSY`, a hedged request waits for its attempt at another node that answers. Otherwise it would go from one busy node to the
+   * next with an attempt always in flight, and end as unknown.
+   */
+  #backOff(forMs: number, isBusy: boolean): void {
     if (this.#settled) return;
     this.#silentAt = never;
     this.#pause?.cancel();
-    this.#pause = this.#dependencies.ports.timers.set(forMs, () => this.#tryNext());
+    this.#pause = this.#dependencies.ports.timers.set(forMs, () => {
+      if (isBusy && this.#sent?.some((pending) => this.#mayAnswer(pending)) === true) this.#backOff(forMs, true);
+      else this.#tryNext();
+    });
+  }
+
+  #mayAnswer({ session, sentAt }: PendingRequest): boolean {
+    return (
+      this.#attempts.isInFlight(session.address) && session.heardAt > Math.max(sentAt, this.#now() - maxHedgeDelayMs)
+    );
   }
 
   /**
@@ -325,7 +338,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     const backoffMs = this.#attempts.ended(pending.session.address, isBusy);
     const mayWait = isBusy && this.#uncertain === 0 && !this.#attempts.isAnyInFlight && !this.#settled;
     if (!mayWait || !this.#dependencies.queue.takesBack(this, pending.sentAt, () => this.#suspend()))
-      this.#backOff(backoffMs);
+      this.#backOff(backoffMs, isBusy);
   }
 
   /**
