@@ -25,6 +25,8 @@ interface Pause {
 export class ProcessorWatch {
   /** The recent wait for the processor, in milliseconds. A single pause does not count. */
   delayMs = 0;
+  /** How late the last sample was, even if a pause caused that. */
+  lastLateMs = 0;
   /** Called after each sample. Returns true to get the next one soon. */
   onSample: () => boolean = () => false;
   readonly #ports: { readonly clock: Clock; readonly timers: Timers };
@@ -32,7 +34,6 @@ export class ProcessorWatch {
   /** When the next sample is due, in monotonic milliseconds. */
   #dueAt = Number.POSITIVE_INFINITY;
   #isQuick = false;
-  #lastLateMs = 0;
   #totalLateMs = 0;
   #pause: Pause | undefined;
 
@@ -56,6 +57,11 @@ export class ProcessorWatch {
     if (this.#dueAt <= this.#ports.clock.monotonicMs() + quickMs) return;
     this.#timer?.cancel();
     this.#sampleIn(quickMs);
+  }
+
+  /** How long the next sample has waited for the processor so far. */
+  overdueMs(): number {
+    return Math.max(0, this.#ports.clock.monotonicMs() - this.#dueAt);
   }
 
   /**
@@ -83,11 +89,11 @@ export class ProcessorWatch {
   }
 
   readonly #sample = (): void => {
-    const lateMs = Math.max(0, this.#ports.clock.monotonicMs() - this.#dueAt);
+    const lateMs = this.overdueMs();
     const isCatchingUp = this.backlogAgeMs() > 0 && lateMs > targetDelayMs;
     if (!isCatchingUp) this.#pause = undefined;
-    this.delayMs += newestShare * (Math.min(lateMs, this.#lastLateMs) - this.delayMs);
-    this.#lastLateMs = lateMs;
+    this.delayMs += newestShare * (Math.min(lateMs, this.lastLateMs) - this.delayMs);
+    this.lastLateMs = lateMs;
     this.#totalLateMs += lateMs;
     // The listener may use this watch, so the next sample is set first.
     this.#sampleIn(Math.max(lateMs, this.delayMs) > targetDelayMs / 2 ? quickMs : relaxedMs);

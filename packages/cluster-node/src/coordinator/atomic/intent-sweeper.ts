@@ -3,13 +3,14 @@
  * two more reads, and depend on its primary key. Watchers hear of a committed value only when it is released.
  */
 import type { Uses } from '../../base/basics.ts';
+import { targetDelayMs } from '../../base/processor-watch.ts';
 import type { Service } from '../../cluster/service.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { StoredIntent, StoredIntents } from '../../replica/ranges/stored-intents.ts';
 import type { AtomicCoordinator } from './atomic-coordinator.ts';
 import { ignoringRefusal } from './keyspace-registers.ts';
 
-interface SweeperParts extends Uses<'clock' | 'random'> {
+interface SweeperParts extends Uses<'clock' | 'processor' | 'random'> {
   readonly atomic: AtomicCoordinator;
   readonly backupBarrier: { readonly areHeld: boolean };
   readonly storedIntents: StoredIntents;
@@ -36,15 +37,17 @@ export class IntentSweeper implements Service {
   }
 
   tick(): void {
-    const { backupBarrier, clock, storedIntents, topology } = this.#parts;
+    const { backupBarrier, clock, processor, storedIntents, topology } = this.#parts;
     // The steps would only wait.
     if (backupBarrier.areHeld) return;
     const now = clock.monotonicMs();
+    // Under overload most old intents belong to changes that are only slow, and reading them all would slow these down further.
+    const atOnce = processor.delayMs > targetDelayMs ? 1 : maxAtOnce;
     for (const stored of storedIntents.all) {
       const dueAt = this.#dueAt.get(stored);
       if (topology().keyspaceById(stored.recordKey.keyspaceId) === undefined) storedIntents.forget(stored.recordKey);
       else if (dueAt === undefined) this.#lookLater(stored);
-      else if (dueAt <= now && this.#busy < maxAtOnce) void this.#visit(stored);
+      else if (dueAt <= now && this.#busy < atOnce) void this.#visit(stored);
     }
   }
 

@@ -69,6 +69,23 @@ describe('the limit', () => {
     expect(queue.isOverloaded).toBe(false);
   });
 
+  it('falls further on a starved member, and grows slowly for a while afterwards', () => {
+    calls(4000, writeWork);
+    process.run(2000, 400);
+    expect(queue.limit).toBe(8);
+    process.run(1000);
+    expect(queue.limit).toBeGreaterThan(32);
+    expect(queue.limit).toBeLessThan(128);
+  });
+
+  it('stops a burst within its turn if even its starts take long', () => {
+    const crowd = Array.from({ length: 100 }, () => {
+      process.pause(2);
+      return call(writeWork);
+    });
+    expect(started(crowd)).toBeLessThan(64);
+  });
+
   it.each([
     ['grows although one of two other members is slow', [100, 0], 4000],
     ['stays small if both are slow', [100, 100], 128],

@@ -65,6 +65,8 @@ interface WorkQueueParts extends Uses<'clock' | 'counters' | 'processor'> {
 const initialLimit = 128;
 /** Other programs may take the processor too, and then less work would not shorten the delay. */
 const minLimit = 32;
+/** The lowest limit of a member whose delay is far above `starvedFromMs`. */
+const starvedLimit = 8;
 /** Each lane may use this share of the limit even while the others use all of it. */
 const reservedShare = 0.25;
 /** The factors for the limit after a sample: far below the target delay, near it, and above it. */
@@ -89,6 +91,8 @@ export class WorkQueue implements Service {
   readonly #crowded = new CrowdedKeys<Waiter>();
   /** The highest value of `running` since the last sample. */
   #peak = 0;
+  /** When a sample was last late by `starvedFromMs`, in monotonic milliseconds. */
+  #starvedAt = Number.NEGATIVE_INFINITY;
   #isDelayed = false;
   /** When the present shortage of processor time began, and when it was last seen, in monotonic milliseconds. */
   #shortSince = 0;
@@ -154,6 +158,7 @@ export class WorkQueue implements Service {
     lane.running += cost;
     this.running += cost;
     this.#peak = Math.max(this.#peak, this.running);
+    if (this.running >= minLimit / 2) this.#watchBurst();
     let isHeld = true;
     return () => {
       if (!isHeld) return;
@@ -164,6 +169,13 @@ export class WorkQueue implements Service {
       if (keys !== undefined) this.#crowded.leave(keys);
       if (keys !== undefined || this.#waiters.size > 0) this.#startWaiting();
     };
+  }
+
+  /** On a slow processor, one turn of the event loop could start more than can finish in time, before any sample shows the delay. */
+  #watchBurst(): void {
+    const { processor } = this.#parts;
+    processor.hurry();
+    if (processor.overdueMs() > starvedFromMs) this.limit = Math.min(this.limit, Math.max(minLimit, this.running));
   }
 
   #startWaiting(): void {
@@ -232,9 +244,12 @@ export class WorkQueue implements Service {
     const { delayMs } = processor;
     const now = clock.monotonicMs();
     const isWanted = laneNames.some((name) => this.#lanes[name].waiting.size > 0);
+    if (processor.lastLateMs >= starvedFromMs) this.#starvedAt = now;
+    // A slow processor is idle now and then, while the work that it has started is at other members.
+    const hasTime = delayMs < targetDelayMs / 2 && now - this.#starvedAt > overloadAfterMs;
     this.#isDelayed = responsiveness.areMostDelayed() || delayMs > targetDelayMs;
-    if (this.#isDelayed) this.limit = Math.max(minLimit, decline * Math.min(this.limit, 2 * this.#peak));
-    else if (isWanted) this.limit *= delayMs < targetDelayMs / 2 ? quickGrowth : slowGrowth;
+    if (this.#isDelayed) this.limit = lowered(Math.min(this.limit, 2 * this.#peak), delayMs);
+    else if (isWanted) this.limit *= hasTime ? quickGrowth : slowGrowth;
     // A limit that nobody uses was not tested, and the next burst may be of dearer work.
     else this.limit = Math.min(slowGrowth * this.limit, Math.max(initialLimit, Math.min(this.limit, 2 * this.#peak)));
     this.#peak = this.running;
@@ -253,6 +268,15 @@ export class WorkQueue implements Service {
     if (isShort) this.#shortAt = now;
     this.isOverloaded = this.#shortAt - this.#shortSince >= overloadAfterMs;
   }
+}
+
+/**
+ * A member that is starved takes few samples, and even `minLimit` may be more than it can finish in time. So from
+ * `starvedFromMs` on, the limit falls faster and further the longer the delay is.
+ */
+function lowered(limit: number, delayMs: number): number {
+  const share = Math.min(1, starvedFromMs / delayMs);
+  return Math.max(starvedLimit, share * minLimit, Math.min(decline, share) * limit);
 }
 
 /** One error serves all refusals, because a stack trace would cost more than the rest of a refusal. */
