@@ -1,6 +1,7 @@
 /** Runs the real client on a virtual machine. Each of its links has an address of its own, as a connection has a port. */
 import type { ClientPorts, Link, LinkHandlers } from '@kv/client-sdk/core';
 import { decodeFrame, type Hello } from '@kv/wire';
+import type { Incarnation } from '../world/kernel/incarnation.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
@@ -27,9 +28,11 @@ export function sdkPorts(
       receive: (_from, packed) => handlers.received(frameIn(packed)),
       linkLost: lose,
     });
+    const servingNode = () =>
+      [...cluster.nodes.values()].find(({ config, ready }) => ready && config.address === address);
     // Virtual nodes answer no hello, because each of their frames carries one.
     const answerHello = (): void => {
-      const node = [...cluster.nodes.values()].find(({ config, ready }) => ready && config.address === address)?.node;
+      const node = servingNode()?.node;
       if (node === undefined) lose();
       else if (!endpoint.closed) handlers.received(encodeHello(node.hello('node')));
     };
@@ -38,7 +41,7 @@ export function sdkPorts(
       send(frame) {
         if (greeting !== undefined) return world.network.send(endpoint, address, greeting, frame);
         greeting = encodeGreeting(decodeFrame(frame).message as Hello);
-        timers.set(1, answerHello);
+        afterGreeting(servingNode()?.machine.incarnation, () => timers.set(1, answerHello));
       },
       close: () => world.network.detach(endpoint),
     };
@@ -52,4 +55,10 @@ export function sdkPorts(
     },
     transport: { open },
   };
+}
+
+/** A node with a processor accepts a connection in one turn, and answers its hello at the end of the next. */
+function afterGreeting(node: Incarnation | undefined, answer: () => void): void {
+  if (node?.hasProcessor === true) node.run(() => node.run(() => node.run(answer, 'immediates')));
+  else answer();
 }
