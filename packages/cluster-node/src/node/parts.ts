@@ -58,6 +58,7 @@ import type { Watermarks } from '../replica/ranges/watermarks.ts';
 import { Promises } from '../replica/promises.ts';
 import { replicaService } from '../replica/replica-service.ts';
 import { Replica } from '../replica/replica.ts';
+import { SoleOwner } from '../replica/sole-owner.ts';
 import { StoredIntents } from '../replica/ranges/stored-intents.ts';
 import { KeyspaceSizes } from '../replica/trees/keyspace-sizes.ts';
 import { RangeTrees } from '../replica/trees/range-trees.ts';
@@ -194,6 +195,7 @@ export class Parts extends PartsBase implements Basics {
   readonly promises: Promises = new Promises(this);
   readonly acceptors: AcceptorStore = this.strategies.acceptorStore(this);
   readonly ballots: BallotSource = new BallotSource(this);
+  readonly soleOwner: SoleOwner = new SoleOwner(this);
   readonly strong: StrongCoordinator = new StrongCoordinator(this);
   readonly atomic: AtomicCoordinator = new AtomicCoordinator(this);
   readonly records: RecordCopy = new RecordCopy(this);

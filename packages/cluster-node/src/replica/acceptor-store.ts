@@ -102,7 +102,7 @@ export type AcceptorFailure = WriteFailure | 'UNKNOWN_KEYSPACE' | 'EPOCH_TOO_OLD
 type Reply = PrepareReply | AcceptReply;
 
 /** The accepted value, as it is stored with the ballots. */
-interface Stored {
+export interface Stored {
   readonly version: Version;
   readonly deleted: boolean;
   readonly hasIntent?: boolean | undefined;
@@ -296,7 +296,7 @@ function stateOf(
   return { promised, accepted: { ballot: meta.accepted, value: { version, deleted, hasIntent, bytes } } };
 }
 
-function storedAs(value: Accept['value']): Stored {
+export function storedAs(value: Accept['value']): Stored {
   const bytes = value instanceof Uint8Array ? value : encodeRegisterValue(value);
   const meta = recordMetaIn(value);
   const atomic = atomicStateIn(bytes);
@@ -328,7 +328,7 @@ function replyTo({ type: requested }: Prepare | Accept, reply: AcceptorReply<Sto
  * Stands for a register without a record, which may have been a purged tombstone with its memory of operations. Its
  * ballot is below all real ones, so any value that another acceptor has stored takes precedence.
  */
-function purgedRegister({ ms, counter }: Stamp): AcceptedRegister {
+export function purgedRegister({ ms, counter }: Stamp): AcceptedRegister {
   const version: Version = { ms, counter, actor: noVersion.actor };
   const value = { ...tombstoneRecord(version), memory: { recent: [], forgotten: { ms, counter } } };
   return { ballot: { counter: 0, proposer: '' }, value };

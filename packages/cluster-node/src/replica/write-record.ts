@@ -7,6 +7,7 @@ import { partitioningOf } from '../base/partitioning.ts';
 import type { RecordKey } from '../base/range.ts';
 import type { WriteFailure } from '../base/storage-failures.ts';
 import type { PlacedTopology } from '../cluster/topology/topology.ts';
+import type { Journal } from './watch/journal.ts';
 import type { Journals } from './watch/journals.ts';
 import type { KeySignals } from './watch/key-signals.ts';
 import { signalOf } from './watch/signal-of.ts';
@@ -14,10 +15,10 @@ import type { Deletions } from './ranges/deletions.ts';
 import type { RangeRecords } from './ranges/range-records.ts';
 import type { Watermarks } from './ranges/watermarks.ts';
 import type { KeyspaceSizes } from './trees/keyspace-sizes.ts';
-import type { VersionChange, WriteNote } from './trees/range-tree.ts';
+import type { RangeTree, VersionChange, WriteNote } from './trees/range-tree.ts';
 import type { RangeTrees } from './trees/range-trees.ts';
 
-interface WriterParts extends Uses<'failures'> {
+export interface WriterParts extends Uses<'failures'> {
   readonly deletions: Deletions;
   readonly journals?: Pick<Journals, 'of'>;
   readonly keySignals?: Pick<KeySignals, 'written'>;
@@ -60,71 +61,105 @@ export class Declined extends Error {
   }
 }
 
-export function writeRecord(
-  { deletions, engine, failures, journals, keySignals, sizes, topology, trees }: WriterParts,
-  records: RangeRecords,
-  requested: RecordKey,
-  { offer, decide, read, written, failed, declined }: RecordWrite,
-): void {
-  const partitioning = partitioningOf(topology().state);
-  const recordKey = partitioning.renumbered(requested);
-  const tree = trees.of(recordKey);
-  let change: VersionChange | undefined;
-  let note: WriteNote = false;
-  let dueMs: number | undefined;
-  let addedPromises = 0;
-  const journal = journals?.of(recordKey);
+/** Keeps the hash tree, the journal and the other summaries of a range in step with one write of a record. */
+export class TrackedWrite {
+  readonly storageKey: Uint8Array;
+  readonly journal: Journal | undefined;
+  readonly #parts: WriterParts;
+  readonly #records: RangeRecords;
+  readonly #recordKey: RecordKey;
+  readonly #tree: RangeTree | undefined;
+  #change: VersionChange | undefined;
+  #note: WriteNote = false;
+  #dueMs: number | undefined;
+  #addedPromises = 0;
   /** The position of the write's entry in the journal, or 0. */
-  let position = 0;
-  const decideAndNote: Decide = (current, incoming, currentValue) => {
-    const decision = decide(current, incoming, currentValue);
-    if (decision === 'keep') return decision;
-    const next = decision === 'replace' ? incoming : decision.meta;
+  #position = 0;
+
+  constructor(parts: WriterParts, records: RangeRecords, requested: RecordKey) {
+    const partitioning = partitioningOf(parts.topology().state);
+    const recordKey = partitioning.renumbered(requested);
+    this.storageKey = records.storageKey(partitioning.inBucket(recordKey), recordKey.key);
+    this.journal = parts.journals?.of(recordKey);
+    this.#parts = parts;
+    this.#records = records;
+    this.#recordKey = recordKey;
+    this.#tree = parts.trees.of(recordKey);
+  }
+
+  /** Call it inside the engine's decision, with the present meta and the next record. */
+  decided(current: Uint8Array | undefined, next: Uint8Array, value: Uint8Array | undefined): void {
+    const records = this.#records;
     const before = current === undefined || current.length === 0 ? undefined : records.versionIn(current);
     const after = next.length === 0 ? undefined : records.versionIn(next);
     if (compareKeys(before ?? noBytes, after ?? noBytes) !== 0) {
       const hadValue = current !== undefined && before !== undefined && records.hasValue(current);
       const hasValue = after !== undefined && records.hasValue(next);
-      change = { before, after, hadValue, hasValue };
-      note = tree?.writing(recordKey.key, before, hadValue) ?? false;
-      if (hasValue && !hadValue) sizes?.created(recordKey, next, (decision === 'replace' ? offer : decision).value);
+      this.#change = { before, after, hadValue, hasValue };
+      this.#note = this.#tree?.writing(this.#recordKey.key, before, hadValue) ?? false;
+      if (hasValue && !hadValue) this.#parts.sizes?.created(this.#recordKey, next, value);
     }
     // A bare promise does not count as a deletion, although it can be purged too: an accept usually follows at once.
-    addedPromises = Number(next.length > 0 && after === undefined) - Number(!!current?.length && before === undefined);
-    dueMs = after === undefined ? undefined : records.dueMs(next);
+    this.#addedPromises =
+      Number(next.length > 0 && after === undefined) - Number(!!current?.length && before === undefined);
+    this.#dueMs = after === undefined ? undefined : records.dueMs(next);
+  }
+
+  /** Returns the entry to log right before the record. Promises and purges get none: they change nothing that a reader sees. */
+  journalEntry(meta: Uint8Array): { readonly key: Uint8Array; readonly value: Uint8Array } | undefined {
+    const entry = this.#change?.after && this.journal?.append(signalOf(this.#recordKey.key, this.#records, meta));
+    this.#position = entry?.position ?? 0;
+    return entry;
+  }
+
+  written(meta: Uint8Array): void {
+    const { deletions, failures, keySignals } = this.#parts;
+    const recordKey = this.#recordKey;
+    failures.freeSpace.checkRecovery();
+    if (this.#change !== undefined) this.#tree?.written(recordKey.key, this.#change, this.#note);
+    // Not earlier: a sweep that begins before this moment clears the notes of the range, and may not see the record.
+    if (this.#dueMs !== undefined) deletions.note(recordKey, this.#dueMs);
+    if (this.#addedPromises !== 0) deletions.countBarePromises(recordKey, this.#addedPromises);
+    if (this.#position > 0) this.journal?.written(this.#position);
+    if (this.#change?.after !== undefined) keySignals?.written(recordKey, this.#records, meta);
+  }
+
+  notWritten(): void {
+    if (this.#change !== undefined) this.#tree?.notWritten(this.#recordKey.key, this.#note);
+    if (this.#position > 0) this.journal?.refused(this.#position);
+  }
+}
+
+export function writeRecord(
+  parts: WriterParts,
+  records: RangeRecords,
+  requested: RecordKey,
+  { offer, decide, read, written, failed, declined }: RecordWrite,
+): void {
+  const write = new TrackedWrite(parts, records, requested);
+  const decideAndNote: Decide = (current, incoming, currentValue) => {
+    const decision = decide(current, incoming, currentValue);
+    if (decision === 'replace') write.decided(current, incoming, offer.value);
+    else if (decision !== 'keep') write.decided(current, decision.meta, decision.value);
     return decision;
   };
   const applied = ({ meta }: { readonly meta: Uint8Array }): void => {
-    failures.freeSpace.checkRecovery();
-    if (change !== undefined) tree?.written(recordKey.key, change, note);
-    // Not earlier: a sweep that begins before this moment clears the notes of the range, and may not see the record.
-    if (dueMs !== undefined) deletions.note(recordKey, dueMs);
-    if (addedPromises !== 0) deletions.countBarePromises(recordKey, addedPromises);
-    if (position > 0) journal?.written(position);
-    if (change?.after !== undefined) keySignals?.written(recordKey, records, meta);
+    write.written(meta);
     written(meta);
   };
   const notApplied = (error: unknown): void => {
-    if (change !== undefined) tree?.notWritten(recordKey.key, note);
-    if (position > 0) journal?.refused(position);
+    write.notWritten();
     if (error instanceof Declined) declined?.(error.refusal);
-    else failures.writeFailed(error, failed);
+    else parts.failures.writeFailed(error, failed);
   };
-  const options = journal && {
+  const options = write.journal && {
     needs: read.needs,
     deadlineMs: read.deadlineMs,
     flow: read.flow,
     background: read.background,
-    // Promises and purges change nothing that a reader sees.
-    alongside(meta: Uint8Array) {
-      const entry = change?.after && journal.append(signalOf(recordKey.key, records, meta));
-      position = entry?.position ?? 0;
-      return entry;
-    },
+    alongside: (meta: Uint8Array) => write.journalEntry(meta),
   };
-  engine
-    .apply(records.storageKey(partitioning.inBucket(recordKey), recordKey.key), offer, decideAndNote, options ?? read)
-    .then(applied, notApplied);
+  parts.engine.apply(write.storageKey, offer, decideAndNote, options ?? read).then(applied, notApplied);
 }
 
 /**

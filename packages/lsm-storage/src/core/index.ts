@@ -61,5 +61,5 @@ export type { Scrub, ScrubPosition, ScrubStep } from './repair/scrub.ts';
 export type { VerifyOptions, VerifyReport } from './repair/verify.ts';
 export type { StorageStats } from './stats.ts';
 export { StorageEngine } from './storage-engine.ts';
-export type { ApplyOptions } from './write/store-writer.ts';
+export type { ApplyOptions, DecideBatch } from './write/store-writer.ts';
 export type { BatchOperation, PutOptions } from './write/write.ts';

@@ -17,7 +17,7 @@ import { GroupCommit } from './commit-log/group-commit.ts';
 import { GroupLog } from './commit-log/group-log.ts';
 import type { Applied, Decide, Offered } from './entries/entry.ts';
 import { LOCK_FILE } from './io/file-names.ts';
-import { ReadQueue } from './io/read-queue.ts';
+import { type ReadOptions, ReadQueue } from './io/read-queue.ts';
 import { ReadsUnderWay } from './io/reads-under-way.ts';
 import { Maintenance } from './maintenance/maintenance.ts';
 import { Reserve } from './maintenance/reserve.ts';
@@ -38,7 +38,7 @@ import { type VerifyDependencies, type VerifyOptions, type VerifyReport, verifyS
 import { statsOf, type StorageStats } from './stats.ts';
 import type { StoreVersion } from './store/store-version.ts';
 import type { Store } from './store/store.ts';
-import { type ApplyOptions, StoreWriter } from './write/store-writer.ts';
+import { type ApplyOptions, type DecideBatch, StoreWriter } from './write/store-writer.ts';
 import { ValuePacker } from './write/value-packer.ts';
 import { type BatchOperation, checkRange, type PutOptions } from './write/write.ts';
 
@@ -84,14 +84,8 @@ export class StorageEngine extends StoreReads {
     const reader = readQueue.reader({ background: true });
     this.#maintenance = new Maintenance({ ...ports, store, log, commits, reader }, options, opened.reserve);
     const { underWay } = this;
-    this.#verifying = {
-      ...ports,
-      store,
-      log,
-      underWay,
-      readOnly: options.readOnly,
-      assertOpen: () => this.assertOpen(),
-    };
+    const assertOpen = (): void => this.assertOpen();
+    this.#verifying = { ...ports, store, log, underWay, readOnly: options.readOnly, assertOpen };
     this.scrub = new Scrub({ ...ports, ...this.#verifying }, reader);
     this.#checkpoints = new Checkpoints({
       ...ports,
@@ -181,18 +175,19 @@ export class StorageEngine extends StoreReads {
     return this.#attempt(() => this.#writer.delete(key));
   }
 
-  /**
-   * Deletes all keys with `from <= key < to`, at a cost independent of their number. `to` is `undefined` for no end.
-   */
+  /** Deletes all keys with `from <= key < to`, at a cost independent of their number. `to` is `undefined` for no end. */
   deleteRange(from: Uint8Array, to: Uint8Array | undefined): Promise<void> {
     return this.batch([{ type: 'delete-range', from, to }]);
   }
 
-  /**
-   * Applies the operations in order and atomically, even across a crash. Their size in the log is limited to 64 MiB.
-   */
+  /** Applies the operations in order and atomically, even across a crash. Their size in the log is limited to 64 MiB. */
   batch(operations: readonly BatchOperation[]): Promise<void> {
     return this.#attempt(() => this.#writer.batch(operations));
+  }
+
+  /** A conditional {@link StorageEngine.batch}: no other write of `keys` comes between `decide` and its operations. */
+  applyBatch(keys: readonly Uint8Array[], decide: DecideBatch, options: ReadOptions = {}): Promise<void> {
+    return this.#attempt(() => this.#writer.applyBatch(keys, decide, options));
   }
 
   /** Returns a view of the writes acknowledged so far. The caller must release it. */

@@ -224,6 +224,7 @@ function drawTopology(
     partitions: options.partitions,
     members: names.map((name, index) => ({
       ...{ id: drawUuid(random), name, address: addressOfNode(name, hosts[index]) },
+      ...(options.oneCopy !== undefined && index === 0 && { weight: options.partitions - 2 }),
       ...(hasCentres && { dataCentre: centreOf(index, names.length) }),
       ...(racks[index] !== undefined && { rack: racks[index] }),
     })),

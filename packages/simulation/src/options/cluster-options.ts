@@ -1,8 +1,15 @@
 /** The settings of a run's nodes, drawn from its seed. */
 import type { PurgeOptions } from './purge-options.ts';
 
+export interface OneCopy {
+  /** The share of the run after which the keyspace gets three copies. Absent: it keeps one. */
+  readonly growsAfterShare?: number;
+}
+
 export interface ClusterOptions {
   readonly nodes: number;
+  /** If set, the first node is so heavy that it owns all partitions but two. See `one-copy.ts`. */
+  readonly oneCopy?: OneCopy;
   /** At the founding. */
   readonly partitions: number;
   /** Set only in seeds with splits. See the option of the same name in `@kv/cluster-node`. */

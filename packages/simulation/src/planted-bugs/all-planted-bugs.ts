@@ -4,6 +4,7 @@ import * as eventual from './eventual-bugs.ts';
 import * as healing from './healing-bugs.ts';
 import * as membership from './membership-bugs.ts';
 import * as mixed from './mixed-bugs.ts';
+import * as oneWrite from './one-write-bugs.ts';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 import { type ScenarioName, scenarios } from '../scenario/scenarios.ts';
 import * as shop from './shop-bugs.ts';
@@ -27,6 +28,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...showing('membership', membership),
   ...showing('membership', splits).map((bug) => ({ ...bug, needsSplits: true })),
   ...showing('atomic', atomic),
+  ...showing('atomic', oneWrite).map((bug) => ({ ...bug, needsOneCopy: true })),
   ...showing('unattended', healing),
   ...showing('collections', shop),
 ].sort((a, b) => (a.name < b.name ? -1 : 1));

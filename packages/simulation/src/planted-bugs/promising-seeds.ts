@@ -234,6 +234,7 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'skips-trimmed-entries': [trimsSoon],
   'starts-on-emptied-folder': [has('wipe')],
   'swallows-disk-full': [has('disk-full')],
+  'tears-one-write': [losesPower],
   'tree-forgets-replaced': [repairs, staysWhole, ownersMissWrites],
   'trusts-own-clock': [keyspace('eventual', ({ ttlShare }) => ttlShare > 0)],
   'watch-tells-accepted': [hasThreeCopies],

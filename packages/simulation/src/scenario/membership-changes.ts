@@ -7,6 +7,8 @@ import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
 import type { Focus } from './focus.ts';
 import { Leaves } from './leaves.ts';
+import { growLater } from './one-copy.ts';
+import type { ScenarioOptions } from './options.ts';
 import { PermanentFailures } from './permanent-failures.ts';
 import { PlanChanges } from './plan-changes.ts';
 import { Recruiter } from './recruiter.ts';
@@ -41,8 +43,10 @@ export class MembershipChanges {
     this.names = this.#recruiter.names;
   }
 
-  begin(durationMs: number, { wrongClocks, mayLoseOne }: Risks): void {
+  begin({ workload, cluster }: ScenarioOptions, { wrongClocks, mayLoseOne }: Risks): void {
     const { random, focus, ...shared } = this.#dependencies;
+    const { durationMs } = workload;
+    growLater(shared, 'bank', cluster.oneCopy, durationMs);
     const leaves = new Leaves({ ...shared, random: random.fork('leaves'), wrongClocks });
     const plans = new PlanChanges({ ...shared, random: random.fork('plans'), needsClocks: wrongClocks.size > 0 });
     const deathChance = focus === undefined ? (mayLoseOne ? 0.5 : 0) : Number(focus === 'death');

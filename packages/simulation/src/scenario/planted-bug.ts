@@ -25,6 +25,8 @@ export interface PlantedBug extends Replacements {
     | 'overload';
   /** True if the bug shows only where partitions split. */
   readonly needsSplits?: boolean;
+  /** True if the bug shows only where keys have one copy. */
+  readonly needsOneCopy?: boolean;
 }
 
 /** The scenario in which the tests search for a bug. */
@@ -33,8 +35,8 @@ export function scenarioOf(bug: PlantedBug): ScenarioName {
 }
 
 /** Replaces nothing in the nodes, but gives a run the same settings as `bug` does. */
-export function harmless({ within, needsSplits = false }: PlantedBug): PlantedBug {
-  return { name: 'none', wrong: 'does nothing wrong', ...(within && { within }), needsSplits };
+export function harmless({ within, needsSplits = false, needsOneCopy = false }: PlantedBug): PlantedBug {
+  return { name: 'none', wrong: 'does nothing wrong', ...(within && { within }), needsSplits, needsOneCopy };
 }
 
 /** A run with another planted bug has no bank, which would only make the search for that bug slower. */
@@ -45,4 +47,9 @@ export function bankShareOf(scenario: ScenarioName, bug: PlantedBug | undefined)
 /** Nor do its partitions split, unless the bug needs that. */
 export function splitShareOf(scenario: ScenarioName, bug: PlantedBug | undefined): number {
   return bug === undefined || bug.needsSplits === true ? (scenarios[scenario].splitting ?? 0) : 0;
+}
+
+/** A run with a planted bug begins with one copy only if the bug needs that, and then always. */
+export function oneCopyShareOf(scenario: ScenarioName, bug: PlantedBug | undefined): number {
+  return bug === undefined ? (scenarios[scenario].oneCopy ?? 0) : Number(bug.needsOneCopy === true);
 }

@@ -27,6 +27,8 @@ export interface Scenario {
   readonly splitting?: number;
   /** True if some seeds have a focus, see `focus.ts`. */
   readonly hasFocus?: boolean;
+  /** The share of seeds that begin with one copy, see `one-copy.ts`. */
+  readonly oneCopy?: number;
   /** The share of seeds with transfers and atomic reads, see `bank/`. */
   readonly bank?: number;
   /**
@@ -92,9 +94,9 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     hasFocus: true,
   },
   centres: { keyspaces: ['centres'], faults: true },
-  atomic: { keyspaces: ['strong'], faults: true, moving: 0.2, splitting: 0.3, hasFocus: true, bank: 1 },
-  collections: { keyspaces: ['strong'], faults: true },
   overload: { keyspaces: ['eventual', 'strong'], faults: true },
+  atomic: { keyspaces: ['strong'], faults: true, moving: 0.2, splitting: 0.3, hasFocus: true, bank: 1, oneCopy: 0.3 },
+  collections: { keyspaces: ['strong'], faults: true, oneCopy: 0.3 },
   unattended: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
 };
 

@@ -30,7 +30,8 @@ import { drawLockKeyspace, Lockers } from './lockers.ts';
 import { makeClients, makeScanners } from './make-clients.ts';
 import { MembershipChanges, type Risks } from './membership-changes.ts';
 import { Nemesis } from './nemesis.ts';
-import { calmed, drawOptions, type ScenarioOptions, toleratesLoss, watched, withAbsentSince } from './options.ts';
+import { drawCopies } from './one-copy.ts';
+import { calmed, type ScenarioOptions, toleratesLoss, watched, withAbsentSince } from './options.ts';
 import { bankShareOf, type PlantedBug, splitShareOf } from './planted-bug.ts';
 import { Probes } from './probes.ts';
 import { Recorder } from './recorder.ts';
@@ -96,16 +97,16 @@ export class Simulation {
     const { scenario, seed, without, bug, onTrace } = settings;
     const random = new SeededRandom(`${seed}/scenario`);
     const { faults, moving = 0, hasFocus = false, hasSilentMember = false } = scenarios[scenario];
-    const copiesMove = random.fork('moving').chance(moving);
     // Watchers would only slow the search for another planted bug down.
     const mayWatch = bug === undefined || bug.within === 'watch' || bug.within === 'strong-watch';
     const isWatched = mayWatch && random.fork('watched').chance(scenarios[scenario].watched ?? 0);
     const witness = isWatched ? new WatchWitness(random.fork('shared-positions').chance(0.5)) : undefined;
     const hasRareUses = (bug === undefined || bug.within === 'mixed') && scenarios[scenario].hasRareUses === true;
-    const usual = withSplits(drawOptions(random.fork('options'), scenario), random, splitShareOf(scenario, bug));
+    const usual = withSplits(drawCopies(random, scenario, bug), random, splitShareOf(scenario, bug));
+    const copiesMove = random.fork('moving').chance(moving) || usual.cluster.oneCopy?.growsAfterShare !== undefined;
     const plain = hasRareUses ? withAbsentSince(usual, random.fork('absent-since')) : usual;
     const drawn = isWatched ? watched(plain, random.fork('changes'), bug === undefined) : plain;
-    const focus = hasFocus ? drawFocus(random.fork('focus')) : undefined;
+    const focus = hasFocus && usual.cluster.oneCopy === undefined ? drawFocus(random.fork('focus')) : undefined;
     const options = faults ? withFocus(drawn, focus) : calmed(drawn);
     const clocks = () => [...this.#cluster.allNodes.values()].map(({ machine }) => machine.wallClock);
     const { purge } = options.cluster;
@@ -263,7 +264,7 @@ export class Simulation {
     this.#probes?.begin(workload, this.options.keyspaces);
     const names = this.options.keyspaces.map((keyspace) => configOf(keyspace).name);
     this.#administrator.begin(this.options.workload.durationMs, names);
-    this.#membership?.begin(this.options.workload.durationMs, this.#risks);
+    this.#membership?.begin(this.options, this.#risks);
     await world.run(this.options.workload.durationMs);
     await this.#until('operations did not end', limits.workload, () => workload.ended && this.bank?.isIdle !== false);
     await this.#probeToTheEnd();

@@ -10,7 +10,8 @@ import { configOf } from '../options/keyspace-options.ts';
 import { drawFaultPlan, type FaultEpisode } from '../scenario/fault-plan.ts';
 import { limits } from '../scenario/limits.ts';
 import { Nemesis } from '../scenario/nemesis.ts';
-import { calmed, drawOptions, type ScenarioOptions } from '../scenario/options.ts';
+import { drawCopies, growLater } from '../scenario/one-copy.ts';
+import { calmed, type ScenarioOptions } from '../scenario/options.ts';
 import type { SeedSettings } from '../scenario/simulation.ts';
 import { awaitWithin, runUntil } from '../scenario/waits.ts';
 import { SeededRandom } from '../world/kernel/seeded-random.ts';
@@ -39,7 +40,7 @@ export class ShopRun {
 
   constructor({ scenario, seed, without = new Set(), bug, slowdown, onTrace }: SeedSettings) {
     const random = new SeededRandom(`${seed}/scenario`);
-    const drawn = drawOptions(random.fork('options'), scenario);
+    const drawn = drawCopies(random, scenario, bug);
     const restores = random.fork('restores').chance(0.35);
     const names = restores ? [shopName, copyName] : [shopName];
     const keyspaces = drawn.keyspaces.flatMap((keyspace) =>
@@ -97,6 +98,7 @@ export class ShopRun {
     const until = world.now + durationMs;
     const upgradeAt = world.now + this.#random.fork('upgrade').between(0.1, 0.6) * durationMs;
     nemesis.begin(this.plan);
+    growLater(this.#shared, shopName, this.options.cluster.oneCopy, durationMs);
     // The first program is never upgraded, and never crashes.
     this.#serve(this.#program('program-0'), false, until);
     for (const name of ['program-1', 'program-2']) this.#restart(name, 1, upgradeAt, until);

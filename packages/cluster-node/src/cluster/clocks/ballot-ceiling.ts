@@ -30,6 +30,11 @@ export class BallotCeiling extends DurableCeiling {
     this.reserve(counter + reserve / 2, Math.min(counter + reserve, Number.MAX_SAFE_INTEGER));
   }
 
+  /** True if {@link cover} would not wait. */
+  covers({ counter }: Ballot): boolean {
+    return counter < this.ceiling;
+  }
+
   /** A seal that is at least as high as every promise that this member has ever made. */
   get seal(): Stamp {
     return sealAbove(this.written);

@@ -13,6 +13,7 @@ import {
   zeroStamp,
 } from '@kv/quorum';
 import {
+  type AtomicPart,
   type AtomicState,
   type AtomicStep,
   type ChangeMemory,
@@ -45,7 +46,7 @@ type Applied = Change<RegisterValue, StepResult>;
 type Action<Kind> = Extract<StepAction, { readonly kind: Kind }>;
 
 /** Readers cannot tell this register from none. */
-const emptyRegister: RegisterValue = { ...tombstoneRecord(noVersion), memory: noOperations };
+export const emptyRegister: RegisterValue = { ...tombstoneRecord(noVersion), memory: noOperations };
 /** The entry in a register's memory for a conflict, and for an attempt that is over. */
 const over: ChangeMemory = { outcome: 'conflict' };
 
@@ -155,8 +156,8 @@ function remembering({ memory }: RegisterValue, id: Version, result: ChangeMemor
 }
 
 /** Returns undefined if the condition fails, or if an addition finds no number or leaves its bounds. */
-function evaluate(
-  { condition }: Action<'hold' | 'decide'>,
+export function evaluate(
+  { condition }: Pick<AtomicPart, 'condition'>,
   context: StepContext,
   current: RegisterValue,
   version: Version,

@@ -42,20 +42,15 @@ import {
   limitsOf,
 } from './atomic-request.ts';
 import { IntentWaiters, type Settler } from './intent-waiters.ts';
-import {
-  ignoringRefusal,
-  KeyspaceRegisters,
-  type RegisterParts,
-  type Scope,
-  type SharedByRegisters,
-} from './keyspace-registers.ts';
+import { ignoringRefusal, KeyspaceRegisters, type Scope, type SharedByRegisters } from './keyspace-registers.ts';
+import { changeInOneWrite, type OneWriteParts } from './one-write.ts';
 import { type AtomicChangeResult, changeAtomically, readAtomically, settle } from './protocol.ts';
 import { readPass, type Wanted } from './read-pass.ts';
 import { forBulkChanges, forIntents, IntentRequirement, type RequirementParts } from './require-intents.ts';
 import { type Run, RunningAttempts } from './running-attempts.ts';
 
 interface AtomicParts
-  extends RegisterParts,
+  extends OneWriteParts,
     RequirementParts,
     Uses<'durations' | 'processor' | 'self' | 'timers' | 'traffic'> {
   readonly addresses: AddressBook;
@@ -193,7 +188,9 @@ export class AtomicCoordinator implements Intents, Settler {
     const mayBeRepeated = operation !== undefined && parts.length > maxQuickKeys;
     for (;;) {
       const stamp = operation ?? (await registers.newAttempt());
-      const result = await changeAtomically(registers, stamp, parts, mayBeRepeated);
+      const result =
+        (await changeInOneWrite(this.#parts, registers, stamp, parts)) ??
+        (await changeAtomically(registers, stamp, parts, mayBeRepeated));
       if (result.outcome !== 'unavailable' || result.reason !== 'forgotten') return result;
       // An earlier try of the client may have been applied. A stamp of this member has no other tries, and is replaced.
       if (operation !== undefined) return { ...result, outcome: 'unknown' };

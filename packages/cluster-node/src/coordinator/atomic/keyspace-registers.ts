@@ -1,6 +1,6 @@
 /** Gives the protocol the registers of one keyspace: it plans each read and each step, and has the owners agree on it. */
 import { compareStamps, nextStamp, type Stamp, type Version } from '@kv/quorum';
-import { type AtomicStep, features, maxAtomicKeys, type RegisterValue, versionOfMeta } from '@kv/wire';
+import { type AtomicPart, type AtomicStep, features, maxAtomicKeys, type RegisterValue, versionOfMeta } from '@kv/wire';
 import { hasBounds, type Tenant } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
@@ -118,7 +118,7 @@ export class KeyspaceRegisters implements Registers {
   make(request: StrongRequest, step: AtomicStep, mayBeMade: boolean, done: (answer: StepAnswer) => void): Withdraw {
     const { counters, strategies, strong } = this.#parts;
     const { attempt, action } = step;
-    const { context, bytes } = this.#prepare(request, step);
+    const { context, bytes } = this.prepare(request, 'to' in action ? action.to : undefined);
     const wakeWaiters = (): void => {
       if (action.kind === 'release') this.#shared.waiters.wake(request.plan.recordKey, attempt);
     };
@@ -135,7 +135,7 @@ export class KeyspaceRegisters implements Registers {
       turn: endsAttempt ? 'passes' : undefined,
       placed: sharesRound ? wakeWaiters : undefined,
       apply: (current) => {
-        if (current !== undefined) this.#observe(current);
+        if (current !== undefined) this.observe(current);
         return strategies.applyStep(step, context, current);
       },
       effects: ['held', 'committed'],
@@ -179,16 +179,16 @@ export class KeyspaceRegisters implements Registers {
     };
   }
 
-  /** Compresses the step's value once, for any number of rounds. */
-  #prepare({ plan, nowMs }: StrongRequest, { key, action }: AtomicStep): { context: StepContext; bytes: number } {
-    const to = 'to' in action ? action.to : undefined;
+  /** Compresses the value of a step once, for any number of rounds. */
+  prepare({ plan, nowMs }: StrongRequest, to: AtomicPart['to']): { context: StepContext; bytes: number } {
+    const { key } = plan.recordKey;
     const planned = to && planChange(this.#parts, { keyspace: plan.keyspace.name, key, to }, plan.keyspace, nowMs);
     const context = { nowMs: this.#parts.clocks.certainMs(), record: planned?.record, stampAbove: this.#stampAbove };
     return { context, bytes: planned?.bytes ?? 0 };
   }
 
   /** Frames carry the clock. So every step that follows this one gets a higher stamp than all that the register has. */
-  #observe({ meta, memory, atomic }: RegisterValue): void {
+  observe({ meta, memory, atomic }: RegisterValue): void {
     const { hlc } = this.#parts;
     for (const stamp of [versionOfMeta(meta), memory.forgotten, atomic?.stamp]) if (stamp) hlc.merge(stamp);
   }

@@ -188,7 +188,7 @@ function highestStamp(answers: readonly StepAnswer[]): Stamp {
  * The primary key remembers a conflict without its cause. If a retry finds no failing key any more, it names all that
  * can fail.
  */
-function failedIndexes(parts: readonly AtomicPart[], failing: readonly AtomicPart[]): number[] {
+export function failedIndexes(parts: readonly AtomicPart[], failing: readonly AtomicPart[]): number[] {
   const canFail = ({ condition, to }: AtomicPart): boolean => condition.type !== 'none' || to?.type === 'add';
   return parts.flatMap((part, index) => ((failing.length > 0 ? failing.includes(part) : canFail(part)) ? [index] : []));
 }

@@ -9,6 +9,7 @@ import type { BallotSource } from '../../cluster/clocks/ballot-source.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { StampSource } from '../../cluster/clocks/stamp-source.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import type { SoleOwner } from '../../replica/sole-owner.ts';
 import type { ReadDriverDependencies } from '../request/dependencies.ts';
 import type { RequestContext } from '../request/request-driver.ts';
 import type { RequestPlan } from '../request/request-plan.ts';
@@ -23,6 +24,7 @@ export interface StrongDependencies
   readonly clocks: MemberClocks;
   readonly handshake: Handshake;
   readonly responsiveness: Responsiveness;
+  readonly soleOwner: SoleOwner;
   readonly stamps: StampSource;
   readonly strategies: {
     readonly changeOnce: typeof changeOnce;

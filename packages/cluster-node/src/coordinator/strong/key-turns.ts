@@ -8,7 +8,7 @@
 import { compareVersions, type Version } from '@kv/quorum';
 import type { Uses } from '../../base/basics.ts';
 import type { Timer } from '../../base/ports.ts';
-import { nameOfKey } from '../../base/range.ts';
+import { nameOfKey, type RecordKey } from '../../base/range.ts';
 import type { Intents, StrongRequest } from './dependencies.ts';
 
 /** Longer: slower and more distant writers can use their turns. Shorter: a turn that is not used delays the others less. */
@@ -51,6 +51,11 @@ export class KeyTurns {
   constructor(parts: TurnParts, rounds: { readonly roundMs: number }) {
     this.#parts = parts;
     this.#rounds = rounds;
+  }
+
+  /** True while a writer has the turn of the key. */
+  isClaimed(recordKey: RecordKey): boolean {
+    return this.#lines.size > 0 && this.#lines.has(nameOfKey(recordKey));
   }
 
   enter(writer: Writer): void {

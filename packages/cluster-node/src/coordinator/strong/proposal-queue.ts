@@ -4,10 +4,8 @@
  */
 import {
   type Ballot,
-  type Change,
   higherBallot,
   primary,
-  reachableServers,
   type Receipt,
   type RegisterFailure,
   RegisterOperation,
@@ -15,113 +13,28 @@ import {
   RequestLedger,
   Voters,
 } from '@kv/quorum';
-import {
-  type Accept,
-  encodeRegisterValue,
-  features,
-  type Prepare,
-  type RegisterValue,
-  type Sleeper,
-  versionOfMeta,
-} from '@kv/wire';
+import { type Accept, encodeRegisterValue, features, type Prepare, type RegisterValue, versionOfMeta } from '@kv/wire';
 import { nameOfKey } from '../../base/range.ts';
 import { RoundTimer } from '../../cluster/clocks/round-timer.ts';
 import { type AskVoter, driveRegister } from '../../cluster/consensus/register-driver.ts';
 import { isStalePlan, planAgain } from '../request/plan-again.ts';
 import type { RequestPlan } from '../request/request-plan.ts';
-import type { ProposalFailure, StrongDependencies, StrongRequest } from './dependencies.ts';
-import { type LastRound, LastRounds } from './last-rounds.ts';
+import type { StrongDependencies, StrongRequest } from './dependencies.ts';
+import { LastRounds } from './last-rounds.ts';
 import { OwnCopy } from './own-copy.ts';
+import { emptyReceipt, type Proposal, Round, type Waiting } from './round.ts';
 
-export interface Proposal {
-  readonly request: StrongRequest;
-  /**
-   * Returns the next value of the key. `current` is the value after the changes before this one. To write nothing, it returns `current`
-   * itself. It is called once in each attempt of a round (see `RegisterOperation`), and has to remember the result of its last call.
-   */
-  readonly change: (current: RegisterValue | undefined) => RegisterValue | undefined;
-  /** The memory that the proposal holds while it is queued. */
-  readonly bytes: number;
-  /** True for a deletion, and for a step that ends an atomic change. Both are made even on a full disk. */
-  readonly deletes: boolean;
-  /**
-   * Called once, by the deadline at the latest, unless the request's `refused` is called.
-   * @param failure undefined if a majority has accepted the result of the round
-   * @param held the value that the last call of `change` returned; later changes in the same round may have replaced it
-   */
-  readonly done: (failure: ProposalFailure | undefined, receipt: Receipt, held?: RegisterValue) => void;
-}
-
-/** A queued proposal. The alarm wakes it at its deadline. */
-interface Waiting extends Sleeper {
-  readonly job: Proposal;
-  held: RegisterValue | undefined;
-}
+export { emptyReceipt, type Proposal } from './round.ts';
 
 const maxWaitingBytes = 64 * 1024 * 1024;
 /** About the memory of a queued change without its value. */
 const overheadBytes = 2048;
-/**
- * A register can remember the operations of two rounds of this size, so a change whose answer is lost can be retried.
- */
-const maxInRound = 31;
 /** Members take over a forwarded change after 300 ms of silence. So they hear this often that it is still being made. */
 const reassureEveryMs = 100;
 /** If the voters need more than this multiple of their usual time, another member may reach them better. */
 const stalledFactor = 4;
 /** How long a round waits for the other voters after one has refused its plan as stale. */
 const fencedWaitMs = 100;
-
-/** One operation on the register of a key. */
-class Round {
-  /**
-   * The changes that the round makes, one after the other. If the deadline of a change passes first, the change is removed, unless it is
-   * the last one.
-   */
-  readonly batch: Waiting[];
-  /** Changes for the next round. */
-  readonly queued: Waiting[];
-  /** The newest plan of any of its changes. */
-  readonly plan: RequestPlan;
-  readonly startedAt: number;
-  /**
-   * The receipt of the last request to the voters. A voter that has not answered this request may have accepted it, whatever it answered
-   * before.
-   */
-  receipt: () => Receipt = () => emptyReceipt(this.plan);
-  /** When the voters were last asked, in monotonic milliseconds. */
-  askedAt: number | undefined;
-  /** True from a voter's refusal of the ballot until the next attempt. */
-  isOutbid = false;
-  /** The highest promise for which a voter has refused this round, or an earlier round of the key while this one ran. */
-  refusedBelow: Ballot | undefined;
-  /** The ballot and the value that the voters are asked to accept. */
-  offered: LastRound | undefined;
-  /** Undefined if this member remembers the key, or does not own it. */
-  ownCopy: OwnCopy | undefined;
-  /** True if a voter refused the round because it was planned before the last change of the keyspace. */
-  isFenced = false;
-  /** Ends the round. Call it when the deadline of its last change has passed. */
-  expire: () => void = () => undefined;
-
-  /** @param waiting at least one change */
-  constructor(waiting: readonly Waiting[], startedAt: number) {
-    this.batch = waiting.slice(0, maxInRound);
-    this.queued = waiting.slice(maxInRound);
-    const plans = this.batch.map(({ job }) => job.request.plan);
-    this.plan = plans.reduce((latest, plan) => (plan.epoch > latest.epoch ? plan : latest));
-    this.startedAt = startedAt;
-  }
-
-  change(current: RegisterValue | undefined): Change<RegisterValue, undefined> {
-    let value = current;
-    for (const waiting of this.batch) {
-      value = waiting.job.change(value);
-      waiting.held = value;
-    }
-    return { next: value === current ? undefined : value, result: undefined };
-  }
-}
 
 export class ProposalQueue {
   readonly #dependencies: StrongDependencies;
@@ -220,11 +133,29 @@ export class ProposalQueue {
 
   #begin(key: string, waiting: readonly Waiting[]): void {
     if (waiting.length === 0) return void this.#rounds.delete(key);
-    const { ballots, clock, random, self, timers } = this.#dependencies;
+    const { clock, soleOwner } = this.#dependencies;
     const round = new Round(waiting, clock.monotonicMs());
     const { batch, plan } = round;
     for (const { job } of batch) this.#waitingBytes -= job.bytes + overheadBytes;
     this.#rounds.set(key, round);
+    if (!soleOwner.owns(plan)) return this.#agree(key, round);
+    const { request } = (batch[0] as Waiting).job;
+    const write = soleOwner.change(
+      [plan],
+      request,
+      ([current]) => [round.change(current).next],
+      (outcome) => {
+        if (outcome === 'failed') return this.#agree(key, round);
+        this.#roundTimer.record(clock.monotonicMs() - round.startedAt);
+        this.#ended(key, round, outcome === 'deadline' ? outcome : undefined);
+      },
+    );
+    [round.askedAt, round.receipt, round.expire] = [round.startedAt, () => write.receipt(), () => write.expire()];
+  }
+
+  #agree(key: string, round: Round): void {
+    const { ballots, random, self, timers } = this.#dependencies;
+    const { batch, plan } = round;
     const last = this.#lastRounds.take(key, plan.epoch);
     if (last === undefined && plan.replicas.includes(self)) {
       const { request } = (batch[0] as Waiting).job;
@@ -377,9 +308,4 @@ export class ProposalQueue {
     if (!isInBatch) this.#waitingBytes -= job.bytes + overheadBytes;
     job.done('deadline', isInBatch ? round.receipt() : emptyReceipt(job.request.plan));
   }
-}
-
-/** The receipt of a request that was sent to no replica. */
-export function emptyReceipt(plan: RequestPlan): Receipt {
-  return new RequestLedger(plan, 0).receipt({ mode: 'strict', got: reachableServers(plan) });
 }

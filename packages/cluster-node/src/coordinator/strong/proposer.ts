@@ -49,14 +49,14 @@ export interface Operation<Result extends Outcome> extends Pick<Proposal, 'reque
 }
 
 export class Proposer {
+  readonly turns: KeyTurns;
   readonly #dependencies: StrongDependencies;
   readonly #queue: ProposalQueue;
-  readonly #turns: KeyTurns;
 
   constructor(dependencies: StrongDependencies, queue: ProposalQueue) {
     this.#dependencies = dependencies;
     this.#queue = queue;
-    this.#turns = new KeyTurns(dependencies, queue);
+    this.turns = new KeyTurns(dependencies, queue);
   }
 
   propose<Result extends Outcome>(operation: Operation<Result>): Withdraw {
@@ -96,7 +96,7 @@ export class Proposer {
       isEnded ? timeOut() : this.#queue.run({ request, change, bytes, deletes, done }, placed);
     const run = (): void => {
       if (turn === 'passes') begin();
-      else this.#turns.enter({ request, operation: priority.operation, isClaim: turn === 'claims', begin, timeOut });
+      else this.turns.enter({ request, operation: priority.operation, isClaim: turn === 'claims', begin, timeOut });
     };
     run();
     return () => {

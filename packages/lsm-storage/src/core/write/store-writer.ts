@@ -2,7 +2,7 @@
 
 import { copyBytes } from '../base/bytes.ts';
 import type { GroupCommit } from '../commit-log/group-commit.ts';
-import type { Applied, Decide, Merged, Offered } from '../entries/entry.ts';
+import type { Applied, Decide, Entry, Merged, Offered } from '../entries/entry.ts';
 import { hashKey } from '../entries/key-hash.ts';
 import type { ReadOptions, ReadQueue } from '../io/read-queue.ts';
 import { logEntryBytes } from '../memtable/log-entry.ts';
@@ -41,6 +41,9 @@ export interface ApplyOptions extends ReadOptions {
     | undefined;
 }
 
+/** Gets the newest entry of each key, even if it is not acknowledged yet. Returns writes of these keys, or of new ones. */
+export type DecideBatch = (entries: readonly (Entry | undefined)[]) => readonly BatchOperation[];
+
 export interface StoreWriterDependencies {
   readonly store: Store;
   readonly commits: GroupCommit;
@@ -56,6 +59,9 @@ interface Decided {
   readonly applied: Applied;
   readonly acknowledged: Promise<void>;
 }
+
+type Found = ReturnType<typeof presentEntry>;
+type Present = readonly (PresentEntry | undefined)[];
 
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 const ignore = (): void => undefined;
@@ -102,6 +108,27 @@ export class StoreWriter {
     const bytes = checkBatch(operations);
     if (this.#waiting.isEmpty) return this.#writeBatch(operations, bytes);
     return this.#writeLater(operations, this.#waiting.fence());
+  }
+
+  applyBatch(keys: readonly Uint8Array[], decide: DecideBatch, options: ReadOptions): Promise<void> {
+    const { store, readQueue } = this.#use;
+    const from = readQueue.reader(options);
+    const searches = keys.map((key): EntrySearch => {
+      checkEntry(key, NO_BYTES, NO_BYTES, 0);
+      return { key: copyBytes(key), hash: hashKey(key), needsValue: true, from };
+    });
+    const found = searches.map((search) => presentOrFailing(store.current, search));
+    if (arePresent(found) && !searches.some(({ hash }) => this.#waiting.holdsBack(hash))) {
+      // As many microtasks as in `apply`, so that the writes of one key resolve in the order of their decisions.
+      return this.#decideBatch(searches, found, decide).then(ignore);
+    }
+    const hashes = new Set(searches.map(({ hash }) => hash));
+    const tickets = [...hashes].map((hash) => this.#waiting.ofKey(hash, options.background));
+    return new Promise((resolve, reject) => {
+      const decideOn = (entries: Present): void =>
+        void this.#decideBatch(searches, entries, decide).then(resolve, reject);
+      this.#decideBatchInOrder(tickets, searches, found, decideOn).catch(reject);
+    });
   }
 
   /** Resolves when the writes that now wait for the disk are sequenced or have failed. `undefined` if none waits. */
@@ -152,6 +179,40 @@ export class StoreWriter {
     }
   }
 
+  /** Like {@link #decideInOrder}, for several keys. Their entries are those of one moment. */
+  async #decideBatchInOrder(
+    tickets: readonly Ticket[],
+    searches: readonly EntrySearch[],
+    first: readonly Found[],
+    decideOn: (entries: Present) => void,
+  ): Promise<void> {
+    const reads: (RunsRead | undefined)[] = [];
+    try {
+      await Promise.allSettled([...tickets.map(({ earlier }) => earlier), ...first].map(async (each) => each));
+      for (let found = first; ; ) {
+        await Promise.all(found.map(async (each, at) => each instanceof Promise && (reads[at] = await each)));
+        this.#assertNotPoisoned();
+        found = searches.map((search, at) => presentOrFailing(this.#use.store.current, search, reads[at]));
+        if (arePresent(found)) return decideOn(found);
+      }
+    } finally {
+      for (const { end } of tickets) end();
+    }
+  }
+
+  #decideBatch(searches: readonly EntrySearch[], present: Present, decide: DecideBatch): Promise<void> {
+    const { store, clock } = this.#use;
+    const entries = searches.map(({ key }, at): Entry | undefined => {
+      const entry = present[at];
+      if (entry === undefined) return undefined;
+      const { meta, deadline } = entry;
+      if (!hasNoValue(entry, clock)) return { meta, deadline, value: presentValue(store.current, key, entry) };
+      return meta.length === 0 ? undefined : { meta, deadline, value: undefined };
+    });
+    const operations = decide(entries);
+    return this.#writeBatch(operations, checkBatch(operations));
+  }
+
   async #writeLater(given: readonly BatchOperation[], ticket: Ticket): Promise<void> {
     const operations = given.map(copyOperation);
     try {
@@ -173,7 +234,7 @@ export class StoreWriter {
     options: ApplyOptions | undefined,
   ): Decided {
     const { store, commits, clock } = this.#use;
-    const isDead = entry === undefined || entry.isTombstone || (entry.deadline !== 0 && entry.deadline <= clock.now());
+    const isDead = entry === undefined || hasNoValue(entry, clock);
     const held = isDead && entry?.meta.length === 0 ? undefined : entry?.meta;
     const decision = decide(held, offered.meta, () => (isDead ? undefined : presentValue(store.current, key, entry)));
     if (decision === 'keep') {
@@ -222,5 +283,23 @@ export class StoreWriter {
   #assertNotPoisoned(): void {
     const { poison } = this.#use.commits;
     if (poison !== undefined) throw poison;
+  }
+}
+
+function hasNoValue({ isTombstone, deadline }: PresentEntry, clock: StorageClock): boolean {
+  return isTombstone || (deadline !== 0 && deadline <= clock.now());
+}
+
+function arePresent(found: readonly Found[]): found is Present {
+  return !found.some((each) => each instanceof Promise);
+}
+
+/** A read that throws must not leave the rejections of other keys' reads unhandled. */
+function presentOrFailing(...given: Parameters<typeof presentEntry>): Found {
+  try {
+    return presentEntry(...given);
+  } catch (error) {
+    if (!(error instanceof Error)) throw error;
+    return Promise.reject(error);
   }
 }

@@ -24,6 +24,49 @@ async function storeOnDisk(keys: readonly string[]) {
   return { disk, engine, reads };
 }
 
+describe('a conditional batch', () => {
+  /** Gives each key the values of all keys. */
+  const join = (engine: StorageEngine, ...keys: string[]) =>
+    engine.applyBatch(keys.map(bytes), (entries) => {
+      const value = bytes(`(${entries.map((entry) => text(entry?.value ?? NO_META)).join()})`);
+      return keys.map((key) => ({ type: 'put', key: bytes(key), value }));
+    });
+
+  it('keeps its place among the writes of each key, and holds up no other key', async () => {
+    const { engine, reads } = await storeOnDisk(['a', 'b']);
+    const writes = [append(engine, 'a', 'x'), join(engine, 'a', 'b', 'new'), append(engine, 'new', 'y')];
+    writes.push(join(engine, 'new', 'other'));
+    await join(engine, 'c', 'd');
+    expect(await isSettled(Promise.race(writes))).toBe(false);
+    reads.release();
+    await Promise.all(writes);
+    const [first, last] = ['(-x,-,)', '((-x,-,)y,)'];
+    const all = { a: first, b: first, c: '(,)', d: '(,)', new: last, other: last };
+    expect(Object.fromEntries(contentsOf(engine))).toEqual(all);
+  });
+
+  it('sees writes that are not acknowledged, and resolves only when they are', async () => {
+    const { engine } = await storeOnDisk([]);
+    void engine.put(bytes('a'), bytes('x'));
+    let seen: string | undefined;
+    await engine.applyBatch([bytes('a')], ([entry]) => {
+      seen = text(entry?.value ?? NO_META);
+      return [];
+    });
+    expect([seen, valueAt(engine, 'a')]).toEqual(['x', 'x']);
+  });
+
+  it('writes nothing if a read fails, and lets later writes of its keys go on', async () => {
+    const { engine, reads } = await storeOnDisk(['a', 'b']);
+    const failed = codeOf(() => join(engine, 'a', 'b', 'new'));
+    const later = append(engine, 'new', 'y');
+    reads.failHeld();
+    reads.release();
+    await later;
+    expect([await failed, Object.fromEntries(contentsOf(engine))]).toEqual(['IO_ERROR', { a: '-', b: '-', new: 'y' }]);
+  });
+});
+
 describe('a decision that waits for the disk', () => {
   it('reads side by side with others, and holds up no write of another key', async () => {
     const { engine, reads } = await storeOnDisk(['a', 'b']);
