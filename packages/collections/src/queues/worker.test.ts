@@ -52,6 +52,26 @@ describe('a job is done when its handler returns after its lease', () => {
   });
 });
 
+it('a worker leases the next job while it finishes one, and runs it only afterwards', async () => {
+  const [finishing, events] = [gate(), [] as string[]];
+  const client = hooked(store.kv, async (method, run) => {
+    const isFinish = method === 'commit' && events.at(-1) === 'run';
+    if (isFinish) await finishing.opened;
+    const result = await run();
+    if (isFinish || method === 'set') events.push(isFinish ? 'finished' : 'leased');
+    return result;
+  });
+  const db = await store.open({ mail }, {}, client);
+  await db.transaction((tx) => ['a', 'b'].map((id) => tx.mail.enqueue(id, { id })));
+  events.length = 0;
+  const worker = db.mail.work(() => events.push('run'));
+  await until(async () => events.length === 3);
+  finishing.open();
+  await until(async () => events.length >= 5);
+  await worker.stop();
+  expect(events).toEqual(['leased', 'run', 'leased', 'finished', 'run', 'finished']);
+});
+
 it('a job that crashes its program takes no neighbour into the dead letters', async () => {
   const start = Date.now();
   const first = await store.open({ mail });

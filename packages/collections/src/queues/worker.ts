@@ -31,6 +31,9 @@ export interface WorkerSettings<Job> {
   readonly backoffMs: readonly number[];
 }
 
+/** The change that stores how a job has ended. */
+type StoreEnding = () => Promise<unknown>;
+
 /** A job that crashes every worker must not come back for ever. */
 const maxInterruptions = 10;
 /** The floor of a shard is raised once in about this many jobs. It is drawn at random, because a worker may run only a few jobs. */
@@ -54,13 +57,16 @@ export class Worker<Job> implements QueueWorker {
     this.#settings = settings;
     const candidates = new JobFinder(store, jobs, settings.leaseMs, this.#stopping.signal).candidates();
     const runAll = async (): Promise<void> => {
+      // The ending of a job is stored while the next job is leased.
+      let previous: Promise<unknown> = Promise.resolve();
       for await (const candidate of candidates) {
         const run = new Run(store.ports);
-        const taking = this.#take(candidate, run);
-        this.#running.set(run, taking);
+        const taking = this.#take(candidate, run, previous);
+        previous = taking.then((ending) => this.#end(candidate, ending)).finally(() => this.#running.delete(run));
+        this.#running.set(run, previous);
         await taking;
-        this.#running.delete(run);
       }
+      await previous;
     };
     this.ended = Promise.all(Array.from({ length: settings.concurrency }, runAll));
   }
@@ -82,18 +88,23 @@ export class Worker<Job> implements QueueWorker {
     return this.stop();
   }
 
-  async #take(candidate: Candidate, run: Run): Promise<void> {
+  /** Resolves to undefined if the job was not leased. @param previous the promise that the last job's ending is stored */
+  async #take(candidate: Candidate, run: Run, previous: Promise<unknown>): Promise<StoreEnding | undefined> {
     const leased = await this.#persist(() => this.#jobs.lease(candidate, this.#leaseEnd()));
-    const ending = leased && (await this.#run(leased, run));
+    const ending = leased && (await this.#run(leased, run, previous));
     run.end();
+    await previous;
+    return ending;
+  }
+
+  async #end(candidate: Candidate, ending: StoreEnding | undefined): Promise<void> {
     if (ending !== undefined) await this.#persist(ending);
-    candidate.release(leased !== undefined);
-    if (leased === undefined || randomBelow(this.#store.ports, jobsPerRaise) > 0) return;
+    candidate.release(ending !== undefined);
+    if (ending === undefined || randomBelow(this.#store.ports, jobsPerRaise) > 0) return;
     await this.#jobs.floors.raise(candidate.shard).catch((error: unknown) => this.#store.report(error));
   }
 
-  /** Runs the job, and returns the change that stores how it has ended. */
-  async #run(leased: Placed, run: Run): Promise<() => Promise<unknown>> {
+  async #run(leased: Placed, run: Run, previous: Promise<unknown>): Promise<StoreEnding> {
     const [jobs, { handler, timeoutMs, backoffMs }] = [this.#jobs, this.#settings];
     const { id, attempts: attempt, failures } = leased.stored;
     if (interruptionsOf(leased.stored) > maxInterruptions) {
@@ -101,6 +112,8 @@ export class Worker<Job> implements QueueWorker {
     }
     const done = new AbortController();
     void this.#keepLease(leased, run, done.signal);
+    // A handler that crashes or blocks the program must not make the job before it run again.
+    await previous;
     const handle = async (signal: AbortSignal): Promise<unknown> =>
       await handler(await jobs.decode(leased.stored), { id, attempt, signal });
     const { ending, handled } = await run.execute(handle, timeoutMs);
@@ -114,7 +127,7 @@ export class Worker<Job> implements QueueWorker {
   }
 
   /** @param delayMs the pause before the next attempt; undefined after the last attempt */
-  #failed(leased: Placed, cause: unknown, delayMs: number | undefined): () => Promise<unknown> {
+  #failed(leased: Placed, cause: unknown, delayMs: number | undefined): StoreEnding {
     const jobs = this.#jobs;
     const { id, failures } = leased.stored;
     const next = delayMs === undefined ? 'is now a dead letter' : `runs again in ${delayMs} ms`;
