@@ -1,4 +1,4 @@
-/** `npm run bench -- collections`: measures inserts, queries and queues on three nodes. */
+/** `npm run bench -- collections`: measures inserts, queries and queues on three nodes, and the store in the process. */
 import { connect, type KvClient } from '@kv/client-sdk';
 import { findInstalled } from '../cluster/installed.ts';
 import { withServers } from '../cluster/servers/with-servers.ts';
@@ -6,9 +6,10 @@ import { commandLine, integer, names, option } from '../command-line.ts';
 import { formatNumber } from '../report/formatting.ts';
 import { describeTargets, judge, type Target, type TargetResult } from '../report/targets.ts';
 import type { Context, Suite } from '../suite.ts';
+import { describeStores, inProcess, type StoreResult } from './in-process.ts';
 import { type Effort, inserts, jobs, mongodbInserts, queries, type Sample } from './workloads.ts';
 
-const workloads = ['collection-insert', 'collection-query', 'queue'] as const;
+const workloads = ['collection-insert', 'collection-query', 'queue', 'in-process'] as const;
 
 interface Arguments {
   readonly json: boolean;
@@ -28,12 +29,13 @@ interface Ratio extends Target {
 }
 
 interface Report {
+  readonly inProcess: readonly StoreResult[];
   readonly targets: readonly TargetResult<Ratio>[];
 }
 
 export const collectionsSuite: Suite<Arguments, Report> = {
   name: 'collections',
-  summary: 'inserts, queries and queues of @kv/collections',
+  summary: 'inserts, queries and queues of @kv/collections, and the store in the process',
   commandLine: commandLine({
     workloads: option('--workloads NAMES', 'what is measured', names(workloads), workloads.join()),
     records: option('--records N', 'of the large collection; the small one has a hundredth', integer(1e8), 1e6, 500),
@@ -71,6 +73,10 @@ async function measure(args: Arguments, { progress, signal }: Context): Promise<
   const sizes = [records, Math.ceil(records / 100)];
   const queried = await onOurs('collection-query', (kv, effort, address) => queries(kv, address, sizes, effort));
   const [many, one, used] = await onOurs('queue', (kv, effort) => jobs(kv, args.jobs, effort));
+  const isInProcess = args.workloads.includes('in-process');
+  if (isInProcess) progress.say('in-process');
+  const stores = isInProcess ? await inProcess(data, common) : [];
+  const [folder, deno] = ['folder', 'deno'].map((name) => stores.find(({ store }) => store === name));
 
   const unit = '×';
   const ratios: Ratio[] = [
@@ -79,19 +85,24 @@ async function measure(args: Arguments, { progress, signal }: Context): Promise<
     { workload: 'collection-query', meaning: `among ${sizes.join(' ÷ ')}`, sides: queried, must: 0.7, aim: 0.9, unit },
     { workload: 'queue', meaning: '20 workers ÷ one', sides: [many, one], must: 8, aim: 15, unit },
     { workload: 'queue', meaning: `after ${args.jobs} jobs ÷ at first`, sides: [used, many], must: 0.8, aim: 1, unit },
+    ...(['insert', 'change'] as const).map((work) => {
+      const sides = [folder?.[work], deno?.[work]];
+      return { workload: 'in-process', meaning: `${work} ÷ Deno KV`, sides, must: 0, aim: 0.5, unit };
+    }),
   ];
   return {
+    inProcess: stores,
     targets: judge(ratios, ({ sides: [a, b] }) =>
       a === undefined || b === undefined ? undefined : a.perSecond / b.perSecond,
     ),
   };
 }
 
-function print({ targets }: Report, printLine: (line: string) => void): void {
+function print({ inProcess: stores, targets }: Report, printLine: (line: string) => void): void {
   const describe = ({ meaning, sides }: Ratio): string => {
     const both = (figure: keyof Sample): string =>
       sides.map((side) => (side?.[figure] === undefined ? '?' : formatNumber(side[figure]))).join(' and ');
     return `${meaning} (${both('perSecond')} a second; ${both('processorUs')} µs of processor time)`;
   };
-  for (const line of describeTargets(targets, describe)) printLine(line);
+  for (const line of [...describeStores(stores), ...describeTargets(targets, describe)]) printLine(line);
 }

@@ -71,10 +71,14 @@ async function compare(sides: readonly (() => Promise<Sample>)[], { rounds }: Ef
   for (let round = 0; round <= rounds; round += 1) {
     for (const { measure, samples } of round % 2 === 0 ? all : all.toReversed()) samples.push(await measure());
   }
-  return all.map(({ samples: [, ...warm] }) => ({
-    perSecond: median(warm.map(({ perSecond }) => perSecond)) ?? 0,
-    processorUs: median(warm.flatMap(({ processorUs }) => processorUs ?? [])),
-  }));
+  return all.map(({ samples: [, ...warm] }) => medianOf(warm));
+}
+
+export function medianOf(samples: readonly Sample[]): Sample {
+  return {
+    perSecond: median(samples.map(({ perSecond }) => perSecond)) ?? 0,
+    processorUs: median(samples.flatMap(({ processorUs }) => processorUs ?? [])),
+  };
 }
 
 /** Calls `load` with ranges of numbers that together cover 0 to `count` - 1. */

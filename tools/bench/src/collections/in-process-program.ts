@@ -1,0 +1,129 @@
+/**
+ * Measures one store in this process, with one caller, and prints the samples as JSON. Node or Deno runs it, with the
+ * arguments STORE FOLDER SECONDS. Each store is imported only when it is measured.
+ */
+import { randomUUID } from 'node:crypto';
+import { join } from 'node:path';
+import process from 'node:process';
+import type { Sample } from './workloads.ts';
+
+interface Order {
+  readonly number: string;
+  readonly customer: string;
+  readonly at: number;
+  readonly note: string;
+}
+
+interface Store {
+  /** Stores a record with a unique index and another one. */
+  insert(order: Order): unknown;
+  /** Checks that the first key is absent, and writes both. */
+  change(keys: readonly [string, string], order: Order): unknown;
+  close(): unknown;
+}
+
+export type StoreName = 'folder' | 'memory' | 'sqlite' | 'deno';
+export type Samples = Readonly<Record<'insert' | 'change', Sample>>;
+
+interface DenoChange {
+  check(check: { readonly key: readonly unknown[]; readonly versionstamp: null }): DenoChange;
+  set(key: readonly unknown[], value: unknown): DenoChange;
+  commit(): Promise<{ readonly ok: boolean }>;
+}
+
+declare const Deno: { openKv(path: string): Promise<{ atomic(): DenoChange; close(): void }> };
+
+async function openOurs(data?: string): Promise<Store> {
+  const [{ openKv }, { collection, openDatabase }, { z }] = await Promise.all([
+    import('@kv/embedded'),
+    import('@kv/collections'),
+    import('zod'),
+  ]);
+  const kv = await openKv({ ...(data !== undefined && { data }), timeoutMs: 60_000 });
+  const schema = z.object({ number: z.string(), customer: z.string(), at: z.number(), note: z.string() });
+  const orders = collection(schema, { indexes: { byCustomer: ['customer', 'at'] }, unique: { number: 'number' } });
+  const db = await openDatabase(kv, 'bench', { orders });
+  await db.ready();
+  const keyspace = kv.keyspace('bench');
+  return {
+    insert: (order) => db.orders.insert(order),
+    change: ([a, b], order) => keyspace.atomic().check(a, undefined).set(a, order).set(b, order).commit(),
+    close: () => db.close().then(() => kv.close()),
+  };
+}
+
+async function openSqlite(folder: string): Promise<Store> {
+  const { default: Database } = await import('better-sqlite3');
+  const db = new Database(join(folder, 'db')).exec(`pragma journal_mode = wal; pragma synchronous = full;
+    create table kv (key text primary key, value text) without rowid;
+    create table orders (id text primary key, number text unique, customer text, at integer, value text);
+    create index by_customer on orders (customer, at)`);
+  const insert = db.prepare('insert into orders values (?, ?, ?, ?, ?)');
+  const [add, replace] = [db.prepare('insert into kv values (?, ?)'), db.prepare('replace into kv values (?, ?)')];
+  const [begin, commit] = [db.prepare('begin immediate'), db.prepare('commit')];
+  return {
+    insert: (order) => insert.run(randomUUID(), order.number, order.customer, order.at, JSON.stringify(order)),
+    change([a, b], order) {
+      begin.run();
+      add.run(a, JSON.stringify(order));
+      replace.run(b, JSON.stringify(order));
+      commit.run();
+    },
+    close: () => db.close(),
+  };
+}
+
+async function openDenoKv(folder: string): Promise<Store> {
+  const kv = await Deno.openKv(join(folder, 'db'));
+  const create = (change: DenoChange, key: readonly unknown[], value: unknown): DenoChange =>
+    change.check({ key, versionstamp: null }).set(key, value);
+  const commit = async (change: DenoChange): Promise<void> => {
+    if (!(await change.commit()).ok) throw new Error('a check of Deno KV has failed');
+  };
+  return {
+    insert(order) {
+      const id = randomUUID();
+      const change = create(create(kv.atomic(), ['orders', id], order), ['number', order.number], id);
+      return commit(change.set(['byCustomer', order.customer, order.at, id], id));
+    },
+    change: ([a, b], order) => commit(create(kv.atomic(), [a], order).set([b], order)),
+    close: () => kv.close(),
+  };
+}
+
+const stores: Record<StoreName, (folder: string) => Promise<Store>> = {
+  folder: openOurs,
+  memory: () => openOurs(),
+  sqlite: openSqlite,
+  deno: openDenoKv,
+};
+
+function newOrder(): Order {
+  return {
+    number: randomUUID(),
+    customer: `c${Math.floor(Math.random() * 10_000)}`,
+    at: Date.now(),
+    note: 'x'.repeat(100),
+  };
+}
+
+async function repeat(operate: () => unknown, seconds: number): Promise<Sample> {
+  const [startedAt, before] = [performance.now(), process.cpuUsage()];
+  let count = 0;
+  for (; count === 0 || performance.now() < startedAt + 1000 * seconds; count += 1) await operate();
+  const after = process.cpuUsage();
+  const processorUs = (after.user + after.system - before.user - before.system) / count;
+  return { perSecond: (1000 * count) / (performance.now() - startedAt), processorUs };
+}
+
+const [name, folder = '', seconds] = process.argv.slice(2);
+const store = await stores[name as StoreName](folder);
+/** The first half of the time warms the compiler up. */
+const measure = (operate: () => unknown): Promise<Sample> =>
+  repeat(operate, Number(seconds) / 2).then(() => repeat(operate, Number(seconds) / 2));
+const samples: Samples = {
+  insert: await measure(() => store.insert(newOrder())),
+  change: await measure(() => store.change([randomUUID(), randomUUID()], newOrder())),
+};
+await store.close();
+console.log(JSON.stringify(samples));
