@@ -127,9 +127,10 @@ function release(attempt: Version, action: Action<'release'>, context: StepConte
     return { next: ended(attempt, context, current), result };
   }
   const atomic = { frees: true, stamp: context.stampAbove(action.version ?? zeroStamp) };
-  // The primary key remembers the operation, which is enough to refuse a late commit.
-  if (intent.state === 'committed') return { next: withAtomic(current, atomic), result };
-  const { meta, value } = intent.record && action.version ? committedRecord(intent.record, action.version) : current;
+  // The primary key remembers the operation, which is enough to refuse a late commit. A late hold of a key that is only
+  // checked has no value to install twice, so a key that many changes check need not remember them.
+  if (intent.state === 'committed' || intent.record === undefined) return { next: withAtomic(current, atomic), result };
+  const { meta, value } = action.version ? committedRecord(intent.record, action.version) : current;
   const memory = isOver(attempt, current) ? current.memory : remembering(current, attempt, over);
   return { next: { meta, value, memory, atomic }, result };
 }

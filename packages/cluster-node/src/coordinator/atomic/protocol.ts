@@ -91,7 +91,10 @@ async function attemptChange(
     answers.push(...(await holdAll(registers, holder, rest.slice(1))));
   }
   const refusing = rest.filter((_, index) => answers[index]?.outcome === 'conflict');
-  const others = rest.filter((part) => !refusing.includes(part)).map(({ key }) => key);
+  const passing = rest.filter((part) => !refusing.includes(part));
+  // It does not matter to a checked key whether the attempt has committed. So the committed intent need not wait for it.
+  const others = passing.flatMap(({ key, to }) => (to === undefined ? [] : [key]));
+  const checked = passing.flatMap(({ key, to }) => (to === undefined ? [key] : []));
   // A release of a key that was never held would only fill the memory of a busy register.
   const touched = rest
     .slice(0, answers.length)
@@ -118,7 +121,7 @@ async function attemptChange(
   const { receipt } = answer;
   switch (answer.outcome) {
     case 'committed':
-      registers.inBackground((later) => complete(later, key, { attempt, others, version: answer.version }));
+      registers.inBackground((later) => finish(later, key, { attempt, others, checked }, answer.version));
       return { outcome: 'applied', version: answer.version, receipt };
     case 'applied':
       registers.inBackground(drop);
@@ -135,7 +138,7 @@ async function attemptChange(
       return { outcome: 'unavailable', reason: answer.reason, receipt };
     case 'unknown':
       // The attempt may have committed, or may still commit. So only the primary key can say what to release.
-      registers.inBackground((later) => abortOrComplete(later, attempt, key, others));
+      registers.inBackground((later) => abortOrComplete(later, key, { attempt, others, checked }));
       return { outcome: 'unknown', reason: answer.reason, receipt };
     default:
       return void (await drop(registers));
@@ -230,15 +233,29 @@ async function abort(
   return answer.outcome === 'aborted' ? {} : undefined;
 }
 
-async function abortOrComplete(
+/** The keys that an attempt holds. */
+interface Held {
+  readonly attempt: Version;
+  /** The keys that it writes. */
+  readonly others: readonly Uint8Array[];
+  readonly checked: readonly Uint8Array[];
+}
+
+/** Releases the keys of an attempt that has committed. The version puts later changes of a checked key after it, for `restore --at`. */
+function finish(
   registers: Registers,
-  attempt: Version,
   primary: Uint8Array,
-  others: readonly Uint8Array[],
-): Promise<void> {
-  const ended = await abort(registers, attempt, primary);
-  if (ended?.version !== undefined) await complete(registers, primary, { attempt, others, version: ended.version });
-  else if (ended !== undefined) await releaseAll(registers, attempt, others);
+  { attempt, others, checked }: Held,
+  version: Version,
+): Promise<unknown> {
+  const completing = complete(registers, primary, { attempt, others, version });
+  return Promise.all([completing, releaseAll(registers, attempt, checked, version)]);
+}
+
+async function abortOrComplete(registers: Registers, primary: Uint8Array, held: Held): Promise<void> {
+  const ended = await abort(registers, held.attempt, primary);
+  if (ended?.version !== undefined) await finish(registers, primary, held, ended.version);
+  else if (ended !== undefined) await releaseAll(registers, held.attempt, [...held.others, ...held.checked]);
 }
 
 /** Removes the intent of another coordinator from a key, if the keys that this takes can be reached. */
