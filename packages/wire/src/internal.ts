@@ -4,6 +4,7 @@ export { type AbsenceReply, type HandBackProgress, maxDamagedRanges, maxReported
 export type { HealthProblem, HealthReport } from './messages/health.ts';
 export type { RedisAddress } from './messages/redis-address.ts';
 export type { Tenant } from './frames/frame.ts';
+export { maxQueriedKeys, type QueriedRegister, type RegisterQueryMany } from './messages/register-batch.ts';
 export type { RegisterConfirm, RegisterConfirmReply } from './messages/register.ts';
 export type { ScanValues, ScanValuesReply } from './messages/replica-scan.ts';
 export { type DiskRoom, maxMeasuredRanges, type RoomReport } from './messages/room.ts';

@@ -9,6 +9,7 @@ import type { Service } from '../cluster/service.ts';
 import type { TopologyStore } from '../cluster/topology/topology-store.ts';
 import type { AcceptorStore } from './acceptor-store.ts';
 import { dotActorRecord } from './dot-actor.ts';
+import { queryManyHandler } from './query-many.ts';
 import type { Deletions } from './ranges/deletions.ts';
 import type { IncomingRanges } from './ranges/incoming-ranges.ts';
 import type { EraserParts } from './ranges/leftovers.ts';
@@ -97,6 +98,7 @@ export function replicaService(parts: ReplicaServiceParts): Service {
         },
         isValidReply: (reply) => isReadable(reply.accepted?.value),
       },
+      'register-query-many': queryManyHandler(parts, intactStrong),
       ...scanHandlers(parts),
     },
     tick: () => void incomingRanges.leftovers.eraseAll(parts, () => store.hasStored(store.current.epoch)),

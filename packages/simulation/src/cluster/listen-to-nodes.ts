@@ -278,6 +278,8 @@ function versionsIn(message: Message): Version[] {
       return acceptedIn(message.value);
     case 'register-query-reply':
       return message.accepted === undefined ? [] : [message.accepted.version];
+    case 'register-query-many-reply':
+      return message.registers.flatMap((each) => (each?.record === undefined ? [] : versionOfMeta(each.record.meta)));
     case 'register-confirm-reply':
       return message.outcome === 'confirmed' ? acceptedIn(message.value) : [];
     case 'change-reply': {

@@ -81,6 +81,8 @@ it('the codes of the message types never change', () => {
     'register-query-reply': 55,
     'register-confirm': 56,
     'register-confirm-reply': 57,
+    'register-query-many': 58,
+    'register-query-many-reply': 59,
     'sibling-write': 60,
     'sibling-write-reply': 61,
     'get-siblings': 62,

@@ -10,6 +10,7 @@ import { type HealthMessage, healthMessages } from './health.ts';
 import { type PurgeMessage, purgeMessages } from './purge.ts';
 import { type RebalanceMessage, rebalanceMessages } from './rebalance.ts';
 import { type RedisAddress, redisAddressMessages } from './redis-address.ts';
+import { type RegisterBatchMessage, registerBatchMessages } from './register-batch.ts';
 import { type RegisterMessage, registerMessages } from './register.ts';
 import { type ReplicaMessage, replicaMessages } from './replica.ts';
 import { type RoomMessage, roomMessages } from './room.ts';
@@ -31,6 +32,7 @@ export type MemberMessage =
   | RebalanceMessage
   | RedisAddress
   | RegisterMessage
+  | RegisterBatchMessage
   | ReplicaMessage
   | ReplicaScanMessage
   | ReplicaWatchMessage
@@ -51,6 +53,7 @@ export const memberMessages: MessageLayouts<MemberMessage> = {
   ...rebalanceMessages,
   ...redisAddressMessages,
   ...registerMessages,
+  ...registerBatchMessages,
   ...replicaMessages,
   ...replicaScanMessages,
   ...replicaWatchMessages,

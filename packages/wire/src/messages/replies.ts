@@ -17,6 +17,7 @@ const replyTypes = {
   prepare: 'prepare-reply',
   accept: 'accept-reply',
   'register-query': 'register-query-reply',
+  'register-query-many': 'register-query-many-reply',
   'register-confirm': 'register-confirm-reply',
   'sibling-write': 'sibling-write-reply',
   change: 'change-reply',

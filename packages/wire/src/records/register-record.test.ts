@@ -266,6 +266,11 @@ describe('the frozen bytes', () => {
     [{ type: 'register-confirm', ...place, nowMs: 7 }, placeHex + '000000000007'],
     [{ type: 'register-confirm-reply', outcome: 'confirmed', value, receipt }, '01' + '01' + valueHex + receiptHex],
     [{ type: 'register-confirm-reply', outcome: 'unavailable', reason: 'busy', receipt }, '02' + '03' + receiptHex],
+    [{ type: 'register-query-many', keys: [key], withRecord: 1 }, '00000001' + '0001' + '6b' + '0001'],
+    [
+      { type: 'register-query-many-reply', registers: [undefined, {}, { ballot: accepted }] },
+      '00000003' + '00' + '010000' + '0101' + acceptedHex + '00',
+    ],
     [{ type: 'register-query-reply' }, '00' + '00'],
     [
       { type: 'register-query-reply', promised, accepted: { ballot: accepted, version, value } },

@@ -469,6 +469,11 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
     { type: fc.constant('register-query-reply') },
     { promised: ballot, accepted: record({ ballot, version }, { value: anyRegisterValue }) },
   ),
+  'register-query-many': record({ type: fc.constant('register-query-many'), keys: fc.array(key), withRecord: u16 }),
+  'register-query-many-reply': record({
+    type: fc.constant('register-query-many-reply'),
+    registers: fc.array(fc.option(record({}, { ballot, record: record({ meta, value }) }), { nil: undefined })),
+  }),
   'register-confirm': record({ type: fc.constant('register-confirm'), ...register, nowMs: u48 }),
   'register-confirm-reply': fc.oneof(
     record({ ...confirmReply, outcome: fc.constant('confirmed' as const) }, { value: anyRegisterValue }),

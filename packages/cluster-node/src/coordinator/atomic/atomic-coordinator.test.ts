@@ -192,7 +192,7 @@ describe('an atomic change', () => {
   });
 
   it('does not keep an atomic read waiting for itself when a value expires that the read holds', async () => {
-    await start();
+    await start({ options: { hedgeAfterMs: 1000 } });
     hooks.hopMs = 25;
     await change(first, [set('lease', 'mine', { ttlMs: 2000 }), add('hot', 1)]);
     await cluster.elapse(300);
@@ -210,13 +210,13 @@ describe('an atomic change', () => {
     const replies: (() => void)[] = [];
     reader.intercept = (frame, from) => {
       const receive = () => reader.node!.receive(from, frame);
-      if (holds === 0 && decodeFrame(frame).message.type === 'register-query-reply') replies.push(receive);
+      if (holds === 0 && decodeFrame(frame).message.type === 'register-query-many-reply') replies.push(receive);
       else receive();
     };
     const startedAt = cluster.time.monotonicMs();
     const reading = beginRead(reader, ['hot', 'lease']);
     for (let pass = 0; pass < 3; pass += 1) {
-      await until(() => replies.length === 4);
+      await until(() => replies.length > 0);
       await cluster.change(writer, 'hot', String(pass));
       for (const receive of replies.splice(0)) receive();
     }

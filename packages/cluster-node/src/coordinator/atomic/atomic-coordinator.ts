@@ -41,6 +41,7 @@ import {
   checkedParts,
   limitsOf,
 } from './atomic-request.ts';
+import { type BatchParts, BatchedGets } from './batched-gets.ts';
 import { IntentWaiters, type Settler } from './intent-waiters.ts';
 import { ignoringRefusal, KeyspaceRegisters, type Scope, type SharedByRegisters } from './keyspace-registers.ts';
 import { changeInOneWrite, type OneWriteParts } from './one-write.ts';
@@ -50,7 +51,8 @@ import { forBulkChanges, forIntents, IntentRequirement, type RequirementParts } 
 import { type Run, RunningAttempts } from './running-attempts.ts';
 
 interface AtomicParts
-  extends OneWriteParts,
+  extends BatchParts,
+    OneWriteParts,
     RequirementParts,
     Uses<'durations' | 'processor' | 'self' | 'timers' | 'traffic'> {
   readonly addresses: AddressBook;
@@ -222,8 +224,9 @@ export class AtomicCoordinator implements Intents, Settler {
   #snapshot(registers: KeyspaceRegisters, keys: readonly Uint8Array[], want: Wanted): Promise<RegisterReading[]> {
     const requirement = this.#requirement;
     requirement.checkMembers();
+    const batches = new BatchedGets(this.#parts, registers);
     return readAtomically(registers, keys, {
-      pass: () => readPass(registers, keys, want),
+      pass: () => readPass(registers, batches, keys, want),
       mayHold: () => requirement.isMet,
     });
   }

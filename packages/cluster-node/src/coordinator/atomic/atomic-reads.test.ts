@@ -1,10 +1,12 @@
 /** Atomic requests that only read, on real members in virtual time. */
 import { setImmediate } from 'node:timers/promises';
 import type { Version } from '@kv/quorum';
-import { type AtomicPart, decodeFrame } from '@kv/wire';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { type AtomicPart, decodeFrame, features } from '@kv/wire';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { valuesIn } from '../../testing/atomic-cluster.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
+import type { AtomicReadResult } from './atomic-request.ts';
 
 const keyspace = 'strong';
 let cluster: TestCluster;
@@ -12,7 +14,9 @@ let member: TestMember;
 
 beforeEach(async () => {
   const keyspaces = [{ name: keyspace, replicas: 3, mode: 'strong' } as const];
-  cluster = await TestCluster.start({ turn: () => setImmediate(), partitions: 8, keyspaces });
+  // A pass must still wait for its batch while a test writes.
+  const options = { hedgeAfterMs: 1000 };
+  cluster = await TestCluster.start({ turn: () => setImmediate(), partitions: 8, keyspaces, options });
   member = cluster.members[0]!;
   await cluster.elapse(1000);
 });
@@ -53,7 +57,7 @@ it.each([
   const replies: (() => void)[] = [];
   reader.intercept = (frame, from) => {
     const receive = () => reader.node!.receive(from, frame);
-    if (decodeFrame(frame).message.type === 'register-query-reply') replies.push(receive);
+    if (decodeFrame(frame).message.type === 'register-query-many-reply') replies.push(receive);
     else receive();
   };
   let result: object | undefined;
@@ -61,7 +65,7 @@ it.each([
   reader.node!.atomicRead({ keyspace, keys: [Buffer.from('hot'), Buffer.from('never')], timeoutMs: 60_000 }, end, end);
   const written = new Set<string>();
   for (let pass = 0; pass < 3; pass += 1) {
-    await cluster.elapseUntil(() => replies.length >= 4);
+    await cluster.elapseUntil(() => replies.length > 0);
     await cluster.change(writer, 'hot', String(pass));
     if (pass === 2) {
       reader.intercept = undefined;
@@ -86,4 +90,59 @@ it('a read stops fetching values once they exceed its limit, and a check has no 
   expect(await ended((end) => member.node!.atomicRead(request, end, end))).toMatchObject({ code: 'ANSWER_TOO_LARGE' });
   expect(queries() - before).toBeLessThan(3 * keys.length);
   expect(await change(checks)).toMatchObject({ outcome: 'applied' });
+});
+
+describe('a read of 100 keys', () => {
+  const keys = Array.from({ length: 100 }, (_, index) => `k${index}`);
+  const put = (key: string): AtomicPart => ({
+    ...check(key),
+    to: { type: 'put', value: Buffer.from(key), contentType: 'text/plain' },
+  });
+  const stored = keys.map((key, index) => (index < 5 ? key : undefined));
+  let sent: string[];
+
+  beforeEach(async () => {
+    await change(keys.slice(0, 5).map(put));
+    await cluster.elapse(200);
+    sent = [];
+    cluster.tap(({ type }) => void (type.startsWith('register-') && sent.push(type)));
+  });
+
+  async function readAll() {
+    const request = { keyspace, keys: keys.map((key) => Buffer.from(key)) };
+    return valuesIn((await ended((end) => member.node!.atomicRead(request, end, end))) as AtomicReadResult);
+  }
+
+  it('sends each owner at most one message in each of its two passes', async () => {
+    expect(await readAll()).toEqual(stored);
+    expect(sent.length).toBeLessThanOrEqual(8);
+  });
+
+  it('finds the values that its coordinator has missed', async () => {
+    const [, writer, other] = cluster.members as [TestMember, TestMember, TestMember];
+    for (const each of [writer, other]) cluster.cut(member, each);
+    await cluster.change(writer, 'k0', undefined);
+    await cluster.change(writer, 'k5', 'new');
+    cluster.heal();
+    expect(await readAll()).toEqual(stored.with(0, undefined).with(5, 'new'));
+  });
+
+  it('gets past owners that do not answer a batch, and sends no second one', async () => {
+    for (const each of cluster.members.slice(1)) {
+      each.intercept = (frame, from) => {
+        if (decodeFrame(frame).message.type !== 'register-query-many') each.node!.receive(from, frame);
+      };
+    }
+    expect(await readAll()).toEqual(stored);
+    expect(sent.filter((type) => type === 'register-query-many').length).toBeLessThanOrEqual(2);
+  });
+
+  it('sends no batch to members of release 0.4.0', async () => {
+    for (const { node } of cluster.members.slice(1)) {
+      const hello = node!.hello('node');
+      member.node!.checkHello({ ...hello, features: hello.features & ~features.release5 });
+    }
+    expect(await readAll()).toEqual(stored);
+    expect(sent).not.toContain('register-query-many');
+  });
 });

@@ -12,6 +12,7 @@ import {
   Voters,
 } from '@kv/quorum';
 import type { RegisterValue } from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import { ReadDriver } from '../request/read-driver.ts';
 import type { Answer, ReplicaCall } from '../request/request-driver.ts';
@@ -27,6 +28,11 @@ interface RegisterAnswer {
 /** A read that asks a third owner waits for a processor about this often. */
 const delaysPerRead = 12;
 
+/** How long a read waits for a silent owner. More work follows then, so it is at most half of the time that is left. */
+export function patienceMs({ options, processor }: Uses<'options' | 'processor'>, leftMs: number): number {
+  return Math.min(options.hedgeAfterMs + delaysPerRead * processor.delayMs, leftMs / 2);
+}
+
 /** It asks the nearest majority first, and only the nearest owner for the value. */
 export class StrongRead extends ReadDriver<Effect, RegisterAnswer, StrongDependencies> {
   protected machine!: RegisterRead<RegisterValue>;
@@ -37,10 +43,7 @@ export class StrongRead extends ReadDriver<Effect, RegisterAnswer, StrongDepende
     this.machine = this.dependencies.strategies.registerRead(new Voters(this.plan.replicas));
     this.#ledger = new RequestLedger(this.plan, now);
     this.#responders.clear();
-    // If the owners that answer disagree, a round must follow. So a silent owner gets at most half of the time that is left.
-    const { options, processor } = this.dependencies;
-    const waitMs = options.hedgeAfterMs + delaysPerRead * processor.delayMs;
-    this.lateAt = now + Math.min(waitMs, (this.requestContext.deadline - now) / 2);
+    this.lateAt = now + patienceMs(this.dependencies, this.requestContext.deadline - now);
     return this.machine.start();
   }
 
