@@ -293,6 +293,15 @@ describe('a write that one node refuses while another has not answered yet', () 
     expect(cluster.time.now - startedAt).toBeLessThan(200);
   });
 
+  it('outlasts busy nodes with a default timeout, although a frozen node may have it', async () => {
+    const busyUntil = cluster.time.now + 20_000;
+    cluster.everywhere((message, node) => {
+      if (firstAsked(node)) node.worksForMs = 60_000;
+      return (cluster.time.now < busyUntil ? refuse('BUSY') : writeReply(cluster, 'applied'))(message, node);
+    });
+    expect((await cluster.settle(values.set('a', 'x'))).outcome).toBe('applied');
+  });
+
   it('succeeds if the other node applies it', async () => {
     refuseAfterHedging(writeReply(cluster, 'applied'), 'FORBIDDEN');
     expect((await cluster.settle(values.set('a', 'x'))).outcome).toBe('applied');

@@ -351,10 +351,8 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     return isPinned !== true || to.replicas.includes(address) || topology().ownersNow(to).replicas.includes(address);
   }
 
-  /** Time spent on busy nodes counts as time in a queue. */
+  /** Time spent on busy nodes counts as time in a queue, also while another attempt is in doubt: only a result can end that doubt. */
   #countBusyTime(isBusy: boolean): void {
-    // A hedged attempt is still in flight, and may find a busy node too.
-    if (isBusy && this.#uncertain > 0) return;
     const now = this.#now();
     if (isBusy) this.call.waited(this.#busySince, now);
     this.#busySince = now;
