@@ -1,6 +1,6 @@
 /**
  * Loads the code of stores in folders in a way that no bundler follows, because compiled packages and worker threads cannot be bundled. A
- * bundle takes it from the installed package. It is CommonJS, which Jest can load too.
+ * bundle takes it from the installed package, as CommonJS. The installed ES module has a host that shares its code, which loads sooner.
  */
 import { existsSync } from 'node:fs';
 import nodeModule from 'node:module';
@@ -18,6 +18,8 @@ export async function loadFolderHost(): Promise<typeof FolderHost> {
   const url = import.meta.url as string | undefined;
   const here = url?.startsWith('file:') ? [fileURLToPath(url)] : [];
   const starts = [...here, process.argv[1] ?? '', join(process.cwd(), 'program.js')].filter(isAbsolute);
+  const shared = here[0] === undefined ? undefined : sharingHost(join(dirname(here[0]), 'esm', file));
+  if (shared?.hostVersion === hostVersion) return shared;
   const folders = [
     ...here.flatMap((path) => [dirname(path), join(dirname(path), 'cjs')]),
     ...starts.flatMap((start) => ['kv/embedded', '@kv/embedded'].flatMap((name) => folderOf(name, start))),
@@ -30,6 +32,18 @@ export async function loadFolderHost(): Promise<typeof FolderHost> {
     'a store in a folder cannot be part of a bundle: install the tarball of kv (or @kv/embedded) beside the bundle, and leave it out of that ' +
       "(esbuild: --external:kv; Vite: ssr: { external: ['kv'] }; Next.js: serverExternalPackages: ['kv'])",
   );
+}
+
+/** Returns undefined where only the host in CommonJS works. */
+function sharingHost(path: string): typeof FolderHost | undefined {
+  // Under jsdom, the global classes are not those of the bytes that Node returns.
+  if (!existsSync(path) || !(Buffer.alloc(0) instanceof Uint8Array)) return undefined;
+  try {
+    return nodeModule.createRequire(path)(path) as typeof FolderHost;
+  } catch {
+    // Jest and Node 22.11 cannot require an ES module. The host in CommonJS reports any other cause.
+    return undefined;
+  }
 }
 
 function folderOf(name: string, start: string): string[] {

@@ -34,11 +34,19 @@ export function publishedFolder(name) {
 const modulesOf = (name) => (name === 'lsm-storage' ? 'dist' : '.');
 
 const engine = 'packages/lsm-storage/src/node';
-/** The code of stores in folders. Only CommonJS has it: see `load-installed-folder-host.ts`. */
+/** The code of stores in folders. See `load-installed-folder-host.ts`. */
 const folderHost = { 'kv-folder-host': 'packages/embedded/src/folder-host.ts' };
 export const engineWorkers = {
   'node/job-worker': `${engine}/job-worker.ts`,
   'node/manifest-worker': `${engine}/manifest-worker.ts`,
+};
+/**
+ * The code that serves the dashboard looks for its files one folder up.
+ * @type {import('rolldown').OutputOptions}
+ */
+const inSubfolder = {
+  entryFileNames: ({ name }) => (name === 'index' ? '[name].js' : 'esm/[name].js'),
+  chunkFileNames: 'esm/[name].js',
 };
 /** The thread for Lua scripts. Its file must lie beside the code that starts it. */
 export const scriptWorker = { 'script-worker': 'packages/resp/src/scripts/script-worker.ts' };
@@ -126,10 +134,14 @@ async function writeCode(name, target, bundled) {
     });
   const withWorkers = { chunkFileNames: '[name].js', codeSplitting: { groups: [engineFinder] } };
   const isEngine = name === 'lsm-storage';
-  const code = await build(isEngine ? engineWorkers : name === 'resp' ? scriptWorker : {});
-  await code.write({ dir: join(target, modulesOf(name)), ...(isEngine && withWorkers) });
-  const commonJs = hasEngine && !isEngine ? await build({ ...folderHost, ...engineWorkers }) : code;
-  const { output: written } = await commonJs.write({
+  const ofEngine = isEngine ? engineWorkers : { ...folderHost, ...engineWorkers };
+  const code = await build(hasEngine ? ofEngine : name === 'resp' ? scriptWorker : {});
+  await code.write({
+    dir: join(target, modulesOf(name)),
+    ...(hasEngine && withWorkers),
+    ...(hasEngine && !isEngine && inSubfolder),
+  });
+  const { output: written } = await code.write({
     ...(hasEngine && withWorkers),
     ...{ dir: join(target, 'cjs'), format: 'cjs', exports: 'named', esModule: true },
     intro: hasEngine ? `${textCodecs}\n${bytesOfNode}` : textCodecs,
