@@ -56,9 +56,10 @@ type ChangeRegisters = (current: Registers) => Registers;
 /**
  * - `durable`: the result of the change is durable, and so is all that it has read.
  * - `failed`: the caller must use ordinary rounds. If the change was called, its result may have been stored.
+ * - `refused`: like `failed`, but nothing was stored.
  * - `deadline`: the write was expired. If the change was called, its result may still be stored.
  */
-type Ended = (outcome: 'durable' | 'failed' | 'deadline') => void;
+type Ended = (outcome: 'durable' | 'failed' | 'refused' | 'deadline') => void;
 
 export class SoleOwner {
   readonly #parts: SoleOwnerParts;
@@ -135,7 +136,8 @@ class SoleWrite {
     return ledger.receipt({ mode: 'strict', got: 1 });
   }
 
-  #try(): void {
+  /** @param mayWait false after one wait for the ceiling: on a very slow disk each new ballot would be above it again */
+  #try(mayWait = true): void {
     const { ceiling, engine, failures } = this.#parts;
     const { plans, request } = this.#job;
     const writes = plans.map(({ recordKey }) => new TrackedWrite(this.#parts, registers, recordKey));
@@ -152,12 +154,12 @@ class SoleWrite {
     };
     const durable = (): void => {
       for (const { written } of this.#logged) written();
-      if (uncovered !== undefined) ceiling.cover(uncovered, () => this.#try(), fail);
+      if (uncovered !== undefined && mayWait) ceiling.cover(uncovered, () => this.#try(false), fail);
       else this.#end(this.#results === undefined ? 'failed' : 'durable');
     };
     const refused = (error: unknown): void => {
       for (const { write } of this.#logged) write.notWritten();
-      failures.writeFailed(error, fail);
+      failures.writeFailed(error, (failure) => this.#end(failure === 'STORAGE_FAILED' ? 'failed' : 'refused'));
     };
     const flow = flowOf(request.tenant, (plans[0] as KeyPlan).recordKey.keyspaceId);
     const keys = writes.map(({ storageKey }) => storageKey);

@@ -149,10 +149,12 @@ export class Jobs<Job> {
 
   /** Ends the lease, and makes the job due after the delay. */
   postpone(leased: Placed, failures: number, delayMs: number): Promise<boolean> {
-    return this.#whileLeased(leased, (attempt) => {
-      attempt.delete(leased.key);
-      return this.#move(attempt, { ...leased.stored, failures, leasedUntil: 0 }, delayMs);
-    });
+    return this.#endLease(leased, { ...leased.stored, failures }, delayMs);
+  }
+
+  /** Ends the lease of a job whose handler has not begun. It does not count as an attempt. */
+  giveBack(leased: Placed): Promise<boolean> {
+    return this.#endLease(leased, { ...leased.stored, attempts: leased.stored.attempts - 1 }, 0);
   }
 
   /** Makes the job a dead letter. */
@@ -216,6 +218,13 @@ export class Jobs<Job> {
     attempt.delete(key);
     if (stored.named) this.#directory.release(attempt, stored.id);
     if (stored.moved === true) this.#directory.removePointer(attempt, stored.id);
+  }
+
+  #endLease(leased: Placed, stored: StoredJob, delayMs: number): Promise<boolean> {
+    return this.#whileLeased(leased, (attempt) => {
+      attempt.delete(leased.key);
+      return this.#move(attempt, { ...stored, leasedUntil: 0 }, delayMs);
+    });
   }
 
   /** It reads the job first, so it is safe to repeat after an unknown outcome. Returns false if the lease is over. */

@@ -44,6 +44,10 @@ export class Run {
     this.#after(graceMs, this.#endGrace);
   }
 
+  get isAborted(): boolean {
+    return this.#controller.signal.aborted;
+  }
+
   /** Aborts the signal, and goes on waiting for the handler. */
   abort(): void {
     this.#controller.abort();

@@ -72,6 +72,44 @@ it('a worker leases the next job while it finishes one, and runs it only afterwa
   expect(events).toEqual(['leased', 'run', 'leased', 'finished', 'run', 'finished']);
 });
 
+describe('a job that waits for the ending of the one before', () => {
+  /** Runs one job, holds its ending back, and resolves when the second job is leased. */
+  async function stuck(leaseMs: number) {
+    const [finishing, leased, ran] = [gate(), gate(), [] as string[]];
+    let isHeld = false;
+    const client = hooked(store.kv, async (method, run) => {
+      if (method === 'commit' && ran.length === 1 && !isHeld) await ((isHeld = true), finishing.opened);
+      const result = await run();
+      if (method === 'set' && ran.length === 1) leased.open();
+      return result;
+    });
+    const db = await store.open({ mail: queue(z.string(), { leaseMs }) }, {}, client);
+    await db.transaction((tx) => ['a', 'b'].map((id) => tx.mail.enqueue(id, { id })));
+    const worker = db.mail.work((job) => ran.push(job));
+    await leased.opened;
+    return { db, worker, finishing, ran };
+  }
+
+  it('does not begin after its worker was aborted', async () => {
+    const { db, worker, finishing, ran } = await stuck(30_000);
+    const stopped = worker.stop({ abort: true });
+    finishing.open();
+    await stopped;
+    expect(ran).toHaveLength(1);
+    expect(await db.mail.get(ran[0] === 'a' ? 'b' : 'a')).toMatchObject({ attempts: 0 });
+  });
+
+  it('goes to another worker if that ending is stuck', async () => {
+    const { worker, finishing, ran } = await stuck(1200);
+    const others: string[] = [];
+    const other = (await store.open({ mail })).mail.work((job) => others.push(job));
+    await until(async () => others.some((job) => job !== ran[0]));
+    finishing.open();
+    await Promise.all([worker.stop(), other.stop()]);
+    expect(ran).toHaveLength(1);
+  });
+});
+
 it('a job that crashes its program takes no neighbour into the dead letters', async () => {
   const start = Date.now();
   const first = await store.open({ mail });

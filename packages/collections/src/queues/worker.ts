@@ -1,7 +1,7 @@
 /** Runs the jobs of a queue: leases each one, renews its lease, and stores how it has ended. */
 import { checkOptions, checkType } from '../base/checks.ts';
 import { CollectionError, messageOf, quote } from '../base/errors.ts';
-import { randomBelow, sleep } from '../base/ports.ts';
+import { randomBelow, sleep, waitFor } from '../base/ports.ts';
 import type { Store } from '../store/store.ts';
 import { type Candidate, JobFinder } from './finder.ts';
 import type { Jobs } from './jobs.ts';
@@ -33,6 +33,8 @@ export interface WorkerSettings<Job> {
 
 /** The change that stores how a job has ended. */
 type StoreEnding = () => Promise<unknown>;
+
+const nothingMore: StoreEnding = () => Promise.resolve();
 
 /** A job that crashes every worker must not come back for ever. */
 const maxInterruptions = 10;
@@ -105,15 +107,19 @@ export class Worker<Job> implements QueueWorker {
   }
 
   async #run(leased: Placed, run: Run, previous: Promise<unknown>): Promise<StoreEnding> {
-    const [jobs, { handler, timeoutMs, backoffMs }] = [this.#jobs, this.#settings];
+    const [jobs, { handler, leaseMs, timeoutMs, backoffMs }] = [this.#jobs, this.#settings];
     const { id, attempts: attempt, failures } = leased.stored;
     if (interruptionsOf(leased.stored) > maxInterruptions) {
       return this.#failed(leased, new Error(`it was interrupted ${maxInterruptions} times`), undefined);
     }
+    // A handler that crashes or blocks the program must not make the job before it run again. If that job's ending is stuck, other
+    // workers may still be able to run this one.
+    if (!(await waitFor(this.#store.ports, previous, leaseMs / 6)) || run.isAborted) {
+      await this.#persist(() => jobs.giveBack(leased));
+      return nothingMore;
+    }
     const done = new AbortController();
     void this.#keepLease(leased, run, done.signal);
-    // A handler that crashes or blocks the program must not make the job before it run again.
-    await previous;
     const handle = async (signal: AbortSignal): Promise<unknown> =>
       await handler(await jobs.decode(leased.stored), { id, attempt, signal });
     const { ending, handled } = await run.execute(handle, timeoutMs);

@@ -69,6 +69,7 @@ export async function changeInOneWrite(
       alarm.delete(sleeper);
       const receipt = write.receipt(primary);
       const { result, refusing = [] } = decision ?? {};
+      if (outcome === 'refused') return done(undefined);
       if (outcome !== 'durable') {
         const reason = outcome === 'deadline' ? outcome : 'too-few-replicas';
         if (result?.outcome === 'committed') return done({ outcome: 'unknown', reason, receipt });

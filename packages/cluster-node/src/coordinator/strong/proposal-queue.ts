@@ -145,7 +145,7 @@ export class ProposalQueue {
       request,
       ([current]) => [round.change(current).next],
       (outcome) => {
-        if (outcome === 'failed') return this.#agree(key, round);
+        if (outcome === 'failed' || outcome === 'refused') return this.#agree(key, round);
         this.#roundTimer.record(clock.monotonicMs() - round.startedAt);
         this.#ended(key, round, outcome === 'deadline' ? outcome : undefined);
       },
