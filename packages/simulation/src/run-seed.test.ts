@@ -19,6 +19,7 @@ const knownSeeds = readKnownSeeds();
 
 /** One bug of each scenario shows that its checkers work. CI and the soak search for all of them. */
 const oneOfEachScenario = [
+  'admits-everything',
   'context-not-kept',
   'counts-ack-twice',
   'forgets-given-watermark',
@@ -100,6 +101,19 @@ describe('runSeed', () => {
     const { violations, counts } = await runClean('collections', 16);
     expect(violations).toEqual([]);
     expect(counts.succeededDuringFaults).toBeGreaterThan(10);
+  });
+
+  it('finds no collapse in a burst, on a slow or frozen node, or at a distance', { tags: 'thorough' }, async () => {
+    for (const [seed, cause] of [
+      [8, 'burst'],
+      [63, 'slow-processor'],
+      [71, 'pause'],
+      [1, 'distance'],
+      ...inSoak([15, 'disk-slow'] as const),
+    ] as const) {
+      const { violations, load } = await runClean('overload', seed);
+      expect([seed, load?.cause.kind, violations]).toEqual([seed, cause, []]);
+    }
   });
 
   it('repeats a run for the same seed, and differs for another', async () => {

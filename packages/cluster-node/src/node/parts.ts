@@ -20,7 +20,7 @@ import { StorageFailures } from '../base/storage-failures.ts';
 import { TimeSlices } from '../base/time-slices.ts';
 import { Handshake } from '../cluster/calls/handshake.ts';
 import { PeerRequests } from '../cluster/calls/peer-requests.ts';
-import { Responsiveness } from '../cluster/calls/responsiveness.ts';
+import type { Responsiveness } from '../cluster/calls/responsiveness.ts';
 import { BallotCeiling } from '../cluster/clocks/ballot-ceiling.ts';
 import { BallotSource } from '../cluster/clocks/ballot-source.ts';
 import { MemberClocks } from '../cluster/clocks/member-clocks.ts';
@@ -91,7 +91,7 @@ import { Splitter } from '../services/split/splitter.ts';
 import { TransferThrottle } from '../services/throttle/transfer-throttle.ts';
 import { JournalHandover } from '../services/watch/journal-handover.ts';
 import type { Watches } from '../services/watch/service.ts';
-import { WorkQueue } from './clients/work-queue.ts';
+import type { WorkQueue } from './clients/work-queue.ts';
 import { MemberServer } from './member-server.ts';
 import type { NodeParts } from './open-parts.ts';
 import { type AllStrategies, completeStrategies, type Strategies } from './strategies.ts';
@@ -164,8 +164,8 @@ export class Parts extends PartsBase implements Basics {
   readonly stateOf = (member: string): MemberState => this.membership.stateOf(member);
   /** The first voter that this member believes alive. The leader runs the rebalance and the autoscaler. */
   readonly leader = (): string | undefined => this.topology().state.voters.find((id) => this.stateOf(id) === 'alive');
-  readonly responsiveness: Responsiveness = new Responsiveness(this.processor);
-  readonly work: WorkQueue = new WorkQueue(this);
+  readonly responsiveness: Responsiveness = this.strategies.responsiveness(this.processor);
+  readonly work: WorkQueue = this.strategies.workQueue(this);
   readonly peers: PeerRequests = new PeerRequests(this);
   readonly ownership: RangeOwnership = this.strategies.ownership(this.engine, this.self, this.topology);
   readonly incomingRanges: IncomingRanges = this.ownership.incomingRanges;

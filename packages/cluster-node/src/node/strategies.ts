@@ -15,6 +15,7 @@ import {
 } from '@kv/quorum';
 import { compareMetas } from '@kv/wire';
 import type { Factory } from '../base/basics.ts';
+import { Responsiveness } from '../cluster/calls/responsiveness.ts';
 import { ClockOffsets } from '../cluster/clocks/clock-offsets.ts';
 import { readIncarnations } from '../cluster/membership/incarnations.ts';
 import { votersOf } from '../cluster/topology/voters.ts';
@@ -35,6 +36,7 @@ import { type HealingRules, healingRules } from '../services/lost-members/rules.
 import { PurgeRound } from '../services/purge/purge-round.ts';
 import { RangeReceiver, type RangeReceiverJob } from '../services/rebalance/range-receiver.ts';
 import { Watches } from '../services/watch/service.ts';
+import { WorkQueue } from './clients/work-queue.ts';
 import { Takeover, type TakeoverDependencies, withOldNames } from './deprecated.ts';
 
 export class AllStrategies {
@@ -74,6 +76,8 @@ export class AllStrategies {
   readonly votersOf: typeof votersOf = votersOf;
   readonly healing: HealingRules = healingRules;
   readonly mergeRecord: typeof mergeRecord = mergeRecord;
+  readonly workQueue: Factory<typeof WorkQueue> = (...given) => new WorkQueue(...given);
+  readonly responsiveness: Factory<typeof Responsiveness> = (...given) => new Responsiveness(...given);
 }
 
 interface OldNames {
@@ -90,6 +94,8 @@ type Later =
   | 'engine'
   | 'healing'
   | 'mergeRecord'
+  | 'workQueue'
+  | 'responsiveness'
   | 'journals'
   | 'watches'
   | 'recallLives'

@@ -54,7 +54,7 @@ export interface SimulatedNodeConfig {
   readonly ended: (node: SimulatedNode, what: string, error: unknown) => void;
   /** Called when the node refuses the greeting from this address. Default: its sender never learns why. */
   readonly refused?: (sender: string, error: ClusterNodeError) => void;
-  /** Called when the node declares the member with this id down. */
+  /** Called when the node declares the member with this name down. */
   readonly declaredDown?: ((node: SimulatedNode, member: string) => void) | undefined;
   /** True if the node can query the free space of its disk. Default: it finds the disk full only when a write fails. */
   readonly knowsSpace?: boolean;

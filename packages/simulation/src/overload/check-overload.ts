@@ -10,7 +10,8 @@ export const steadyShare = 0.5;
 const maxUnknownShare = 0.01;
 /** The median latency counts as restored below this multiple of the earlier one. */
 const restoredFactor = 2;
-const quiet = { maxMedianMs: 1000, maxFailedShare: 0.05 } as const;
+/** The quiet client's median is at most `maxMedianMs`, and at most `realMedianMs` if the processors were as fast as real ones. */
+const quiet = { maxMedianMs: 1000, realMedianMs: 15, maxFailedShare: 0.05 } as const;
 
 type Finding = Pick<Violation, 'check' | 'message'> | false;
 
@@ -20,7 +21,7 @@ export function checkOverload(load: Load, phases: Phases, calls: readonly Call[]
     knowsOutcomes(calls),
     staysStrict(load, phases, calls),
     recovers(phases, calls),
-    servesQuietClient(phases, calls),
+    servesQuietClient(load, phases, calls),
   ];
   return findings.flatMap((finding) => (finding === false ? [] : { ...finding, operations: [] }));
 }
@@ -60,12 +61,13 @@ function recovers({ before, after }: Phases, calls: readonly Call[]): Finding {
   return (isSlow || failed.length > 0) && { check: 'recovers', message };
 }
 
-function servesQuietClient({ cause }: Phases, calls: readonly Call[]): Finding {
+function servesQuietClient(load: Load, { cause }: Phases, calls: readonly Call[]): Finding {
   const reads = calls.filter(({ isQuiet, startedAt }) => isQuiet && startedAt >= cause.from && startedAt < cause.to);
   const failed = reads.filter(({ outcome }) => outcome !== 'succeeded');
   const failures = `${failed.length} of ${reads.length} failed (${codesOf(failed)})`;
   const message = `the reads of the quiet client had a median of ${cause.quietMedianMs.toFixed(0)} ms, and ${failures}`;
-  const suffers = cause.quietMedianMs > quiet.maxMedianMs || failed.length > reads.length * quiet.maxFailedShare;
+  const limitMs = Math.min(quiet.maxMedianMs, (quiet.realMedianMs * load.slowdown) / capacityShare(load));
+  const suffers = cause.quietMedianMs > limitMs || failed.length > reads.length * quiet.maxFailedShare;
   return suffers && { check: 'serves-quiet-client', message };
 }
 

@@ -144,9 +144,9 @@ export class OverloadRun {
   }
 
   #declaredDown(by: SimulatedNode, member: string): void {
-    if (this.#load.cause.kind === 'pause' && member === this.#victim.config.nodeId) return;
-    const message = `${by.machine.name} declared ${this.#cluster.addressOf.get(member)} down`;
-    this.#violated('stays-alive', `${message} (at ${this.world.now.toFixed(1)})`);
+    if (this.#load.cause.kind === 'pause' && member === this.#victim.machine.name) return;
+    const message = `${by.machine.name} declared ${member} down (at ${this.world.now.toFixed(1)})`;
+    this.#violated('stays-alive', message);
   }
 
   #connect(name: string): Promise<KvClient> {

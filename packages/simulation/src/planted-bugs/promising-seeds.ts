@@ -4,6 +4,7 @@
  */
 import type { KeyspaceOptions } from '../options/keyspace-options.ts';
 import { needsLeaps, purgesTombstones } from '../options/purge-options.ts';
+import { drawLoad, type Load, optionsOf } from '../overload/draw.ts';
 import type { FaultEpisode } from '../scenario/fault-plan.ts';
 import type { ScenarioName } from '../scenario/scenarios.ts';
 import { Simulation } from '../scenario/simulation.ts';
@@ -13,9 +14,16 @@ import { plantedBug } from './all-planted-bugs.ts';
 /** The settings and faults of a seed. */
 type Drawn = Pick<Simulation, 'options' | 'plan'> &
   Partial<
-    Pick<Simulation, 'copiesMove' | 'focus' | 'hasRenames' | 'splits'> & Omit<ReturnType<typeof drawRun>, 'options'>
+    Pick<Simulation, 'copiesMove' | 'focus' | 'hasRenames' | 'splits'> &
+      Omit<ReturnType<typeof drawRun>, 'options'> & { load: Load }
   >;
 type Condition = (drawn: Drawn) => boolean;
+
+const load =
+  (holds: (load: Load) => boolean): Condition =>
+  (drawn) =>
+    drawn.load !== undefined && holds(drawn.load);
+const burstOfChanges = load(({ cause, work }) => cause.kind === 'burst' && work === 'atomic');
 
 const has =
   (...kinds: readonly FaultEpisode['kind'][]): Condition =>
@@ -134,6 +142,8 @@ const deathWith = (kind: Incident['kind'], matches: (other: Incident, deathAt: n
 
 /** By the name of the bug. A bug that is not listed shows in most kinds of seeds. */
 export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = {
+  'admits-everything': [burstOfChanges],
+  'admits-trickle': [load(({ cause }) => cause.kind === 'distance')],
   'answers-before-taken': [keysAreBusy],
   'answers-what-it-lost': [rotsAtRest, readsFromRuns, hasNo('crash', 'wipe')],
   'context-not-kept': [keyspace('siblings', readsOneOfMany), operationsMeet, has('loss')],
@@ -173,6 +183,7 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   ],
   'keeps-first-deadline': [keyspace('eventual', ({ ttlShare }) => ttlShare > 0.5), ownersMissWrites],
   'keeps-leftovers': halvesMove,
+  'keeps-one-line': [burstOfChanges],
   'locks-by-unsure-clock': [restartsUncorrected, ({ options }) => options.leaps.length === 0],
   'missed-split-is-move': [missesSplit, agreesSoon, keyspace('eventual', ({ keys }) => keys > 5)],
   'no-directory-sync': [losesPower],
@@ -223,6 +234,7 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'restarts-without-whole': [purgesSoon, deletes, restartsAfterSplit, staysWhole],
   'serves-earlier-names': [({ hasRenames }) => hasRenames === true],
   'serves-old-partitions': [splitsEarly],
+  'sheds-gossip': [burstOfChanges],
   'skips-purged-deletions': [
     purgesSoon,
     keyspace(
@@ -232,7 +244,14 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
     keyspace('eventual', ({ watcherLeavesMs }) => watcherLeavesMs !== undefined),
   ],
   'skips-trimmed-entries': [trimsSoon],
+  'slow-is-silent': [
+    load(
+      ({ cause, work, nodes }) =>
+        cause.kind === 'slow-processor' && cause.nodes === 'all' && work === 'put' && nodes > 3,
+    ),
+  ],
   'starts-on-emptied-folder': [has('wipe')],
+  'stays-overloaded': [burstOfChanges],
   'swallows-disk-full': [has('disk-full')],
   'tears-one-write': [losesPower],
   'tree-forgets-replaced': [repairs, staysWhole, ownersMissWrites],
@@ -252,8 +271,12 @@ export function* promisingSeeds(
 ): Generator<number, void> {
   const planted = plantedBug(bug);
   const conditions = [...(conditionsOfBugs[bug] ?? []), ...more];
-  const draw = (seed: number): Drawn =>
-    scenario === 'unattended' ? { ...drawRun(seed), plan: [] } : new Simulation({ scenario, seed, bug: planted });
+  const draw = (seed: number): Drawn => {
+    if (scenario === 'overload') return { load: drawLoad(seed), options: optionsOf(seed, drawLoad(seed)), plan: [] };
+    return scenario === 'unattended'
+      ? { ...drawRun(seed), plan: [] }
+      : new Simulation({ scenario, seed, bug: planted });
+  };
   for (let seed = first, skipped = 0; skipped < maxSkipped; seed += 1) {
     const drawn = conditions.length === 0 ? undefined : draw(seed);
     const isPromising = drawn === undefined || conditions.every((holds) => holds(drawn));

@@ -1,0 +1,76 @@
+/** Bugs that show when the nodes have more work than they can do. */
+import { type ClusterNode, defaultStrategies } from '@kv/cluster-node';
+import { decodeFrame } from '@kv/wire';
+import type { PlantedBug } from '../scenario/planted-bug.ts';
+
+type WorkQueue = ReturnType<typeof defaultStrategies.workQueue>;
+
+function withQueue(alter: (queue: WorkQueue) => void): NonNullable<PlantedBug['strategies']> {
+  return (defaults) => ({
+    ...defaults,
+    workQueue: (parts) => {
+      const queue = defaultStrategies.workQueue(parts);
+      alter(queue);
+      return queue;
+    },
+  });
+}
+
+function fixLimit(queue: WorkQueue, limit: number): void {
+  Object.defineProperty(queue, 'limit', { get: () => limit, set: () => undefined });
+}
+
+export const admitsEverything: PlantedBug = {
+  name: 'admits-everything',
+  wrong: 'starts every request at once, however much work is in progress',
+  strategies: withQueue((queue) => fixLimit(queue, Number.POSITIVE_INFINITY)),
+};
+
+export const admitsTrickle: PlantedBug = {
+  name: 'admits-trickle',
+  wrong: 'keeps a low limit on work while its processor is idle',
+  strategies: withQueue((queue) => fixLimit(queue, 8)),
+};
+
+export const keepsOneLine: PlantedBug = {
+  name: 'keeps-one-line',
+  wrong: 'lets the requests of all kinds and all clients wait in one line',
+  strategies: withQueue((queue) => {
+    const [enter, wait] = [queue.enter.bind(queue), queue.wait.bind(queue)];
+    queue.enter = (work) => enter({ ...work, lane: 'write' });
+    queue.wait = (work, terms) => wait({ ...work, lane: 'write' }, { ...terms, flow: undefined });
+  }),
+};
+
+export const staysOverloaded: PlantedBug = {
+  name: 'stays-overloaded',
+  wrong: 'goes on refusing requests after an overload has ended',
+  strategies: withQueue((queue) => {
+    const [enter, wait] = [queue.enter.bind(queue), queue.wait.bind(queue)];
+    let wasOverloaded = false;
+    const refuses = (): boolean => (wasOverloaded ||= queue.isOverloaded) && !queue.isOverloaded;
+    queue.enter = (work) => (refuses() ? undefined : enter(work));
+    queue.wait = (work, terms) => wait(work, refuses() ? { ...terms, maxWaitMs: -1 } : terms);
+  }),
+};
+
+const shedsUntil = new WeakMap<ClusterNode, number>();
+
+export const shedsGossip: PlantedBug = {
+  name: 'sheds-gossip',
+  wrong: 'drops gossip for some seconds after many requests have waited',
+  memberFrame: (frame, node) => {
+    if (node.admission.heldBytes > 24 * 1024) shedsUntil.set(node, node.wallMs() + 3000);
+    const sheds = node.wallMs() < (shedsUntil.get(node) ?? 0);
+    return sheds && decodeFrame(frame).message.type.startsWith('gossip') ? undefined : frame;
+  },
+};
+
+export const slowIsSilent: PlantedBug = {
+  name: 'slow-is-silent',
+  wrong: 'takes a member that answers late for a silent one',
+  strategies: (defaults) => ({
+    ...defaults,
+    responsiveness: (processor) => Object.assign(defaultStrategies.responsiveness(processor), { isSilent: () => true }),
+  }),
+};
