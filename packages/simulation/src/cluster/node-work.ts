@@ -11,6 +11,7 @@ const costs = { frame: 0.004, kilobyte: 0.002, memberFrame: 0.03, consensusFrame
 /** See docs/formats/frame.md. */
 const typeAt = 4;
 const tenant = { marker: 170, bytes: 9 } as const;
+const headerBytes = 33;
 const errorType = 2;
 const isConsensus = (type: number): boolean => (type >= 50 && type <= 57) || (type >= 120 && type <= 128);
 
@@ -47,6 +48,7 @@ function costOfBytes({ length }: Uint8Array): number {
 
 function costOfWork(frame: Uint8Array): number {
   const type = frame[frame[typeAt] === tenant.marker ? typeAt + tenant.bytes : typeAt] ?? 0;
-  if (type === errorType) return 0;
+  // A frame without a body, such as a ping, only says that its sender is there.
+  if (type === errorType || frame.length === headerBytes) return 0;
   return isConsensus(type) ? costs.consensusFrame : costs.memberFrame;
 }
