@@ -1,12 +1,12 @@
 /**
- * What a node's frames cost its processor, and when they leave. Work is charged for the frames that it sends to other
- * members, so a request that is refused or dropped costs little. At full speed a put with three copies takes about
+ * What a node's frames cost its processor, and when they leave. Work is charged for the frames between members, at both
+ * ends, and a request that is refused costs little. At full speed a put with three copies takes about
  * 0.2 ms of the whole cluster, and an atomic change of two keys about 2 ms, as on real nodes.
  */
 import type { Incarnation } from '../world/kernel/incarnation.ts';
 
 /** In milliseconds. */
-const costs = { frame: 0.004, kilobyte: 0.002, memberFrame: 0.03, consensusFrame: 0.06 } as const;
+const costs = { frame: 0.004, kilobyte: 0.002, memberFrame: 0.015, consensusFrame: 0.03 } as const;
 
 /** See docs/formats/frame.md. */
 const typeAt = 4;
@@ -18,6 +18,7 @@ const isConsensus = (type: number): boolean => (type >= 50 && type <= 57) || (ty
 export class NodeWork {
   readonly #incarnation: Incarnation;
   #outbox: (() => void)[] = [];
+  #refusals = 0;
 
   constructor(incarnation: Incarnation) {
     this.#incarnation = incarnation;
@@ -27,10 +28,18 @@ export class NodeWork {
     this.#incarnation.spend(costOfBytes(frame));
   }
 
+  /** Lets the node handle a member's frame, and charges the work unless it refuses the frame at once. */
+  handle(frame: Uint8Array, receive: () => void): void {
+    const refusals = this.#refusals;
+    receive();
+    if (this.#refusals === refusals) this.#incarnation.spend(costOfWork(frame));
+  }
+
   /** Calls `leave` at the end of the turn, when a real node writes to its sockets. Without a processor that is at once. */
   send(to: 'member' | 'client', frame: Uint8Array, leave: () => void): void {
     const incarnation = this.#incarnation;
     if (!incarnation.hasProcessor) return leave();
+    if (typeOf(frame) === errorType) this.#refusals += 1;
     incarnation.spend(costOfBytes(frame) + (to === 'member' ? costOfWork(frame) : 0));
     if (this.#outbox.push(leave) === 1) incarnation.run(this.#flush, 'immediates');
   }
@@ -46,8 +55,12 @@ function costOfBytes({ length }: Uint8Array): number {
   return costs.frame + (costs.kilobyte * length) / 1024;
 }
 
+function typeOf(frame: Uint8Array): number {
+  return frame[frame[typeAt] === tenant.marker ? typeAt + tenant.bytes : typeAt] ?? 0;
+}
+
 function costOfWork(frame: Uint8Array): number {
-  const type = frame[frame[typeAt] === tenant.marker ? typeAt + tenant.bytes : typeAt] ?? 0;
+  const type = typeOf(frame);
   // A frame without a body, such as a ping, only says that its sender is there.
   if (type === errorType || frame.length === headerBytes) return 0;
   return isConsensus(type) ? costs.consensusFrame : costs.memberFrame;

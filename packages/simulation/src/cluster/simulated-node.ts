@@ -228,7 +228,7 @@ export class SimulatedNode {
         if (hello?.role === 'node') {
           const { replacements } = this.config;
           const frame = replacements.memberFrame === undefined ? asked : replacements.memberFrame(asked, node);
-          if (frame !== undefined) node.receive(hello.nodeId, frame);
+          if (frame !== undefined) work.handle(frame, () => node.receive(hello.nodeId, frame));
         }
         if (hello?.role === 'client' && this.#comesFirst(from, asked)) {
           const client = clients.get(from) ?? node.admission.client();
