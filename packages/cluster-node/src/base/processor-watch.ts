@@ -59,6 +59,11 @@ export class ProcessorWatch {
     this.#sampleIn(quickMs);
   }
 
+  /** True after a very long turn of the event loop that followed other long ones: more work arrives than this member can do. */
+  get isSwamped(): boolean {
+    return this.lastLateMs >= pauseFromMs && this.delayMs >= 10 * targetDelayMs;
+  }
+
   /** How long the next sample has waited for the processor so far. */
   overdueMs(): number {
     return Math.max(0, this.#ports.clock.monotonicMs() - this.#dueAt);
