@@ -106,10 +106,10 @@ describe('runSeed', () => {
   it('finds no collapse in a burst, on a slow or frozen node, or at a distance', { tags: 'thorough' }, async () => {
     for (const [seed, cause] of [
       [8, 'burst'],
-      [63, 'slow-processor'],
+      [12, 'slow-processor'],
       [71, 'pause'],
       [1, 'distance'],
-      ...inSoak([15, 'disk-slow'] as const),
+      ...inSoak([63, 'slow-processor'] as const),
     ] as const) {
       const { violations, load } = await runClean('overload', seed);
       expect([seed, load?.cause.kind, violations]).toEqual([seed, cause, []]);

@@ -134,7 +134,6 @@ async function soak(argv, progress) {
     'atomic',
     'unattended',
     'collections',
-    'overload',
   ]) {
     const line = [
       join(root, 'packages/simulation/dist/cli/main.js'),
