@@ -41,6 +41,7 @@ export class Attempt {
   readonly counters: Set<string> = new Set();
   readonly #store: Store;
   readonly #conflicts: ReadonlySet<string>;
+  readonly #callOptions: { readonly timeoutMs: number | undefined };
   readonly #reads = new Map<string, Promise<Found | undefined>>();
   /** The versions that the function has seen. Undefined stands for a key without a value. */
   readonly #seen = new Map<string, string | undefined>();
@@ -55,8 +56,12 @@ export class Attempt {
   readonly #lookups: Promise<unknown>[] = [];
   #isOver = false;
 
-  /** @param conflicts the keys at which earlier attempts of the transaction have failed */
-  constructor(store: Store, conflicts: ReadonlySet<string>) {
+  /**
+   * @param conflicts the keys at which earlier attempts of the transaction have failed
+   * @param timeoutMs of each call to the cluster. Default: that of the client, which pauses in its queue
+   */
+  constructor(store: Store, conflicts: ReadonlySet<string>, timeoutMs?: number) {
+    this.#callOptions = { timeoutMs };
     this.#store = store;
     this.#conflicts = conflicts;
     this.lane = store.nextLane();
@@ -162,7 +167,7 @@ export class Attempt {
   async #fetch(key: string): Promise<Found | undefined> {
     // One key is left for the guard.
     checkKeyCount(this.#reads.size + 2);
-    const entry = await this.#store.keyspace.getEntry(key);
+    const entry = await this.#store.keyspace.getEntry(key, this.#callOptions);
     this.#seen.set(key, versionOf(entry));
     if (!entry.found) return undefined;
     return { value: entry.value, expiry: entry.expiresAt === undefined ? forEver : { expiresAt: entry.expiresAt } };
@@ -170,7 +175,7 @@ export class Attempt {
 
   async #send(change: AtomicChange, rules: ReadonlyMap<string, Rule>): Promise<string | undefined> {
     try {
-      await change.commit();
+      await change.commit(this.#callOptions);
       return undefined;
     } catch (error) {
       if (isKvError(error, 'CONFLICT')) return await this.#explain((error.keys ?? []).map(String), rules);

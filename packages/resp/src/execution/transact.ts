@@ -37,8 +37,9 @@ async function tryToCommit(
   reservation: Reservation,
   repeats: boolean,
 ): Promise<Reply[] | undefined> {
-  const options = requestOptions(reservation);
-  const { tenant, retryUntil } = options;
+  const { tenant, retryUntil } = requestOptions(reservation);
+  const mayWrite = plans.some(({ effect }) => effect !== 'read');
+  const options = { tenant, retryUntil, transaction: mayWrite ? 'begins' : undefined } as const;
   let keys = keysToRead(plans);
   let reserved = smallBytes;
   for (let attempt = 0; ; attempt++) {
@@ -56,7 +57,9 @@ async function tryToCommit(
     const changes = draft.changes();
     // A turn delays the other writers, so it is claimed only after a conflict. The attempt after a claim uses the turn.
     const wantsTurn = attempt % 2 === 1;
-    if (changes.length === 0 || (await store.commit(changes, { tenant, retryUntil, wantsTurn }))) return replies;
+    const transaction = keys.length === 0 ? undefined : 'continues';
+    if (changes.length === 0 || (await store.commit(changes, { tenant, retryUntil, wantsTurn, transaction })))
+      return replies;
     if (!repeats) return undefined;
     if (performance.now() > retryUntil) {
       throw new ReplyError(

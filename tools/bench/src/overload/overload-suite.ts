@@ -34,7 +34,7 @@ interface OverloadArguments {
   readonly data: string;
 }
 
-const usual = { warmUpSeconds: 6, stepSeconds: 3, recoverySeconds: 6.5 };
+const usual = { warmUpSeconds: 15, stepSeconds: 3, recoverySeconds: 6.5 };
 const small = { warmUpSeconds: 0.5, stepSeconds: 0.5, recoverySeconds: 2 };
 
 const nodeProgram = (checkout: string): string => join(checkout, 'apps/node/dist/main.js');

@@ -87,20 +87,32 @@ export class KeyspaceStore implements Store<Version> {
     return opening;
   }
 
-  read(keys: readonly Uint8Array[], { tenant, retryUntil }: RequestOptions = {}): Promise<KeyState<Version>[]> {
+  read(
+    keys: readonly Uint8Array[],
+    { tenant, retryUntil, transaction }: RequestOptions = {},
+  ): Promise<KeyState<Version>[]> {
     const { entrance } = this.#member;
     const { keyspace } = this;
     const [key] = keys;
-    return retry(async () => {
-      const result = await ask<GetResult | AtomicReadResult>((done, refused) => {
-        if (key !== undefined && keys.length === 1)
-          entrance.get(undefined, { keyspace, key, timeoutMs, tenant }, done, refused);
-        else
-          entrance.atomicRead(undefined, { keyspace, keys, ...inBulk(keys.length, timeoutMs), tenant }, done, refused);
-      });
-      if (result.outcome === 'found' || result.outcome === 'absent') return [stateOf(result)];
-      return result.outcome === 'read' ? result.results.map(stateOf) : unavailable(result.outcome);
-    }, retryUntil);
+    return retry(
+      async () => {
+        const result = await ask<GetResult | AtomicReadResult>((done, refused) => {
+          if (key !== undefined && keys.length === 1)
+            entrance.get(undefined, { keyspace, key, timeoutMs, tenant, transaction }, done, refused);
+          else
+            entrance.atomicRead(
+              undefined,
+              { keyspace, keys, ...inBulk(keys.length, timeoutMs), tenant, transaction },
+              done,
+              refused,
+            );
+        });
+        if (result.outcome === 'found' || result.outcome === 'absent') return [stateOf(result)];
+        return result.outcome === 'read' ? result.results.map(stateOf) : unavailable(result.outcome);
+      },
+      retryUntil,
+      keys.length,
+    );
   }
 
   async commit(changes: readonly Change<Version>[], options: CommitOptions = {}): Promise<boolean> {
@@ -148,7 +160,7 @@ export class KeyspaceStore implements Store<Version> {
   #change(
     key: Uint8Array,
     to: ChangeRequest['to'],
-    { tenant, retryUntil, wantsTurn = false }: CommitOptions,
+    { tenant, retryUntil, transaction, wantsTurn = false }: CommitOptions,
     condition?: ChangeCondition,
   ): ReturnType<typeof changeOnce> {
     const { keyspace } = this;
@@ -159,7 +171,7 @@ export class KeyspaceStore implements Store<Version> {
         ask<ChangeResult>((done, refused) =>
           member.entrance.change(
             undefined,
-            { keyspace, key, to, condition, wantsTurn, operation, timeoutMs, tenant },
+            { keyspace, key, to, condition, wantsTurn, operation, timeoutMs, tenant, transaction },
             done,
             refused,
           ),
@@ -169,21 +181,29 @@ export class KeyspaceStore implements Store<Version> {
   }
 
   /** The member stamps the change and repeats its steps. A new try would have a new stamp, so an unknown outcome is final. */
-  #commitAtomically(parts: readonly AtomicPart[], { tenant, retryUntil }: RequestOptions): Promise<boolean> {
+  #commitAtomically(
+    parts: readonly AtomicPart[],
+    { tenant, retryUntil, transaction }: RequestOptions,
+  ): Promise<boolean> {
     const request = {
       keyspace: this.keyspace,
       parts,
       ...inBulk(parts.length, defaultOptions.requestTimeoutMs),
       tenant,
+      transaction,
     };
-    return retry(async () => {
-      const result = await ask<AtomicChangeResult>((done, refused) =>
-        this.#member.entrance.atomicChange(undefined, request, done, refused),
-      );
-      if (result.outcome === 'applied' || result.outcome === 'conflict') return result.outcome === 'applied';
-      if (result.outcome === 'unknown') throw unknownOutcome(result.reason);
-      return unavailable(result.reason);
-    }, retryUntil);
+    return retry(
+      async () => {
+        const result = await ask<AtomicChangeResult>((done, refused) =>
+          this.#member.entrance.atomicChange(undefined, request, done, refused),
+        );
+        if (result.outcome === 'applied' || result.outcome === 'conflict') return result.outcome === 'applied';
+        if (result.outcome === 'unknown') throw unknownOutcome(result.reason);
+        return unavailable(result.reason);
+      },
+      retryUntil,
+      parts.length,
+    );
   }
 
   /** Writes to an eventual keyspace. It is retried only if it has not started: hints bring it to owners that missed it. */

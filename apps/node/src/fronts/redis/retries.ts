@@ -3,9 +3,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type ChangeResult, RequestError } from '@kv/cluster-node';
 import type { Version } from '@kv/quorum';
 import { ReplyError } from '@kv/resp';
+import { maxAtomicKeys } from '@kv/wire';
 import { asReplyError, unavailable, unknownOutcome } from './refusals.ts';
 
 export const tryTimeoutMs = 3000;
+/** A command is not tried again on a busy node after this long, so that an overload leaves no long backlog. */
+const busyForMs = 2000;
 const pausesMs = [10, 50, 200, 500];
 
 /** Turns a call of the entrance into a promise. */
@@ -19,15 +22,18 @@ export function ask<Result>(
  * Repeats a request until it is served, the pauses are used up, or the next try would begin after `retryUntil`.
  * @param tryOnce returns a ReplyError if another try may succeed, and throws if none can
  * @param retryUntil on the clock of `performance.now()`
+ * @param keys the number of keys. Bulk commands wait for each other even without overload, so they get all their time
  * @throws ReplyError of the last try
  */
 export async function retry<Result>(
   tryOnce: () => Promise<Result | ReplyError>,
   retryUntil: number = Number.POSITIVE_INFINITY,
+  keys = 1,
 ): Promise<Result> {
+  const busyUntil = keys > maxAtomicKeys ? retryUntil : performance.now() + busyForMs;
   let wasUnknown = false;
   for (let tries = 0; ; tries++) {
-    const result = await tryOnce().catch(refuseUnlessBusy);
+    const result = await tryOnce().catch((error: unknown) => refuseUnlessBusy(error, busyUntil));
     if (!(result instanceof ReplyError)) return result;
     const pauseMs = pausesMs[tries];
     if (pauseMs === undefined) throw result;
@@ -40,9 +46,10 @@ export async function retry<Result>(
 }
 
 /** A Redis client does not repeat a command that was refused as `BUSY`. While the node does, the client waits and sends less. */
-function refuseUnlessBusy(error: unknown): ReplyError {
+function refuseUnlessBusy(error: unknown, until: number): ReplyError {
   const replied = asReplyError(error);
-  if (replied instanceof ReplyError && error instanceof RequestError && error.code === 'BUSY') return replied;
+  const isBusy = error instanceof RequestError && error.code === 'BUSY';
+  if (isBusy && replied instanceof ReplyError && performance.now() < until) return replied;
   throw replied;
 }
 

@@ -89,8 +89,20 @@ export type KeyWriteResult =
 
 type Handle = (message: Message, call: ClientCall) => void;
 
+/** Only for the packages of this workspace. */
+interface TransactionPart {
+  /**
+   * For a protocol that reads keys and then changes them. The read `begins` and waits like a change, and the change `continues`
+   * without a wait. Otherwise an overloaded member would spend its time on reads whose changes it then refuses.
+   */
+  readonly transaction?: 'begins' | 'continues' | undefined;
+}
+
 /** The fields of a request that decide how it waits. */
-interface Waitable extends Pick<RequestOptions, 'timeoutMs' | 'tenant'>, Pick<ClientCall, 'keyspace' | 'maxWaitMs'> {}
+interface Waitable
+  extends TransactionPart,
+    Pick<RequestOptions, 'timeoutMs' | 'tenant'>,
+    Pick<ClientCall, 'keyspace' | 'maxWaitMs'> {}
 
 type Begin<Request, Result> = (request: Request, done: (result: Result) => void, refused: Refused) => void;
 
@@ -192,10 +204,16 @@ export class Entrance {
   }
 
   /** Without `refused` the request starts at once, however busy the member is. */
-  get(caller: Caller | undefined, request: GetRequest, done: (result: GetResult) => void, refused?: Refused): void {
+  get(
+    caller: Caller | undefined,
+    request: GetRequest & TransactionPart,
+    done: (result: GetResult) => void,
+    refused?: Refused,
+  ): void {
     this.authorize(caller, request.keyspace, { type: 'get', key: request.key });
     if (refused === undefined) return this.#member.get(request, done);
-    this.#inTurn(readWork, request, done, refused, (...call) => this.#member.get(...call));
+    const work = request.transaction === 'begins' ? writeWork : readWork;
+    this.#inTurn(work, request, done, refused, (...call) => this.#member.get(...call));
   }
 
   put(caller: Caller | undefined, request: PutRequest, done: (result: PutResult) => void, refused: Refused): void {
@@ -216,7 +234,7 @@ export class Entrance {
   /** Does not require the right to read the key. So do not show the client the `current` value of a conflict. */
   change(
     caller: Caller | undefined,
-    request: ChangeRequest,
+    request: ChangeRequest & TransactionPart,
     done: (result: ChangeResult) => void,
     refused: Refused,
   ): void {
@@ -228,7 +246,7 @@ export class Entrance {
   /** Each key needs the rights of its write. A key that is only checked needs the right to read it. */
   atomicChange(
     caller: Caller | undefined,
-    request: AtomicChangeRequest,
+    request: AtomicChangeRequest & TransactionPart,
     done: (result: AtomicChangeResult) => void,
     refused: Refused,
   ): void {
@@ -241,14 +259,14 @@ export class Entrance {
 
   atomicRead(
     caller: Caller | undefined,
-    request: AtomicReadRequest,
+    request: AtomicReadRequest & TransactionPart,
     done: (result: AtomicReadResult) => void,
     refused: Refused,
   ): void {
     this.authorize(caller, request.keyspace, { type: 'atomic-read', keys: request.keys });
     if (this.#member.atomicRead === undefined)
       throw new RequestError('NOT_SUPPORTED', 'this member makes no atomic reads');
-    const work = workOfKeys(request.keys.length);
+    const work = workOfKeys(request.keys.length, request.transaction === 'begins' ? [] : undefined);
     this.#inTurn(work, request, done, refused, (...call) => this.#member.atomicRead?.(...call));
   }
 
@@ -316,7 +334,7 @@ export class Entrance {
   ): void {
     if (work === undefined || this.#pacing === undefined) return begin(request, done, refuse);
     const { queue, requestTimeoutMs } = this.#pacing;
-    const slot = queue.enter(work);
+    const slot = request.transaction === 'continues' ? queue.resume(work) : queue.enter(work);
     if (slot !== undefined) return beginIn(slot, request, done, refuse, begin);
     const { keyspace, timeoutMs = requestTimeoutMs, maxWaitMs, tenant } = request;
     queue.wait(work, {

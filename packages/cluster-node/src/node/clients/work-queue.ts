@@ -117,6 +117,11 @@ export class WorkQueue implements Service {
     return lane.waiting.size === 0 && this.#hasRoom(lane) && !this.#isCrowded(work) ? this.#occupy(work) : undefined;
   }
 
+  /** Counts work that must not wait, because an earlier part of it has run. */
+  resume(work: Work): Slot {
+    return this.#occupy(work);
+  }
+
   /** Calls `start` or `refuse` once. `refuse` also gets a RequestError that `start` throws. */
   wait(work: Work, terms: WaitTerms): void {
     const { clock, processor } = this.#parts;

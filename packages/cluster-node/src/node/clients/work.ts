@@ -10,7 +10,7 @@ export const writeWork: Work = { lane: 'write', cost: 1 };
 /** A page asks several owners, and may take some rounds. */
 export const scanWork: Work = { lane: 'scan', cost: 8 };
 
-/** @param keys the keys of a change. A read has none */
+/** @param keys the keys that a change holds. A read has none, and one that prepares a change has an empty list */
 export function workOfKeys(count: number, keys?: readonly string[]): Work {
   const lane = count > maxAtomicKeys ? 'bulk' : keys === undefined ? 'atomic-read' : 'atomic-change';
   return { lane, cost: Math.max(1, count), keys };
