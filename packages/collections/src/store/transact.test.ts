@@ -14,6 +14,18 @@ const times = <Result>(count: number, run: (n: number) => Promise<Result>) =>
   Promise.all(Array.from({ length: count }, (_, n) => run(n)));
 
 describe('a transaction', () => {
+  it('bounds the wait of its commit only if it has a timeout of its own', async () => {
+    const timeouts: unknown[] = [];
+    const client = hooked(store.kv, (method, run, options) => {
+      if (method === 'commit') timeouts.push((options as { timeoutMs?: number } | undefined)?.timeoutMs);
+      return run();
+    });
+    const db = await store.open(declaration, {}, client);
+    timeouts.length = 0;
+    for (const timeoutMs of [undefined, 1, 30_000]) await db.transaction((tx) => tx.stock.add('a', 1), { timeoutMs });
+    expect(timeouts).toEqual([undefined, 5000, 60_000]);
+  });
+
   it('sees its own writes in their order, and makes none if it throws', async () => {
     const db = await store.open(declaration);
     const run = async (tx: Tx) => {

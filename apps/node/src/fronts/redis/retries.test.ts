@@ -1,6 +1,6 @@
 import { type ChangeResult, RequestError } from '@kv/cluster-node';
-import { expect, it } from 'vitest';
-import { changeOnce } from './retries.ts';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { changeOnce, retry } from './retries.ts';
 
 /** Returns how the change ended, and the stamp of each try. The last outcome repeats. */
 async function playUntil(retryUntil: number, ...outcomes: string[]) {
@@ -33,7 +33,20 @@ it('never says that nothing was changed after a try that may have been applied',
   for (const [code, ...stamps] of await Promise.all(later.map((outcome) => play('unknown deadline', outcome)))) {
     expect([code, new Set(stamps)]).toEqual(['UNKNOWN', new Set([1])]);
   }
-  expect(await play('refused')).toEqual(['TRYAGAIN', 1]);
+  expect(await play('refused')).toEqual(['TRYAGAIN', 1, 2, 3, 4, 5]);
+});
+
+it('tries again on a busy node for two seconds, and with many keys until the deadline of the command', async () => {
+  const now = vi.spyOn(performance, 'now');
+  onTestFinished(() => now.mockRestore());
+  const triesOf = async (keys: number) => {
+    let tries = 0;
+    now.mockImplementation(() => 1500 * tries);
+    const busy = () => ((tries += 1), Promise.reject(new RequestError('BUSY', '')));
+    await expect(retry(busy, 5000, keys)).rejects.toMatchObject({ code: 'TRYAGAIN' });
+    return tries;
+  };
+  expect([await triesOf(2), await triesOf(200)]).toEqual([2, 4]);
 });
 
 it('does not retry after the deadline of the command', async () => {

@@ -1,0 +1,52 @@
+/** Requests through the entrance of a member whose other owners do not answer, so that its work piles up. */
+import { setImmediate } from 'node:timers/promises';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { TestCluster } from '../../testing/test-cluster.ts';
+import type { Entrance } from './entrance.ts';
+
+const keyspace = 'strong';
+const keyOf = (name: string) => new TextEncoder().encode(name);
+const partOf = (name: string) => ({ key: keyOf(name), condition: { type: 'none' }, to: { type: 'delete' } }) as const;
+
+let cluster: TestCluster;
+let entrance: Entrance;
+let ended: string[];
+beforeEach(async () => {
+  cluster = await TestCluster.start({
+    turn: setImmediate,
+    keyspaces: [{ name: keyspace, replicas: 3, mode: 'strong' }],
+  });
+  await cluster.elapse(500);
+  entrance = cluster.members[0]!.node!.entrance;
+  ended = [];
+  change(['a', 'b'], {});
+  await cluster.elapseUntil(() => ended.pop() === 'applied');
+  for (const member of cluster.members.slice(1)) member.intercept = () => undefined;
+});
+afterEach(() => cluster.close());
+
+function change(keys: string[], more: { timeoutMs?: number; transaction?: 'continues' }) {
+  entrance.atomicChange(
+    undefined,
+    { keyspace, parts: keys.map(partOf), ...more },
+    ({ outcome }) => ended.push(outcome),
+    ({ code }) => ended.push(code),
+  );
+}
+
+it('refuses the third change of a key after half of its time, unless its transaction has begun', async () => {
+  change(['hot', '1'], {});
+  change(['hot', '2'], {});
+  change(['hot', '3'], { timeoutMs: 400 });
+  change(['hot', '4'], { timeoutMs: 400, transaction: 'continues' });
+  await cluster.elapse(300);
+  expect(ended).toEqual(['BUSY']);
+  await cluster.elapse(200);
+  expect(ended).toEqual(['BUSY', 'unavailable']);
+});
+
+it('refuses the requests that wait when it stops', async () => {
+  for (let own = 0; own < 3; own += 1) change(['hot', `${own}`], {});
+  await cluster.members[0]!.node!.close();
+  expect(ended[0]).toBe('NOT_READY');
+});
