@@ -103,17 +103,15 @@ describe('runSeed', () => {
     expect(counts.succeededDuringFaults).toBeGreaterThan(10);
   });
 
-  it('finds no collapse in a burst, on a slow or frozen node, or at a distance', { tags: 'thorough' }, async () => {
-    for (const [seed, cause] of [
-      [8, 'burst'],
-      [12, 'slow-processor'],
-      [71, 'pause'],
-      [1, 'distance'],
-      ...inSoak([63, 'slow-processor'] as const),
-    ] as const) {
-      const { violations, load } = await runClean('overload', seed);
-      expect([seed, load?.cause.kind, violations]).toEqual([seed, cause, []]);
-    }
+  it.for([
+    { seed: 8, cause: 'burst' },
+    { seed: 12, cause: 'slow-processor' },
+    { seed: 71, cause: 'pause' },
+    { seed: 1, cause: 'distance' },
+    ...inSoak({ seed: 63, cause: 'slow-processor' }),
+  ])('finds no collapse under overload by $cause, seed $seed', { tags: 'thorough' }, async ({ seed, cause }) => {
+    const { violations, load } = await runClean('overload', seed);
+    expect([load?.cause.kind, violations]).toEqual([cause, []]);
   });
 
   it('repeats a run for the same seed, and differs for another', async () => {
