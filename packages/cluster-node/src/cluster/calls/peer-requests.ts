@@ -41,6 +41,8 @@ export interface PeerRequest<Asking extends Question = Question>
 interface OpenRequest {
   readonly operationId: number;
   readonly request: PeerRequest;
+  /** In monotonic milliseconds. Absent for a relayed request. */
+  readonly sentAt?: number;
   /** For a relayed request: the member that forwards it, and when it was sent there. */
   readonly relayed?: { readonly by: string; readonly at: number };
 }
@@ -133,9 +135,10 @@ export class PeerRequests {
   #sendRequest(request: PeerRequest, message: Message): void {
     const { to, keyspaceId, epoch, deadline, traceparent, tenant } = request;
     const operationId = this.#open.nextId();
-    this.#open.add({ operationId, request });
+    const sentAt = this.#parts.clock.monotonicMs();
+    this.#open.add({ operationId, request, sentAt });
     if ('key' in message || message.type === 'attempt-query') this.#parts.responsiveness.asked(to);
-    const deadlineMs = Math.max(1, Math.ceil(deadline - this.#parts.clock.monotonicMs()));
+    const deadlineMs = Math.max(1, Math.ceil(deadline - sentAt));
     this.send(to, message, { operationId, keyspaceId, epoch, deadlineMs, traceparent, tenant, isAsked: true });
   }
 
@@ -182,7 +185,8 @@ export class PeerRequests {
     const open = this.#open.get(operationId);
     if (open === undefined || open.request.to !== from) return false;
     this.#open.delete(open);
-    const { request } = open;
+    const { request, sentAt } = open;
+    if (sentAt !== undefined) this.#parts.responsiveness.answered(from, sentAt);
     if (answer.type === 'error' || this.#parts.server.isReplyTo(request.message, answer)) end(request, answer);
     else request.failed('unreachable', 'MALFORMED');
     return true;

@@ -11,6 +11,8 @@ interface Peer {
   /** True if it was {@link Responsiveness.asked} since the last reply. */
   isAsked: boolean;
   delayMs: number;
+  /** When the latest request that it has answered was sent, in monotonic milliseconds. */
+  readUpTo: number;
 }
 
 /** A request that is late, but whose member is not silent, checks again after this long. */
@@ -50,6 +52,17 @@ export class Responsiveness {
     if (delayMs > targetDelayMs) this.#delayedReplies += 1;
   }
 
+  /** Records that the member has answered a request which was sent at this time. */
+  answered(member: string, sentAt: number): void {
+    const peer = this.#peerOf(member);
+    peer.readUpTo = Math.max(peer.readUpTo, sentAt);
+  }
+
+  /** True if the member has read the frames that were sent to it at this time. A link keeps their order. */
+  hasRead(member: string, sentAt: number): boolean {
+    return this.#peerOf(member).readUpTo > sentAt;
+  }
+
   /** True if a member that was {@link asked} has answered nothing at all for this long, beside its usual pauses. */
   isSilent(member: string, forMs: number): boolean {
     const peer = this.#peers.get(member);
@@ -71,7 +84,11 @@ export class Responsiveness {
 
   #peerOf(member: string): Peer {
     let peer = this.#peers.get(member);
-    if (peer === undefined) this.#peers.set(member, (peer = { silentSince: 0, isAsked: false, delayMs: 0 }));
+    if (peer === undefined)
+      this.#peers.set(
+        member,
+        (peer = { silentSince: 0, isAsked: false, delayMs: 0, readUpTo: Number.NEGATIVE_INFINITY }),
+      );
     return peer;
   }
 }

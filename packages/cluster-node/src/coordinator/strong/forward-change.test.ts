@@ -82,6 +82,7 @@ describe('a change that the first owner of its key does not make', () => {
     for (let left = 10; left > tokens; left -= 1) hedges.take();
     for (let waited = 0; waited < 500; waited += 100) {
       responsiveness.replied('first', delayMs);
+      responsiveness.answered('first', 1);
       time.advance(100);
     }
     expect(made).toHaveLength(takeovers);
@@ -96,11 +97,22 @@ describe('a change that the first owner of its key does not make', () => {
       while (hedges.take());
       while (made.length === 0 && time.monotonicMs() < 5000) {
         responsiveness.replied('first', delayMs);
+        responsiveness.answered('first', 1);
         time.advance(50);
       }
       expect(time.monotonicMs()).toBe({ 0: 600, 10: 900, 1000: 2500 }[delayMs]);
       expect(made).toHaveLength(1);
     }
+  });
+
+  it('waits while the owner answers only requests that were sent before it', () => {
+    const { time, made, responsiveness } = forwarded();
+    for (let waited = 0; waited < 2000; waited += 100) {
+      responsiveness.replied('first', 0);
+      responsiveness.answered('first', -1);
+      time.advance(100);
+    }
+    expect(made).toEqual([]);
   });
 
   it('waits as long as the owner answers others: it is busy, not gone', () => {

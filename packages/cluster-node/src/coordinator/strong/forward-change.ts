@@ -162,12 +162,17 @@ export function forwardToOwner(
   /** Set once this member makes the change beside the owner. */
   let withdraw: Withdraw | undefined;
   const lastChance = now + totalMs / 2;
+  let unreadAt = now;
   const progressAt = (): number => Math.max(now, answeredAt.get(first) ?? 0);
   /** An owner that answers other requests but makes no changes is busy or stuck, for example cut off from the voters. */
   const mayTakeOver = (at: number): boolean => {
+    if (responsiveness.isSilent(first, timeoutMs) || at + lookAgainMs > lastChance) return true;
+    // It is still working through earlier frames.
+    if (!responsiveness.hasRead(first, now)) unreadAt = at;
+    const idleMs = at - Math.max(progressAt(), unreadAt);
     const delayMs = Math.max(processor.delayMs, responsiveness.delayOf(first));
-    const isStuck = at - progressAt() >= 2 * timeoutMs + delaysPerChange * delayMs || at + lookAgainMs > lastChance;
-    return isStuck || responsiveness.isSilent(first, timeoutMs) || (delayMs < targetDelayMs / 2 && hedges.take());
+    if (idleMs >= 2 * timeoutMs + delaysPerChange * delayMs) return true;
+    return idleMs >= timeoutMs && delayMs < targetDelayMs / 2 && hedges.take();
   };
   let nextLookAt = 0;
   hedges.earn();
