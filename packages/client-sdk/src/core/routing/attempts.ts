@@ -38,6 +38,11 @@ export function hedgeDelayMs(quickestMs: number, silentNodes: number): number {
   return Math.min(maxHedgeDelayMs, (minHedgeDelayMs + distanceMs) * 2 ** silentNodes);
 }
 
+/** The further time that a node gets whose pings wait this long. Its requests take many rounds, each of which waits too. */
+export function starvedForMs(pingDelayMs: number): number {
+  return Math.min(2 * maxHedgeDelayMs, 10 * pingDelayMs);
+}
+
 /** Added to the attempt count of a last resort. No request makes this many attempts. */
 const lastResort = 2 ** 32;
 

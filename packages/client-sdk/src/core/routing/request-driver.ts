@@ -9,7 +9,7 @@ import type { ClientPorts, Timer } from '../transport/ports.ts';
 import type { LossCause, PendingRequest, RequestHeader, Waiter } from '../transport/session.ts';
 import type { Sessions } from '../transport/sessions.ts';
 import { closedError, KvError, messageOf } from '../values/errors.ts';
-import { Attempts, type Candidates, hedgeDelayMs, maxHedgeDelayMs } from './attempts.ts';
+import { Attempts, type Candidates, hedgeDelayMs, maxHedgeDelayMs, starvedForMs } from './attempts.ts';
 import { abortError, type CallContext } from './call-context.ts';
 import { goneOr } from './keyspace-gone.ts';
 import { lostLinkError, type Request, type RequestHistory, timeoutError, type Verdict, writeError } from './request.ts';
@@ -195,7 +195,8 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     const isAloneSilent = session.heardAt <= this.#pingedAt && sessions.heardAt >= session.heardAt + this.#hedgeDelayMs;
     if (this.#pingedAt !== never && !isAloneSilent) this.#hedgeDelayMs = maxHedgeDelayMs;
     const delayMs = this.#hedgeDelayMs;
-    if (silentMs < delayMs) return void (this.#silentAt = now + Math.max(1, delayMs - silentMs));
+    const leftMs = delayMs + starvedForMs(session.delayMs) - silentMs;
+    if (leftMs > 0) return void (this.#silentAt = now + Math.max(1, leftMs));
     if (delayMs < maxHedgeDelayMs && this.#pingedAt === never && !hedges.take()) {
       session.ping();
       this.#pingedAt = now;

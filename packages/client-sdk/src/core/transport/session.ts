@@ -122,6 +122,9 @@ export class Session {
   #heardAt: number;
   /** The operation id of the {@link ping} that has no answer yet. */
   #pingId: number | undefined;
+  #pingedAt = 0;
+  /** The round trip of the last ping, or of a quicker answer since. */
+  #lagMs = 0;
 
   constructor(
     ports: ClientPorts,
@@ -161,6 +164,11 @@ export class Session {
     return this.#quickestMs;
   }
 
+  /** How long even a ping has lately waited at the node, because the node lacks processor time. */
+  get delayMs(): number {
+    return Math.max(0, this.#lagMs - this.#quickestMs);
+  }
+
   /**
    * True if the session is useless: an abandoned request is overdue, and the window is full or the node has been silent
    * for {@link graceMs}. The operating system may need a quarter of an hour to notice that a node is gone.
@@ -195,6 +203,7 @@ export class Session {
   ping(): void {
     if (this.#state !== 'open' || this.#pingId !== undefined) return;
     this.#pingId = this.#sent.nextId();
+    this.#pingedAt = this.#clock.monotonicMs();
     this.#link.send(encodeFrame({ ...greeting, operationId: this.#pingId }, { type: 'topology-request' }));
   }
 
@@ -274,14 +283,19 @@ export class Session {
       this.#greet(frame.message);
       return;
     }
-    if (frame.header.operationId === this.#pingId) return void (this.#pingId = undefined);
+    if (frame.header.operationId === this.#pingId) {
+      this.#pingId = undefined;
+      this.#lagMs = this.#heardAt - this.#pingedAt;
+      return;
+    }
     const pending = this.#sent.get(frame.header.operationId);
     const ageMs = pending === undefined ? Number.POSITIVE_INFINITY : this.#heardAt - pending.sentAt;
     this.#handlers.heard(frame.header, this.#clockIn(frame.header, ageMs));
     if (pending === undefined) return;
     this.#sent.delete(pending);
     this.#sentBytes -= pending.bytes;
-    this.#quickestMs = Math.min(this.#quickestMs, this.#heardAt - pending.sentAt);
+    this.#quickestMs = Math.min(this.#quickestMs, ageMs);
+    this.#lagMs = Math.min(this.#lagMs, ageMs);
     if (pending.waiter === undefined) this.#owed.answered(pending.operationId);
     if (this.#unsent.size > 0) this.#sendUnsent();
     if (isUnauthenticated && !this.#isOutdated) {
