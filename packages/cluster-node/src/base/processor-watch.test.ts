@@ -10,6 +10,15 @@ it('follows the lateness of timers, and returns to 0', () => {
   expect(process.processor.delayMs).toBeLessThan(targetDelayMs / 2);
 });
 
+it('remembers its highest delay for some seconds', () => {
+  const process = new BusyProcess();
+  process.run(2000, 100);
+  process.run(1000);
+  expect(process.processor.peakDelayMs).toBeGreaterThan(50);
+  process.run(10_000);
+  expect(process.processor.peakDelayMs).toBeLessThan(1);
+});
+
 it('takes a pause neither for load nor for the silence of others', () => {
   const process = new BusyProcess();
   process.pause(15_000);

@@ -12,6 +12,7 @@ const quickMs = 20;
 const relaxedMs = 250;
 /** The weight of the newest sample in the average. */
 const newestShare = 0.3;
+const peakHalfLifeMs = 1500;
 /** A sample that is this late means that the process did not run at all. */
 const pauseFromMs = 1000;
 /** The longest time after a pause in which frames count as sent before or during it. */
@@ -25,6 +26,8 @@ interface Pause {
 export class ProcessorWatch {
   /** The recent wait for the processor, in milliseconds. A single pause does not count. */
   delayMs = 0;
+  /** The highest `delayMs` of the last seconds. A starved member is idle now and then, while its work is at other members. */
+  peakDelayMs = 0;
   /** How late the last sample was, even if a pause caused that. */
   lastLateMs = 0;
   /** Called after each sample. Returns true to get the next one soon. */
@@ -98,6 +101,8 @@ export class ProcessorWatch {
     const isCatchingUp = this.backlogAgeMs() > 0 && lateMs > targetDelayMs;
     if (!isCatchingUp) this.#pause = undefined;
     this.delayMs += newestShare * (Math.min(lateMs, this.lastLateMs) - this.delayMs);
+    const passedMs = lateMs + (this.#isQuick ? quickMs : relaxedMs);
+    this.peakDelayMs = Math.max(this.delayMs, this.peakDelayMs * 0.5 ** (passedMs / peakHalfLifeMs));
     this.lastLateMs = lateMs;
     this.#totalLateMs += lateMs;
     // The listener may use this watch, so the next sample is set first.

@@ -104,6 +104,17 @@ describe('many calls at once', () => {
     expect(cluster.time.now - startedAt).toBeLessThan(300);
   });
 
+  it('stay at a node that answers even its pings late', async () => {
+    await outcomes([values.set('a', 1)]);
+    for (const node of cluster.nodes) node.worksForMs = 240;
+    await outcomes([values.set('a', 2)]);
+    await cluster.settle(new Promise<void>((resume) => void cluster.time.set(3000, resume)));
+    const asked = (): number => cluster.nodes.flatMap((node) => node.got('put')).length;
+    const before = asked();
+    await outcomes([values.set('a', 3)]);
+    expect(asked() - before).toBe(1);
+  });
+
   it('do not wait for nodes that are silent', async () => {
     cluster.everywhere(() => 'silence');
     const startedAt = cluster.time.now;

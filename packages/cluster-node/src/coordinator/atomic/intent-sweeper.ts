@@ -3,7 +3,6 @@
  * two more reads, and depend on its primary key. Watchers hear of a committed value only when it is released.
  */
 import type { Uses } from '../../base/basics.ts';
-import { targetDelayMs } from '../../base/processor-watch.ts';
 import type { Service } from '../../cluster/service.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { StoredIntent, StoredIntents } from '../../replica/ranges/stored-intents.ts';
@@ -23,6 +22,10 @@ interface SweeperParts extends Uses<'clock' | 'processor' | 'random'> {
  */
 const lookAfterMs = 1000;
 
+/** A member waits this multiple of its wait for the processor longer, up to a limit. */
+const patienceFactor = 100;
+const maxPatienceMs = 5000;
+
 /** Keys that are read or settled at once. */
 const maxAtOnce = 32;
 
@@ -40,14 +43,13 @@ export class IntentSweeper implements Service {
     const { backupBarrier, clock, processor, storedIntents, topology } = this.#parts;
     // The steps would only wait.
     if (backupBarrier.areHeld) return;
-    const now = clock.monotonicMs();
-    // Under overload most old intents belong to changes that are only slow, and reading them all would slow these down further.
-    const atOnce = processor.delayMs > targetDelayMs ? 1 : maxAtOnce;
+    // Under overload most old intents belong to changes that are only slow, and reading them would slow these down further.
+    const now = clock.monotonicMs() - Math.min(maxPatienceMs, patienceFactor * processor.peakDelayMs);
     for (const stored of storedIntents.all) {
       const dueAt = this.#dueAt.get(stored);
       if (topology().keyspaceById(stored.recordKey.keyspaceId) === undefined) storedIntents.forget(stored.recordKey);
       else if (dueAt === undefined) this.#lookLater(stored);
-      else if (dueAt <= now && this.#busy < atOnce) void this.#visit(stored);
+      else if (dueAt <= now && this.#busy < maxAtOnce) void this.#visit(stored);
     }
   }
 

@@ -176,7 +176,7 @@ export class IntentWaiters {
       this.#lookLater(line);
       for (const { forwardedBy } of waiters) this.reassure(forwardedBy);
       // The key changes hands, so its holder lives.
-      if (clock.monotonicMs() - since < lookMs / 2 + delaysPerAttempt * processor.delayMs) return;
+      if (clock.monotonicMs() - since < lookMs / 2 + delaysPerAttempt * processor.peakDelayMs) return;
       this.#once(line, 'look', async () => {
         if (await this.#settler.isHeld(recordKey, intent.attempt))
           await this.#settler.settleIfAbandoned(recordKey, intent);

@@ -147,7 +147,7 @@ export function forwardToOwner(
     membership.stateOf(owner) === 'alive' &&
     !isRecent(lostAt.get(owner)) &&
     !isSilent(owner) &&
-    responsiveness.delayOf(owner) < starvedByMs + 4 * processor.delayMs &&
+    responsiveness.delayOf(owner) < starvedByMs + 4 * processor.peakDelayMs &&
     handshake.knowsFeature(owner, job.needs, false);
   const first = plan.replicas.find((owner) => owner === self || isUp(owner));
   if (first === undefined || first === self) return false;
@@ -170,7 +170,7 @@ export function forwardToOwner(
     // It is still working through earlier frames.
     if (!responsiveness.hasRead(first, now)) unreadAt = at;
     const idleMs = at - Math.max(progressAt(), unreadAt);
-    const delayMs = Math.max(processor.delayMs, responsiveness.delayOf(first));
+    const delayMs = Math.max(processor.peakDelayMs, responsiveness.delayOf(first));
     if (idleMs >= 2 * timeoutMs + delaysPerChange * delayMs) return true;
     return idleMs >= timeoutMs && delayMs < targetDelayMs / 2 && hedges.take();
   };

@@ -72,9 +72,9 @@ describe('the limit', () => {
   it('falls further on a starved member, and grows slowly for a while afterwards', () => {
     calls(4000, writeWork);
     process.run(2000, 400);
-    expect(queue.limit).toBe(8);
+    expect(queue.limit).toBe(4);
     process.run(1000);
-    expect(queue.limit).toBeGreaterThan(32);
+    expect(queue.limit).toBeGreaterThan(4);
     expect(queue.limit).toBeLessThan(128);
   });
 

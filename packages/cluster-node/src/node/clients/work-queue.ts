@@ -66,7 +66,7 @@ const initialLimit = 128;
 /** Other programs may take the processor too, and then less work would not shorten the delay. */
 const minLimit = 32;
 /** The lowest limit of a member whose delay is far above `starvedFromMs`. */
-const starvedLimit = 8;
+const starvedLimit = 4;
 /** Each lane may use this share of the limit even while the others use all of it. */
 const reservedShare = 0.25;
 /** The factors for the limit after a sample: far below the target delay, near it, and above it. */
@@ -253,7 +253,8 @@ export class WorkQueue implements Service {
     // A slow processor is idle now and then, while the work that it has started is at other members.
     const hasTime = delayMs < targetDelayMs / 2 && now - this.#starvedAt > overloadAfterMs;
     this.#isDelayed = responsiveness.areMostDelayed() || delayMs > targetDelayMs;
-    if (this.#isDelayed) this.limit = lowered(Math.min(this.limit, 2 * this.#peak), delayMs);
+    if (this.#isDelayed)
+      this.limit = lowered(Math.min(this.limit, Math.max(minLimit, 2 * this.#peak)), processor.peakDelayMs);
     else if (isWanted) this.limit *= hasTime ? quickGrowth : slowGrowth;
     // A limit that nobody uses was not tested, and the next burst may be of dearer work.
     else this.limit = Math.min(slowGrowth * this.limit, Math.max(initialLimit, Math.min(this.limit, 2 * this.#peak)));
@@ -281,7 +282,7 @@ export class WorkQueue implements Service {
  */
 function lowered(limit: number, delayMs: number): number {
   const share = Math.min(1, starvedFromMs / delayMs);
-  return Math.max(starvedLimit, share * minLimit, Math.min(decline, share) * limit);
+  return Math.max(starvedLimit, Math.min(limit, share ** 2 * minLimit), Math.min(decline, share) * limit);
 }
 
 /** One error serves all refusals, because a stack trace would cost more than the rest of a refusal. */
