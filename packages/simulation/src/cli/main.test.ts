@@ -27,7 +27,9 @@ const quick = ['--scenario', 'eventual', '--seed', '387', '--count', '1'];
 describe('npm run simulate', () => {
   it('prints a report as one line of JSON and exits with 0 when every promise held', async () => {
     const { code, output, errors } = await simulate(...quick, '--json');
-    expect({ code, errors }).toEqual({ code: 0, errors: '' });
+    // A run that takes over a minute reports its progress.
+    const complaints = errors.replaceAll(/^.*1\/1 seeds, 0 violations.*\n/gm, '');
+    expect({ code, complaints }).toEqual({ code: 0, complaints: '' });
     const report = JSON.parse(output) as Report;
     expect(report).toMatchObject({ scenario: 'eventual', seeds: 1, violations: 0, hashMismatches: 0, operations: 300 });
     expect(report.plantedBugs).toMatchObject({ planted: 0, found: 0, medianSeeds: null });

@@ -60,7 +60,9 @@ export const shedsGossip: PlantedBug = {
   name: 'sheds-gossip',
   wrong: 'drops gossip for some seconds after many requests have waited',
   memberFrame: (frame, node) => {
-    if (node.admission.heldBytes > 24 * 1024) shedsUntil.set(node, node.wallMs() + 3000);
+    // If all members heard nothing, each would doubt itself, and wait longer than a run lasts.
+    if (node.id !== node.topology.state.members[0]?.id) return frame;
+    if (node.admission.heldBytes > 24 * 1024) shedsUntil.set(node, node.wallMs() + 8000);
     const sheds = node.wallMs() < (shedsUntil.get(node) ?? 0);
     return sheds && decodeFrame(frame).message.type.startsWith('gossip') ? undefined : frame;
   },

@@ -20,6 +20,7 @@ export const lookAgainMs = 50;
 
 /** A member sends once in each turn of its event loop, and a turn takes about this many times its delay. */
 const turnFactor = 4;
+const starvedByMs = 5 * targetDelayMs;
 /** With three owners, the replies of one are half of all. So a single slow owner, which a quorum does not need, stays below this. */
 const delayedShare = 0.6;
 
@@ -72,6 +73,11 @@ export class Responsiveness {
   /** The wait for the processor that the member last reported, in milliseconds. */
   delayOf(member: string): number {
     return this.#peers.get(member)?.delayMs ?? 0;
+  }
+
+  /** True if the member waits far longer for its processor than this one. Work that this member can do should not wait for it. */
+  isStarved(member: string): boolean {
+    return this.delayOf(member) >= starvedByMs + 4 * this.#processor.peakDelayMs;
   }
 
   /** True if most replies since the last call came from members that lack processor time. */

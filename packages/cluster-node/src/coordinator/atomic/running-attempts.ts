@@ -29,7 +29,8 @@ export interface Run {
   during<Result>(work: Promise<Result>): Promise<Result>;
 }
 
-type AttemptState = 'running' | 'over' | 'silent';
+/** A `starved` attempt runs, but at a member so slow that those who wait for its keys would miss their deadlines. */
+type AttemptState = 'running' | 'starved' | 'over' | 'silent';
 
 export class RunningAttempts {
   readonly #parts: AttemptParts;
@@ -67,7 +68,8 @@ export class RunningAttempts {
     const to = memberOfActor(attempt.actor);
     const waitMs = Math.max(minSilenceMs, 3 * strong.roundMs);
     return new Promise((resolve) => {
-      const unanswered = (): AttemptState => (responsiveness.isSilent(to, waitMs) ? 'silent' : 'running');
+      const running = (): AttemptState => (responsiveness.isStarved(to) ? 'starved' : 'running');
+      const unanswered = (): AttemptState => (responsiveness.isSilent(to, waitMs) ? 'silent' : running());
       const timer = timers.set(waitMs, () => resolve(unanswered()));
       const end = (state: AttemptState): void => {
         timer.cancel();
@@ -78,7 +80,7 @@ export class RunningAttempts {
         keyspaceId: 0,
         message: { type: 'attempt-query', attempt },
         deadline: clock.monotonicMs() + waitMs,
-        answered: ({ isRunning }) => end(isRunning ? 'running' : 'over'),
+        answered: ({ isRunning }) => end(isRunning ? running() : 'over'),
         failed: (_, reason) => end(reason === deadlinePassed ? unanswered() : 'silent'),
       });
     });

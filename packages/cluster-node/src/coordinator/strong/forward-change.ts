@@ -41,9 +41,6 @@ const timeoutFactor = 2;
  */
 const fallRate = 0.2;
 
-/** An owner gets no changes while its wait for the processor exceeds four times this member's by this much. */
-const starvedByMs = 5 * targetDelayMs;
-
 /** A forwarded change waits for a processor about this often. */
 const delaysPerChange = 30;
 
@@ -147,7 +144,7 @@ export function forwardToOwner(
     membership.stateOf(owner) === 'alive' &&
     !isRecent(lostAt.get(owner)) &&
     !isSilent(owner) &&
-    responsiveness.delayOf(owner) < starvedByMs + 4 * processor.peakDelayMs &&
+    !responsiveness.isStarved(owner) &&
     handshake.knowsFeature(owner, job.needs, false);
   const first = plan.replicas.find((owner) => owner === self || isUp(owner));
   if (first === undefined || first === self) return false;
