@@ -89,8 +89,7 @@ describe('of a running node', () => {
     await copyCluster(findEndpoint(undefined), new FolderTarget(folder), { name: 'followed', follows: true });
     const kept = (): string[] => readdirSync(join(source.cluster.folder, 'node-1/kept'));
     expect(kept()).toHaveLength(1);
-    const status = member.status();
-    vi.spyOn(member, 'status').mockReturnValue({ ...status, diskFullForMs: 1 });
+    vi.spyOn(member, 'isDiskFull', 'get').mockReturnValue(true);
     await eventually(() => kept().length === 0);
     vi.restoreAllMocks();
   });

@@ -5,22 +5,8 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import process from 'node:process';
+import type { Order, Store } from './in-process-ours.ts';
 import type { Sample } from './workloads.ts';
-
-interface Order {
-  readonly number: string;
-  readonly customer: string;
-  readonly at: number;
-  readonly note: string;
-}
-
-interface Store {
-  /** Stores a record with a unique index and another one. */
-  insert(order: Order): unknown;
-  /** Checks that the first key is absent, and writes both. */
-  change(keys: readonly [string, string], order: Order): unknown;
-  close(): unknown;
-}
 
 export type StoreName = 'folder' | 'memory' | 'sqlite' | 'deno';
 export type Samples = Readonly<Record<'insert' | 'change', Sample>>;
@@ -34,22 +20,7 @@ interface DenoChange {
 declare const Deno: { openKv(path: string): Promise<{ atomic(): DenoChange; close(): void }> };
 
 async function openOurs(data?: string): Promise<Store> {
-  const [{ openKv }, { collection, openDatabase }, { z }] = await Promise.all([
-    import('@kv/embedded'),
-    import('@kv/collections'),
-    import('zod'),
-  ]);
-  const kv = await openKv({ ...(data !== undefined && { data }), timeoutMs: 60_000 });
-  const schema = z.object({ number: z.string(), customer: z.string(), at: z.number(), note: z.string() });
-  const orders = collection(schema, { indexes: { byCustomer: ['customer', 'at'] }, unique: { number: 'number' } });
-  const db = await openDatabase(kv, 'bench', { orders });
-  await db.ready();
-  const keyspace = kv.keyspace('bench');
-  return {
-    insert: (order) => db.orders.insert(order),
-    change: ([a, b], order) => keyspace.atomic().check(a, undefined).set(a, order).set(b, order).commit(),
-    close: () => db.close().then(() => kv.close()),
-  };
+  return (await import('./in-process-ours.ts')).openOurs(data);
 }
 
 async function openSqlite(folder: string): Promise<Store> {
