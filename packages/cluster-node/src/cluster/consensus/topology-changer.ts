@@ -72,7 +72,10 @@ const memberWentSilent = new RequestError(
 export class TopologyChanger {
   readonly #parts: TopologyChangerParts;
   /** Shared by all changes, so that a new one does not outbid the others before they can finish. */
-  readonly #roundTimer = new RoundTimer(maxRoundMs);
+  /** Paces the proposer after it was outbid. It counts all voters, because a late one is still busy. */
+  readonly #roundTimer = new RoundTimer();
+  /** Counts only the voters that a round waited for. */
+  readonly #majorityTimer = new RoundTimer(maxRoundMs);
   #operations = 0;
 
   constructor(parts: TopologyChangerParts) {
@@ -81,7 +84,7 @@ export class TopologyChanger {
 
   /** The time that a change needs while the voters answer as slowly as they have lately. */
   get neededMs(): number {
-    return roundsOfChange * this.#roundTimer.roundMs;
+    return roundsOfChange * this.#majorityTimer.roundMs;
   }
 
   /**
@@ -310,8 +313,9 @@ export class TopologyChanger {
         topologyCalls.ask({
           ...{ to, keyspaceId: 0, message: messageOf(request), deadline, failed },
           answered: ({ reply }) => {
-            // A voter that the majority did not wait for says nothing about the length of a round.
-            if (!operation.answered) roundTimer.record(clock.monotonicMs() - askedAt);
+            const tookMs = clock.monotonicMs() - askedAt;
+            roundTimer.record(tookMs);
+            if (!operation.answered) this.#majorityTimer.record(tookMs);
             answered(reply);
           },
         });

@@ -30,6 +30,7 @@ function start() {
     random: { next: () => 0.5 },
     ballots: { next: () => ({ proposer: 'a' }) },
     counters: createCounters(),
+    soleOwner: { owns: () => false },
     membership: { reachable: (members: readonly string[]) => members },
     peers: { ask: (request: PeerRequest) => asked.push(request) },
   } as unknown as StrongDependencies;
