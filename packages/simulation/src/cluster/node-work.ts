@@ -1,5 +1,5 @@
 /**
- * What a node's frames cost its processor, and when they leave. Work is charged for the frames between members, at both
+ * Charges a node's processor for its frames, and decides when they leave. Work is charged for the frames between members, at both
  * ends, and a request that is refused costs little. At full speed a put with three copies takes about
  * 0.2 ms of the whole cluster, and an atomic change of two keys about 2 ms, as on real nodes.
  */

@@ -1,4 +1,4 @@
-/** What a seed of the scenario `overload` draws: one kind of work, and one cause of overload. */
+/** Draws one kind of work and one cause of overload for a seed of the scenario `overload`. */
 import { never } from '../options/purge-options.ts';
 import { calmed, drawOptions, type ScenarioOptions } from '../scenario/options.ts';
 import { defaultDiskOptions } from '../world/disk/disk-options.ts';
@@ -20,7 +20,7 @@ export interface Load {
   readonly work: WorkKind;
   readonly cause: Cause;
   readonly nodes: number;
-  /** Of every processor. Slow processors are saturated by few requests, which keeps a run cheap. */
+  /** The factor by which every processor is slower. Slow processors are saturated by few requests, which keeps a run cheap. */
   readonly slowdown: number;
   /** The crowd has as many callers as the cluster serves in this time. With 0 there is only the steady load. */
   readonly crowdSeconds: number;

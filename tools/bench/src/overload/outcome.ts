@@ -30,7 +30,7 @@ export interface Outcome<Latency = Histogram> {
   readonly unknown: number;
   /** All failed calls, by the code of the error. */
   readonly failed: Readonly<Record<string, number>>;
-  /** Of the successes. In an open loop it counts from the time at which a call was due. */
+  /** The latency of the successes. In an open loop it counts from the time at which a call was due. */
   readonly latency: Latency;
 }
 

@@ -5,13 +5,13 @@ import type { Outcome, RateStage, Stage } from './outcome.ts';
 
 export interface Effort {
   readonly warmUpSeconds: number;
-  /** Of each phase before the overloads. */
+  /** The length of each phase before the overloads. */
   readonly stepSeconds: number;
   readonly overloadSeconds: number;
   readonly recoverySeconds: number;
   /** The size of the crowd. */
   readonly callers: number;
-  /** Of each call at a fixed rate. */
+  /** The timeout of each call at a fixed rate. */
   readonly timeoutMs: number;
 }
 
@@ -46,7 +46,7 @@ export interface Measured {
 
 export interface Subject {
   readonly clients: Clients;
-  /** Of the nodes. */
+  /** The process ids of the nodes. */
   readonly pids: readonly number[];
   readonly effort: Effort;
   readonly say: (phase: string) => void;

@@ -2,7 +2,7 @@
 import { Redis } from 'ioredis';
 import { anyKey, type Target, type Work } from './workloads.ts';
 
-/** Of each client process. A call that finds them all in use fails, as in a pool that does not wait. */
+/** The most connections of one client process. A call that finds them all in use fails, as in a pool that does not wait. */
 const maxConnections = 2048;
 
 /** A command that is sent again could count twice, and would hide an unknown outcome. */

@@ -35,7 +35,7 @@ export class Responsiveness {
     this.#processor = processor;
   }
 
-  /** Records a request that the member should answer soon. A long poll is none. */
+  /** Records a request that the member should answer soon. Do not call it for a long poll. */
   asked(member: string): void {
     const peer = this.#peerOf(member);
     if (peer.isAsked) return;

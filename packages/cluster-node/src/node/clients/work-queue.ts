@@ -1,7 +1,7 @@
 /**
  * Limits the work that this member coordinates at once. If all requests began on arrival, each round of each would wait behind all the
  * others, and most would miss their deadline half done. So a request waits here before it starts, or is refused with nothing done.
- * Nothing that has started waits here again: steps, releases and the requests of other members are never limited.
+ * A request that has started never waits here again: steps, releases and the requests of other members are never limited.
  *
  * The limit follows the wait for the processor, here and at the members that answer (see `ProcessorWatch`). While they keep up, it grows
  * past any requests that wait for a key, a disk or a distant member.
@@ -73,7 +73,7 @@ const reservedShare = 0.25;
 const [quickGrowth, slowGrowth, decline] = [1.25, 1.03, 0.9];
 /** The share of its timeout that a request may spend waiting. */
 const waitShare = 0.5;
-/** Overload begins and ends after this long, so that a burst is none and a lull does not end it. */
+/** `isOverloaded` changes only after this long, so a short burst or lull does not change it. */
 const overloadAfterMs = 2000;
 /** With this delay a member is overloaded even if no request waits here: others send it the work, or it shares its processor. */
 const starvedFromMs = 5 * targetDelayMs;
@@ -206,7 +206,7 @@ export class WorkQueue implements Service {
     return undefined;
   }
 
-  /** Of the lanes that wait, the one with the least work in progress goes first. */
+  /** Returns the waiting lane with the least work in progress, if that lane has room. */
   #nextLane(): Lane | undefined {
     let next: Lane | undefined;
     for (const name of laneNames) {

@@ -105,7 +105,7 @@ export class StateReader<State extends KeyState> {
     return this.#states.size > 0;
   }
 
-  /** Of the keys whose last read has failed, the one that has waited longest. */
+  /** The key that has waited longest since a read of it failed. */
   get unreadable(): Uint8Array | undefined {
     for (const [{ key }, { because }] of this.#retries) if (because === 'failed') return key;
     return undefined;
