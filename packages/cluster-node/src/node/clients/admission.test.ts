@@ -29,6 +29,22 @@ describe('admission', () => {
     expect(timesAdmitted(() => admission.read(quiet))).toBeGreaterThan(1000);
   });
 
+  it('admits a few reads of idle connections while other connections of their owner hold large answers', () => {
+    const admission = new Admission(defaultOptions, createCounters());
+    for (let reads = 0; reads < 200; reads++) {
+      const share = admission.read(admission.client('owner'));
+      admission.brought(share, mebibyte);
+      share.giveBack();
+    }
+    for (const _ of [1, 2, 3]) {
+      const deaf = admission.client('owner');
+      while (deaf.take(mebibyte) !== undefined);
+    }
+    const readWhenIdle = () => admission.read(admission.client('owner'));
+    expect(readWhenIdle().bytes).toBeLessThan(mebibyte);
+    expect(timesAdmitted(readWhenIdle)).toBeLessThan(8);
+  });
+
   it('gives requests the same room, however many streams are open', () => {
     const [idle, watched] = [0, 1].map(() => new Admission(defaultOptions, createCounters())) as [Admission, Admission];
     const first = watched.client();

@@ -101,7 +101,10 @@ export class Admission extends ByteBudget {
 
   /** @throws RequestError BUSY */
   read(client: ClientBudget): BudgetShare {
-    return this.#take(client, overheadBytes + Math.max(minReadBytes, Math.ceil(this.#meanRead(client).bytes)));
+    let bytes = Math.max(minReadBytes, Math.ceil(this.#meanRead(client).bytes));
+    // The average is only a guess. It must not keep out an idle connection whose owner has large answers waiting elsewhere.
+    while (client.held === 0 && bytes >= 2 * minReadBytes && !client.hasRoom(overheadBytes + bytes)) bytes >>= 1;
+    return this.#take(client, overheadBytes + bytes);
   }
 
   /** @throws RequestError BUSY */
