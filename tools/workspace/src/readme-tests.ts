@@ -42,7 +42,7 @@ function testModule(path: string, blocks: readonly string[]): string {
   const tests = blocks.map((code, number) => {
     const expected = [...code.matchAll(expectation)].map(([, text = '']) => text.trim());
     const url = JSON.stringify(`${path}?block=${number}&lang.ts`);
-    return `test('example ${number + 1}', { timeout: 60_000 }, async () => {
+    return `test('example ${number + 1}', async () => {
       const logged = [];
       const log = vi.spyOn(console, 'log').mockImplementation((...values) => void logged.push(format(...values)));
       try { await import(${url}); } finally { log.mockRestore(); }
