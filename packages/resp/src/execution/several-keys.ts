@@ -86,9 +86,10 @@ export class SeveralKeys {
     const plans = waiting.map(({ plan }) => plan);
     const [{ reservation }] = waiting;
     const turns = plans.some(({ keys }) => keys.length > largeKeys) ? this.#largeTurns : this.#turns;
+    const waitsSince = performance.now();
     await turns.begin(reservation.tenant);
     try {
-      const replies = await run(this.#store, plans, reservation);
+      const replies = await run(this.#store, plans, reservation, waitsSince);
       if (replies === undefined) return { error: undefined };
       waiting.forEach(({ resolve }, index) => resolve(replies[index] ?? null));
       return undefined;

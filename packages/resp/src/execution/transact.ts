@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { bytesOf, Fixed, type Reply, ReplyError } from '../protocol/reply.ts';
 import type { Reservation } from '../store/host.ts';
-import type { RequestOptions, Store } from '../store/store.ts';
+import type { CommitOptions, RequestOptions, Store } from '../store/store.ts';
 import { Draft } from './draft.ts';
 import { keysToRead, needsThread, type Plan, repliesOf, replyOf } from './plan.ts';
 
@@ -17,9 +17,17 @@ export function requestOptions({ tenant }: Reservation): RequestOptions & { read
   return { tenant, retryUntil: performance.now() + giveUpAfterMs };
 }
 
-/** Runs the plans in their order as one atomic step, and returns their replies. */
-export function transact(store: Store, plans: readonly Plan[], reservation: Reservation): Promise<Reply[]> {
-  return tryToCommit(store, plans, reservation, true) as Promise<Reply[]>;
+/**
+ * Runs the plans in their order as one atomic step, and returns their replies.
+ * @param waitsSince see {@link RequestOptions}. It counts only for the first request
+ */
+export function transact(
+  store: Store,
+  plans: readonly Plan[],
+  reservation: Reservation,
+  waitsSince?: number,
+): Promise<Reply[]> {
+  return tryToCommit(store, plans, reservation, true, waitsSince) as Promise<Reply[]>;
 }
 
 /** Like {@link transact}, but after a conflict it resolves to undefined, with nothing changed. */
@@ -27,8 +35,9 @@ export function transactOnce(
   store: Store,
   plans: readonly Plan[],
   reservation: Reservation,
+  waitsSince?: number,
 ): Promise<Reply[] | undefined> {
-  return tryToCommit(store, plans, reservation, false);
+  return tryToCommit(store, plans, reservation, false, waitsSince);
 }
 
 async function tryToCommit(
@@ -36,13 +45,19 @@ async function tryToCommit(
   plans: readonly Plan[],
   reservation: Reservation,
   repeats: boolean,
+  waitsSince: number | undefined,
 ): Promise<Reply[] | undefined> {
   const { tenant, retryUntil } = requestOptions(reservation);
   const mayWrite = plans.some(({ effect }) => effect !== 'read');
-  const options = { tenant, retryUntil, transaction: mayWrite ? 'begins' : undefined } as const;
   let keys = keysToRead(plans);
   let reserved = smallBytes;
   for (let attempt = 0; ; attempt++) {
+    const options: RequestOptions = {
+      tenant,
+      retryUntil,
+      waitsSince: attempt === 0 ? waitsSince : undefined,
+      transaction: mayWrite ? 'begins' : undefined,
+    };
     const draft = new Draft(store, keys, keys.length === 0 ? [] : await store.read(keys.map(bytesOf), options));
     const replies = plans.some(needsThread)
       ? await repliesOf(plans, draft, (reply) => reserveBuilt(reply, reservation))
@@ -57,9 +72,11 @@ async function tryToCommit(
     const changes = draft.changes();
     // A turn delays the other writers, so it is claimed only after a conflict. The attempt after a claim uses the turn.
     const wantsTurn = attempt % 2 === 1;
-    const transaction = keys.length === 0 ? undefined : 'continues';
-    if (changes.length === 0 || (await store.commit(changes, { tenant, retryUntil, wantsTurn, transaction })))
-      return replies;
+    const toCommit: CommitOptions =
+      keys.length === 0
+        ? { tenant, retryUntil, wantsTurn, waitsSince }
+        : { tenant, retryUntil, wantsTurn, transaction: 'continues' };
+    if (changes.length === 0 || (await store.commit(changes, toCommit))) return replies;
     if (!repeats) return undefined;
     if (performance.now() > retryUntil) {
       throw new ReplyError(

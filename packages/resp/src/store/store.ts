@@ -55,6 +55,8 @@ export interface RequestOptions {
    * `performance.now()`. All reads and commits of one transaction share it.
    */
   readonly retryUntil?: number | undefined;
+  /** When the command began to wait for its turn, on the same clock. Default: now. */
+  readonly waitsSince?: number | undefined;
   /** `begins` for a read after which the command may write, `continues` for that write. A busy store should refuse only the first. */
   readonly transaction?: 'begins' | 'continues' | undefined;
 }

@@ -4,6 +4,7 @@ import { anyKey, type Target, type Work } from './workloads.ts';
 
 /** The most connections of one client process. A call that finds them all in use fails, as in a pool that does not wait. */
 const maxConnections = 2048;
+const openedAtOnce = 64;
 
 /** A command that is sent again could count twice, and would hide an unknown outcome. */
 const options = {
@@ -14,12 +15,18 @@ const options = {
 };
 
 /** The Redis protocol has no deadline, so calls have no timeout: they end when the node answers. */
-export function openRedisWork({ redisAddresses }: Target): Work {
+export async function openRedisWork({ redisAddresses }: Target): Promise<Work> {
   const idle: Redis[] = [];
   let [opened, inUse] = [0, 0];
   const open = (): Redis =>
     // The call that uses the connection gets its error too.
     new Redis(`redis://${redisAddresses[opened++ % redisAddresses.length]}`, options).on('error', () => undefined);
+  // Opening a connection costs more than several calls, and would take the processors from the nodes just when the load rises.
+  while (idle.length < maxConnections) {
+    const connections = Array.from({ length: openedAtOnce }, open);
+    await Promise.all(connections.map((connection) => connection.ping()));
+    idle.push(...connections);
+  }
   return {
     async call() {
       if (inUse >= maxConnections) throw new Error('POOL_FULL');

@@ -87,22 +87,20 @@ export class KeyspaceStore implements Store<Version> {
     return opening;
   }
 
-  read(
-    keys: readonly Uint8Array[],
-    { tenant, retryUntil, transaction }: RequestOptions = {},
-  ): Promise<KeyState<Version>[]> {
+  read(keys: readonly Uint8Array[], options: RequestOptions = {}): Promise<KeyState<Version>[]> {
+    const { tenant, transaction } = options;
     const { entrance } = this.#member;
     const { keyspace } = this;
     const [key] = keys;
     return retry(
-      async () => {
+      async (maxWaitMs) => {
         const result = await ask<GetResult | AtomicReadResult>((done, refused) => {
           if (key !== undefined && keys.length === 1)
-            entrance.get(undefined, { keyspace, key, timeoutMs, tenant, transaction }, done, refused);
+            entrance.get(undefined, { keyspace, key, timeoutMs, maxWaitMs, tenant, transaction }, done, refused);
           else
             entrance.atomicRead(
               undefined,
-              { keyspace, keys, ...inBulk(keys.length, timeoutMs), tenant, transaction },
+              { keyspace, keys, ...inBulk(keys.length, timeoutMs), maxWaitMs, tenant, transaction },
               done,
               refused,
             );
@@ -110,7 +108,7 @@ export class KeyspaceStore implements Store<Version> {
         if (result.outcome === 'found' || result.outcome === 'absent') return [stateOf(result)];
         return result.outcome === 'read' ? result.results.map(stateOf) : unavailable(result.outcome);
       },
-      retryUntil,
+      options,
       keys.length,
     );
   }
@@ -138,14 +136,14 @@ export class KeyspaceStore implements Store<Version> {
     prefix: Uint8Array,
     from: ScanPosition | undefined,
     limit: number,
-    { tenant, retryUntil }: RequestOptions = {},
+    options: RequestOptions = {},
   ): Promise<ScanPage> {
     const { entrance } = this.#member;
     const { keyspace } = this;
     const keyspaceId = entrance.topology.keyspace(keyspace)?.id;
     if (keyspaceId === undefined) return { keys: [], next: undefined };
     const cursor = from && cursorAt(from, keyspaceId, prefix);
-    const request = { keyspace, prefix, cursor, limit, values: false, tenant };
+    const request = { keyspace, prefix, cursor, limit, values: false, tenant: options.tenant };
     return retry(async () => {
       const page = await ask<ScanResult>((done, refused) => entrance.scan(undefined, request, done, refused));
       if (page.outcome !== 'page') return unavailable(page.outcome);
@@ -154,15 +152,16 @@ export class KeyspaceStore implements Store<Version> {
         contentTypes: page.entries.map(({ contentType }) => contentType),
         next: page.cursor && positionOf(page.cursor, page.cursorSplits),
       };
-    }, retryUntil);
+    }, options);
   }
 
   #change(
     key: Uint8Array,
     to: ChangeRequest['to'],
-    { tenant, retryUntil, transaction, wantsTurn = false }: CommitOptions,
+    options: CommitOptions,
     condition?: ChangeCondition,
   ): ReturnType<typeof changeOnce> {
+    const { tenant, transaction, wantsTurn = false } = options;
     const { keyspace } = this;
     const member = this.#member;
     return changeOnce(
@@ -176,15 +175,13 @@ export class KeyspaceStore implements Store<Version> {
             refused,
           ),
         ),
-      retryUntil,
+      options,
     );
   }
 
   /** The member stamps the change and repeats its steps. A new try would have a new stamp, so an unknown outcome is final. */
-  #commitAtomically(
-    parts: readonly AtomicPart[],
-    { tenant, retryUntil, transaction }: RequestOptions,
-  ): Promise<boolean> {
+  #commitAtomically(parts: readonly AtomicPart[], options: RequestOptions): Promise<boolean> {
+    const { tenant, transaction } = options;
     const request = {
       keyspace: this.keyspace,
       parts,
@@ -193,21 +190,22 @@ export class KeyspaceStore implements Store<Version> {
       transaction,
     };
     return retry(
-      async () => {
+      async (maxWaitMs) => {
         const result = await ask<AtomicChangeResult>((done, refused) =>
-          this.#member.entrance.atomicChange(undefined, request, done, refused),
+          this.#member.entrance.atomicChange(undefined, { ...request, maxWaitMs }, done, refused),
         );
         if (result.outcome === 'applied' || result.outcome === 'conflict') return result.outcome === 'applied';
         if (result.outcome === 'unknown') throw unknownOutcome(result.reason);
         return unavailable(result.reason);
       },
-      retryUntil,
+      options,
       parts.length,
     );
   }
 
   /** Writes to an eventual keyspace. It is retried only if it has not started: hints bring it to owners that missed it. */
-  async #write(key: Uint8Array, to: Write, { tenant, retryUntil }: RequestOptions): Promise<boolean> {
+  async #write(key: Uint8Array, to: Write, options: RequestOptions): Promise<boolean> {
+    const { tenant } = options;
     const { entrance } = this.#member;
     const { keyspace } = this;
     const write: Parameters<typeof ask<PutResult>>[0] = (done, refused) => {
@@ -215,7 +213,7 @@ export class KeyspaceStore implements Store<Version> {
       const { value, contentType, ttlMs, deadline } = to;
       entrance.put(undefined, { keyspace, key, value, contentType, ttlMs, deadline, tenant }, done, refused);
     };
-    const { outcome } = await retry(() => ask(write), retryUntil);
+    const { outcome } = await retry(() => ask(write), options);
     if (outcome === 'applied' || outcome === 'superseded') return true;
     throw (outcome === 'rejected' ? unavailable : unknownOutcome)('too-few-replicas');
   }

@@ -13,7 +13,7 @@ async function playUntil(retryUntil: number, ...outcomes: string[]) {
       if (outcome === 'refused') throw new RequestError('BUSY', 'no room');
       return { outcome, reason } as ChangeResult;
     },
-    retryUntil,
+    { retryUntil },
   ).then(
     ({ outcome }) => outcome,
     ({ code }: { code: string }) => code,
@@ -43,10 +43,29 @@ it('tries again on a busy node for two seconds, and with many keys until the dea
     let tries = 0;
     now.mockImplementation(() => 1500 * tries);
     const busy = () => ((tries += 1), Promise.reject(new RequestError('BUSY', '')));
-    await expect(retry(busy, 5000, keys)).rejects.toMatchObject({ code: 'TRYAGAIN' });
+    await expect(retry(busy, { retryUntil: 5000 }, keys)).rejects.toMatchObject({ code: 'TRYAGAIN' });
     return tries;
   };
   expect([await triesOf(2), await triesOf(200)]).toEqual([2, 4]);
+});
+
+it('counts the wait for a turn, and passes on the time that is left', async () => {
+  const now = vi.spyOn(performance, 'now').mockReturnValue(1500);
+  onTestFinished(() => now.mockRestore());
+  expect(await retry(async (maxWaitMs) => maxWaitMs, { waitsSince: 0 })).toBe(500);
+});
+
+it('lets a command wait for a busy node for as long as its pipeline advances', async () => {
+  let tries = 0;
+  const now = vi.spyOn(performance, 'now').mockImplementation(() => 1500 * tries);
+  onTestFinished(() => now.mockRestore());
+  const options = { tenant: { owner: 1, connection: 1 }, retryUntil: 5000 };
+  const busy = async () => {
+    if ((tries += 1) <= 20) await retry(async () => 'another command', options);
+    throw new RequestError('BUSY', '');
+  };
+  await expect(retry(busy, options)).rejects.toMatchObject({ code: 'TRYAGAIN' });
+  expect(tries).toBe(21);
 });
 
 it('does not retry after the deadline of the command', async () => {

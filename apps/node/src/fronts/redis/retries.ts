@@ -2,14 +2,20 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ChangeResult, RequestError } from '@kv/cluster-node';
 import type { Version } from '@kv/quorum';
-import { ReplyError } from '@kv/resp';
+import { ReplyError, type RequestOptions } from '@kv/resp';
 import { maxAtomicKeys } from '@kv/wire';
 import { asReplyError, unavailable, unknownOutcome } from './refusals.ts';
 
 export const tryTimeoutMs = 3000;
-/** A command is not tried again on a busy node after this long, so that an overload leaves no long backlog. */
+/**
+ * A command waits this long for a busy node, so that an overload leaves no long backlog. The time begins anew whenever another
+ * command of its connection is served, so a pipeline may be of any length.
+ */
 const busyForMs = 2000;
 const pausesMs = [10, 50, 200, 500];
+
+/** When a request of each connection was last served, on the clock of `performance.now()`. */
+const servedAt = new WeakMap<NonNullable<RequestOptions['tenant']>, number>();
 
 /** Turns a call of the entrance into a promise. */
 export function ask<Result>(
@@ -20,22 +26,31 @@ export function ask<Result>(
 
 /**
  * Repeats a request until it is served, the pauses are used up, or the next try would begin after `retryUntil`.
- * @param tryOnce returns a ReplyError if another try may succeed, and throws if none can
- * @param retryUntil on the clock of `performance.now()`
+ * @param tryOnce gets the time that it may wait for a busy node. Returns a ReplyError if another try may succeed, and throws if none can
  * @param keys the number of keys. Bulk commands wait for each other even without overload, so they get all their time
  * @throws ReplyError of the last try
  */
 export async function retry<Result>(
-  tryOnce: () => Promise<Result | ReplyError>,
-  retryUntil: number = Number.POSITIVE_INFINITY,
+  tryOnce: (maxWaitMs: number) => Promise<Result | ReplyError>,
+  { tenant, retryUntil = Number.POSITIVE_INFINITY, waitsSince = performance.now() }: RequestOptions = {},
   keys = 1,
 ): Promise<Result> {
-  const busyUntil = keys > maxAtomicKeys ? retryUntil : performance.now() + busyForMs;
+  const advancedAt = (): number => Math.max(waitsSince, (tenant && servedAt.get(tenant)) ?? 0);
+  const busyUntil = (): number => (keys > maxAtomicKeys ? retryUntil : advancedAt() + busyForMs);
   let wasUnknown = false;
-  for (let tries = 0; ; tries++) {
-    const result = await tryOnce().catch((error: unknown) => refuseUnlessBusy(error, busyUntil));
-    if (!(result instanceof ReplyError)) return result;
-    const pauseMs = pausesMs[tries];
+  for (let failures = 0; ; failures++) {
+    const triedAt = performance.now();
+    const result = await tryOnce(busyUntil() - triedAt).catch((error: unknown) => refuseUnlessBusy(error, busyUntil()));
+    if (!(result instanceof ReplyError)) {
+      if (tenant !== undefined) servedAt.set(tenant, performance.now());
+      return result;
+    }
+    // The command has only waited behind others of its own pipeline.
+    if (isBusy(result.cause) && advancedAt() > triedAt) {
+      failures -= 1;
+      continue;
+    }
+    const pauseMs = pausesMs[failures];
     if (pauseMs === undefined) throw result;
     // Only another try can learn whether a write was made. So such a write gets one, however late it is.
     const isOwedTry: boolean = result.code === 'UNKNOWN' && !wasUnknown;
@@ -45,11 +60,14 @@ export async function retry<Result>(
   }
 }
 
+function isBusy(error: unknown): boolean {
+  return error instanceof RequestError && error.code === 'BUSY';
+}
+
 /** A Redis client does not repeat a command that was refused as `BUSY`. While the node does, the client waits and sends less. */
 function refuseUnlessBusy(error: unknown, until: number): ReplyError {
   const replied = asReplyError(error);
-  const isBusy = error instanceof RequestError && error.code === 'BUSY';
-  if (isBusy && replied instanceof ReplyError && performance.now() < until) return replied;
+  if (isBusy(error) && replied instanceof ReplyError && performance.now() < until) return replied;
   throw replied;
 }
 
@@ -61,7 +79,7 @@ function refuseUnlessBusy(error: unknown, until: number): ReplyError {
 export function changeOnce(
   stamp: () => Promise<Version>,
   change: (operation: Version) => Promise<ChangeResult>,
-  retryUntil?: number,
+  options?: RequestOptions,
 ): Promise<Extract<ChangeResult, { outcome: 'applied' | 'conflict' }>> {
   let uncertain: Version | undefined;
   return retry(async () => {
@@ -78,5 +96,5 @@ export function changeOnce(
       reason = error.code;
     }
     return (uncertain === undefined ? unavailable : unknownOutcome)(reason);
-  }, retryUntil);
+  }, options);
 }

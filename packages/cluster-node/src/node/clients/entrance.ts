@@ -90,7 +90,7 @@ export type KeyWriteResult =
 type Handle = (message: Message, call: ClientCall) => void;
 
 /** Only for the packages of this workspace. */
-interface TransactionPart {
+interface TransactionPart extends Pick<ClientCall, 'maxWaitMs'> {
   /**
    * For a protocol that reads keys and then changes them. The read `begins` and waits like a change, and the change `continues`
    * without a wait. Otherwise an overloaded member would spend its time on reads whose changes it then refuses.
@@ -102,7 +102,7 @@ interface TransactionPart {
 interface Waitable
   extends TransactionPart,
     Pick<RequestOptions, 'timeoutMs' | 'tenant'>,
-    Pick<ClientCall, 'keyspace' | 'maxWaitMs'> {}
+    Pick<ClientCall, 'keyspace'> {}
 
 type Begin<Request, Result> = (request: Request, done: (result: Result) => void, refused: Refused) => void;
 

@@ -128,7 +128,7 @@ export class WorkQueue implements Service {
     const { flow, timeoutMs, maxWaitMs = Number.POSITIVE_INFINITY } = terms;
     const lane = this.#lanes[work.lane];
     const neededMs = Math.max((1 - waitShare) * timeoutMs, this.#isDelayed ? 2 * lane.usualMs : 0);
-    if (neededMs >= timeoutMs) return this.#refuse(terms);
+    if (neededMs >= timeoutMs || maxWaitMs <= 0) return this.#refuse(terms);
     const now = clock.monotonicMs();
     const waiter = {
       work,
