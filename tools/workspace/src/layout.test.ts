@@ -7,7 +7,7 @@ import { listFiles, root } from './repository.ts';
 const files = listFiles().filter((path) => existsSync(join(root, path)));
 
 /** Test files may be longer: they are lists of cases. */
-const caps = { source: 450, test: 600 } as const;
+const caps = { source: 400, test: 600 } as const;
 
 function read(path: string): string {
   return readFileSync(join(root, path), 'utf8');

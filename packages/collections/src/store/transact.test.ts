@@ -1,5 +1,5 @@
 import { KvError } from '@kv/client-sdk';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { z } from 'zod';
 import { collection, counters, type Transaction } from '../index.ts';
 import { all, fixture, hooked, outcomeOf } from '../testing/fixture.ts';
@@ -17,13 +17,14 @@ describe('a transaction', () => {
   it('bounds the wait of its commit only if it has a timeout of its own', async () => {
     const timeouts: unknown[] = [];
     const client = hooked(store.kv, (method, run, options) => {
-      if (method === 'commit') timeouts.push((options as { timeoutMs?: number } | undefined)?.timeoutMs);
+      if (method === 'commit') timeouts.push(options);
       return run();
     });
     const db = await store.open(declaration, {}, client);
     timeouts.length = 0;
     for (const timeoutMs of [undefined, 1, 30_000]) await db.transaction((tx) => tx.stock.add('a', 1), { timeoutMs });
-    expect(timeouts).toEqual([undefined, 5000, 60_000]);
+    const maxWait = Symbol.for('kv.maxWaitMs');
+    expect(timeouts).toEqual([{}, { timeoutMs: 6000, [maxWait]: 1000 }, { timeoutMs: 30_000, [maxWait]: 15_000 }]);
   });
 
   it('sees its own writes in their order, and makes none if it throws', async () => {
@@ -188,6 +189,23 @@ describe('counters', () => {
     await expect.poll(() => sent.length).toBe(9 + 1);
     for (const { resolve } of sent) resolve();
     expect((await outcomes).flat().filter((outcome) => outcome === 'ok')).toHaveLength(7);
+  });
+
+  it('refuse the waiting transactions that have a timeout, once busy nodes have refused one before them', async () => {
+    const refusals: (() => void)[] = [];
+    let isBusy = false;
+    const refusing = hooked(store.kv, (method, run) => {
+      if (method !== 'commit' || !isBusy) return run();
+      return new Promise((_, reject) => refusals.push(() => reject(new KvError('BUSY', 'not sent'))));
+    });
+    const db = await store.open(declaration, {}, refusing);
+    const add = (timeoutMs?: number) => outcomeOf(db.transaction((tx) => tx.stock.add('tea', 1), { timeoutMs }));
+    isBusy = true;
+    const outcomes = Promise.all([times(5, () => add(2000)), add()]);
+    await vi.waitUntil(() => refusals.length === 3, 60_000);
+    isBusy = false;
+    for (const refuse of refusals) refuse();
+    expect(await outcomes).toEqual([Array(5).fill('BUSY'), 'ok']);
   });
 
   it('hold each addition of a transaction to its own bounds', async () => {

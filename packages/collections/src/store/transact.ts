@@ -9,9 +9,6 @@ type Work<Result> = (attempt: Attempt) => Result | Promise<Result>;
 type Outcome<Result> = { readonly result: Result } | { readonly conflict: string };
 
 const maxPauseMs = 200;
-/** A short `timeoutMs` means few retries. It must not leave the outcome of a commit unknown. */
-const minCallMs = 5000;
-const maxCallMs = 2 ** 31 - 1;
 
 /**
  * After a conflict, the transactions of this program take turns at the key, so a thousand of them need about two
@@ -21,11 +18,9 @@ const maxCallMs = 2 ** 31 - 1;
  */
 export async function transact<Result>(store: Store, work: Work<Result>, givenMs?: number): Promise<Result> {
   const timeoutMs = givenMs ?? store.timeoutMs;
-  // The client lets a call wait for half of its timeout.
-  const callMs = givenMs && Math.min(maxCallMs, Math.max(minCallMs, 2 * givenMs));
   const { ports, turns } = store;
   const conflicts = new Set<string>();
-  const first = await attemptOnce(store, work, conflicts, callMs);
+  const first = await attemptOnce(store, work, conflicts, givenMs);
   if ('result' in first) return first.result;
 
   const deadline = ports.clock.monotonicMs() + timeoutMs;
@@ -34,7 +29,7 @@ export async function transact<Result>(store: Store, work: Work<Result>, givenMs
   const retry = async (before: Promise<unknown> | undefined): Promise<Result> => {
     if (before !== undefined) await waitFor(ports, before, leftMs());
     for (let pauseMs = 4; leftMs() > 0; pauseMs = Math.min(2 * pauseMs, maxPauseMs)) {
-      const outcome = await attemptOnce(store, work, conflicts.add(key), callMs);
+      const outcome = await attemptOnce(store, work, conflicts.add(key), givenMs);
       if ('result' in outcome) return outcome.result;
       key = outcome.conflict;
       await new Promise<void>((resume) => void ports.timers.set(ports.random.next() * pauseMs, resume));
@@ -55,9 +50,9 @@ async function attemptOnce<Result>(
   store: Store,
   work: Work<Result>,
   conflicts: ReadonlySet<string>,
-  callMs: number | undefined,
+  givenMs: number | undefined,
 ): Promise<Outcome<Result>> {
-  const attempt = new Attempt(store, conflicts, callMs);
+  const attempt = new Attempt(store, conflicts, givenMs);
   let result: Result;
   try {
     result = await work(attempt);

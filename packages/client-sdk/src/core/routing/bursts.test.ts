@@ -59,6 +59,15 @@ describe('many calls at once', () => {
     expect(busy).toBeGreaterThan(100);
   });
 
+  it('give up early in the queue if a transaction asks for that, and keep their time to run', async () => {
+    for (const node of cluster.nodes) node.worksForMs = 2000;
+    const startedAt = cluster.time.now;
+    const options = { timeoutMs: 60_000, [Symbol.for('kv.maxWaitMs')]: 1000 };
+    const counted = await outcomes(Array.from({ length: 60 }, (_, n) => values.set(`${n}`, large, options)));
+    expect(counted).toEqual({ done: 4, BUSY: 56 });
+    expect(cluster.time.now - startedAt).toBeLessThan(3000);
+  });
+
   it('wait a minute at the most before their time counts', async () => {
     cluster.everywhere(refuse('BUSY'));
     const startedAt = cluster.time.now;

@@ -6,6 +6,13 @@ import { onAbort } from './signals.ts';
 
 /** The longest wait while nodes only refuse. Higher: a call outlasts longer overloads. Lower: its caller learns of them sooner. */
 const maxQueuedMs = 60_000;
+/** The share of its timeout that a request needs to run. It is refused if it cannot start with this much left. */
+export const runTimeShare = 0.5;
+/**
+ * An option for `@kv/collections`: the milliseconds after which a call with its own timeout gives up in the send queue. A transaction
+ * should be refused early, but needs ample time once it has started.
+ */
+const maxWait: unique symbol = Symbol.for('kv.maxWaitMs');
 
 export class CallContext {
   /** The timeout that the caller gave, or the client's default. */
@@ -15,17 +22,26 @@ export class CallContext {
   readonly hasOwnTimeout: boolean;
   /** Sent to nodes, which continue the trace. Undefined if the call is not traced. */
   readonly traceparent: string | undefined;
+  /** The milliseconds that the call must have left when it leaves the send queue. */
+  readonly neededMs: number;
   #deadline: number;
   /** The time that the call may still wait for busy nodes without using up its timeout. */
   #freeMs: number;
   /** Waiting is accounted for up to this moment. */
   #knownTo: number;
 
-  constructor(now: number, { timeoutMs, signal }: CallTime, defaultMs: number, traceparent?: string) {
+  constructor(
+    now: number,
+    { timeoutMs, signal, [maxWait]: maxWaitMs }: CallTime,
+    defaultMs: number,
+    traceparent?: string,
+  ) {
     this.timeoutMs = timeoutMs ?? defaultMs;
     this.signal = signal;
     this.hasOwnTimeout = timeoutMs !== undefined;
     this.traceparent = traceparent;
+    this.neededMs =
+      timeoutMs === undefined ? 0 : Math.max(runTimeShare * timeoutMs, timeoutMs - (maxWaitMs ?? timeoutMs));
     this.#deadline = now + this.timeoutMs;
     this.#freeMs = this.hasOwnTimeout ? 0 : maxQueuedMs;
     this.#knownTo = now;
@@ -52,7 +68,7 @@ export class CallContext {
   }
 }
 
-type CallTime = Pick<CallOptions, 'timeoutMs' | 'signal'>;
+type CallTime = Pick<CallOptions, 'timeoutMs' | 'signal'> & { readonly [maxWait]?: number };
 
 const sinceItBegan = Number.NEGATIVE_INFINITY;
 

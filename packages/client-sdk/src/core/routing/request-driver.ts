@@ -9,12 +9,13 @@ import type { ClientPorts, Timer } from '../transport/ports.ts';
 import type { LossCause, PendingRequest, RequestHeader, Waiter } from '../transport/session.ts';
 import type { Sessions } from '../transport/sessions.ts';
 import { closedError, KvError, messageOf } from '../values/errors.ts';
-import { Attempts, type Candidates, hedgeDelayMs, maxHedgeDelayMs, starvedForMs } from './attempts.ts';
-import { abortError, type CallContext } from './call-context.ts';
+import { Attempts, type Candidates, maxHedgeDelayMs } from './attempts.ts';
+import { abortError, type CallContext, runTimeShare } from './call-context.ts';
 import { goneOr } from './keyspace-gone.ts';
 import { lostLinkError, type Request, type RequestHistory, timeoutError, type Verdict, writeError } from './request.ts';
-import { neverSent, type Queued, runTimeShare, type SendQueue } from './send-queue.ts';
+import { neverSent, type Queued, type SendQueue } from './send-queue.ts';
 import { onAbort } from './signals.ts';
+import { SilenceWatch } from './silence-watch.ts';
 import type { TopologyView } from './topology-view.ts';
 import type { WriteClock } from './write-clock.ts';
 
@@ -35,8 +36,6 @@ export interface RequestDriverDependencies {
 }
 
 const maxHeadStartMs = 100;
-/** A ping must be answered within this many hedge delays. */
-const pingWaits = 2;
 const never = Number.POSITIVE_INFINITY;
 /** A node refuses a stamp that is too far ahead, or so old that an earlier write with it may be forgotten. */
 const stampRefusals: ReadonlySet<string> = new Set(['STAMP_TOO_FAR_AHEAD', 'OPERATION_FORGOTTEN', 'WRITE_TOO_OLD']);
@@ -72,20 +71,13 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
   #busySince = 0;
   /** The backoff before the next attempt. */
   #pause: Timer | undefined;
-  /** The moment at which to check the latest node for silence. */
-  #silentAt = never;
-  #hedgeDelayMs = 0;
-  /** When the latest node was pinged, because it was silent and the budget allowed no hedge. */
-  #pingedAt = never;
+  readonly #silence = new SilenceWatch();
   /** A write fails if it is still unsent at this moment. */
   #sendBy = never;
   /**
    * Shared by all attempts. Replaced only while no node can have applied it, so that a write never has two versions.
    */
   #message: Message | undefined;
-  #askedAt = 0;
-  /** The number of attempts that found a silent node. */
-  #foundSilent = 0;
   #lastError: KvError | undefined;
   /** Set once further attempts are useless. The request then only waits for those in flight. */
   #finalError: KvError | undefined;
@@ -145,12 +137,12 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
   }
 
   get wakesAt(): number {
-    return Math.min(this.call.deadline, this.#silentAt, this.#sendBy);
+    return Math.min(this.call.deadline, this.#silence.checkAt, this.#sendBy);
   }
 
   wake(now: number): void {
     if (this.call.deadline <= now) this.#fail(this.#finalError ?? timeoutError(this.call.timeoutMs, this.#history));
-    else if (this.#sendBy > now) this.#judgeSilence(now);
+    else if (this.#sendBy > now) this.#hedgeIfSilent(now);
     else {
       this.#sendBy = never;
       if (this.#isWaitingToSend) this.#fail(neverSent());
@@ -168,7 +160,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
    */
   #backOff(forMs: number, isBusy: boolean): void {
     if (this.#settled) return;
-    this.#silentAt = never;
+    this.#silence.stop();
     this.#pause?.cancel();
     this.#pause = this.#dependencies.ports.timers.set(forMs, () => {
       if (isBusy && this.#sent?.some((pending) => this.#mayAnswer(pending)) === true) this.#backOff(forMs, true);
@@ -182,29 +174,10 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     );
   }
 
-  /**
-   * Hedges once the node is silent. A node that answers other requests is busy, not silent, and a hedge would add load.
-   * A node may also be silent because all requests of this client wait there. So a budget limits early hedges, unless the node
-   * does not answer a ping either, while another node answers.
-   */
-  #judgeSilence(now: number): void {
+  #hedgeIfSilent(now: number): void {
     const session = (this.#unsent ?? this.#sent?.at(-1))?.session;
-    if (session === undefined) return;
     const { hedges, sessions } = this.#dependencies;
-    const silentMs = now - Math.max(this.#askedAt, session.heardAt);
-    const isAloneSilent = session.heardAt <= this.#pingedAt && sessions.heardAt >= session.heardAt + this.#hedgeDelayMs;
-    if (this.#pingedAt !== never && !isAloneSilent) this.#hedgeDelayMs = maxHedgeDelayMs;
-    const delayMs = this.#hedgeDelayMs;
-    const leftMs = delayMs + starvedForMs(session.delayMs) - silentMs;
-    if (leftMs > 0) return void (this.#silentAt = now + Math.max(1, leftMs));
-    if (delayMs < maxHedgeDelayMs && this.#pingedAt === never && !hedges.take()) {
-      session.ping();
-      this.#pingedAt = now;
-      this.#silentAt = now + pingWaits * delayMs;
-      return;
-    }
-    this.#silentAt = never;
-    this.#foundSilent += 1;
+    if (session === undefined || !this.#silence.isSilent(session, now, sessions.heardAt, hedges)) return;
     sessions.foundSilent(session.address);
     this.#tryNext();
   }
@@ -215,18 +188,16 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
       this.#fail(closedError());
       return;
     }
-    this.#askedAt = this.#now();
+    const now = this.#now();
     this.#dropUnsent();
     const pending = session.ask(this);
     if (this.#settled) return;
     if (!hasLeft(pending)) {
       this.#unsent = pending;
-      if (this.request.kind === 'write' && this.#sendBy === never) this.#sendBy = this.#askedAt + this.#beginWithinMs;
+      if (this.request.kind === 'write' && this.#sendBy === never) this.#sendBy = now + this.#beginWithinMs;
     }
     this.#pause?.cancel();
-    this.#pingedAt = never;
-    this.#hedgeDelayMs = hedgeDelayMs(session.quickestMs, this.#foundSilent);
-    this.#silentAt = this.#askedAt + this.#hedgeDelayMs;
+    this.#silence.asked(session, now);
     this.#dependencies.alarm.heed(this);
   }
 
@@ -362,7 +333,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
   /** Makes no further attempt. A write waits for those in flight: only their answers can make its outcome certain. */
   #giveUp(error: KvError, ended: PendingRequest): void {
     this.#finalError ??= error;
-    this.#silentAt = never;
+    this.#silence.stop();
     this.#pause?.cancel();
     this.#dropUnsent();
     this.#attempts.dropped(ended.session.address);
@@ -383,7 +354,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
   #suspend(): void {
     this.#pause?.cancel();
     this.#forgetSignal?.();
-    this.#silentAt = never;
+    this.#silence.stop();
     this.#sendBy = never;
     this.#dependencies.alarm.delete(this);
   }

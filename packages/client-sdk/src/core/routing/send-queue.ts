@@ -15,8 +15,6 @@ const maxBytesInFlight = 7 * 1024 * 1024;
 const maxWaitingBytes = 256 * 1024 * 1024;
 /** The memory charged for a queued request, beside its key and value. */
 const overheadBytes = 2048;
-/** The share of its timeout that a request needs to run. It is refused if it cannot start with this much left. */
-export const runTimeShare = 0.5;
 
 type Kind = Request<unknown>['kind'];
 
@@ -127,8 +125,7 @@ export class SendQueue {
       if (error === undefined) this.#begin(queued);
       else queued.refuse(error);
     };
-    const neededMs = call.hasOwnTimeout ? call.timeoutMs * runTimeShare : 0;
-    const waiting = new QueueWait(this.#ports, { call, neededMs, late: neverSent, over });
+    const waiting = new QueueWait(this.#ports, { call, neededMs: call.neededMs, late: neverSent, over });
     lines[kind].add(waiting);
   }
 }
