@@ -47,11 +47,13 @@ it('counts frames as new again even if its timer never fires, as under fake time
   expect(process.processor.backlogAgeMs()).toBe(0);
 });
 
-it('is swamped by a very long turn after other long ones, and not by a pause', () => {
+it('is swamped late in a very long turn after other long ones, and not by a pause', () => {
   const process = new BusyProcess();
-  process.run(3000, 2000);
+  process.pause(3000);
   expect(process.processor.isSwamped).toBe(false);
-  process.run(2500, 2000);
+  process.run(2100, 400);
+  expect(process.processor.isSwamped).toBe(false);
+  process.pause(1100);
   expect(process.processor.isSwamped).toBe(true);
   process.run(100);
   expect(process.processor.isSwamped).toBe(false);

@@ -15,6 +15,8 @@ const newestShare = 0.3;
 const peakHalfLifeMs = 1500;
 /** A sample that is this late means that the process did not run at all. */
 const pauseFromMs = 1000;
+/** A busy member that takes on more work after this long in one turn would soon seem silent to its clients. */
+const maxTurnMs = 1000;
 /** The longest time after a pause in which frames count as sent before or during it. */
 const maxCatchUpMs = 500;
 
@@ -62,9 +64,9 @@ export class ProcessorWatch {
     this.#sampleIn(quickMs);
   }
 
-  /** True after a very long turn of the event loop that followed other long ones: more work arrives than this member can do. */
+  /** True late in a very long turn of the event loop that follows other long ones: more work arrives than this member can do. */
   get isSwamped(): boolean {
-    return this.lastLateMs >= pauseFromMs && this.delayMs >= 10 * targetDelayMs;
+    return this.delayMs >= 10 * targetDelayMs && this.overdueMs() >= maxTurnMs;
   }
 
   /** How long the next sample has waited for the processor so far. */

@@ -105,6 +105,18 @@ describe('a change that the first owner of its key does not make', () => {
     }
   });
 
+  it('stays with a starved owner that makes other changes, also after half of its time', () => {
+    const answeredAt = new Map<string, number>();
+    const { time, made, responsiveness } = forwarded(5000, answeredAt);
+    for (let waited = 0; waited < 4500; waited += 500) {
+      responsiveness.replied('first', 200);
+      responsiveness.answered('first', 1);
+      answeredAt.set('first', waited);
+      time.advance(500);
+    }
+    expect(made).toEqual([]);
+  });
+
   it('waits while the owner answers only requests that were sent before it', () => {
     const { time, made, responsiveness } = forwarded();
     for (let waited = 0; waited < 2000; waited += 100) {

@@ -163,11 +163,14 @@ export function forwardToOwner(
   const progressAt = (): number => Math.max(now, answeredAt.get(first) ?? 0);
   /** An owner that answers other requests but makes no changes is busy or stuck, for example cut off from the voters. */
   const mayTakeOver = (at: number): boolean => {
-    if (responsiveness.isSilent(first, timeoutMs) || at + lookAgainMs > lastChance) return true;
+    if (responsiveness.isSilent(first, timeoutMs)) return true;
+    const delayMs = Math.max(processor.peakDelayMs, responsiveness.delayOf(first));
+    // While processor time is short, this member and an owner that still works would outbid each other until the deadline.
+    const isOnlySlow = delayMs > targetDelayMs && progressAt() > now;
+    if (at + lookAgainMs > lastChance && !isOnlySlow) return true;
     // It is still working through earlier frames.
     if (!responsiveness.hasRead(first, now)) unreadAt = at;
     const idleMs = at - Math.max(progressAt(), unreadAt);
-    const delayMs = Math.max(processor.peakDelayMs, responsiveness.delayOf(first));
     if (idleMs >= 2 * timeoutMs + delaysPerChange * delayMs) return true;
     return idleMs >= timeoutMs && delayMs < targetDelayMs / 2 && hedges.take();
   };

@@ -42,19 +42,19 @@ const change = (...keys: string[]) => workOfKeys(keys.length, keys);
 describe('the limit', () => {
   it('counts keys, and lets the next request start when one ends', () => {
     const crowd = calls(100, workOfKeys(4));
-    expect([started(crowd), queue.waiting]).toEqual([32, 68]);
+    expect([started(crowd), queue.waiting]).toEqual([8, 92]);
     crowd[0]?.slot?.();
     crowd[0]?.slot?.();
-    expect(started(crowd)).toBe(33);
+    expect(started(crowd)).toBe(9);
   });
 
   it('grows past requests that wait for a disk or a distant member, and shrinks when it is not used', () => {
     const crowd = calls(4000, writeWork);
-    process.run(400);
+    process.run(500);
     expect(started(crowd)).toBe(4000);
     for (const { slot } of crowd) slot?.();
     process.run(1000);
-    expect([queue.limit, queue.isOverloaded]).toEqual([128, false]);
+    expect([queue.limit, queue.isOverloaded]).toEqual([32, false]);
   });
 
   it('shrinks while this member lacks processor time, which counts as overload until some time after', () => {
@@ -79,6 +79,10 @@ describe('the limit', () => {
   });
 
   it('stops a burst within its turn if even its starts take long', () => {
+    const earlier = calls(100, writeWork);
+    process.run(200);
+    for (const { slot } of earlier) slot?.();
+    expect(queue.limit).toBeGreaterThan(100);
     const crowd = Array.from({ length: 100 }, () => {
       process.pause(2);
       return call(writeWork);
@@ -88,7 +92,7 @@ describe('the limit', () => {
 
   it.each([
     ['grows although one of two other members is slow', [100, 0], 4000],
-    ['stays small if both are slow', [100, 100], 128],
+    ['stays small if both are slow', [100, 100], 32],
   ])('%s', (_, delays, expected) => {
     const crowd = calls(4000, writeWork);
     for (let sample = 0; sample < 30; sample += 1) {
@@ -101,7 +105,7 @@ describe('the limit', () => {
 
 describe('a request that waits', () => {
   it('starts with the rest of its time', () => {
-    const [running] = calls(128, writeWork);
+    const [running] = calls(32, writeWork);
     const waiting = call(writeWork, { timeoutMs: 5000 });
     process.pause(1000);
     running?.slot?.();
@@ -119,7 +123,7 @@ describe('a request that waits', () => {
   });
 
   it('is refused when the member stops', () => {
-    const last = calls(129, writeWork).at(-1);
+    const last = calls(33, writeWork).at(-1);
     queue.stop();
     expect(last?.refusal).toBe('NOT_READY');
   });
@@ -140,7 +144,7 @@ describe('a request that waits', () => {
 describe('fairness', () => {
   it('starts reads and puts at once beside a crowd of transactions', () => {
     for (let own = 0; own < 1000; own += 1) call(change(`a${own}`, `b${own}`));
-    expect(started([...calls(10, readWork), ...calls(10, writeWork), ...calls(10, workOfKeys(2))])).toBe(30);
+    expect(started([...calls(8, readWork), ...calls(8, writeWork), ...calls(4, workOfKeys(2))])).toBe(20);
   });
 
   it('lets a quiet tenant go after one request of a crowd', () => {

@@ -61,9 +61,10 @@ interface WorkQueueParts extends Uses<'clock' | 'counters' | 'processor'> {
   readonly responsiveness: Responsiveness;
 }
 
-/** The limit of a member that has not been busy lately. Higher: a burst needs no wait. Lower: less of a dear burst starts at once. */
-const initialLimit = 128;
-/** Other programs may take the processor too, and then less work would not shorten the delay. */
+/**
+ * The limit of a member that has not been busy lately. A moderate delay does not lower it further: other programs may take the
+ * processor too, and then less work would not help. Higher: a burst needs no wait. Lower: less of a dear burst starts at once.
+ */
 const minLimit = 32;
 /** The lowest limit of a member whose delay is far above `starvedFromMs`. */
 const starvedLimit = 4;
@@ -80,7 +81,7 @@ const starvedFromMs = 5 * targetDelayMs;
 
 export class WorkQueue implements Service {
   /** The most work that may be in progress, in keys. The request that reaches it may exceed it. */
-  limit: number = initialLimit;
+  limit: number = minLimit;
   /** The cost of all requests in progress. */
   running = 0;
   /** True while processor time has been short for some seconds. */
@@ -257,7 +258,7 @@ export class WorkQueue implements Service {
       this.limit = lowered(Math.min(this.limit, Math.max(minLimit, 2 * this.#peak)), processor.peakDelayMs);
     else if (isWanted) this.limit *= hasTime ? quickGrowth : slowGrowth;
     // A limit that nobody uses was not tested, and the next burst may be of dearer work.
-    else this.limit = Math.min(slowGrowth * this.limit, Math.max(initialLimit, Math.min(this.limit, 2 * this.#peak)));
+    else this.limit = Math.min(slowGrowth * this.limit, Math.max(minLimit, Math.min(this.limit, 2 * this.#peak)));
     this.#peak = this.running;
     this.#judgeOverload((this.#waiters.size > 0 && this.#isDelayed) || delayMs >= starvedFromMs, now);
     for (const waiter of this.#waiters) {
