@@ -33,11 +33,10 @@ export type Write =
 export type Rule = (value: unknown) => void;
 
 const maxKeys = 128;
-/** A short `timeoutMs` means few retries. It must not refuse a small burst, or leave the outcome of a commit unknown. */
-const minWaitMs = 1000;
-const minCallMs = 6000;
-/** An internal option of the client: how long a call may wait in its queue. */
-const maxWait = Symbol.for('kv.maxWaitMs');
+/** An internal option of the client: it refuses the call at once if others have waited this many milliseconds in its queue. */
+const maxBacklog = Symbol.for('kv.maxBacklogMs');
+/** Callers give a short `timeoutMs` to get few retries. A short queue should not refuse their transactions. */
+const minBacklogMs = 1000;
 
 export class Attempt {
   /** Chooses the guard, and the shard of new jobs. */
@@ -46,7 +45,7 @@ export class Attempt {
   readonly counters: Set<string> = new Set();
   readonly #store: Store;
   readonly #conflicts: ReadonlySet<string>;
-  readonly #callOptions: { readonly timeoutMs?: number };
+  readonly #callOptions: { readonly timeoutMs?: never; readonly [maxBacklog]?: number };
   readonly #reads = new Map<string, Promise<Found | undefined>>();
   /** The versions that the function has seen. Undefined stands for a key without a value. */
   readonly #seen = new Map<string, string | undefined>();
@@ -63,10 +62,10 @@ export class Attempt {
 
   /**
    * @param conflicts the keys at which earlier attempts of the transaction have failed
-   * @param timeoutMs the caller's own. Without it, calls have the client's default, which pauses in its queue
+   * @param timeoutMs the caller's own. Without it, calls join a queue of any length
    */
   constructor(store: Store, conflicts: ReadonlySet<string>, timeoutMs?: number) {
-    this.#callOptions = timeoutMs === undefined ? {} : callOptionsFor(timeoutMs);
+    this.#callOptions = timeoutMs === undefined ? {} : { [maxBacklog]: Math.max(minBacklogMs, timeoutMs / 2) };
     this.#store = store;
     this.#conflicts = conflicts;
     this.lane = store.nextLane();
@@ -149,8 +148,7 @@ export class Attempt {
       else if (write.type === 'delete') change.delete(key);
       else change.increment(key, write.by, { min: write.min, max: write.max, ttlMs: 0 });
     }
-    const isPatient = this.#callOptions.timeoutMs === undefined;
-    return await this.#store.counterLines.run([...this.counters], () => this.#send(change, this.#rules), isPatient);
+    return await this.#store.counterLines.run([...this.counters], () => this.#send(change, this.#rules));
   }
 
   /** Returns undefined if all that the function has read was true at one moment, or else a key that has changed. */
@@ -206,10 +204,6 @@ export class Attempt {
     for (const [key, entry] of entries) rules.get(key)?.(entry.found ? entry.value : undefined);
     return keys[0] ?? '';
   }
-}
-
-function callOptionsFor(timeoutMs: number): { readonly timeoutMs: number; readonly [maxWait]: number } {
-  return { timeoutMs: Math.max(minCallMs, timeoutMs), [maxWait]: Math.max(minWaitMs, timeoutMs / 2) };
 }
 
 function versionOf(entry: Entry<unknown>): string | undefined {

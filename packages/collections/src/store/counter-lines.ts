@@ -12,18 +12,12 @@ export class CounterLines {
   /** For each key, the ends of the commits that run or wait. An end rejects if the cluster has failed. */
   readonly #lines = new Map<string, Promise<unknown>[]>();
 
-  /**
-   * Runs the commit in its turn. If the cluster fails an earlier one, it runs at once: otherwise their timeouts would add up.
-   * @param isPatient if false, the commit fails with an earlier one that has waited in vain for busy nodes
-   */
-  run<Result>(keys: readonly string[], commit: () => Promise<Result>, isPatient: boolean): Promise<Result> {
+  /** Runs the commit in its turn. If the cluster fails an earlier one, it runs at once: otherwise their timeouts would add up. */
+  run<Result>(keys: readonly string[], commit: () => Promise<Result>): Promise<Result> {
     if (keys.length === 0) return commit();
     const lines = keys.map((key) => [key, this.#lines.get(key) ?? []] as const);
     const turn = Promise.all(lines.flatMap(([, line]) => line.at(-width) ?? []));
-    const result = turn.then(commit, (error: unknown) => {
-      if (!isPatient && isKvError(error, 'BUSY') && error.outcome !== 'unknown') throw error;
-      return commit();
-    });
+    const result = turn.then(commit, commit);
     const end = turn.then(() => result.catch((error: unknown) => (isKvError(error) ? result : undefined)));
     for (const [key, line] of lines) {
       line.push(end);

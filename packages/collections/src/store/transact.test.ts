@@ -1,5 +1,5 @@
 import { KvError } from '@kv/client-sdk';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { collection, counters, type Transaction } from '../index.ts';
 import { all, fixture, hooked, outcomeOf } from '../testing/fixture.ts';
@@ -14,7 +14,7 @@ const times = <Result>(count: number, run: (n: number) => Promise<Result>) =>
   Promise.all(Array.from({ length: count }, (_, n) => run(n)));
 
 describe('a transaction', () => {
-  it('bounds the wait of its commit only if it has a timeout of its own', async () => {
+  it('refuses to join a long queue only if it has a timeout of its own', async () => {
     const timeouts: unknown[] = [];
     const client = hooked(store.kv, (method, run, options) => {
       if (method === 'commit') timeouts.push(options);
@@ -23,8 +23,8 @@ describe('a transaction', () => {
     const db = await store.open(declaration, {}, client);
     timeouts.length = 0;
     for (const timeoutMs of [undefined, 1, 30_000]) await db.transaction((tx) => tx.stock.add('a', 1), { timeoutMs });
-    const maxWait = Symbol.for('kv.maxWaitMs');
-    expect(timeouts).toEqual([{}, { timeoutMs: 6000, [maxWait]: 1000 }, { timeoutMs: 30_000, [maxWait]: 15_000 }]);
+    const maxBacklog = Symbol.for('kv.maxBacklogMs');
+    expect(timeouts).toEqual([{}, { [maxBacklog]: 1000 }, { [maxBacklog]: 15_000 }]);
   });
 
   it('sees its own writes in their order, and makes none if it throws', async () => {
@@ -189,23 +189,6 @@ describe('counters', () => {
     await expect.poll(() => sent.length).toBe(9 + 1);
     for (const { resolve } of sent) resolve();
     expect((await outcomes).flat().filter((outcome) => outcome === 'ok')).toHaveLength(7);
-  });
-
-  it('refuse the waiting transactions that have a timeout, once busy nodes have refused one before them', async () => {
-    const refusals: (() => void)[] = [];
-    let isBusy = false;
-    const refusing = hooked(store.kv, (method, run) => {
-      if (method !== 'commit' || !isBusy) return run();
-      return new Promise((_, reject) => refusals.push(() => reject(new KvError('BUSY', 'not sent'))));
-    });
-    const db = await store.open(declaration, {}, refusing);
-    const add = (timeoutMs?: number) => outcomeOf(db.transaction((tx) => tx.stock.add('tea', 1), { timeoutMs }));
-    isBusy = true;
-    const outcomes = Promise.all([times(5, () => add(2000)), add()]);
-    await vi.waitUntil(() => refusals.length === 3, 60_000);
-    isBusy = false;
-    for (const refuse of refusals) refuse();
-    expect(await outcomes).toEqual([Array(5).fill('BUSY'), 'ok']);
   });
 
   it('hold each addition of a transaction to its own bounds', async () => {

@@ -31,26 +31,27 @@ export function ask<Result>(
  * @throws ReplyError of the last try
  */
 export async function retry<Result>(
-  tryOnce: (maxWaitMs: number) => Promise<Result | ReplyError>,
+  tryOnce: (maxWaitMs: number | undefined) => Promise<Result | ReplyError>,
   { tenant, retryUntil = Number.POSITIVE_INFINITY, waitsSince = performance.now() }: RequestOptions = {},
   keys = 1,
 ): Promise<Result> {
   const advancedAt = (): number => Math.max(waitsSince, (tenant && servedAt.get(tenant)) ?? 0);
-  const busyUntil = (): number => (keys > maxAtomicKeys ? retryUntil : advancedAt() + busyForMs);
-  let wasUnknown = false;
-  for (let failures = 0; ; failures++) {
-    const triedAt = performance.now();
-    const result = await tryOnce(busyUntil() - triedAt).catch((error: unknown) => refuseUnlessBusy(error, busyUntil()));
+  const isBulk = keys > maxAtomicKeys;
+  const busyUntil = (): number => (isBulk ? retryUntil : advancedAt() + busyForMs);
+  let [failures, seenAdvance, wasUnknown] = [0, advancedAt(), false];
+  for (;;) {
+    const maxWaitMs = isBulk ? undefined : busyUntil() - performance.now();
+    const result = await tryOnce(maxWaitMs).catch((error: unknown) => refuseUnlessBusy(error, busyUntil()));
     if (!(result instanceof ReplyError)) {
       if (tenant !== undefined) servedAt.set(tenant, performance.now());
       return result;
     }
-    // The command has only waited behind others of its own pipeline.
-    if (isBusy(result.cause) && advancedAt() > triedAt) {
-      failures -= 1;
+    // A refusal does not count while other commands of the connection are served.
+    if (isBusy(result.cause) && advancedAt() > seenAdvance) {
+      [failures, seenAdvance] = [0, advancedAt()];
       continue;
     }
-    const pauseMs = pausesMs[failures];
+    const pauseMs = pausesMs[failures++];
     if (pauseMs === undefined) throw result;
     // Only another try can learn whether a write was made. So such a write gets one, however late it is.
     const isOwedTry: boolean = result.code === 'UNKNOWN' && !wasUnknown;

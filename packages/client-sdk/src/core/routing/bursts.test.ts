@@ -59,13 +59,13 @@ describe('many calls at once', () => {
     expect(busy).toBeGreaterThan(100);
   });
 
-  it('give up early in the queue if a transaction asks for that, and keep their time to run', async () => {
+  it('are all done as a burst of transactions, but a later one is refused while the backlog lasts', async () => {
     for (const node of cluster.nodes) node.worksForMs = 2000;
-    const startedAt = cluster.time.now;
-    const options = { timeoutMs: 60_000, [Symbol.for('kv.maxWaitMs')]: 1000 };
-    const counted = await outcomes(Array.from({ length: 60 }, (_, n) => values.set(`${n}`, large, options)));
-    expect(counted).toEqual({ done: 4, BUSY: 56 });
-    expect(cluster.time.now - startedAt).toBeLessThan(3000);
+    const options = { [Symbol.for('kv.maxBacklogMs')]: 1000 };
+    const burst = Array.from({ length: 12 }, (_, n) => values.set(`${n}`, large, options));
+    await cluster.time.pass(1500);
+    expect(await cluster.failure(values.set('late', 1, options))).toMatchObject({ code: 'BUSY', outcome: 'rejected' });
+    expect(await outcomes([...burst, values.set('patient', 1)])).toEqual({ done: 13 });
   });
 
   it('wait a minute at the most before their time counts', async () => {

@@ -6,13 +6,11 @@ import { onAbort } from './signals.ts';
 
 /** The longest wait while nodes only refuse. Higher: a call outlasts longer overloads. Lower: its caller learns of them sooner. */
 const maxQueuedMs = 60_000;
-/** The share of its timeout that a request needs to run. It is refused if it cannot start with this much left. */
-export const runTimeShare = 0.5;
 /**
- * An option for `@kv/collections`: the milliseconds after which a call with its own timeout gives up in the send queue. A transaction
- * should be refused early, but needs ample time once it has started.
+ * An option for `@kv/collections`, in milliseconds: the call is refused at once if others have waited this long in the send queue.
+ * So a lasting overload leaves no long backlog, and a burst is still served whole.
  */
-const maxWait: unique symbol = Symbol.for('kv.maxWaitMs');
+const maxBacklog: unique symbol = Symbol.for('kv.maxBacklogMs');
 
 export class CallContext {
   /** The timeout that the caller gave, or the client's default. */
@@ -22,8 +20,7 @@ export class CallContext {
   readonly hasOwnTimeout: boolean;
   /** Sent to nodes, which continue the trace. Undefined if the call is not traced. */
   readonly traceparent: string | undefined;
-  /** The milliseconds that the call must have left when it leaves the send queue. */
-  readonly neededMs: number;
+  readonly maxBacklogMs: number;
   #deadline: number;
   /** The time that the call may still wait for busy nodes without using up its timeout. */
   #freeMs: number;
@@ -32,7 +29,7 @@ export class CallContext {
 
   constructor(
     now: number,
-    { timeoutMs, signal, [maxWait]: maxWaitMs }: CallTime,
+    { timeoutMs, signal, [maxBacklog]: maxBacklogMs }: CallTime,
     defaultMs: number,
     traceparent?: string,
   ) {
@@ -40,8 +37,7 @@ export class CallContext {
     this.signal = signal;
     this.hasOwnTimeout = timeoutMs !== undefined;
     this.traceparent = traceparent;
-    this.neededMs =
-      timeoutMs === undefined ? 0 : Math.max(runTimeShare * timeoutMs, timeoutMs - (maxWaitMs ?? timeoutMs));
+    this.maxBacklogMs = maxBacklogMs ?? Number.POSITIVE_INFINITY;
     this.#deadline = now + this.timeoutMs;
     this.#freeMs = this.hasOwnTimeout ? 0 : maxQueuedMs;
     this.#knownTo = now;
@@ -68,7 +64,7 @@ export class CallContext {
   }
 }
 
-type CallTime = Pick<CallOptions, 'timeoutMs' | 'signal'> & { readonly [maxWait]?: number };
+type CallTime = Pick<CallOptions, 'timeoutMs' | 'signal'> & { readonly [maxBacklog]?: number };
 
 const sinceItBegan = Number.NEGATIVE_INFINITY;
 

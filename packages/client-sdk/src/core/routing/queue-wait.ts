@@ -36,6 +36,10 @@ export class QueueWait {
     this.#timer = this.#watchTime();
   }
 
+  get waitedMs(): number {
+    return this.#ports.clock.monotonicMs() - this.#since;
+  }
+
   /** Ends the wait, and lets the call run. */
   enter(): void {
     this.#stop();

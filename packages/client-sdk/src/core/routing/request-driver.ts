@@ -10,10 +10,10 @@ import type { LossCause, PendingRequest, RequestHeader, Waiter } from '../transp
 import type { Sessions } from '../transport/sessions.ts';
 import { closedError, KvError, messageOf } from '../values/errors.ts';
 import { Attempts, type Candidates, maxHedgeDelayMs } from './attempts.ts';
-import { abortError, type CallContext, runTimeShare } from './call-context.ts';
+import { abortError, type CallContext } from './call-context.ts';
 import { goneOr } from './keyspace-gone.ts';
 import { lostLinkError, type Request, type RequestHistory, timeoutError, type Verdict, writeError } from './request.ts';
-import { neverSent, type Queued, type SendQueue } from './send-queue.ts';
+import { neverSent, type Queued, runTimeShare, type SendQueue } from './send-queue.ts';
 import { onAbort } from './signals.ts';
 import { SilenceWatch } from './silence-watch.ts';
 import type { TopologyView } from './topology-view.ts';

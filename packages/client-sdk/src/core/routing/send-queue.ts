@@ -15,6 +15,8 @@ const maxBytesInFlight = 7 * 1024 * 1024;
 const maxWaitingBytes = 256 * 1024 * 1024;
 /** The memory charged for a queued request, beside its key and value. */
 const overheadBytes = 2048;
+/** The share of its timeout that a request needs to run. It is refused if it cannot start with this much left. */
+export const runTimeShare = 0.5;
 
 type Kind = Request<unknown>['kind'];
 
@@ -47,7 +49,9 @@ export class SendQueue {
   }
 
   enter(queued: Queued): void {
-    if (this.#hasRoom) this.#begin(queued);
+    if (this.#hasRoom) return this.#begin(queued);
+    const [oldest] = this.#waiting[queued.request.kind];
+    if (oldest !== undefined && oldest.waitedMs > queued.call.maxBacklogMs) queued.refuse(neverSent());
     else this.#wait(queued, this.#waiting);
   }
 
@@ -125,7 +129,8 @@ export class SendQueue {
       if (error === undefined) this.#begin(queued);
       else queued.refuse(error);
     };
-    const waiting = new QueueWait(this.#ports, { call, neededMs: call.neededMs, late: neverSent, over });
+    const neededMs = call.hasOwnTimeout ? call.timeoutMs * runTimeShare : 0;
+    const waiting = new QueueWait(this.#ports, { call, neededMs, late: neverSent, over });
     lines[kind].add(waiting);
   }
 }

@@ -166,7 +166,7 @@ export function forwardToOwner(
     if (responsiveness.isSilent(first, timeoutMs)) return true;
     const delayMs = Math.max(processor.peakDelayMs, responsiveness.delayOf(first));
     // While processor time is short, this member and an owner that still works would outbid each other until the deadline.
-    const isOnlySlow = delayMs > targetDelayMs && progressAt() > now;
+    const isOnlySlow = delayMs > targetDelayMs && at - progressAt() < totalMs / 4;
     if (at + lookAgainMs > lastChance && !isOnlySlow) return true;
     // It is still working through earlier frames.
     if (!responsiveness.hasRead(first, now)) unreadAt = at;
