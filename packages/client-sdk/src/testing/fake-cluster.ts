@@ -46,6 +46,8 @@ export class FakeNode {
   founding: Uint8Array = new Uint8Array(0);
   /** Has not heard of any token yet. */
   isBehind = false;
+  /** The topology that it still has. Default: that of the cluster. */
+  staleTopology: Topology | undefined;
   behaviour: Behaviour;
   /** How long it works on each request. */
   worksForMs = 0;
@@ -273,12 +275,13 @@ class FakeLink implements Link {
   #topologyFor({ header }: Frame): Message {
     const voters = this.#cluster.nodes.slice(0, 5);
     const isUnheard = 2 * voters.filter(({ isUp }) => isUp).length <= voters.length;
-    if (header.keyspaceId === 0 || !(isUnheard || this.#node?.checksRights)) return this.#cluster.topology();
+    if (header.keyspaceId === 0 || !(isUnheard || this.#node?.checksRights))
+      return this.#node?.staleTopology ?? this.#cluster.topology();
     return { type: 'error', code: isUnheard ? 'TOO_FEW_VOTERS' : 'UNKNOWN_KEYSPACE', message: 'refused' };
   }
 
   #answer(operationId: number, message: Message, afterMs = 0): void {
-    const { epoch } = this.#cluster;
+    const { epoch } = this.#node?.staleTopology ?? this.#cluster;
     const header = {
       operationId,
       epoch,

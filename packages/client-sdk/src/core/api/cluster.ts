@@ -93,6 +93,8 @@ export class Cluster implements ClusterView {
    * True if, since the last fetch, a node was lost or another member answered at its address. The node may have moved.
    */
   #isStale = false;
+  /** The last node whose frame had a later epoch than the topology had then. */
+  #ahead: { readonly address: string; readonly epoch: number } | undefined;
   #refreshedAt = Number.NEGATIVE_INFINITY;
   readonly #contact: LazyContact;
   readonly #seeker: KeyspaceSeeker;
@@ -118,6 +120,8 @@ export class Cluster implements ClusterView {
     this.#seeker = new KeyspaceSeeker({
       ...{ ports, seeds: target.nodes, topology: () => this.topology },
       isConnected: () => this.#topology !== undefined,
+      ahead: () =>
+        this.#ahead !== undefined && this.#ahead.epoch > this.topology.epoch ? this.#ahead.address : undefined,
       connect: (call) => this.#contact.make(call),
       isClosed: () => this.#sessions.isClosed,
       fetchTopology: (address, options) => this.#fetch(address, options),
@@ -153,7 +157,7 @@ export class Cluster implements ClusterView {
       },
       understoodWith,
       checkHello: (theirs, address) => this.#checkHello(theirs, address),
-      heard: (header, clock) => this.#heard(header, clock),
+      heard: (address, header, clock) => this.#heard(address, header, clock),
       lost: () => (this.#isStale = true),
       avoided: (address, reason) => this.#reportNode(address, reason),
     });
@@ -336,9 +340,11 @@ export class Cluster implements ClusterView {
     if (founding !== this.#founding) throw new OtherCluster('its cluster has the same id, but was founded again');
   }
 
-  #heard({ stamp, epoch }: FrameHeader, clock: NodeClock | undefined): void {
+  #heard(address: string, { stamp, epoch }: FrameHeader, clock: NodeClock | undefined): void {
     this.#clock.heard(stamp, clock);
-    if (this.#topology !== undefined && (this.#isStale || epoch > this.#topology.epoch)) this.#refreshSoon();
+    if (this.#topology === undefined) return;
+    if (epoch > this.#topology.epoch) this.#ahead = { address, epoch };
+    if (this.#isStale || epoch > this.#topology.epoch) this.#refreshSoon();
   }
 
   /** Fetches the topology in the background, over any open session. */

@@ -1,4 +1,4 @@
-import type { Message, TopologyKeyspace } from '@kv/wire';
+import { features, type Message, type TopologyKeyspace } from '@kv/wire';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { refuse } from '../../testing/fake-answers.ts';
 import { type Behaviour, FakeCluster, type FakeNode } from '../../testing/fake-cluster.ts';
@@ -12,6 +12,7 @@ let serve: Behaviour;
 
 beforeEach(async () => {
   cluster = new FakeCluster();
+  for (const node of cluster.nodes) node.features |= features.watches;
   serve = cluster.node(0).behaviour;
   renew(2);
   kv = await cluster.connect();
@@ -31,6 +32,19 @@ function renew(id: number | undefined, more: Partial<TopologyKeyspace> = {}): vo
   });
 }
 
+/** Makes the keyspace again. Only the node that gets the next request has heard of that, and it answers later than the others. */
+function renewAtFirstNode(): void {
+  const staleTopology = cluster.topology();
+  renew(3);
+  const { behaviour } = cluster.node(0);
+  for (const node of cluster.nodes) node.staleTopology = staleTopology;
+  cluster.everywhere((message, node) => {
+    Object.assign(node, { staleTopology: undefined, worksForMs: 20 });
+    cluster.everywhere(behaviour);
+    return behaviour(message, node);
+  });
+}
+
 function answer(message: Message, node: FakeNode): Message | 'silence' | 'break' {
   const receipt = cluster.receipt(2, 2);
   switch (message.type) {
@@ -38,6 +52,10 @@ function answer(message: Message, node: FakeNode): Message | 'silence' | 'break'
       return { type: 'scan-reply', entries: [] };
     case 'get-siblings':
       return { type: 'siblings', siblings: [], receipt };
+    case 'watch': {
+      const states = message.add.map((key) => ({ key, values: [], receipt }));
+      return { type: 'watch-reply', watcher: 1, sent: 1, states, refused: [], stalled: false };
+    }
     case 'change':
       return { type: 'change-reply', outcome: 'applied', version: message.operation!, receipt };
     default:
@@ -100,6 +118,20 @@ describe('a keyspace that was dropped and made again', () => {
     expect(cluster.time.now - startedAt).toBeLessThan(1000);
     expect((await cluster.settle(second)).outcome).toBe('applied');
     expect(new Set(askedIds())).toEqual(new Set([2, 3]));
+  });
+
+  it('is found by a call while only the node that refused it has the new topology', async () => {
+    renewAtFirstNode();
+    expect((await cluster.settle(orders.set('a', 1))).outcome).toBe('applied');
+    expect(askedIds().sort()).toEqual([2, 3]);
+  });
+
+  it('is found by a watch, though no node tells the new topology for a while', async () => {
+    const stale = cluster.topology();
+    renew(3);
+    for (const node of cluster.nodes) node.staleTopology = stale;
+    cluster.time.set(2000, () => cluster.nodes.forEach((node) => (node.staleTopology = undefined)));
+    expect(await cluster.settle(orders.watch('a').next())).toMatchObject({ value: { found: false } });
   });
 
   it('is looked for once in a call', async () => {

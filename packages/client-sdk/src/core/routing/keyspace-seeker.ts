@@ -1,6 +1,7 @@
 /**
  * Looks up a keyspace that the client does not know, or knows under an old id. It may have been created after the
- * topology was fetched. Any one node may have missed that, but a majority of the voters has not.
+ * topology was fetched. Any one node may have missed that, but a majority of the voters has not, once the change is
+ * announced. Until then one node may know more than they do, so a node that has shown a later epoch is asked too.
  */
 import { majority } from '@kv/quorum';
 import type { ClientPorts } from '../transport/ports.ts';
@@ -15,6 +16,8 @@ export interface KeyspaceSeekerDependencies {
   readonly topology: () => Pick<TopologyView, 'addresses' | 'voters' | 'idOf'>;
   /** False until the client has a topology. */
   readonly isConnected: () => boolean;
+  /** Returns the address of a node that has a later topology than the client, if one is known. */
+  readonly ahead: () => string | undefined;
   /** Gets the first topology, by the deadline of the call. */
   readonly connect: (call: CallContext) => Promise<void>;
   /** The addresses that the client was given. They may be the only ones that it can reach. */
@@ -62,19 +65,28 @@ export class KeyspaceSeeker {
     const sameQuestion = `${gone ?? ''} ${keyspace}`;
     const inFlight = this.#inFlight.get(sameQuestion);
     if (inFlight !== undefined) return inFlight;
-    const sought = this.#ask(keyspace, gone).finally(() => this.#inFlight.delete(sameQuestion));
+    const sought = this.#askAll(keyspace, gone).finally(() => this.#inFlight.delete(sameQuestion));
     this.#inFlight.set(sameQuestion, sought);
     return sought;
   }
 
-  #ask(keyspace: string, gone: number | undefined): Promise<void> {
+  async #askAll(keyspace: string, gone: number | undefined): Promise<void> {
+    await this.#askVoters(keyspace, gone);
+    const ahead = this.#isFound(keyspace, gone) ? undefined : this.#dependencies.ahead();
+    if (ahead !== undefined) await this.#dependencies.fetchTopology(ahead);
+  }
+
+  #isFound(keyspace: string, gone: number | undefined): boolean {
+    return ![undefined, gone].includes(this.idOf(keyspace));
+  }
+
+  #askVoters(keyspace: string, gone: number | undefined): Promise<void> {
     const { ports, topology, seeds, fetchTopology } = this.#dependencies;
     const { voters, addresses: usable } = topology();
     const addresses = [...new Set([...voters.filter((voter) => usable.includes(voter)), ...seeds])];
     const failures = new Map<string, string>();
     const answered: string[] = [];
     const votersHeard = (): number => answered.filter((address) => voters.includes(address)).length;
-    const isFound = (): boolean => ![undefined, gone].includes(topology().idOf(keyspace));
     const askSeeds = (): Promise<boolean> => this.#askVotersThrough(seeds.filter((seed) => answered.includes(seed)));
     return new Promise((resolve, reject) => {
       const late = ports.timers.set(
@@ -84,7 +96,7 @@ export class KeyspaceSeeker {
       const heard = async (address: string, { failure }: Fetched): Promise<void> => {
         if (failure === undefined) answered.push(address);
         else failures.set(address, failure);
-        const isKnown = votersHeard() >= majority(voters.length) || isFound();
+        const isKnown = votersHeard() >= majority(voters.length) || this.#isFound(keyspace, gone);
         if (!isKnown && answered.length + failures.size < addresses.length) return;
         late.cancel();
         if (isKnown || (await askSeeds())) resolve();

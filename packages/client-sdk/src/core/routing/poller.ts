@@ -80,13 +80,13 @@ export class Poller {
   /** @throws KvError for a failure that no retry can mend */
   async ask<Reply extends PollReply>(poll: Poll<Reply>): Promise<[Reply, Route]> {
     const { ports, sessions, replaced } = this.#dependencies;
-    /** The last route for which a node has said that its keyspace no longer exists. */
-    let gone: Route | undefined;
+    /** The last id that a node did not know. */
+    let gone: number | undefined;
     let rejections = 0;
     for (let failures = 0; ; failures += 1) {
       if (failures > 1) await pause(ports.timers, backoffMs(failures, ports.random), poll.signal);
       throwIfAborted(poll);
-      const route = await this.#route(gone?.keyspaceId, poll.signal);
+      const route = await this.#route(gone, poll.signal);
       throwIfAborted(poll);
       if (failures > 0 && poll.mayRetry?.() === false) throw abortError({ signal: undefined });
       if (route === undefined) continue;
@@ -96,8 +96,8 @@ export class Poller {
       if (verdict.type === 'settled') return [this.#heard(verdict.result, route, poll.signal), route];
       const { error } = verdict;
       if (poll.mayRetry?.() === false) throw error;
-      // The keyspace may have lost its name and got it back. Then its id is the same, and only the epoch differs.
-      if (error.code === 'UNKNOWN_KEYSPACE' && gone?.epoch !== route.epoch) gone = route;
+      // Another keyspace may have the name now. Only a topology without the name ends the watch.
+      if (error.code === 'UNKNOWN_KEYSPACE') gone = route.keyspaceId;
       // One node may not have heard of a new token yet.
       else if (verdict.type === 'refused' || (error.code === 'UNAUTHENTICATED' && ++rejections > 2)) throw error;
       const fatal = replaced(() => route.addresses);

@@ -4,7 +4,9 @@ import type { ClientPorts, Timer } from './ports.ts';
 import { Reachability } from './reachability.ts';
 import { type LossCause, Session, type SessionHandlers } from './session.ts';
 
-export interface SessionsHandlers extends Pick<SessionHandlers, 'heard' | 'understoodWith'> {
+export interface SessionsHandlers extends Pick<SessionHandlers, 'understoodWith'> {
+  /** A frame has arrived from the node at this address. */
+  heard(address: string, ...frame: Parameters<SessionHandlers['heard']>): void;
   /** Throws when the node at this address is not a member of the cluster. */
   checkHello(theirs: Hello, address: string): void;
   /** Makes the hello that opens a session with the node at this address. */
@@ -160,7 +162,7 @@ export class Sessions {
       heard: (header, clock) => {
         this.#reachability.answered(address);
         this.#heardAt = session.heardAt;
-        this.#handlers.heard(header, clock);
+        this.#handlers.heard(address, header, clock);
       },
       outdated: () => {
         this.#sessions.delete(address);
