@@ -10,7 +10,7 @@ export const maxLevels = 5;
 
 /** Nodes of one level: 16^level. */
 export function nodesOf(level: number): number {
-  return fanOut ** level;
+  return 1 << (bitsPerLevel * level);
 }
 
 /** The number of nodes above each level. Precomputed, because every write needs them. */

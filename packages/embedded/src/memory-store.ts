@@ -1,6 +1,7 @@
 /** Keeps the members' files in memory, also while a member is stopped. It loads no compiled package and starts no thread. */
+import { crc32 } from 'node:zlib';
 import { CrashableFileSystem, MemoryManifest } from '@kv/lsm-storage/contract';
-import { inlineJobs, noCodec } from '@kv/lsm-storage/core';
+import { accelerateCrc32, inlineJobs, noCodec } from '@kv/lsm-storage/core';
 import { inventCluster, topologyOf } from '@kv/member-host';
 import type { StoragePorts } from '@kv/member-host/disk';
 import { addressAt, type Store } from './store.ts';
@@ -9,6 +10,7 @@ import { addressAt, type Store } from './store.ts';
 const partitions = 32;
 
 export function memoryStore(nodes: number): Store {
+  accelerateCrc32(crc32);
   const storage = new Map<string, StoragePorts>();
   return {
     topology: { ...topologyOf(inventCluster(nodes), addressAt), partitions },

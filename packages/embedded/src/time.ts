@@ -84,7 +84,8 @@ let machineNow: (() => number) | undefined;
  */
 export function storeClocks(): Clocks {
   const machineMs = (machineNow ??= runInNewContext('Date.now') as () => number);
-  let last: { readonly source: unknown; readonly dateMs: number; readonly realMs: number } | undefined;
+  /** The last reading: the function `Date.now`, its result, and the machine's time. */
+  let [lastSource, lastDateMs, lastRealMs]: [unknown, number, number] = [undefined, 0, 0];
   let jumpsMs = 0;
   /** The client's monotonic clock follows the jumps that it cannot notice, so that its deadlines of values stay right. */
   let smallJumpsMs = 0;
@@ -92,23 +93,26 @@ export function storeClocks(): Clocks {
 
   function wallMs(): number {
     const beforeMs = machineMs();
-    const now = { source: Date.now, dateMs: Date.now(), realMs: machineMs() };
-    const isFaked = now.dateMs < beforeMs || now.dateMs > now.realMs;
-    const isSameFake = now.source === last?.source;
+    const dateMs = Date.now();
+    const realMs = dateMs === beforeMs ? beforeMs : machineMs();
+    const isFaked = dateMs < beforeMs || dateMs > realMs;
+    const isSameFake = Date.now === lastSource;
     // The way back from a faked date to the real one is no jump.
-    const aheadBeforeMs = last !== undefined && isSameFake ? last.dateMs - last.realMs : 0;
-    const jumpMs = now.dateMs - now.realMs - aheadBeforeMs;
+    const aheadBeforeMs = isSameFake ? lastDateMs - lastRealMs : 0;
+    const jumpMs = dateMs - realMs - aheadBeforeMs;
     // Both clocks have whole milliseconds, so one can gain a millisecond without a jump.
     if (isFaked && jumpMs > 1) {
       jumpsMs += jumpMs;
       if (jumpMs <= maxUnnoticedJumpMs) smallJumpsMs += jumpMs;
     }
-    const storeMs = now.realMs + jumpsMs;
+    const storeMs = realMs + jumpsMs;
     // The offset changes only when a test sets another date, so that an `expiresAt` reads back as it was written.
-    const isSet = last === undefined || !isSameFake || now.dateMs < last.dateMs;
-    const aheadMs = isFaked ? storeMs - now.dateMs : jumpsMs;
+    const isSet = !isSameFake || dateMs < lastDateMs;
+    const aheadMs = isFaked ? storeMs - dateMs : jumpsMs;
     if (isSet && Math.abs(aheadMs - offsetMs) > maxUnnoticedJumpMs) offsetMs = Math.trunc(aheadMs);
-    last = isFaked ? now : { ...now, dateMs: now.realMs };
+    lastSource = Date.now;
+    lastDateMs = isFaked ? dateMs : realMs;
+    lastRealMs = realMs;
     return Math.trunc(storeMs);
   }
 

@@ -47,3 +47,4 @@ export { encodeKeptJournalKey, keptJournalsRange, memberOfKeptJournal } from './
 export { journalEnd, type KeepJournal, type KeptJournalRead } from './messages/kept-journal.ts';
 export type { JournalKeeper } from './messages/member-parts.ts';
 export type { JournalsHandedOver } from './messages/rebalance.ts';
+export { metaWithVersion } from './records/record-meta.ts';

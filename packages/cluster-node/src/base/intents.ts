@@ -1,6 +1,7 @@
 /** Reads the intents that atomic changes leave in registers. See docs/design/atomic-changes.md. */
 import { sameVersion, type Version } from '@kv/quorum';
-import { decodeRecordMeta, encodeRecordMeta, type PendingIntent, type RegisterValue } from '@kv/wire';
+import type { PendingIntent, RegisterValue } from '@kv/wire';
+import { metaWithVersion } from '@kv/wire/internal';
 import type { StoredRecord } from './record.ts';
 
 /** While a register has one, its value may be outdated, and nothing else may change it. */
@@ -17,5 +18,5 @@ export function committedVersionIn(primary: RegisterValue | undefined, attempt: 
 
 /** Gives the record of an intent the version of its commit. */
 export function committedRecord({ meta, value }: StoredRecord, version: Version): StoredRecord {
-  return { meta: encodeRecordMeta({ ...decodeRecordMeta(meta), version }), value };
+  return { meta: metaWithVersion(meta, version), value };
 }

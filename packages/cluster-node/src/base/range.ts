@@ -38,9 +38,17 @@ export interface RecordKey {
 export type KeyLookup = RecordKey & LookupOptions;
 
 /** Returns a string that identifies the key within its keyspace, for use as a map key. */
-export function nameOfKey({ keyspaceId, key }: RecordKey): string {
-  return `${keyspaceId}/${nameOfBytes(key)}`;
+export function nameOfKey(recordKey: RecordKey): string {
+  if (recordKey !== lastNamed) {
+    lastName = `${recordKey.keyspaceId}/${nameOfBytes(recordKey.key)}`;
+    lastNamed = recordKey;
+  }
+  return lastName;
 }
+
+/** A request looks its key up in several maps in a row, and a new string must be hashed again. */
+let lastNamed: RecordKey | undefined;
+let lastName = '';
 
 /** A record key with the epoch in which the request was planned. */
 export interface PlannedKey extends RecordKey {

@@ -1,4 +1,5 @@
 /** Makes UUIDs of version 7 (RFC 9562): 48 bits of time, a counter of 26 bits, and 48 random bits. */
+import { hex, hexOfByte } from './hex.ts';
 import type { Ports } from './ports.ts';
 
 /** The databases of one program share their ports, and so their counter. */
@@ -10,21 +11,19 @@ const latest = new WeakMap<Ports, { readonly now: number; readonly count: number
  */
 export function newId(ports: Ports, laterMs = 0): string {
   const now = Math.floor(ports.clock.wallMs());
-  const random = Array.from(ports.random.bytes(10), (byte) => hex(byte, 2)).join('');
+  let random = '';
+  for (const byte of ports.random.bytes(10)) random += hexOfByte(byte);
   const last = latest.get(ports);
   // The counter begins in its lower half, so it has room for 2^25 ids.
   const count = last?.now === now ? last.count + 1 : parseInt(random.slice(0, 8), 16) % 2 ** 25;
   latest.set(ports, { now, count });
   const counter = `7${hex(count >> 14, 3)}-${hex(0x8000 | (count & 0x3fff), 4)}`;
-  return `${hex(now + laterMs, 12).replace(/.{8}/, '$&-')}-${counter}-${random.slice(8)}`;
+  const time = `${hex(Math.floor((now + laterMs) / 0x10000), 8)}-${hex((now + laterMs) % 0x10000, 4)}`;
+  return `${time}-${counter}-${random.slice(8)}`;
 }
 
 /** Returns the time in a UUID of version 7, in milliseconds since 1970, or undefined for any other id. */
 export function timeInId(id: string): number | undefined {
   const isUuid = /^[\da-f]{8}-[\da-f]{4}-7[\da-f]{3}-[\da-f]{4}-[\da-f]{12}$/.test(id);
   return isUuid ? parseInt(id.slice(0, 13).replace('-', ''), 16) : undefined;
-}
-
-function hex(value: number, digits: number): string {
-  return value.toString(16).padStart(digits, '0');
 }

@@ -11,8 +11,19 @@ export const realPorts: Ports = {
       return { cancel: () => clearTimeout(timer) };
     },
   },
-  random: { next: () => Math.random(), bytes: (count) => crypto.getRandomValues(new Uint8Array(count)) },
+  random: { next: () => Math.random(), bytes: randomBytes },
 };
+
+/** A call to the system's generator takes as long for a few bytes as for thousands. */
+const drawn = { bytes: new Uint8Array(0), used: 0 };
+
+function randomBytes(count: number): Uint8Array {
+  if (drawn.used + count > drawn.bytes.length) {
+    drawn.bytes = crypto.getRandomValues(new Uint8Array(Math.max(count, 4096)));
+    drawn.used = 0;
+  }
+  return drawn.bytes.slice(drawn.used, (drawn.used += count));
+}
 
 /** The longest delay that `setTimeout` takes. */
 export const maxDelayMs: number = 2 ** 31 - 1;

@@ -9,7 +9,7 @@
 import type { StandardSchema } from '@kv/client-sdk';
 import { stepsOf } from '../base/schema.ts';
 import { differences, fieldsBelow, type Path, replaced, valueAt, within } from './paths.ts';
-import { type Fields, fromJson, isFields, toJson } from './values.ts';
+import { type Fields, fromJson, isFields, setField, toJson } from './values.ts';
 
 export interface StoredForm<Output> {
   /** As JSON. */
@@ -145,7 +145,9 @@ function withDefaults(input: unknown, output: unknown): unknown {
 function copyOf(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(copyOf);
   if (!isFields(value)) return value instanceof Date ? new Date(value) : value;
-  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, copyOf(field)]));
+  const copy = {};
+  for (const name of Object.keys(value)) setField(copy, name, copyOf(value[name]));
+  return copy;
 }
 
 /** Returns undefined for a value that cannot be stored. */

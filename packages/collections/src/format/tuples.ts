@@ -1,16 +1,21 @@
 /** Writes values as text whose byte order is the order of the values. See docs/formats/collections.md. */
 import { CollectionError } from '../base/errors.ts';
+import { hex, hexOfByte } from '../base/hex.ts';
 
 export type IndexValue = string | number | bigint | boolean | Date;
 
 /** Sorts after every encoded value, and after the id that follows them in a key. */
 export const afterAll = '~';
 
+/** `replace` with a function is slow even if nothing matches. */
+const mayNeedEscape = /[^"-z]/;
+
 /**
  * Escapes the space that ends a value, the braces of hash tags, and halves of surrogate pairs. Each escape begins with a
  * character of the range that it replaces, so the order of code points stays.
  */
 export function escapeText(text: string): string {
+  if (!mayNeedEscape.test(text)) return text;
   return text.replace(/[\0-!{|}\u{d7ff}-\u{dfff}]/gu, (character) => {
     const code = character.charCodeAt(0);
     return (code <= 0x21 ? '!' : code <= 0x7d ? '|' : '\u{d7ff}') + hex(code, 2);
@@ -45,7 +50,9 @@ const float = new DataView(new ArrayBuffer(8));
 /** The bits of a double sort like its value if a positive one gets its sign flipped, and a negative one all bits. */
 function encodeNumber(value: number): string {
   float.setFloat64(0, value === 0 ? 0 : value);
-  return hex(float.getBigUint64(0) ^ (value < 0 ? 2n ** 64n - 1n : 2n ** 63n), 16);
+  let digits = '';
+  for (let at = 0; at < 8; at += 1) digits += hexOfByte(float.getUint8(at) ^ (value < 0 ? 0xff : at === 0 ? 0x80 : 0));
+  return digits;
 }
 
 /** The number of digits comes first. A negative value has the complements of both. */
@@ -53,8 +60,4 @@ function encodeBigInt(value: bigint): string {
   const { length } = (value < 0n ? -value : value).toString(16);
   if (value >= 0n) return hex(0x8000 + length, 4) + hex(value, length);
   return hex(0x8000 - length, 4) + hex(16n ** BigInt(length) - 1n + value, length);
-}
-
-function hex(value: number | bigint, digits: number): string {
-  return value.toString(16).padStart(digits, '0');
 }

@@ -20,10 +20,12 @@ export function toJson(value: unknown, path: readonly (string | number)[] = []):
   if (path.length > maxDepth) throw refusal('a cycle or too many levels', path.slice(0, 5));
   if (Array.isArray(value)) return Array.from(value, (item, at) => toJson(item, [...path, at]));
   if (!isFields(value)) throw refusal(kindOf(value), path);
-  const fields = Object.entries(value).filter(([, field]) => field !== undefined);
-  return Object.fromEntries(
-    fields.map(([name, field]) => [name.startsWith('$') ? `$${name}` : name, toJson(field, [...path, name])]),
-  );
+  const json = {};
+  for (const name of Object.keys(value)) {
+    const field = value[name];
+    if (field !== undefined) setField(json, name.startsWith('$') ? `$${name}` : name, toJson(field, [...path, name]));
+  }
+  return json;
 }
 
 export function fromJson(json: unknown): unknown {
@@ -33,9 +35,17 @@ export function fromJson(json: unknown): unknown {
   if (typeof $bigint === 'string') return BigInt($bigint);
   if (typeof $date === 'string') return new Date($date);
   if (typeof $bytes === 'string') return Uint8Array.from(atob($bytes), (character) => character.charCodeAt(0));
-  return Object.fromEntries(
-    Object.entries(json).map(([name, field]) => [name.startsWith('$') ? name.slice(1) : name, fromJson(field)]),
-  );
+  const value = {};
+  for (const name of Object.keys(json))
+    setField(value, name.startsWith('$') ? name.slice(1) : name, fromJson(json[name]));
+  return value;
+}
+
+/** An assignment to `__proto__` would change the prototype. */
+export function setField(fields: Record<string, unknown>, name: string, value: unknown): void {
+  if (name in fields)
+    Object.defineProperty(fields, name, { value, enumerable: true, writable: true, configurable: true });
+  else fields[name] = value;
 }
 
 /** Accepts the plain objects of other realms too, such as those of a test runner. */

@@ -84,10 +84,12 @@ export class Table {
 
   /** Returns the entries that the record must have, also in indexes of other programs. @throws CollectionError OUTDATED */
   entriesOf({ indexes }: CatalogCollection, record: Item): IndexEntry[] {
-    return Object.entries(indexes).flatMap(([index, stored]) => {
+    const entries: IndexEntry[] = [];
+    for (const [index, stored] of Object.entries(indexes)) {
       const key = this.entryKey(index, stored, record);
-      return key === undefined ? [] : [{ key, index, isUnique: stored.unique }];
-    });
+      if (key !== undefined) entries.push({ key, index, isUnique: stored.unique });
+    }
+    return entries;
   }
 
   /** Returns undefined if the record has no entry in this index. */

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { hashTag } from './hash-tag.ts';
+import { murmur3 } from './hash.ts';
 import { tokenOf } from './token.ts';
 
 const text = (key: string): string => new TextDecoder().decode(hashTag(new TextEncoder().encode(key)));
@@ -16,6 +17,7 @@ describe('hash tags', () => {
     ['', ''],
   ])('%j is placed by %j', (key, tag) => {
     expect(text(key)).toBe(tag);
+    expect(tokenOf(key)).toBe(murmur3(new TextEncoder().encode(tag)));
   });
 
   it('puts keys with the same tag on the same token, as text and as bytes', () => {

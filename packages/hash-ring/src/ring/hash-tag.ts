@@ -7,8 +7,17 @@ const close = 0x7d;
 
 /** The bytes that place the key: a view of its tag, or the key itself. Nothing is copied. */
 export function hashTag(key: Uint8Array): Uint8Array {
-  const start = key.indexOf(open);
-  if (start < 0) return key;
-  const end = key.indexOf(close, start + 1);
-  return end > start + 1 ? key.subarray(start + 1, end) : key;
+  const { start, end } = hashedPartOf(key);
+  return start === 0 ? key : key.subarray(start, end);
+}
+
+/** The bounds of {@link hashTag} in the key. For a short key, `indexOf` and a view take longer than the hash. */
+export function hashedPartOf(key: Uint8Array): { readonly start: number; readonly end: number } {
+  const { length } = key;
+  let at = 0;
+  while (at < length && key[at] !== open) at += 1;
+  const start = at + 1;
+  while (at < length && key[at] !== close) at += 1;
+  const hasTag = at < length && at > start;
+  return { start: hasTag ? start : 0, end: hasTag ? at : length };
 }

@@ -10,10 +10,15 @@ const c1 = 0xcc9e2d51;
 const c2 = 0x1b873593;
 
 export function murmur3(bytes: Uint8Array): number {
+  return murmur3Between(bytes, 0, bytes.length);
+}
+
+/** Hashes the bytes from `start` up to `end`. */
+export function murmur3Between(bytes: Uint8Array, start: number, end: number): number {
   let hash = 0;
-  const length = bytes.length;
-  const whole = length & ~3;
-  for (let i = 0; i < whole; i += 4) {
+  const length = end - start;
+  const whole = start + (length & ~3);
+  for (let i = start; i < whole; i += 4) {
     hash ^= scramble(
       byteAt(bytes, i) | (byteAt(bytes, i + 1) << 8) | (byteAt(bytes, i + 2) << 16) | (byteAt(bytes, i + 3) << 24),
     );
@@ -21,8 +26,8 @@ export function murmur3(bytes: Uint8Array): number {
     hash = (Math.imul(hash, 5) + 0xe6546b64) | 0;
   }
   let rest = 0;
-  for (let i = length - 1; i >= whole; i--) rest = (rest << 8) | byteAt(bytes, i);
-  if (length !== whole) hash ^= scramble(rest);
+  for (let i = end - 1; i >= whole; i--) rest = (rest << 8) | byteAt(bytes, i);
+  if (end !== whole) hash ^= scramble(rest);
   hash ^= length;
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);

@@ -1,6 +1,6 @@
 /** Tokens are the positions of keys on the ring of uint32 values. */
-import { hashTag } from './hash-tag.ts';
-import { type HashFunction, murmur3 } from './hash.ts';
+import { hashedPartOf, hashTag } from './hash-tag.ts';
+import { type HashFunction, murmur3, murmur3Between } from './hash.ts';
 
 /** A position on the ring, 0 to 2^32 - 1. */
 export type Token = number;
@@ -31,5 +31,8 @@ const utf8 = new TextEncoder();
 
 /** The token of a key: the hash of its hash tag, or of the whole key. Text is hashed as UTF-8. */
 export function tokenOf(key: Uint8Array | string, hash: HashFunction = murmur3): Token {
-  return hash(hashTag(typeof key === 'string' ? utf8.encode(key) : key)) >>> 0;
+  const bytes = typeof key === 'string' ? utf8.encode(key) : key;
+  if (hash !== murmur3) return hash(hashTag(bytes)) >>> 0;
+  const { start, end } = hashedPartOf(bytes);
+  return murmur3Between(bytes, start, end);
 }

@@ -6,30 +6,28 @@ import { hexOf } from './hex.ts';
 import type { Ids } from './ids.ts';
 import { readPrintable } from './printable.ts';
 import { readUtf8 } from './utf8.ts';
+import { wordAt } from './word-at.ts';
+
+const float = new DataView(new ArrayBuffer(8));
 
 export class ByteReader {
-  #buffer: ArrayBufferLike;
-  #view: DataView;
-  /** Both are offsets from the start of the buffer. */
+  /** Read without a `DataView`: making one takes longer than reading a small message. */
+  #bytes: Uint8Array;
   #at: number;
   #end: number;
 
   /** Borrows `bytes`: {@link bytes} returns views of them. Reading starts at `offset`. */
   constructor(bytes: Uint8Array, offset: number = 0) {
-    this.#buffer = bytes.buffer;
-    this.#view = new DataView(this.#buffer);
-    this.#at = bytes.byteOffset + offset;
-    this.#end = bytes.byteOffset + bytes.length;
+    this.#bytes = bytes;
+    this.#at = offset;
+    this.#end = bytes.length;
   }
 
   /** Restarts on other bytes, so that the frames of a chunk can share one reader. */
   open(bytes: Uint8Array, start: number, end: number): void {
-    if (bytes.buffer !== this.#buffer) {
-      this.#buffer = bytes.buffer;
-      this.#view = new DataView(this.#buffer);
-    }
-    this.#at = bytes.byteOffset + start;
-    this.#end = bytes.byteOffset + end;
+    this.#bytes = bytes;
+    this.#at = start;
+    this.#end = end;
   }
 
   get remaining(): number {
@@ -45,21 +43,21 @@ export class ByteReader {
     const at = this.#at;
     if (at + 1 > this.#end) throw this.#tooShort(1);
     this.#at = at + 1;
-    return this.#view.getUint8(at);
+    return this.#bytes[at] as number;
   }
 
   u16(): number {
     const at = this.#at;
     if (at + 2 > this.#end) throw this.#tooShort(2);
     this.#at = at + 2;
-    return this.#view.getUint16(at);
+    return ((this.#bytes[at] as number) << 8) | (this.#bytes[at + 1] as number);
   }
 
   u32(): number {
     const at = this.#at;
     if (at + 4 > this.#end) throw this.#tooShort(4);
     this.#at = at + 4;
-    return this.#view.getUint32(at);
+    return wordAt(this.#bytes, at) >>> 0;
   }
 
   u48(): number {
@@ -79,7 +77,9 @@ export class ByteReader {
 
   f64(): number {
     const at = this.#advance(8);
-    return this.#view.getFloat64(at);
+    float.setInt32(0, wordAt(this.#bytes, at));
+    float.setInt32(4, wordAt(this.#bytes, at + 4));
+    return float.getFloat64(0);
   }
 
   /** Returns a view, not a copy. */
@@ -87,7 +87,7 @@ export class ByteReader {
     const at = this.#at;
     if (at + length > this.#end) throw this.#tooShort(length);
     this.#at = at + length;
-    return new Uint8Array(this.#buffer, at, length);
+    return new Uint8Array(this.#bytes.buffer, this.#bytes.byteOffset + at, length);
   }
 
   skip(length: number): void {
@@ -100,20 +100,20 @@ export class ByteReader {
 
   printable(length: number): string {
     const at = this.#advance(length);
-    return readPrintable(this.#view, at, length);
+    return readPrintable(this.#bytes, at, length);
   }
 
   /** Reads `length` bytes as hexadecimal digits. */
   hex(length: number): string {
     const at = this.#advance(length);
-    return hexOf(this.#view, at, length);
+    return hexOf(this.#bytes, at, length);
   }
 
   /** Reads an id of 16 bytes as text. */
   id(ids: Ids): string {
     const at = this.#advance(16);
-    const view = this.#view;
-    return ids.read(view.getInt32(at), view.getInt32(at + 4), view.getInt32(at + 8), view.getInt32(at + 12));
+    const bytes = this.#bytes;
+    return ids.read(wordAt(bytes, at), wordAt(bytes, at + 4), wordAt(bytes, at + 8), wordAt(bytes, at + 12));
   }
 
   #advance(length: number): number {

@@ -9,9 +9,9 @@ const digits = new Uint16Array(128).fill(noDigit);
 for (const [value, digit] of [...'0123456789abcdef'].entries()) digits[digit.charCodeAt(0)] = value;
 
 /** Returns the digits of the `length` bytes that start at `at`. */
-export function hexOf(bytes: DataView, at: number, length: number): string {
+export function hexOf(bytes: Uint8Array, at: number, length: number): string {
   let text = '';
-  for (let index = at; index < at + length; index += 1) text += pairs[bytes.getUint8(index)] ?? '';
+  for (let index = at; index < at + length; index += 1) text += pairs[bytes[index] as number] ?? '';
   return text;
 }
 

@@ -21,6 +21,7 @@ import {
   versionOfMeta,
 } from '../index.ts';
 import { recordMeta as meta, version } from '../testing/arbitraries.test.ts';
+import { metaWithVersion } from './record-meta.ts';
 
 const sample = { ms: 0x010203040506, counter: 0x0708, actor: '000102030405060708090a0b0c0d0e0f' };
 describe('record meta', () => {
@@ -38,6 +39,16 @@ describe('record meta', () => {
         expect(decodeRecordMeta(bytes)).toStrictEqual(record);
       }),
       { numRuns: 1000 },
+    );
+  });
+
+  it('takes another version, and keeps its other fields', () => {
+    fc.assert(
+      fc.property(meta, version, (record, other) => {
+        const bytes = encodeRecordMeta(record);
+        expect(decodeRecordMeta(metaWithVersion(bytes, other))).toStrictEqual({ ...record, version: other });
+        expect(versionOfMeta(bytes)).toStrictEqual(record.version);
+      }),
     );
   });
 

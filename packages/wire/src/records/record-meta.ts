@@ -131,6 +131,14 @@ export function encodeRecordMeta(record: RecordMeta): Uint8Array<ArrayBuffer> {
   return encode(envelope, { layout: layoutVersion, record });
 }
 
+/** Returns a copy of the meta with another version. Does not decode the rest. @throws WireError */
+export function metaWithVersion(meta: Uint8Array, its: Version): Uint8Array<ArrayBuffer> {
+  checkLayout(meta);
+  const copy = copyBytes(meta);
+  copy.set(encode(version, its), versionAt);
+  return copy;
+}
+
 /** @throws WireError UNSUPPORTED_VERSION for a newer layout or a reserved kind, MALFORMED */
 export function decodeRecordMeta(meta: Uint8Array): RecordMeta {
   checkLayout(meta);

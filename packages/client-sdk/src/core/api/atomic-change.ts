@@ -1,5 +1,5 @@
 /** Collects the checks and writes of an atomic change, and commits them. */
-import type { AtomicWrite, ChangeCondition } from '@kv/wire';
+import { type AtomicWrite, type ChangeCondition, nameOfBytes } from '@kv/wire';
 import { type AtomicResult, checkKeyCount, type NamedPart } from '../operations/atomic.ts';
 import { calledNow } from '../operations/batch.ts';
 import { additionOf, type IncrementOptions } from '../operations/increment.ts';
@@ -18,7 +18,7 @@ export type AtomicSetOptions = Pick<SetOptions, 'ttlMs' | 'expiresAt' | 'content
 
 /** A check or a write. */
 type Terms = { readonly condition: ChangeCondition } | { readonly to: MaybePromise<AtomicWrite> };
-type Operation = Pick<NamedPart, 'key' | 'given'> & Terms;
+type Operation = Pick<NamedPart, 'key' | 'given'> & { readonly terms: Terms };
 
 /**
  * A change of up to 128 keys of a strong keyspace: all checks hold and all writes are made, or nothing is changed. A
@@ -98,28 +98,33 @@ export class AtomicChange<Input = unknown> {
   }
 
   #add(key: Key, terms: () => Terms): this {
-    this.#operations.push(calledNow(() => ({ key: encodeKey(key), given: ownKey(key), ...terms() })));
+    this.#operations.push(calledNow(() => ({ key: encodeKey(key), given: ownKey(key), terms: terms() })));
     return this;
   }
 }
 
-type Draft = Omit<NamedPart, 'to'> & { readonly to?: MaybePromise<AtomicWrite> };
+interface Draft extends Pick<NamedPart, 'key' | 'given'> {
+  condition: ChangeCondition;
+  to: MaybePromise<AtomicWrite> | undefined;
+}
 
 /** Joins the check and the write of each key. @throws KvError INVALID_KEYS */
 function byKey(operations: readonly Operation[]): Draft[] {
   const drafts = new Map<string, Draft>();
-  for (const operation of operations) {
-    const name = String.fromCharCode(...operation.key);
-    const known = drafts.get(name);
-    const isWrite = 'to' in operation;
-    if (known !== undefined && (isWrite ? known.to !== undefined : known.condition.type !== 'none')) {
-      const found = `two ${isWrite ? 'writes' : 'checks'} of key ${keyText(operation.given)}`;
+  for (const { key, given, terms } of operations) {
+    const name = nameOfBytes(key);
+    const draft = drafts.get(name) ?? { key, given, condition: { type: 'none' }, to: undefined };
+    const isWrite = 'to' in terms;
+    if (isWrite ? draft.to !== undefined : draft.condition.type !== 'none') {
+      const found = `two ${isWrite ? 'writes' : 'checks'} of key ${keyText(given)}`;
       throw new KvError(
         'INVALID_KEYS',
         `an atomic change has at most one check and one write for each key, got ${found}`,
       );
     }
-    drafts.set(name, { condition: { type: 'none' }, ...known, ...operation });
+    if (isWrite) draft.to = terms.to;
+    else draft.condition = terms.condition;
+    drafts.set(name, draft);
   }
   return [...drafts.values()];
 }

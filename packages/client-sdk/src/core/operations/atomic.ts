@@ -65,8 +65,9 @@ export function atomicChangeRequest(
   const deadlines: Record<number, number | undefined> = {};
   const withDeadline = (write: AtomicWrite | undefined): AtomicWrite | undefined => {
     if (write?.type !== 'put' || write.deadline !== undefined) return write;
-    const ttlMs = write.ttlMs ?? to.ttlMs;
-    return { ...write, ttlMs, deadline: ttlMs === 0 ? undefined : (deadlines[ttlMs] ??= clock.deadlineAfter(ttlMs)) };
+    const { type, contentType, value, ttlMs = to.ttlMs } = write;
+    const deadline = ttlMs === 0 ? undefined : (deadlines[ttlMs] ??= clock.deadlineAfter(ttlMs));
+    return { type, contentType, value, ttlMs, deadline };
   };
   return {
     kind: 'write',

@@ -164,10 +164,11 @@ export class KeyspaceCall {
   /** In a strong keyspace. @throws KvError */
   async changeAtomically(parts: readonly NamedPart[]): Promise<AtomicResult> {
     const route = this.#atomicRoute(parts.map(({ key }) => key));
-    const timed = parts.map(({ to, ...part }) => ({
-      ...part,
-      to: to?.type === 'put' ? { ...to, deadline: this.#deadlineAt(to.deadline) } : to,
-    }));
+    const timed = parts.map((part) => {
+      const { to } = part;
+      if (to?.type !== 'put' || to.deadline === undefined) return part;
+      return { ...part, to: { ...to, deadline: this.#deadlineAt(to.deadline) } };
+    });
     const answer = await this.#run(atomicChangeRequest(this.#dependencies.clock, route, timed));
     if (answer instanceof KvError) throw answer;
     return answer;

@@ -2,6 +2,7 @@
 import { maxKeyBytes } from '@kv/wire';
 import { toBase64url } from './base64url.ts';
 import { KvError } from './errors.ts';
+import { encodeUtf8 } from './utf8.ts';
 
 export type Key = string | Uint8Array;
 
@@ -52,9 +53,8 @@ export function keyText(key: Key): string {
 
 /** UTF-8 encoding replaces lone surrogates, so two different keys would silently become one. */
 function encodeText(key: string): Uint8Array {
-  if (key.isWellFormed()) return encoder.encode(key);
+  if (key.isWellFormed()) return encodeUtf8(key);
   throw new KvError('KEY_INVALID', 'a key given as text must be well-formed UTF-16, got half a surrogate pair');
 }
 
-const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });

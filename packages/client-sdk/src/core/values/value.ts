@@ -7,6 +7,7 @@ import { type Bytes, copyOf, isBytes } from './bytes.ts';
 import { KvError } from './errors.ts';
 import { type JsonOptions, parseJson, toJson } from './json.ts';
 import { decodeText } from './text-encoding.ts';
+import { encodeUtf8 } from './utf8.ts';
 
 export interface EncodedValue {
   readonly contentType: string;
@@ -70,11 +71,11 @@ export function plain({
 function encodeByKind(value: unknown, options: JsonOptions): EncodedValue {
   if (isBytes(value)) return { contentType: 'application/octet-stream', bytes: copied(value) };
   if (typeof value !== 'string') {
-    return { contentType: 'application/json', bytes: encoder.encode(toJson(value, options)) };
+    return { contentType: 'application/json', bytes: encodeUtf8(toJson(value, options)) };
   }
   // UTF-8 encoding would replace a lone surrogate. JSON escapes it, so there it survives.
   if (!value.isWellFormed()) throw new KvError('INVALID_VALUE', 'text must be well formed, got half a surrogate pair');
-  return { contentType: 'text/plain; charset=utf-8', bytes: encoder.encode(value) };
+  return { contentType: 'text/plain; charset=utf-8', bytes: encodeUtf8(value) };
 }
 
 function copied(bytes: Bytes): Uint8Array {
@@ -101,5 +102,3 @@ function parseContentType(contentType: string): typeof parsed {
   const charset = /;\s*charset\s*=\s*"?([^\s;"]+)/.exec(lower)?.[1];
   return (parsed = { contentType, type: type.trim(), charset });
 }
-
-const encoder = new TextEncoder();

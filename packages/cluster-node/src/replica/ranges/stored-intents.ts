@@ -24,8 +24,9 @@ export class StoredIntents {
     return new Set(Array.from(this.all, ({ recordKey }) => numberOfRange(partitioning.renumbered(recordKey))));
   }
 
-  note({ partition, keyspaceId, key }: RecordKey): void {
-    const name = nameOfKey({ partition, keyspaceId, key });
+  note(recordKey: RecordKey): void {
+    const { partition, keyspaceId, key } = recordKey;
+    const name = nameOfKey(recordKey);
     const known = this.#keys.get(name);
     if (known !== undefined) known.writes += 1;
     else this.#keys.set(name, { recordKey: { partition, keyspaceId, key: copyBytes(key) }, writes: 1 });

@@ -115,7 +115,7 @@ export class StoreWriter {
     const from = readQueue.reader(options);
     const searches = keys.map((key): EntrySearch => {
       checkEntry(key, NO_BYTES, NO_BYTES, 0);
-      return { key: copyBytes(key), hash: hashKey(key), needsValue: true, from };
+      return { key, hash: hashKey(key), needsValue: true, from };
     });
     const found = searches.map((search) => presentOrFailing(store.current, search));
     if (arePresent(found) && !searches.some(({ hash }) => this.#waiting.holdsBack(hash))) {
@@ -125,9 +125,9 @@ export class StoreWriter {
     const hashes = new Set(searches.map(({ hash }) => hash));
     const tickets = [...hashes].map((hash) => this.#waiting.ofKey(hash, options.background));
     return new Promise((resolve, reject) => {
-      const decideOn = (entries: Present): void =>
-        void this.#decideBatch(searches, entries, decide).then(resolve, reject);
-      this.#decideBatchInOrder(tickets, searches, found, decideOn).catch(reject);
+      const own = searches.map((search) => ({ ...search, key: copyBytes(search.key) }));
+      const decideOn = (entries: Present): void => void this.#decideBatch(own, entries, decide).then(resolve, reject);
+      this.#decideBatchInOrder(tickets, own, found, decideOn).catch(reject);
     });
   }
 

@@ -1,0 +1,16 @@
+const encoder = new TextEncoder();
+
+/** V8 keeps an array of up to this many bytes on its heap. `TextEncoder` allocates other memory, which takes longer than the encoding. */
+const maxShortBytes = 64;
+
+/** Like `TextEncoder.encode`. */
+export function encodeUtf8(text: string): Uint8Array {
+  if (text.length > maxShortBytes) return encoder.encode(text);
+  const bytes = new Uint8Array(text.length);
+  for (let at = 0; at < bytes.length; at += 1) {
+    const unit = text.charCodeAt(at);
+    if (unit > 0x7f) return encoder.encode(text);
+    bytes[at] = unit;
+  }
+  return bytes;
+}
