@@ -14,6 +14,8 @@ export interface LastRound {
 }
 
 const maxBytes = 32 * 1024 * 1024;
+/** Entries are evicted in bulk, because a new iterator of a `Map` first walks past all entries that were deleted at its front. */
+const evictedBytes = maxBytes / 64;
 /** Larger values are not cached: the prepare phase costs little compared with sending them. */
 const maxValueBytes = 16 * 1024;
 /** The memory that an entry takes in addition to its key and value. */
@@ -48,8 +50,9 @@ export class LastRounds {
     if (round.value.length > maxValueBytes) return;
     this.#rounds.set(key, round);
     this.#bytes += entryOverheadBytes + key.length + round.value.length;
+    if (this.#bytes <= maxBytes) return;
     for (const [oldest, its] of this.#rounds) {
-      if (this.#bytes <= maxBytes) return;
+      if (this.#bytes <= maxBytes - evictedBytes) return;
       this.#drop(oldest, its);
     }
   }
