@@ -54,11 +54,13 @@ describe('a job is done when its handler returns after its lease', () => {
 
 it('a worker leases the next job while it finishes one, and runs it only afterwards', async () => {
   const [finishing, events] = [gate(), [] as string[]];
-  const client = hooked(store.kv, async (method, run) => {
+  const client = hooked(store.kv, async (method, run, key) => {
     const isFinish = method === 'commit' && events.at(-1) === 'run';
+    // Now and then a worker also sets the floor of a shard.
+    const isLease = method === 'set' && String(key).startsWith('mail.due');
     if (isFinish) await finishing.opened;
     const result = await run();
-    if (isFinish || method === 'set') events.push(isFinish ? 'finished' : 'leased');
+    if (isFinish || isLease) events.push(isFinish ? 'finished' : 'leased');
     return result;
   });
   const db = await store.open({ mail }, {}, client);
