@@ -20,6 +20,8 @@ export const lookAgainMs = 50;
 
 /** A member sends once in each turn of its event loop, and a turn takes about this many times its delay. */
 const turnFactor = 4;
+/** The delay of a member counts for this long after its last reply. */
+const recentMs = 1500;
 const starvedByMs = 5 * targetDelayMs;
 /** With three owners, the replies of one are half of all. So a single slow owner, which a quorum does not need, stays below this. */
 const delayedShare = 0.6;
@@ -73,6 +75,13 @@ export class Responsiveness {
   /** The wait for the processor that the member last reported, in milliseconds. */
   delayOf(member: string): number {
     return this.#peers.get(member)?.delayMs ?? 0;
+  }
+
+  /** The longest wait for the processor here, or at a member that has answered lately. */
+  highestDelayMs(): number {
+    const now = this.#processor.listenedMs();
+    const recent = [...this.#peers.values()].filter(({ silentSince }) => now - silentSince < recentMs);
+    return Math.max(this.#processor.peakDelayMs, ...recent.map(({ delayMs }) => delayMs));
   }
 
   /** True if the member waits far longer for its processor than this one. Work that this member can do should not wait for it. */

@@ -3,15 +3,17 @@
  * two more reads, and depend on its primary key. Watchers hear of a committed value only when it is released.
  */
 import type { Uses } from '../../base/basics.ts';
+import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import type { Service } from '../../cluster/service.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { StoredIntent, StoredIntents } from '../../replica/ranges/stored-intents.ts';
 import type { AtomicCoordinator } from './atomic-coordinator.ts';
 import { ignoringRefusal } from './keyspace-registers.ts';
 
-interface SweeperParts extends Uses<'clock' | 'processor' | 'random'> {
+interface SweeperParts extends Uses<'clock' | 'random'> {
   readonly atomic: AtomicCoordinator;
   readonly backupBarrier: { readonly areHeld: boolean };
+  readonly responsiveness: Responsiveness;
   readonly storedIntents: StoredIntents;
   readonly topology: () => PlacedTopology;
 }
@@ -22,7 +24,7 @@ interface SweeperParts extends Uses<'clock' | 'processor' | 'random'> {
  */
 const lookAfterMs = 1000;
 
-/** A member waits this multiple of its wait for the processor longer, up to a limit. */
+/** The sweeper waits longer by this multiple of the members' longest wait for a processor, up to a limit. */
 const patienceFactor = 100;
 const maxPatienceMs = 5000;
 
@@ -40,11 +42,11 @@ export class IntentSweeper implements Service {
   }
 
   tick(): void {
-    const { backupBarrier, clock, processor, storedIntents, topology } = this.#parts;
+    const { backupBarrier, clock, responsiveness, storedIntents, topology } = this.#parts;
     // The steps would only wait.
     if (backupBarrier.areHeld) return;
     // Under overload most old intents belong to changes that are only slow, and reading them would slow these down further.
-    const now = clock.monotonicMs() - Math.min(maxPatienceMs, patienceFactor * processor.peakDelayMs);
+    const now = clock.monotonicMs() - Math.min(maxPatienceMs, patienceFactor * responsiveness.highestDelayMs());
     for (const stored of storedIntents.all) {
       const dueAt = this.#dueAt.get(stored);
       if (topology().keyspaceById(stored.recordKey.keyspaceId) === undefined) storedIntents.forget(stored.recordKey);
