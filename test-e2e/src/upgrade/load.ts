@@ -8,7 +8,7 @@ export const kinds = ['plain', 'strong', 'siblings'] as const;
 type Kind = (typeof kinds)[number];
 
 const forPlainValues: readonly Step[] = ['set', 'set-for-an-hour', 'set', 'set-for-a-moment', 'set', 'delete'];
-/** In the earlier release siblings have no time to live. */
+/** In release 0.1.0 siblings have no time to live. */
 const steps = { plain: forPlainValues, strong: forPlainValues, siblings: ['set', 'set', 'delete'] } as const;
 
 /** For each client in each kind of keyspace. */
@@ -25,7 +25,7 @@ export interface LoadClient {
   readonly name: string;
   readonly client: KvClient;
   /** It tries a write beside siblings only for a moment while the node restarts that may have made it. */
-  readonly givesUpSiblings: boolean;
+  readonly givesUpSiblings?: boolean;
 }
 
 export class Load implements AsyncDisposable {
@@ -178,7 +178,7 @@ async function isMade(update: Promise<unknown>, { givesUpSiblings }: LoadClient)
     await update;
     return true;
   } catch (error) {
-    if (givesUpSiblings && (error as KvError).code === 'WRITE_UNKNOWN') return false;
+    if (givesUpSiblings === true && (error as KvError).code === 'WRITE_UNKNOWN') return false;
     throw error;
   }
 }

@@ -22,7 +22,7 @@ it('serves the clients of 0.1.0 to 0.3.0, and restores what their commands back 
     for (const name of ['0.1.0', '0.2.0', '0.3.0']) {
       await mkdir(join(folder.path, name));
       const { connect, command } = await unpackRelease(name, join(folder.path, name));
-      clients.push({ name, client: await connect(`${running.connection}?timeout=60000ms`), givesUpSiblings: false });
+      clients.push({ name, client: await connect(`${running.connection}?timeout=60000ms`) });
       if (name !== '0.1.0') commands.push(command);
     }
     await using load = new Load(clients);

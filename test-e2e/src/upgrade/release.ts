@@ -1,13 +1,17 @@
 /** The node, the client and the backup command of an earlier release. `make-release.ts` makes the archives. */
 import { execFile } from 'node:child_process';
-import { mkdir, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, rename, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import type { connect } from '@kv/client-sdk';
 import type * as collections from '@kv/collections';
+import { workspace } from '../bundled-command.ts';
 
 const run = promisify(execFile);
+
+/** The main script of today's node. */
+export const presentProgram: string = process.env['KV_NODE_PROGRAM'] ?? join(workspace, 'apps/node/dist/main.js');
 
 export interface Release {
   /** The main script of its node. */
@@ -27,6 +31,12 @@ function commandScript(version: string): string {
 /** The archive is in `src`, also if this module runs from `dist`. */
 function archiveOf(version: string): string {
   return fileURLToPath(new URL(`../../src/upgrade/release-${version}.tar.gz`, import.meta.url));
+}
+
+/** Points the link with which a cluster starts its nodes at another program. Running nodes keep theirs. */
+export async function install(program: string, link: string): Promise<void> {
+  await symlink(program, `${link}.new`);
+  await rename(`${link}.new`, link);
 }
 
 export async function unpackRelease(version: string, folder: string): Promise<Release> {

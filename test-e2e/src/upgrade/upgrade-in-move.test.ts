@@ -1,84 +1,75 @@
-/** A move that an earlier release began is finished by nodes of both releases. Then the copies move back. */
+/** A move that the last release began is finished by nodes of both releases. Then the copies move back. */
 // @module-tag thorough
-import { rename, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type KvClient } from '@kv/client-sdk';
 import { LocalCluster } from '@kv/local-cluster';
 import { expect, it } from 'vitest';
-import { workspace } from '../bundled-command.ts';
-import { isSoak } from '../soak.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
-import { unpackRelease } from './release.ts';
+import { install, presentProgram, unpackRelease } from './release.ts';
 
-const presentProgram = process.env['KV_NODE_PROGRAM'] ?? join(workspace, 'apps/node/dist/main.js');
 const keyspaces = ['default', 'strong'];
 const keys = Array.from({ length: 100 }, (_, number) => `key-${number}`);
 const counters = Array.from({ length: 20 }, (_, number) => `counter-${number}`);
 const patiently = { timeout: 120_000, interval: 100 };
 
-it.for(isSoak ? ['0.3.0', '0.4.0'] : ['0.4.0'])(
-  'opens folders of %s in the middle of a move, and moves copies to and from its nodes',
-  {
-    timeout: 300_000,
-  },
-  async (version) => {
-    await using folder = await makeTemporaryFolder();
-    const release = await unpackRelease(version, folder.path);
-    const program = join(folder.path, 'node.js');
-    await symlink(release.program, program);
-    await using cluster = await LocalCluster.start({
-      nodes: 3,
-      port: 'free',
-      data: join(folder.path, 'data'),
-      program,
-    });
-    await cluster.waitReady();
-    const startAs = async (number: number, wanted: string): Promise<void> => {
-      await symlink(wanted, `${program}.new`);
-      await rename(`${program}.new`, program);
-      await cluster.node(number).start();
-    };
-    const copies = async (): Promise<{ left: number; moved: number }> => {
-      const answer = await fetch(`http://${cluster.node(1).address}/v1/cluster/plan`);
-      return ((await answer.json()) as { copies: { left: number; moved: number } }).copies;
-    };
-    const url = `kv://${cluster.nodes.map(({ address }) => address).join(',')}?timeout=60000ms`;
-    await using before = await release.connect(url);
-    await before.keyspaces.create('strong', { mode: 'strong' });
-    for (const name of keyspaces) await Promise.all(keys.map((key) => before.keyspace(name).set(key, key)));
+it('opens folders of 0.4.0 in the middle of a move, and moves copies to and from its nodes', {
+  timeout: 300_000,
+}, async () => {
+  await using folder = await makeTemporaryFolder();
+  const release = await unpackRelease('0.4.0', folder.path);
+  const program = join(folder.path, 'node.js');
+  await install(release.program, program);
+  await using cluster = await LocalCluster.start({
+    nodes: 3,
+    port: 'free',
+    data: join(folder.path, 'data'),
+    program,
+  });
+  await cluster.waitReady();
+  const startAs = async (number: number, wanted: string): Promise<void> => {
+    await install(wanted, program);
+    await cluster.node(number).start();
+  };
+  const copies = async (): Promise<{ left: number; moved: number }> => {
+    const answer = await fetch(`http://${cluster.node(1).address}/v1/cluster/plan`);
+    return ((await answer.json()) as { copies: { left: number; moved: number } }).copies;
+  };
+  const url = `kv://${cluster.nodes.map(({ address }) => address).join(',')}?timeout=60000ms`;
+  await using before = await release.connect(url);
+  await before.keyspaces.create('strong', { mode: 'strong' });
+  for (const name of keyspaces) await Promise.all(keys.map((key) => before.keyspace(name).set(key, key)));
 
-    await cluster.join();
-    await expect.poll(async () => (await copies()).moved, patiently).toBeGreaterThan(0);
-    for (const node of cluster.nodes) node.kill();
-    await Promise.all(cluster.nodes.map(({ exited }) => exited));
+  await cluster.join();
+  await expect.poll(async () => (await copies()).moved, patiently).toBeGreaterThan(0);
+  for (const node of cluster.nodes) node.kill();
+  await Promise.all(cluster.nodes.map(({ exited }) => exited));
 
-    // The move cannot go on without node 3.
-    await startAs(1, presentProgram);
-    await startAs(4, presentProgram);
-    await startAs(2, release.program);
-    await expect.poll(async () => (await copies()).left, patiently).toBeGreaterThan(0);
-    await startAs(3, release.program);
-    await cluster.waitReady();
+  // The move cannot go on without node 3.
+  await startAs(1, presentProgram);
+  await startAs(4, presentProgram);
+  await startAs(2, release.program);
+  await expect.poll(async () => (await copies()).left, patiently).toBeGreaterThan(0);
+  await startAs(3, release.program);
+  await cluster.waitReady();
 
-    await using now = await connect(url);
-    const end = new AbortController();
-    const counting = Promise.all([before, now].map((client) => count(client, end.signal)));
-    const moving = async (): Promise<void> => {
-      await expect.poll(async () => (await copies()).left, patiently).toBe(0);
-      await cluster.leave(4);
-    };
-    const [counted] = await Promise.all([counting, moving().finally(() => end.abort())]);
+  await using now = await connect(url);
+  const end = new AbortController();
+  const counting = Promise.all([before, now].map((client) => count(client, end.signal)));
+  const moving = async (): Promise<void> => {
+    await expect.poll(async () => (await copies()).left, patiently).toBe(0);
+    await cluster.leave(4);
+  };
+  const [counted] = await Promise.all([counting, moving().finally(() => end.abort())]);
 
-    for (const client of [before, now]) {
-      for (const name of keyspaces) {
-        expect(await Promise.all(keys.map((key) => client.keyspace(name).get(key)))).toEqual(keys);
-      }
-      const counts = await Promise.all(counters.map((key) => client.keyspace<number>('strong').get(key)));
-      expect(sum(counts)).toBe(sum(counted));
+  for (const client of [before, now]) {
+    for (const name of keyspaces) {
+      expect(await Promise.all(keys.map((key) => client.keyspace(name).get(key)))).toEqual(keys);
     }
-  },
-);
+    const counts = await Promise.all(counters.map((key) => client.keyspace<number>('strong').get(key)));
+    expect(sum(counts)).toBe(sum(counted));
+  }
+});
 
 /** Adds to the counters in turn, each time with a compare-and-set. Resolves to the number of additions. */
 async function count(client: KvClient, signal: AbortSignal): Promise<number> {

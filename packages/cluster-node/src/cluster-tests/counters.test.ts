@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import type { Version } from '@kv/quorum';
-import { decodeFrame, decodeRegisterValue, features, type Message } from '@kv/wire';
+import { decodeFrame } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { ChangeRequest, ChangeResult } from '../base/requests.ts';
 import { TestCluster } from '../testing/test-cluster.ts';
@@ -39,14 +39,6 @@ async function add(by: number, at: TestMember = a): Promise<ChangeResult> {
 
 function sumOf(result: ChangeResult | undefined): number | undefined {
   return result?.outcome === 'applied' ? result.count : undefined;
-}
-
-/** The other members take this one for a member of release 0.2.0. */
-function makeOlder(older: TestMember): void {
-  const hello = older.node!.hello('node');
-  for (const { node } of cluster.members.filter((member) => member !== older)) {
-    node!.checkHello({ ...hello, features: hello.features - features.sums });
-  }
 }
 
 async function put(text: string, ttlMs?: number): Promise<void> {
@@ -138,36 +130,6 @@ describe('an addition that is tried again', () => {
     await put('1e999');
     for (const member of cluster.members) expect(sumOf(await retry(member, operation))).toBe(1);
   });
-
-  it('gets its sum only until the next change while a member is older, and never a later sum', async () => {
-    makeOlder(a);
-    makeOlder(b);
-    const operation = stamp();
-    expect([sumOf(await retry(a, operation)), sumOf(await retry(b, operation))]).toEqual([1, 1]);
-    await add(10);
-    const again = await retry(a, operation);
-    expect([again?.outcome, sumOf(again), await value()]).toEqual(['applied', undefined, '11']);
-  });
-});
-
-it('an older member gets neither remembered sums nor an addition with a time to live', async () => {
-  for (const older of cluster.members) {
-    await add(1);
-    makeOlder(older);
-    const got: Message[] = [];
-    older.intercept = (frame, from) => {
-      got.push(decodeFrame(frame.slice()).message);
-      older.node!.receive(from, frame);
-    };
-    const others = cluster.members.filter((member) => member !== older);
-    await together(others.map((member) => ask(member, { type: 'add', by: 1, ttlMs: 60_000 })));
-    await cluster.elapse(100);
-    const registers = got.flatMap((message) => (message.type === 'accept' ? [message.value as Uint8Array] : []));
-    expect(registers).not.toEqual([]);
-    expect(JSON.stringify(registers.map((bytes) => decodeRegisterValue(bytes).memory))).not.toContain('sum');
-    expect(got.filter(({ type }) => type === 'change')).toEqual([]);
-    for (const { node } of others) node!.checkHello(older.node!.hello('node'));
-  }
 });
 
 describe('changes of a key', () => {

@@ -1,13 +1,6 @@
 /** A cursor may be stored, and so outlive its cluster. The next cluster has the same keyspaces, with other keys. */
 import { setImmediate } from 'node:timers/promises';
-import {
-  decodeChangesCursor,
-  decodeScanCursor,
-  encodeChangesCursor,
-  encodeScanCursor,
-  features,
-  scanFilter,
-} from '@kv/wire';
+import { decodeChangesCursor, decodeScanCursor, encodeChangesCursor, encodeScanCursor, scanFilter } from '@kv/wire';
 import { expect, it, onTestFinished } from 'vitest';
 import { TestCluster } from '../testing/test-cluster.ts';
 import type { TestMember } from '../testing/test-member.ts';
@@ -39,22 +32,6 @@ it('refuses the cursor of a scan from another founding, and accepts one from an 
   await expect(cluster.scan(member, { cursor })).rejects.toMatchObject({ code: 'INVALID_CURSOR' });
   const released = encodeScanCursor({ ...decodeScanCursor(cursor), filter: plainFilter });
   expect(await cluster.scan(member, { cursor: released })).toMatchObject({ outcome: 'page' });
-});
-
-it('gives cursors that a member of an earlier release accepts, as long as there is one', async () => {
-  const [cluster, member] = await found(1, ['a', 'b']);
-  const hello = cluster.members[1]!.node!.hello('node');
-  member.node!.checkHello({ ...hello, features: hello.features & ~features.release4 });
-  expect(decodeScanCursor(await cursorOf(cluster, member)).filter).toBe(plainFilter);
-});
-
-it('gives such cursors also while a member restarts, because it may return with an earlier release', async () => {
-  const [cluster, member] = await found(1, ['a', 'b']);
-  const hello = cluster.members[1]!.node!.hello('node');
-  member.node!.linkLost(hello.nodeId);
-  expect(decodeScanCursor(await cursorOf(cluster, member)).filter).toBe(plainFilter);
-  member.node!.checkHello(hello);
-  expect(decodeScanCursor(await cursorOf(cluster, member)).filter).not.toBe(plainFilter);
 });
 
 it('resets a cursor of changes from a cluster with other members, and one whose listing began in another founding', async () => {

@@ -2,7 +2,7 @@
  * A member refuses excess requests before it does any work for them. When the running ones end, there is room again.
  */
 import { setImmediate } from 'node:timers/promises';
-import { decodeFrame, encodeFrame, features, type Message } from '@kv/wire';
+import { decodeFrame, encodeFrame, type Message } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { defaultOptions } from '../base/options.ts';
 import { TestCluster } from '../testing/test-cluster.ts';
@@ -164,20 +164,4 @@ describe('a member whose send queue is full', () => {
     const { receipt } = await cluster.get(a, 'key', { r: 3 });
     expect(receipt.replicas).toContainEqual(expect.objectContaining({ replica: c.id, reason: 'BUSY' }));
   });
-});
-
-it('a member of an earlier release gets no tenant', async () => {
-  const hello = c.node!.hello('node');
-  a.node!.checkHello({ ...hello, features: hello.features & ~features.release4 });
-  const hasTenant = new Map<TestMember, boolean>();
-  for (const member of [b, c]) {
-    member.intercept = (frame, from) => {
-      const { header, message } = decodeFrame(frame);
-      if (message.type === 'replica-write') hasTenant.set(member, header.tenant !== undefined);
-      member.node?.receive(from, frame);
-    };
-  }
-  connect(a).send(put('k'));
-  await cluster.elapse(100);
-  expect([hasTenant.get(b), hasTenant.get(c)]).toEqual([true, false]);
 });

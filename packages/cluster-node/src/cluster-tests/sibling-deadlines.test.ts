@@ -1,5 +1,4 @@
 import { setImmediate } from 'node:timers/promises';
-import { features } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { GetRequest, GetResult, PutRequest } from '../base/requests.ts';
 import { TestCluster, type TestClusterSettings } from '../testing/test-cluster.ts';
@@ -126,15 +125,6 @@ describe('a sibling with a time to live', () => {
     expect(await get(b, { r: 3 })).not.toHaveProperty('version');
     await put(b, 'again', { ttlMs: 30_000 });
     expect(await read(c)).toEqual(['again']);
-  });
-
-  it('is refused where an owner runs version 0.1.0, which would not understand the set', async () => {
-    await start();
-    a.node!.checkHello({ ...b.node!.hello('node'), features: features.deadlines });
-    await expect(put(a, 'value', { ttlMs: 1000 })).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });
-    expect(await put(a, 'value', { ttlMs: 0 })).toMatchObject({ outcome: 'applied' });
-    a.node!.checkHello(b.node!.hello('node'));
-    expect(await put(a, 'value', { ttlMs: 1000 })).toMatchObject({ outcome: 'applied' });
   });
 
   it('is still read through a member that started with its clock a day ahead while another was down', async () => {

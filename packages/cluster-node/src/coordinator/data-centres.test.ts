@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { StorageError } from '@kv/lsm-storage/core';
 import type { ConsistencyLevel } from '@kv/quorum';
-import { decodeFrame, encodeFrame, features, type KeyspaceChange, type Message, packQuorum } from '@kv/wire';
+import { decodeFrame, encodeFrame, type KeyspaceChange, type Message, packQuorum } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { TopologyChangeResult } from '../cluster/consensus/topology-changer.ts';
 import { TestCluster } from '../testing/test-cluster.ts';
@@ -47,23 +47,6 @@ function copiesIn(name: string, members: readonly TestMember[]): number[] {
   const counts = keys.map((key) => ownersOf(name, key).filter((owner) => members.includes(owner)).length);
   return [...new Set(counts)];
 }
-
-it('a member that knows no copies by data centre is in no cluster that has them', async () => {
-  const hello = paris[0]!.node!.hello('node');
-  const old = { ...hello, features: hello.features - features.centres };
-  expect(() => berlin[0]!.node!.checkHello(old)).toThrow('cannot read the topology of this cluster');
-  await cluster.close();
-  cluster = await TestCluster.start({ turn, members: 3, dataCentres: ['berlin', 'berlin', 'paris'] });
-  await cluster.elapse(1000);
-  const [first, , third] = cluster.members;
-  first!.node!.checkHello({ ...old, nodeId: third!.id });
-  const spread = [{ dataCentre: 'berlin', copies: 2 }];
-  const change: KeyspaceChange = { kind: 'create', name: 'wide', settings: {}, spread };
-  let result: TopologyChangeResult | undefined;
-  first!.node!.changeKeyspace({ change, timeoutMs: 5000 }, (told) => (result = told));
-  for (let turns = 0; result === undefined && turns < 100; turns += 1) await cluster.elapse(50);
-  expect(result).toMatchObject({ outcome: 'refused', error: { code: 'MEMBERS_TOO_OLD' } });
-});
 
 describe('a keyspace with copies in two data centres', () => {
   it('has as many in each as it was made with', () => {

@@ -221,7 +221,6 @@ export class ClusterNode {
   linkLost(member: string): void {
     if (!this.#takesFrames()) return;
     this.counters.linksLost += 1;
-    this.#parts.handshake.linkLost(member);
     this.#parts.membership.unreachable(member);
     this.#parts.peers.linkLost(member);
     this.#parts.strong.linkLost(member);
@@ -281,7 +280,7 @@ export class ClusterNode {
 
   /**
    * Splits the partitions, so that there are `partitions` of them. No record moves. It is refused with
-   * INVALID_PARTITIONS, RANGES_MOVING or MEMBERS_TOO_OLD.
+   * INVALID_PARTITIONS or RANGES_MOVING.
    */
   split(partitions: number, timeoutMs: number, done: (result: TopologyChangeResult) => void): void {
     this.#parts.splitter.split(partitions, timeoutMs, done);

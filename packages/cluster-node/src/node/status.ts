@@ -102,7 +102,7 @@ interface WorkStatus {
 export interface MemberStatus extends TopologyMember {
   /** The answering member's opinion. It reports a member as `down` if it has not heard from it since it started. */
   readonly state: 'alive' | 'suspect' | 'down';
-  /** The health that it last reported. Absent if it runs an earlier release, or if it is down and has not stepped back. */
+  /** The health that it last reported. Absent if it is down and has not stepped back. */
   readonly health?: MemberHealth;
   /** The member's share of all copies of the first keyspace, 0 to 1. */
   readonly share: number;

@@ -1,7 +1,7 @@
 /** A cluster in virtual time that keeps its changes, for tests of watchers. `start` replaces the cluster. */
 import { setImmediate } from 'node:timers/promises';
 import type { StorageEngine } from '@kv/lsm-storage/core';
-import { decodeChangesCursor, features } from '@kv/wire';
+import { decodeChangesCursor } from '@kv/wire';
 import { keptJournalsRange } from '@kv/wire/internal';
 import { expect } from 'vitest';
 import type { ClusterNode } from '../node/cluster-node.ts';
@@ -80,9 +80,4 @@ export async function restart(member: TestMember, restored = false) {
   await cluster.kill(member);
   await cluster.restart(member, { restored });
   await cluster.elapseUntil(() => member.node?.ready === true);
-}
-
-export function pretendEarlierRelease(member: TestMember, at = a) {
-  const hello = nodeOf(member).hello('node');
-  if (at !== member) nodeOf(at).checkHello({ ...hello, features: hello.features & ~features.release4 });
 }

@@ -6,7 +6,6 @@ import type { Codec } from '@kv/lsm-storage/core';
 import {
   anyClusterId,
   features,
-  hasParts,
   type Hello,
   type Identity,
   negotiate,
@@ -25,6 +24,9 @@ const protocol = 1;
 /** This release knows all features. */
 const known = Object.values(features).reduce((bits, feature) => bits | feature, 0);
 
+const tooFarApart =
+  'members may be only one release apart: upgrade all members to 0.4.0 first, or stop all members and start them on 0.5.0';
+
 export class Handshake {
   readonly identity: Identity;
   #founding: string | undefined;
@@ -33,8 +35,6 @@ export class Handshake {
   readonly #codec: Codec;
   /** The features that each member named last. This member is included. */
   readonly #features = new Map<string, number>();
-  /** Members whose link was lost after their last hello. They may return with another release. */
-  readonly #disconnected = new Set<string>();
 
   constructor(identity: Identity, codec: Codec, founding?: string) {
     this.identity = identity;
@@ -62,7 +62,8 @@ export class Handshake {
   }
 
   /**
-   * @throws WireError UNSUPPORTED_VERSION if the two share no protocol, or the peer cannot read the topology
+   * @throws WireError UNSUPPORTED_VERSION if the two share no protocol, the peer is a node of a release before the last
+   *   one, or it cannot read the topology
    * @throws ClusterNodeError IDENTITY_MISMATCH if the peer belongs to another cluster or founding; NOT_A_MEMBER if it
    *   is a node that the topology does not list, or REMOVED if that node may join again
    */
@@ -79,8 +80,8 @@ export class Handshake {
     this.#checkFounding(theirs);
     const { state } = topology;
     const member = topology.member(nodeId);
-    const needed = featuresToRead(state);
-    const wouldRejoin = mayRejoin(state, nodeId) && (theirs.features & features.release4) !== 0;
+    const needed = features.release4 | featuresToRead(state);
+    const wouldRejoin = mayRejoin(state, nodeId);
     const canRead = (theirs.features & needed) === needed;
     // A removed member must be upgraded first. Otherwise it would join again, and fail to read the topology that admits it.
     if (member === undefined && (canRead || !wouldRejoin)) {
@@ -90,17 +91,16 @@ export class Handshake {
       const code = wouldRejoin ? 'REMOVED' : 'NOT_A_MEMBER';
       throw new ClusterNodeError(code, `${nodeId} is not a member of cluster ${clusterId}`, { epoch });
     }
+    const name = member?.name ?? nodeId;
+    if ((theirs.features & features.release4) === 0) {
+      throw new WireError('UNSUPPORTED_VERSION', `${name} runs a release before 0.4.0, and ${tooFarApart}`);
+    }
     if (!canRead) {
-      const found = `the version that ${member?.name ?? nodeId} runs cannot read the topology of this cluster`;
+      const found = `the version that ${name} runs cannot read the topology of this cluster`;
       throw new WireError('UNSUPPORTED_VERSION', `${found}: install the version that the other members run`);
     }
     this.#features.set(nodeId, theirs.features);
     this.#foundings.set(nodeId, foundingIn(theirs));
-    this.#disconnected.delete(nodeId);
-  }
-
-  linkLost(member: string): void {
-    this.#disconnected.add(member);
   }
 
   /**
@@ -114,32 +114,23 @@ export class Handshake {
     return this.#founding;
   }
 
+  /** True if the member has said hello since this one started. */
+  hasGreeted(member: string): boolean {
+    return this.#features.has(member);
+  }
+
   /**
+   * Every member knows the features up to `release4`, so only later ones need this check.
    * @param feature one of `features`, or several: then the member must know all of them
-   * @param ifUnknown the result for a member that has not said hello yet
+   * @returns false for a member that has not said hello yet
    */
-  knowsFeature(member: string, feature: number, ifUnknown: boolean): boolean {
-    const known = this.#features.get(member);
-    return known === undefined ? ifUnknown : (known & feature) === feature;
+  knowsFeature(member: string, feature: number): boolean {
+    return ((this.#features.get(member) ?? 0) & feature) === feature;
   }
 
-  /** Returns the members that lack a feature. An empty list allows the feature. See {@link knowsFeature} for the arguments. */
-  membersWithout(members: readonly TopologyMember[], feature: number, ifUnknown: boolean): TopologyMember[] {
-    return members.filter(({ id }) => !this.knowsFeature(id, feature, ifUnknown));
-  }
-
-  /** True if all members have named the feature, and none can have restarted with an earlier release since. */
-  allCertainlyKnow(members: readonly TopologyMember[], feature: number): boolean {
-    return members.every(({ id }) => this.knowsFeature(id, feature, false) && !this.#disconnected.has(id));
-  }
-
-  /**
-   * True if the topology requires the feature `release4`, or each member has named it.
-   * @param ifUnknown counts for a member that has not said hello yet
-   */
-  allHaveRelease4(state: TopologyState, ifUnknown: boolean): boolean {
-    const isRequired = (featuresToRead(state) & features.release4) !== 0;
-    return isRequired || this.membersWithout(state.members, features.release4, ifUnknown).length === 0;
+  /** Returns the members for which {@link knowsFeature} is false. */
+  membersWithout(members: readonly TopologyMember[], feature: number): TopologyMember[] {
+    return members.filter(({ id }) => !this.knowsFeature(id, feature));
   }
 
   /**
@@ -148,11 +139,10 @@ export class Handshake {
    * @throws RequestError MEMBERS_TOO_OLD
    */
   checkReaders(before: TopologyState, after: TopologyState): void {
-    // A member that is down must not stop a rename or a restore. If it runs an earlier release, it must be upgraded before it returns.
-    const gained = featuresToRead({ ...after, renames: before.renames }) & ~featuresToRead(before);
+    const gained = featuresToRead(after) & ~featuresToRead(before) & features.release5;
     if (gained === 0) return;
     const staying = before.members.filter(({ id }) => after.members.some((member) => member.id === id));
-    const names = this.membersWithout(staying, gained, false).map(({ name }) => name);
+    const names = this.membersWithout(staying, gained).map(({ name }) => name);
     if (names.length === 0) return;
     const why = `${names.join(', ')} cannot read the topology that comes of this, or did not say yet that they can`;
     throw new RequestError('MEMBERS_TOO_OLD', `${why}: upgrade and start them first`);
@@ -172,19 +162,7 @@ export function foundingIn({ features: known, authentication }: Hello): string |
   return (known & features.founding) !== 0 && authentication.length === 16 ? uuidFromBytes(authentication) : undefined;
 }
 
-/** Returns the `features` that a member needs to read this topology. */
+/** Returns the `features` that this topology asks of a member, beyond those of the last release. */
 function featuresToRead(state: TopologyState): number {
-  const hasCentres = (state.elastic?.spread.length ?? 0) > 0;
-  const journals = state.journals === undefined ? 0 : features.watches;
-  return (
-    journals |
-    (state.renames === undefined ? 0 : features.release4) |
-    (hasParts(state) ? features.elastic : 0) |
-    (hasCentres ? features.centres : 0) |
-    (state.healing === undefined ? 0 : features.release4) |
-    (state.splits === undefined ? 0 : features.release4) |
-    (state.keepers === undefined ? 0 : features.release4) |
-    (state.awaited === undefined ? 0 : features.release5) |
-    (state.required?.features ?? 0)
-  );
+  return (state.awaited === undefined ? 0 : features.release5) | (state.required?.features ?? 0);
 }

@@ -7,7 +7,6 @@ import { MemberServer } from '../../node/member-server.ts';
 import type { Parts } from '../../node/parts.ts';
 import { replicaService } from '../../replica/replica-service.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
-import type { Handshake } from './handshake.ts';
 import { PeerRequests } from './peer-requests.ts';
 import { Responsiveness } from './responsiveness.ts';
 
@@ -29,7 +28,7 @@ describe('PeerRequests', () => {
     peers = make('self');
   });
 
-  function make(self: string, knowsFeature: Handshake['knowsFeature'] = () => true): PeerRequests {
+  function make(self: string): PeerRequests {
     const transport: Transport = {
       queuedBytes: (to) => (to === 'slow' ? queued : 0),
       send: (to, address, frame) => decodeFrame(frame).message.type !== 'ping' && sent.push({ to, address, frame }),
@@ -44,7 +43,7 @@ describe('PeerRequests', () => {
         transport,
         clock: time,
         server: { serve, isReplyTo: real.isReplyTo.bind(real) },
-        handshake: { knowsFeature },
+        handshake: { knowsFeature: () => true },
       },
       processor,
       responsiveness: new Responsiveness(processor),
@@ -105,21 +104,6 @@ describe('PeerRequests', () => {
     const { operationId } = decodeFrame(sent[1]!.frame).header;
     peers.receiveReply(b, operationId, { type: 'error', code: 'DISK_FULL', message: '' });
     expect(ended.at(-1)).toBe(`${b} unreachable`);
-  });
-
-  it('sends each member its own write if one of them does not support relaying', () => {
-    peers = make('self', (member) => member === 'a');
-    const { key } = question;
-    const write = { type: 'replica-write', partition: 1, key, meta: key, value: key } as const;
-    const requestTo = (to: string) => ({
-      ...{ to, keyspaceId: 3, message: write, deadline: 5000, answered: () => ended.push(to) },
-      failed: () => ended.push(to),
-    });
-    peers.askViaRelay(['a', 'b'].map(requestTo), write);
-    expect(sent.map(({ to, frame }) => `${to} ${decodeFrame(frame).message.type}`)).toEqual([
-      'a replica-write',
-      'b replica-write',
-    ]);
   });
 
   it('puts epoch, keyspace, remaining time and clock into every frame', () => {

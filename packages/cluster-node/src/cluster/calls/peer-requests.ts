@@ -22,7 +22,6 @@ import { isVacant } from '../topology/places.ts';
 import type { PlacedTopology } from '../topology/topology.ts';
 import type { InboundRequest, Reply } from './handler.ts';
 import type { Handshake } from './handshake.ts';
-import { downgradeFor, traceFor } from './older-members.ts';
 import type { Responsiveness } from './responsiveness.ts';
 
 /** `refused` guarantees that the member did nothing. After `unreachable` it may have executed the request. */
@@ -114,10 +113,9 @@ export class PeerRequests {
    * replies.
    */
   askViaRelay(requests: readonly PeerRequest[], write: ReplicaWrite): void {
-    const { self, clock, handshake, responsiveness } = this.#parts;
+    const { self, clock, responsiveness } = this.#parts;
     const first = requests.find(({ to }) => !this.isFull(to));
-    const canForward = requests.every(({ to }) => handshake.knowsFeature(to, features.centres, false));
-    if (first === undefined || requests.length === 1 || !canForward) {
+    if (first === undefined || requests.length === 1) {
       for (const request of requests) this.ask(request);
       return;
     }
@@ -165,18 +163,16 @@ export class PeerRequests {
     message: Message,
     { operationId = 0, keyspaceId = 0, deadlineMs = 0, epoch, traceparent, tenant, isAsked = false }: SendOptions = {},
   ): void {
-    const { transport, membership, handshake, clocks, topology, framePool, processor } = this.#parts;
+    const { transport, membership, clocks, topology, framePool, processor } = this.#parts;
     const address = membership.addressOf(to);
     // The recipient is not a member, and has not been heard since this member started.
     if (address === '') return;
-    const trace = traceparent && traceFor(to, handshake, traceparent);
     const planned = epoch ?? topology().epoch;
-    const known = tenant && handshake.knowsFeature(to, features.release4, false) ? tenant : undefined;
     const stamp = clocks.outgoingStamp();
     // A reply has no deadline. Its field tells the asker how long work waits for the processor here.
     const ms = isReply(message) ? Math.round(processor.delayMs) : deadlineMs;
-    const header = { operationId, keyspaceId, deadlineMs: ms, epoch: planned, stamp, tenant: known };
-    const frame = encodeTraced(header, downgradeFor(to, handshake, message), trace, framePool);
+    const header = { operationId, keyspaceId, deadlineMs: ms, epoch: planned, stamp, tenant: tenant || undefined };
+    const frame = encodeTraced(header, message, traceparent, framePool);
     transport.send(to, address, frame, isAsked);
   }
 
@@ -225,7 +221,7 @@ export class PeerRequests {
     }
     for (const to of owing) {
       if (pinged.has(to) || !responsiveness.isSilent(to, pingAfterMs)) continue;
-      if (!handshake.knowsFeature(to, features.release5, false)) continue;
+      if (!handshake.knowsFeature(to, features.release5)) continue;
       void this.call({ to, keyspaceId: 0, message: { type: 'ping' }, deadline: now + options.hintAfterMs });
     }
   }

@@ -1,5 +1,5 @@
 import { setImmediate as turn } from 'node:timers/promises';
-import { decodeFrame, encodeFrame, features, type Message } from '@kv/wire';
+import { decodeFrame, encodeFrame, type Message } from '@kv/wire';
 import { afterEach, expect, it } from 'vitest';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
@@ -106,14 +106,4 @@ it('a new member is sent nothing before it has started', async () => {
   await cluster.addMember();
   expect(types).toContain('topology-delta-adopt');
   expect(types).not.toContain('topology-adopt');
-});
-
-it('a member of an earlier release gets whole topologies', async () => {
-  const [a, b] = await start();
-  const hello = b.node!.hello('node');
-  a.node!.checkHello({ ...hello, features: hello.features & ~features.release4 });
-  const heard = listen(b);
-  await create(a);
-  expect(typesOf(heard)).toEqual(['topology-prepare', 'topology-accept', 'topology-adopt']);
-  expect(stateOf(b)).toEqual(stateOf(a));
 });

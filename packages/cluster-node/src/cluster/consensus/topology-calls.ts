@@ -1,9 +1,8 @@
 /**
- * Makes the calls that carry a topology. Members of this release exchange deltas, and callers see whole topologies. A
- * member that lacks the base of a delta, or runs an earlier release, gets the whole topology.
+ * Makes the calls that carry a topology. Members exchange deltas, and callers see whole topologies. A member that lacks
+ * the base of a delta gets the whole topology.
  */
 import {
-  features,
   type TopologyAccept,
   type TopologyAdopt,
   type TopologyPrepare,
@@ -12,7 +11,6 @@ import {
 } from '@kv/wire';
 import type { EncodedTopology, TopologyDelta } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
-import type { Handshake } from '../calls/handshake.ts';
 import type { PeerRequest, PeerRequests } from '../calls/peer-requests.ts';
 import type { RecentTopologies } from './recent-topologies.ts';
 
@@ -20,7 +18,6 @@ import type { RecentTopologies } from './recent-topologies.ts';
 export const unknownBase = 'UNKNOWN_BASE';
 
 export interface TopologyCallsParts extends Uses<'self'> {
-  readonly handshake: Pick<Handshake, 'knowsFeature'>;
   readonly peers: Pick<PeerRequests, 'ask'>;
   readonly recentTopologies: RecentTopologies;
 }
@@ -37,9 +34,9 @@ export class TopologyCalls {
   /** Like {@link PeerRequests.ask}. The request must be a plain object. */
   ask<Asking extends TopologyQuestion>(request: PeerRequest<Asking>): void;
   ask(request: PeerRequest<TopologyQuestion>): void {
-    const { handshake, peers, recentTopologies: recent, self } = this.#parts;
+    const { peers, recentTopologies: recent, self } = this.#parts;
     const { to, message } = request;
-    if (to === self || !handshake.knowsFeature(to, features.release4, false)) return peers.ask(request);
+    if (to === self) return peers.ask(request);
     const base = message.type === 'topology-adopt' ? recent.before(message.topology.epoch) : recent.current;
     switch (message.type) {
       case 'topology-request':

@@ -281,8 +281,8 @@ export class TopologyChanger {
     };
     // This member adopts the epoch first, so that its frames to the others name this epoch.
     ask(self);
-    // One that has never said hello would get the whole topology, and has most likely not started yet.
-    for (const id of ids) if (id !== self && (mustAnswer(id) || handshake.knowsFeature(id, 0, false))) ask(id);
+    // One that has never said hello has most likely not started yet.
+    for (const id of ids) if (id !== self && (mustAnswer(id) || handshake.hasGreeted(id))) ask(id);
     poll();
   }
 

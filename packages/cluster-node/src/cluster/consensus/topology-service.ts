@@ -3,7 +3,6 @@ import type { AcceptorReply } from '@kv/quorum';
 import {
   changeIdAt,
   changeIdMs,
-  features,
   type KeyspaceChange,
   type Refusal,
   type TopologyAccept,
@@ -17,10 +16,9 @@ import { asRequestError, RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import { refusal } from '../../base/refusals.ts';
 import type { Handlers, Reply } from '../calls/handler.ts';
-import type { Handshake } from '../calls/handshake.ts';
 import type { MemberClocks } from '../clocks/member-clocks.ts';
 import type { AddressBook } from '../membership/address-book.ts';
-import { changeKeyspace, checkEarlierLimits, rememberedId } from '../topology/change-keyspace.ts';
+import { changeKeyspace, rememberedId } from '../topology/change-keyspace.ts';
 import { checkMoves } from '../topology/move-checks.ts';
 import { withRenames } from '../topology/renames.ts';
 import type { TopologyStore } from '../topology/topology-store.ts';
@@ -32,7 +30,6 @@ import type { TopologyChanger, TopologyChangeResult } from './topology-changer.t
 export interface KeyspaceChangeParts extends Uses<'clock' | 'random' | 'ready'> {
   readonly agree: TopologyChanger['agree'];
   readonly clocks: MemberClocks;
-  readonly handshake: Handshake;
   readonly room: {
     readonly isKnown: boolean;
     refusalOf(next: TopologyState, timeoutMs: number): Promise<RequestError | undefined>;
@@ -58,7 +55,7 @@ const changeIdForm = 'a change has a UUID of version 7 in lowercase as its id';
 
 /** @throws RequestError NOT_READY */
 export function changeKeyspaces(
-  { agree, clock, clocks, handshake, random, ready, room, stateOf, store }: KeyspaceChangeParts,
+  { agree, clock, clocks, random, ready, room, stateOf, store }: KeyspaceChangeParts,
   { id, change, timeoutMs }: KeyspaceChangeRequest,
   done: (result: TopologyChangeResult) => void,
 ): void {
@@ -69,10 +66,7 @@ export function changeKeyspaces(
     const next = (current: TopologyState): TopologyState => {
       const changed = changeKeyspace(current, known, change);
       if (change.kind === 'alter' && changed.elastic !== current.elastic) checkMoves(current, stateOf);
-      // A member of an earlier release could not read the record of a rename.
-      const hasOlder = handshake.membersWithout(current.members, features.release4, true).length > 0;
-      if (hasOlder && change.kind === 'create' && changed !== current) checkEarlierLimits(changed);
-      if (changed === current || (hasOlder && current.renames === undefined)) return changed;
+      if (changed === current) return changed;
       return withRenames(current, changed, clocks.offsets.latestMs() ?? clocks.corrected.wallMs());
     };
     const decide = (): void => agree(next, deadline - clock.monotonicMs(), done);

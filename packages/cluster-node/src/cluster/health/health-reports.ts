@@ -54,8 +54,6 @@ export class HealthReports {
   }
 
   connected(member: string): void {
-    // It was rolled back to an older release.
-    if (!this.#understands(member) && !hasSteppedBack(this.of(member))) this.#received.delete(member);
     this.#sendTo(member);
   }
 
@@ -91,15 +89,11 @@ export class HealthReports {
     return hasExpired;
   }
 
-  #understands(member: string): boolean {
-    return this.#parts.handshake.knowsFeature(member, features.release4, false);
-  }
-
   #sendTo(member: string): void {
     const { handshake, peers } = this.#parts;
     const { problems, reason, slow = false, overloaded, disk } = this.#sent;
-    const added = overloaded && handshake.knowsFeature(member, features.release5, false) && { overloaded };
-    if (this.#understands(member)) peers.send(member, { type: 'health', problems, reason, slow, disk, ...added });
+    const added = overloaded && handshake.knowsFeature(member, features.release5) && { overloaded };
+    peers.send(member, { type: 'health', problems, reason, slow, disk, ...added });
     // The address is due whenever a report is: on a new connection, and again in case the frame was lost.
     this.#parts.redisAddresses.sendTo(member);
   }

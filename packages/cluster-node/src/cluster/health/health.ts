@@ -55,7 +55,7 @@ export class Health {
     return this.#fault && `this member has stepped back: ${this.#fault.reason}; ask another one`;
   }
 
-  /** The member's last report. Undefined if it has not been heard yet, or runs an older release. */
+  /** The member's last report. Undefined if it has not been heard yet. */
   of(member: string): MemberHealth | undefined {
     return member === this.#parts.self ? this.own : this.#reports.of(member);
   }

@@ -1,7 +1,6 @@
 /** Converts between the gossiper's messages and those on the wire, where a message with a summary has a type of its own. */
 import type { GossipAck, GossipMessage, GossipSyn } from '@kv/gossip';
-import { features, type Identity, type GossipMessage as WireMessage } from '@kv/wire';
-import type { Handshake } from '../calls/handshake.ts';
+import type { Identity, GossipMessage as WireMessage } from '@kv/wire';
 import type { Topology } from '../topology/topology.ts';
 
 export type GossipFrame = Exclude<WireMessage, { readonly type: 'lives' }>;
@@ -11,10 +10,8 @@ export type AckFrame = Extract<GossipFrame, { readonly wallMs: number }>;
 /** In a smaller cluster, summaries save next to nothing. */
 const summariesFrom = 8;
 
-export function readsSummaries(member: string, handshake: Handshake, topology: Topology): boolean {
-  const listed = topology.member(member);
-  if (listed === undefined || topology.state.members.length < summariesFrom) return false;
-  return handshake.allCertainlyKnow([listed], features.release4);
+export function readsSummaries(member: string, topology: Topology): boolean {
+  return topology.state.members.length >= summariesFrom && topology.member(member) !== undefined;
 }
 
 /** Asks a member for its state. A round of gossip never shows the heartbeat 0. */

@@ -24,7 +24,7 @@ it('a member remembers the current members, not all former ones', async () => {
       put: async (_: Uint8Array, value: Uint8Array) => void stored.push(value),
       stats: () => ({ diskFull: false }),
     },
-    handshake: { knowsFeature: () => false },
+    handshake: { hasGreeted: () => false },
     failures: { freeSpace: { checkRecovery: () => undefined } },
     topology: () => ({
       epoch: 1,

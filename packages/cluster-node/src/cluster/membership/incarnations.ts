@@ -13,7 +13,6 @@ import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
 import {
   decodeIncarnationsRecord,
   encodeIncarnationsRecord,
-  features,
   type Incarnation,
   type IncarnationReport,
   type IncarnationsRecord,
@@ -88,19 +87,19 @@ export class Incarnations {
     return this.#others.has(member);
   }
 
-  /** True if the member has reported its numbers for this one, or runs a release that never does. */
+  /** True if the member has reported its numbers for this one, or takes no part in the check. */
   isCheckedBy(member: string): boolean {
-    return this.#checkers.has(member) || this.#isTooOld(member);
+    return this.#checkers.has(member) || this.#isUnchecked(member);
   }
 
-  /** True if the member has stored the generation of this incarnation, or runs a release that never does. */
+  /** True if the member has stored the generation of this incarnation, or takes no part in the check. */
   isConfirmedBy(member: string): boolean {
-    return this.#confirmers.has(member) || this.#isTooOld(member);
+    return this.#confirmers.has(member) || this.#isUnchecked(member);
   }
 
   /** True if the member, now in this generation, has not restarted since the folder last heard of it. */
   hasKeptRunning(member: string, generation: number | undefined): boolean {
-    return this.#isTooOld(member) || (generation !== undefined && generation === this.#foundGenerations.get(member));
+    return this.#isUnchecked(member) || (generation !== undefined && generation === this.#foundGenerations.get(member));
   }
 
   /**
@@ -113,13 +112,10 @@ export class Incarnations {
     this.#writeNow();
   }
 
-  /**
-   * Sends a member the numbers stored about it and, if allowed, this member's own. Members of older releases get
-   * nothing.
-   */
+  /** Sends a member the numbers stored about it and, if allowed, this member's own. */
   sendTo(member: string): void {
-    const { handshake, identity, peers } = this.#parts;
-    if (!handshake.knowsFeature(member, features.lives, false)) return;
+    const { identity, peers } = this.#parts;
+    if (this.#isUnchecked(member)) return;
     const sender = { generation: identity.generation, writeMark: this.#writeMark };
     const isAnnounced = this.#writeMark >= this.#firstMarkToSend;
     const maySend = isAnnounced && this.#checkers.has(member) && !this.#unheard.isListed(member);
@@ -154,8 +150,9 @@ export class Incarnations {
     return [{ type: 'put', key: incarnationsKey, value: this.#encoded() }, this.#unheard.ownRecord()];
   }
 
-  #isTooOld(member: string): boolean {
-    return !this.#parts.handshake.knowsFeature(member, features.lives, false);
+  /** A hello starts the exchange of numbers. A program's own transport may deliver frames without one. */
+  #isUnchecked(member: string): boolean {
+    return !this.#parts.handshake.hasGreeted(member);
   }
 
   #generations(): Map<string, number> {

@@ -12,7 +12,6 @@ import type { GossipState, IncarnationReport } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { ClusterNodeError } from '../../base/errors.ts';
 import type { MemberState } from '../../base/member-state.ts';
-import type { Handshake } from '../calls/handshake.ts';
 import type { PeerRequests } from '../calls/peer-requests.ts';
 import type { MemberClocks } from '../clocks/member-clocks.ts';
 import type { Health } from '../health/health.ts';
@@ -39,7 +38,6 @@ interface MembershipParts
   extends Uses<'clock' | 'counters' | 'fatal' | 'faults' | 'identity' | 'log' | 'options' | 'random' | 'self'> {
   readonly addresses: AddressBook;
   readonly clocks: MemberClocks;
-  readonly handshake: Handshake;
   readonly health: Health;
   readonly incarnations: Incarnations;
   readonly membership: Membership;
@@ -120,7 +118,7 @@ export class Membership {
     this.#parts.incarnations.tick();
     this.#parts.addresses.tick();
     this.#check.advance();
-    // A frame may be lost, and a member of release 0.2.0 confirms a start only in its next answer.
+    // A frame may be lost.
     this.#greetAll([...this.#search.guess(), ...this.#check.awaited]);
     if (this.#parts.clock.monotonicMs() >= this.#silenceEnds) this.#giveUpOnUnheard();
     this.#execute(this.#gossiper.tick(this.#parts.clock.monotonicMs()));
@@ -242,7 +240,7 @@ export class Membership {
   }
 
   #readsSummaries(member: string): boolean {
-    return readsSummaries(member, this.#parts.handshake, this.#parts.topology());
+    return readsSummaries(member, this.#parts.topology());
   }
 
   #giveUpOnUnheard(): void {

@@ -347,17 +347,4 @@ describe('the write mark that members exchange', () => {
     await cluster.elapse(5000);
     expect(Math.max(...marks())).toBe(before + 1);
   });
-
-  it('is not sent to a node of a release that does not know it', async () => {
-    const types = new Set<string>();
-    c.intercept = (frame) => types.add(decodeFrame(frame).message.type);
-    await cluster.elapse(5000);
-    expect(types).toContain('lives');
-    const hello = c.node!.hello('node');
-    for (const { node } of [a, b]) node!.checkHello({ ...hello, features: 1 });
-    types.clear();
-    await cluster.elapse(5000);
-    expect(types).toContain('gossip-syn');
-    expect(types).not.toContain('lives');
-  });
 });

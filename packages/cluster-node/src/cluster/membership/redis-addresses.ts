@@ -31,7 +31,7 @@ export class RedisAddresses {
 
   sendTo(member: string): void {
     const { handshake, peers } = this.#parts;
-    if (this.#own === undefined || !handshake.knowsFeature(member, features.release5, false)) return;
+    if (this.#own === undefined || !handshake.knowsFeature(member, features.release5)) return;
     peers.send(member, { type: 'redis-address', generation: handshake.identity.generation, address: this.#own });
   }
 }

@@ -1,6 +1,6 @@
 /** In a cluster of eight or more, gossip sends summaries in place of digests. */
 import { setImmediate } from 'node:timers/promises';
-import { decodeFrame, features, type Message } from '@kv/wire';
+import { decodeFrame, type Message } from '@kv/wire';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
@@ -35,15 +35,6 @@ it('idle members send summaries, and still sample the clocks', async () => {
   expect(typesOf(heard)).toEqual(['gossip-ack2', 'gossip-summary', 'gossip-summary-ack']);
   expect(Math.min(...b.node!.clockOffsets.map(({ ageMs }) => ageMs))).toBeLessThanOrEqual(1000);
   expect(b.node!.counters.framesRefused).toBe(0);
-});
-
-it('a member of an older release is sent digests', async () => {
-  const hello = b.node!.hello('node');
-  a.node!.checkHello({ ...hello, features: hello.features & ~features.release4 });
-  const heard = listen((from) => from === a.id);
-  await cluster.elapse(10_000);
-  expect(typesOf(heard)).toContain('gossip-syn');
-  expect(typesOf(heard)).not.toContain('gossip-summary');
 });
 
 it('a member that died is down, and at its next start each other member tells it only of the two', async () => {

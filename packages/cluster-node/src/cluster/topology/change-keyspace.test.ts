@@ -2,7 +2,7 @@ import { changeIdAt, type TopologyState } from '@kv/wire';
 import { describe, expect, it } from 'vitest';
 import fc from 'fast-check';
 import { RequestError } from '../../base/errors.ts';
-import { changeKeyspace, checkEarlierLimits } from './change-keyspace.ts';
+import { changeKeyspace } from './change-keyspace.ts';
 import { keyspaceOf } from './keyspace-settings.ts';
 import { emptyElastic } from './next-ring.ts';
 import { restoringName } from './restoring-name.ts';
@@ -61,18 +61,6 @@ describe('a keyspace that is created while servers join or leave', () => {
       nextKeyspaceId: 65,
     };
     expect(() => create(state)).toThrow('add members, or drop a keyspace first');
-  });
-
-  it('is refused beyond the limits of older members', () => {
-    const withKeyspaces = (length: number, more = {}) => ({
-      ...first,
-      keyspaces: Array.from({ length }, () => first.keyspaces[0]!),
-      ...more,
-    });
-    const many = { elastic: emptyElastic, partitions: 4096 };
-    for (const state of [withKeyspaces(64), withKeyspaces(16, many)]) checkEarlierLimits(state);
-    expect(() => checkEarlierLimits(withKeyspaces(65))).toThrow('more than 64 keyspaces need release 0.4.0');
-    expect(() => checkEarlierLimits(withKeyspaces(17, many))).toThrow('more than 16 keyspaces');
   });
 
   it('is refused if the topology could not list its data centres', () => {

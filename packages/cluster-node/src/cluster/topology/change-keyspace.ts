@@ -143,25 +143,11 @@ function checkRanges(state: TopologyState, { leaving }: Elastic): void {
   }
 }
 
-/** @throws RequestError TOO_MANY_KEYSPACES if a keyspace with this name would exceed the limits */
-/**
- * Members before 0.4.0 keep a large hash tree for each range, and cannot change the members of a cluster with too many ranges.
- * @param state has the new keyspace
- * @throws RequestError MEMBERS_TOO_OLD
- */
-export function checkEarlierLimits({ elastic, keyspaces, partitions }: TopologyState): void {
-  const most = Math.min(earlierMaxKeyspaces, elastic === undefined ? Infinity : Math.floor(maxRanges / partitions));
-  if (countLasting(keyspaces) <= most) return;
-  throw new RequestError(
-    'MEMBERS_TOO_OLD',
-    `more than ${most} keyspaces need release 0.4.0: upgrade all members first`,
-  );
-}
-
 function countLasting(keyspaces: readonly TopologyKeyspace[]): number {
   return keyspaces.filter((keyspace) => !isRestoring(keyspace)).length;
 }
 
+/** @throws RequestError TOO_MANY_KEYSPACES if a keyspace with this name would exceed the limits */
 function checkRoom(others: readonly TopologyKeyspace[], name: string): void {
   const restoring = others.filter(isRestoring).map((each) => each.name);
   if (!isRestoring({ name }) && others.length - restoring.length >= maxKeyspaces) {

@@ -89,12 +89,6 @@ export function countSharing(state: TopologyState): number {
   return stayingOwners(state, () => true).filter(({ weight }) => weight > 0).length;
 }
 
-/** How many more members can join and get a share: each needs a partition, unless these can split. */
-export function countVacancies(state: TopologyState, maySplit = false): number {
-  const partitions = maySplit ? Number.POSITIVE_INFINITY : state.partitions;
-  return Math.max(0, Math.min(maxMembers - state.members.length, partitions - countSharing(state)));
-}
-
 /**
  * Returns the keyspace's target number of copies. While copies are being dropped, its `replicas` is still the old
  * number.

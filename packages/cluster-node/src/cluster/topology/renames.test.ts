@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { features, type Message } from '@kv/wire';
+import type { Message } from '@kv/wire';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { askAsClient } from '../../testing/test-client.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
@@ -61,14 +61,9 @@ it('is known to a member that was down while the keyspace had another name, and 
   expect(await ask(await cluster.addMember(), get, 2)).toMatchObject(refused);
 });
 
-it('is not recorded while a member runs an earlier release, and is forgotten with its keyspace', async () => {
-  const hello = c.node!.hello('node');
-  a.node!.checkHello({ ...hello, features: hello.features & ~features.release4 });
-  expect(await rename('next', 'later')).toMatchObject({ outcome: 'changed' });
-  expect(a.node!.topology.state.renames).toBeUndefined();
-  a.node!.checkHello(hello);
-  await rename('later', 'last');
-  expect(a.node!.topology.state.renames).toMatchObject([{ keyspaceId: 2, epoch: 3 }]);
+it('is forgotten with its keyspace', async () => {
+  await rename('next', 'last');
+  expect(a.node!.topology.state.renames).toMatchObject([{ keyspaceId: 2, epoch: 2 }]);
   await cluster.changeKeyspace(a, { kind: 'drop', name: 'last' });
   expect(a.node!.topology.state.renames).toBeUndefined();
 });

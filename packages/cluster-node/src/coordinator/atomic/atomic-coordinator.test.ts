@@ -392,31 +392,12 @@ describe('after its coordinator has died', () => {
   });
 });
 
-describe('beside a member of an earlier release', () => {
-  const oldHello = (member: TestMember) => {
-    const hello = member.node!.hello('node');
-    return { ...hello, features: hello.features & ~features.intents };
-  };
-
-  it('atomic requests are refused by its name, and nothing is stored', async () => {
-    await start();
-    first.node!.checkHello(oldHello(second));
-    const refusal = { code: 'MEMBERS_TOO_OLD', message: expect.stringContaining('node-2') as string };
-    hooks.onStep = () => expect.fail('a step was taken');
-    await expect(change(first, [set('a', '1'), set('b', '1')])).rejects.toMatchObject(refusal);
-    await expect(read(first, 'a', 'b')).rejects.toMatchObject(refusal);
-    expect(first.node!.topology.state.required).toBeUndefined();
-    expect((await cluster.change(first, 'a', '1')).outcome).toBe('applied');
-  });
-
-  it('that member is refused after the first atomic change, and one that is down no longer matters', async () => {
-    await start();
-    await change(first, [set('a', '1'), set('b', '1')]);
-    expect(() => first.node!.checkHello(oldHello(second))).toThrow('install the version that the other members run');
-    await cluster.kill(second);
-    await cluster.kill(first);
-    await cluster.restart(first);
-    await cluster.elapseUntil(() => first.node!.ready);
-    expect((await change(first, [set('a', '2'), set('b', '2')])).outcome).toBe('applied');
-  });
+it('the first atomic change needs no hello of a member that is down, and makes release 0.4.0 required', async () => {
+  await start();
+  await cluster.kill(second);
+  await cluster.kill(first);
+  await cluster.restart(first);
+  await cluster.elapseUntil(() => first.node!.ready);
+  expect((await change(first, [set('a', '2'), set('b', '2')])).outcome).toBe('applied');
+  expect(first.node!.topology.state.required).toEqual({ features: features.intents | features.release4 });
 });

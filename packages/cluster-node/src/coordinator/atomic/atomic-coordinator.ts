@@ -3,14 +3,7 @@
  * protocol.ts has the protocol, apply-step.ts its steps, and keyspace-registers.ts carries them out.
  */
 import { sameVersion, type Version } from '@kv/quorum';
-import {
-  type AtomicPart,
-  type AtomicStep,
-  type Intent,
-  maxAtomicKeys,
-  type PendingIntent,
-  type TopologyKeyspace,
-} from '@kv/wire';
+import type { AtomicPart, AtomicStep, Intent, PendingIntent, TopologyKeyspace } from '@kv/wire';
 import { needsStrongKeyspace } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { changeCounters, countAnswer } from '../../base/count-requests.ts';
@@ -47,7 +40,7 @@ import { ignoringRefusal, KeyspaceRegisters, type Scope, type SharedByRegisters 
 import { changeInOneWrite, type OneWriteParts } from './one-write.ts';
 import { type AtomicChangeResult, changeAtomically, readAtomically, settle } from './protocol.ts';
 import { readPass, type Wanted } from './read-pass.ts';
-import { forBulkChanges, forIntents, IntentRequirement, type RequirementParts } from './require-intents.ts';
+import { IntentRequirement, type RequirementParts } from './require-intents.ts';
 import { type Run, RunningAttempts } from './running-attempts.ts';
 
 interface AtomicParts
@@ -72,15 +65,13 @@ export class AtomicCoordinator implements Intents, Settler {
   readonly #parts: AtomicParts;
   readonly #shared: SharedByRegisters;
   readonly #requirement: IntentRequirement;
-  readonly #bulkRequirement: IntentRequirement;
 
   constructor(parts: AtomicParts) {
     const waiters = new IntentWaiters(parts, this);
     this.attempts = new RunningAttempts(parts);
     this.#parts = parts;
     this.#shared = { parts, plans: new PartitionPlans(parts), waiters };
-    this.#requirement = new IntentRequirement(parts, forIntents);
-    this.#bulkRequirement = new IntentRequirement(parts, forBulkChanges);
+    this.#requirement = new IntentRequirement(parts);
   }
 
   /**
@@ -186,7 +177,7 @@ export class AtomicCoordinator implements Intents, Settler {
     operation: Version | undefined,
   ): Promise<AtomicChangeResult> {
     if (parts.every(({ to }) => to === undefined)) return this.#check(registers, parts, operation);
-    await (parts.length > maxAtomicKeys ? this.#bulkRequirement : this.#requirement).ensure();
+    await this.#requirement.ensure();
     const mayBeRepeated = operation !== undefined && parts.length > maxQuickKeys;
     for (;;) {
       const stamp = operation ?? (await registers.newAttempt());
@@ -220,14 +211,12 @@ export class AtomicCoordinator implements Intents, Settler {
     return { outcome: 'applied', version: operation ?? (await registers.newAttempt()), receipt };
   }
 
-  /** It never makes intents required, because that ends the way back to an earlier release. */
+  /** It never makes intents required, so a read does not depend on the voters. */
   #snapshot(registers: KeyspaceRegisters, keys: readonly Uint8Array[], want: Wanted): Promise<RegisterReading[]> {
-    const requirement = this.#requirement;
-    requirement.checkMembers();
     const batches = new BatchedGets(this.#parts, registers);
     return readAtomically(registers, keys, {
       pass: () => readPass(registers, batches, keys, want),
-      mayHold: () => requirement.isMet,
+      mayHold: () => this.#requirement.isMet,
     });
   }
 

@@ -64,7 +64,7 @@ export class BatchedGets {
     const owners = plan.replicas.slice(0, plan.needed);
     const canAnswer = (owner: string): boolean =>
       membership.stateOf(owner) !== 'down' &&
-      (owner === self || (handshake.knowsFeature(owner, features.release5, false) && !peers.isFull(owner)));
+      (owner === self || (handshake.knowsFeature(owner, features.release5) && !peers.isFull(owner)));
     return { request, owners: owners.every(canAnswer) ? owners : [], answers: [] };
   }
 

@@ -1,6 +1,5 @@
 /** Atomic changes beyond the limits of clients, on real members in virtual time. */
 import { randomBytes } from 'node:crypto';
-import { features } from '@kv/wire';
 import { afterEach, expect, it } from 'vitest';
 import {
   beginChange,
@@ -23,11 +22,6 @@ afterEach(() => cluster.close());
 const bulk = { bulk: true };
 const sets = (count: number, value = '1', keyBytes = 4) =>
   Array.from({ length: count }, (_, index) => set(String(index).padStart(keyBytes, '0'), value));
-
-function helloOfRelease3() {
-  const hello = second.node!.hello('node');
-  return { ...hello, features: hello.features & ~features.release4 };
-}
 
 it('refuses more than 1,024 keys, 1 MiB of keys, or 5 MiB', async () => {
   await start();
@@ -57,19 +51,6 @@ it('writes none of its keys if a check in the last wave fails', { tags: 'thoroug
   const parts = [...sets(200), { ...set('taken', 'new'), condition: { type: 'absent' } as const }];
   expect(await change(first, parts, bulk)).toMatchObject({ outcome: 'conflict', failed: [200] });
   for (const key of ['0000', '0001', '0199']) expect(await get(second, key)).toBe('absent');
-});
-
-it('needs release 0.4.0 on every member only for more than 128 keys, and then shuts out earlier ones', async () => {
-  await start();
-  await change(first, sets(2), bulk);
-  first.node!.checkHello(helloOfRelease3());
-  await expect(change(first, sets(129), bulk)).rejects.toMatchObject({
-    code: 'MEMBERS_TOO_OLD',
-    message: expect.stringMatching(/0\.4\.0.*node-2/) as string,
-  });
-  first.node!.checkHello(second.node!.hello('node'));
-  expect((await change(first, sets(129), bulk)).outcome).toBe('applied');
-  expect(() => first.node!.checkHello(helloOfRelease3())).toThrow('install the version that the other members run');
 });
 
 it('holds its keys in waves, and frees all keys although that takes longer than one request may', {

@@ -9,11 +9,10 @@
  * wait again.
  */
 import { compareVersions, sameVersion, type Version } from '@kv/quorum';
-import { features, type Intent } from '@kv/wire';
+import type { Intent } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import type { Timer } from '../../base/ports.ts';
 import { nameOfKey, type RecordKey } from '../../base/range.ts';
-import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Priority, Retry, StrongRequest } from '../strong/dependencies.ts';
 
@@ -27,7 +26,6 @@ export interface Settler {
 }
 
 interface WaiterParts extends Uses<'clock' | 'counters' | 'processor' | 'timers'> {
-  readonly handshake: Handshake;
   readonly peers: PeerRequests;
 }
 
@@ -193,12 +191,11 @@ export class IntentWaiters {
 
   /** A member that hears nothing of a forwarded change makes it itself, and would outbid this one on a busy key. */
   reassure(member: string | undefined): void {
-    const { clock, handshake, peers } = this.#parts;
+    const { clock, peers } = this.#parts;
     const now = clock.monotonicMs();
     if (member === undefined || now - (this.#reassuredAt.get(member) ?? Number.NEGATIVE_INFINITY) < lookMs / 2) return;
     this.#reassuredAt.set(member, now);
-    // A change of a member of release 0.2.0 may wait for a turn, and that release does not know the message.
-    if (handshake.knowsFeature(member, features.intents, true)) peers.send(member, { type: 'changes-waiting' });
+    peers.send(member, { type: 'changes-waiting' });
   }
 }
 

@@ -1,7 +1,7 @@
 /** Gives the protocol the registers of one keyspace: it plans each read and each step, and has the owners agree on it. */
 import { compareStamps, nextStamp, type Stamp, type Version } from '@kv/quorum';
-import { type AtomicPart, type AtomicStep, features, maxAtomicKeys, type RegisterValue, versionOfMeta } from '@kv/wire';
-import { hasBounds, type Tenant } from '@kv/wire/internal';
+import { type AtomicPart, type AtomicStep, maxAtomicKeys, type RegisterValue, versionOfMeta } from '@kv/wire';
+import type { Tenant } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
@@ -103,8 +103,7 @@ export class KeyspaceRegisters implements Registers {
         if (this.#parts.clock.monotonicMs() >= request.deadline) {
           return done({ outcome: 'unavailable', reason: 'deadline', receipt: emptyReceipt(request.plan) });
         }
-        const needs = 'to' in step.action && hasBounds(step.action.to) ? features.release4 : features.intents;
-        const forwarded = { needs, avoidsSilent: true, request, message: () => step, make, timeOut, answered: done };
+        const forwarded = { avoidsSilent: true, request, message: () => step, make, timeOut, answered: done };
         if (this.#scope.isHere === true || !strong.forward(forwarded)) make(false);
       };
       if (!backupBarrier.delay(begin, refused)) begin();

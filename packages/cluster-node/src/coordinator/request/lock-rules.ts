@@ -2,27 +2,25 @@
  * The rules for a write that takes or renews a lock. Its holder trusts the lock for a time that it measures itself, so nobody else may get
  * the lock before this time is over.
  */
-import { features, type TopologyKeyspace } from '@kv/wire';
+import type { TopologyKeyspace } from '@kv/wire';
 import { lockContentType } from '@kv/wire/internal';
 import { RequestError } from '../../base/errors.ts';
 import type { ChangeRequest } from '../../base/requests.ts';
-import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import { renameOf } from '../../cluster/topology/renames.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 
 export interface LockRulesParts {
   readonly clocks: MemberClocks;
-  readonly handshake: Handshake;
   readonly topology: () => PlacedTopology;
 }
 
 /**
  * Returns the time from which the time to live of a lock counts, in milliseconds since 1970. Returns undefined for any other change.
- * @throws RequestError MEMBERS_TOO_OLD, NOT_READY, LOCK_DELAYED
+ * @throws RequestError NOT_READY, LOCK_DELAYED
  */
 export function lockStartMs(
-  { clocks, handshake, topology }: LockRulesParts,
+  { clocks, topology }: LockRulesParts,
   { to, condition }: ChangeRequest,
   keyspace: TopologyKeyspace,
 ): number | undefined {
@@ -30,11 +28,6 @@ export function lockStartMs(
   if (to.type !== 'put' || to.contentType !== lockContentType || (condition?.type ?? 'none') === 'none')
     return undefined;
   const { state } = topology();
-  // Earlier releases do not make the fencing tokens rise.
-  const [old] = handshake.membersWithout(state.members, features.watches, true);
-  if (old !== undefined) {
-    throw new RequestError('MEMBERS_TOO_OLD', `locks need release 0.3.0 on all members: upgrade ${old.name}`);
-  }
   const startMs = clocks.offsets.latestMs();
   if (startMs === undefined) {
     throw new RequestError('NOT_READY', 'this member has heard the clocks of too few others to give out a lock');

@@ -199,9 +199,7 @@ export class PartitionPlans {
     const { phase, to } = topology.moveOf({ partition, keyspaceId: keyspace.id })?.step ?? {};
     const receiver = phase === 'handing-over' ? to : undefined;
     const down = replicas.filter((owner) => membership.stateOf(owner) === 'down');
-    // Members of version 0.1.0 do not relay writes. A cluster whose topology has the field `elastic` has no such
-    // members.
-    const remoteGroups = topology.state.elastic && groupByRemoteCentre(this.home, topology, replicas);
+    const remoteGroups = groupByRemoteCentre(this.home, topology, replicas);
     const maxFallbacks = Math.min(fallbacksPerReplica * replicas.length, maxAnswers - 2 * replicas.length);
     // Only owners assign dots. An owner that missed a sibling write gets it by anti-entropy, not by a hint.
     const hasHints = kindOf(keyspace) !== 'siblings';

@@ -1,7 +1,7 @@
 // @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { hashKey } from '@kv/anti-entropy';
-import { decodeFrame, encodeDataKey, features, type Message } from '@kv/wire';
+import { decodeFrame, encodeDataKey, type Message } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
@@ -52,16 +52,6 @@ async function without(members: readonly TestMember[], type: Message['type'], ru
   }
   await run();
   for (const member of members) member.intercept = undefined;
-}
-
-/** As a member of a version that leaves out deletions only where the last write wins. */
-function greetAsEarlierVersion(): void {
-  for (const { node } of owners) {
-    for (const other of owners) {
-      const hello = other.node!.hello('node');
-      if (other.node !== node) node!.checkHello({ ...hello, features: hello.features - features.allSparseScans });
-    }
-  }
 }
 
 describe('behind many deletions of a strong keyspace', () => {
@@ -124,14 +114,6 @@ describe('behind many deletions of a strong keyspace', () => {
     const read = await cluster.get(second, job(0), { keyspace });
     expect(found).toEqual(read.outcome === 'found' ? [`${job(0)} job`] : []);
   });
-
-  it('members of an earlier version send them all', async () => {
-    await start();
-    await takeJobs();
-    greetAsEarlierVersion();
-    for (const member of owners) expect(await head(member, keyspace)).toEqual([`${job(jobs)} job`]);
-    expect(sum(told)).toBe(jobs + 1);
-  });
 });
 
 describe('behind many deletions of a keyspace with siblings', () => {
@@ -184,15 +166,5 @@ describe('behind many deletions of a keyspace with siblings', () => {
       await cluster.elapse(12_000);
       expect(await head(first, keyspace, { r: 3 })).toEqual([`${key} lasting`]);
     });
-  });
-
-  it('members of an earlier version send them all, and no key is read by itself', async () => {
-    await start();
-    await takeJobs();
-    greetAsEarlierVersion();
-    const asked = new Set<string>();
-    cluster.tap(({ type }) => void asked.add(type));
-    for (const member of owners) expect(await head(member, keyspace)).toEqual([`${job(jobs)} job`]);
-    expect([...asked]).not.toContain('replica-read');
   });
 });

@@ -3,7 +3,7 @@
  * to ask, also in place of a member that fails or is late.
  */
 import type { ReplicaPlan } from '@kv/quorum';
-import { features, type GroupScan } from '@kv/wire';
+import type { GroupScan } from '@kv/wire';
 import type { ScanValues } from '@kv/wire/internal';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import { ReadDriver } from '../request/read-driver.ts';
@@ -71,12 +71,6 @@ export class MemberRound extends ReadDriver<Effect, RoundEnd, PartitionScanDepen
   protected execute(effect: Effect): void {
     if (typeof effect === 'string') this.done(effect);
     else if (!this.machine.answered) this.ask(effect.to, effect.message);
-  }
-
-  /** A member that has not said hello yet may be of an earlier release. */
-  protected override deliver(call: ReplicaCall): void {
-    if (this.dependencies.handshake.knowsFeature(call.to, features.release4, false)) super.deliver(call);
-    else call.failed('unreachable', 'NOT_GREETED');
   }
 
   protected onReply(call: ReplicaCall, answer: Answer): readonly Effect[] {

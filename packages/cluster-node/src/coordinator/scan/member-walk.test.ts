@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { decodeFrame, features, type Message, type ScanOrder } from '@kv/wire';
+import { decodeFrame, type Message, type ScanOrder } from '@kv/wire';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { Losses } from '../../replica/ranges/losses.ts';
 import * as atomic from '../../testing/atomic-cluster.ts';
@@ -287,14 +287,5 @@ describe('an ordered page goes on', () => {
       const [keyspace, order] = [kinds[round % 3]!, orders[round % 2]!];
       expect(await scanAll({ keyspace, order, limit: 12 }, b)).toEqual(withValues(inOrder(keys, order)));
     }
-  });
-
-  it('with the messages of an earlier release while a member runs it', async () => {
-    await start();
-    await writeAll('default', keys);
-    const hello = b.node!.hello('node');
-    a.node!.checkHello({ ...hello, features: hello.features - features.release4 });
-    expect(await scanAll({ limit: 7 })).toEqual(withValues(keys));
-    expect(ofType('scan-values')).toEqual([]);
   });
 });

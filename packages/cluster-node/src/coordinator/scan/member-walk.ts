@@ -3,7 +3,7 @@
  * So its messages grow with the members, and its bytes with what it returns. Where that cannot work or saves nothing, it
  * leaves the page to the {@link OrderedWalk}, which asks group by group.
  */
-import { features, maxGroupPartitions } from '@kv/wire';
+import { maxGroupPartitions } from '@kv/wire';
 import { valueBytesIn } from '../../base/record.ts';
 import { recordsIn } from '../../replica/ranges/range-records.ts';
 import { type Decided, KeyListings } from './key-listings.ts';
@@ -59,14 +59,13 @@ export class MemberWalk implements Walk {
   }
 
   #suitsGroups(): boolean {
-    const { handshake, topology } = this.#parts;
-    const { members, partitions } = topology().state;
+    const { topology } = this.#parts;
+    const { partitions } = topology().state;
     const groups = this.#reader.allGroups().length;
     const { partition, end } = this.#page.request;
     if (end - partition < partitions) return true;
     // If the partitions have the same owners, one round brings the keys and their values.
     if (groups <= Math.ceil(partitions / maxGroupPartitions)) return true;
-    if (handshake.membersWithout(members, features.release4, true).length > 0) return true;
     return this.#rules.kind === 'strong' && (this.#listings?.deadEntries ?? 0) > deadEntriesPerGroup * groups;
   }
 

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { decodeFrame, features, type Message, type ScanOrder } from '@kv/wire';
+import { decodeFrame, type Message, type ScanOrder } from '@kv/wire';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { Losses } from '../../replica/ranges/losses.ts';
 import { TestCluster, type TestClusterSettings } from '../../testing/test-cluster.ts';
@@ -130,9 +130,6 @@ describe('an ordered scan', () => {
   it('limits the bytes that all groups send together', async () => {
     await start({ members: 12, partitions: 64, options: { scanAnswerBytes: 1000, scanPageBytes: 300 } });
     await putAll(keysFrom(40));
-    // With a member of an earlier release, a page is read by groups.
-    const hello = c.node!.hello('node');
-    a.node!.checkHello({ ...hello, features: hello.features - features.release4 });
     await page(a, { order: 'ascending' });
     const asked = sent.flatMap((message) => (message.type === 'group-scan' ? [message] : []));
     const groups = new Map(asked.map(({ partition, maxBytes }) => [partition, maxBytes]));
@@ -167,19 +164,6 @@ describe('an ordered scan', () => {
       const order = orders[round % 2]!;
       expect(await scanAll({ order, limit: 25 }, [a, b, c])).toEqual(withValues(inOrder(keys, order)));
     }
-  });
-
-  it('is refused while a member runs an earlier release, where other scans work with the messages of that release', async () => {
-    await start();
-    await putAll(keysFrom(3));
-    const hello = c.node!.hello('node');
-    a.node!.checkHello({ ...hello, features: hello.features - features.orderedScans });
-    await expect(cluster.scan(a, { order: 'ascending' })).rejects.toMatchObject({
-      code: 'MEMBERS_TOO_OLD',
-      message: 'the release on node-3 has no ordered scans: upgrade all members, or scan without an order',
-    });
-    expect((await scanAll({ gt: bytesOf('key 0') }, [a])).sort()).toEqual(withValues(['key 1', 'key 2']));
-    expect(typesSent().filter((type) => type.startsWith('group'))).toEqual([]);
   });
 });
 

@@ -4,7 +4,7 @@
  * point.
  */
 import { LatencyTracker, noRepairs } from '@kv/quorum';
-import { crc32, defaultFounding, features, type FramePool } from '@kv/wire';
+import { crc32, defaultFounding, type FramePool } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { countPage } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
@@ -19,7 +19,7 @@ import { MemberWalk } from './member-walk.ts';
 import { Page, type PageParts, type Walk } from './page.ts';
 import { PartitionWalk } from './partition-walk.ts';
 import { type PageEntry, scanEntry, unpacked } from './scan-entry.ts';
-import { type CursorOrigin, planScan, type ScanRequest, type ScanResult } from './scan-request.ts';
+import { planScan, type ScanRequest, type ScanResult } from './scan-request.ts';
 import { StretchReader, type StretchReaderParts } from './stretch-reader.ts';
 import { TreeShortcut, type TreeShortcutParts } from './tree-shortcut.ts';
 
@@ -36,10 +36,10 @@ export class Scanner {
   readonly #groupSpan = new GroupSpan();
 
   constructor(parts: ScannerParts) {
-    const { alarm, clock, counters, follower, handshake, hedges, membership, options, peers, self, topology } = parts;
+    const { alarm, clock, counters, follower, hedges, membership, options, peers, self, topology } = parts;
     this.#parts = parts;
     this.#readerParts = {
-      ...{ alarm, clock, counters, follower, handshake, hedges, membership, options, peers, self, topology },
+      ...{ alarm, clock, counters, follower, hedges, membership, options, peers, self, topology },
       // Scans share the hedge budget with other reads, but not the latencies: many keys take longer than one.
       latencies: new LatencyTracker(),
       plans: new PartitionPlans(parts),
@@ -88,34 +88,20 @@ export class Scanner {
     );
   }
 
-  #cursorOrigin(): CursorOrigin {
+  /** See `planScan`. */
+  #cursorOrigin(): number {
     const { handshake, topology } = this.#parts;
-    const { clusterId, members } = topology().state;
-    const { founding = defaultFounding } = handshake;
-    return {
-      checksum: crc32(new TextEncoder().encode(clusterId + founding)),
-      isWritten: handshake.allCertainlyKnow(members, features.release4),
-    };
+    return crc32(new TextEncoder().encode(topology().state.clusterId + (handshake.founding ?? defaultFounding)));
   }
 
-  /** @throws RequestError INVALID_QUORUM, MEMBERS_TOO_OLD */
+  /** @throws RequestError INVALID_QUORUM */
   #walkFor(page: Page): Walk {
-    const { handshake, topology } = this.#parts;
     const reader = new StretchReader(this.#readerParts, page.request);
     reader.planOf(page.partition);
-    const { order } = page.request;
-    // A member that has been down since this one started must not stop the scans that can do without it.
-    const older = handshake.membersWithout(topology().state.members, features.orderedScans, true);
-    if (order === undefined) {
-      // An answer may arrive after a split, and its keys must still be sorted into the partitions of the page.
-      const begun = topology();
-      const partitionOf = older.length > 0 ? undefined : (key: Uint8Array): number => begun.partitionOf(key);
-      return new PartitionWalk(page, reader, this.#groupSpan, partitionOf);
-    }
-    if (older.length === 0) return new MemberWalk(this.#readerParts, page, reader);
-    const names = older.map(({ name }) => name).join(', ');
-    const remedy = 'upgrade all members, or scan without an order';
-    throw new RequestError('MEMBERS_TOO_OLD', `the release on ${names} has no ordered scans: ${remedy}`);
+    if (page.request.order !== undefined) return new MemberWalk(this.#readerParts, page, reader);
+    // An answer may arrive after a split, and its keys must still be sorted into the partitions of the page.
+    const begun = this.#parts.topology();
+    return new PartitionWalk(page, reader, this.#groupSpan, (key) => begun.partitionOf(key));
   }
 
   async #fill(page: Page, walk: Walk): Promise<PageResult> {

@@ -1,9 +1,8 @@
 /** Reads one stretch of a partition, or of a group of partitions, from R of their owners. */
 import { primary, QuorumRead, type QuorumReadEffect, type ReplicaPlan } from '@kv/quorum';
-import { features, type GroupScan, type ReplicaScan, type ReplicaScanReply, type TopologyKeyspace } from '@kv/wire';
+import type { GroupScan, ReplicaScan, ReplicaScanReply, TopologyKeyspace } from '@kv/wire';
 import { type KeyspaceKind, kindOf } from '../../base/keyspace-kind.ts';
 import { isDeletion, isExpired } from '../../base/record.ts';
-import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import { type RangeRecords, recordsIn } from '../../replica/ranges/range-records.ts';
 import { isWithin } from '../../replica/scan/scan-range.ts';
@@ -24,7 +23,6 @@ import type { TreeQuestion, TreeShortcut } from './tree-shortcut.ts';
 export type PartitionScanResult = ({ readonly outcome: 'scanned' } & MergedAnswers) | ScanFailure;
 
 export interface PartitionScanDependencies extends ReadDriverDependencies {
-  readonly handshake: Handshake;
   readonly treeShortcut: TreeShortcut;
 }
 
@@ -36,8 +34,6 @@ export class PartitionScan extends ReadDriver<Effect, PartitionScanResult, Parti
   readonly #message: ScanQuestion;
   readonly #records: RangeRecords;
   readonly #kind: KeyspaceKind;
-  /** True if owners may leave out deleted and expired records. */
-  #isSparse = false;
   /** The hash tree comparison that the other owners get first. If undefined, they are asked for their entries. */
   #tree: TreeQuestion | undefined;
   /** Owners whose tree equals this member's. They count once this member's own answer has arrived. */
@@ -62,9 +58,6 @@ export class PartitionScan extends ReadDriver<Effect, PartitionScanResult, Parti
     const { self, treeShortcut } = this.dependencies;
     const { plan } = this;
     this.machine = new OwnerAnswers(plan, now);
-    const asked = plan.replicas.slice(0, plan.needed);
-    this.#isSparse = this.#message.deadBy !== undefined && (this.#kind === 'plain' || asked.every(this.#leavesOut));
-    // A member of version 0.1.0 compares registers too, but cannot read them, and so does not count.
     const isCompared = plan.replicas[0] === self && plan.needed > 1 && !this.#records.areRegisters;
     this.#tree = isCompared ? treeShortcut.question(this.requestContext.keyspaceId, this.#message) : undefined;
     this.#equalOwners = [];
@@ -81,13 +74,15 @@ export class PartitionScan extends ReadDriver<Effect, PartitionScanResult, Parti
 
   #merged(answers: readonly ReplicaScanReply[]): MergedAnswers {
     const { deadBy = 0 } = this.#message;
+    // With `deadBy`, owners leave out deleted and expired records.
+    const isSparse = this.#message.deadBy !== undefined;
     const { compare } = this.#records;
     const order = orderOf(this.#message);
     if (this.#kind === 'strong') {
-      return this.#isSparse ? mergeAgreed(answers, compare, order) : mergeAnswers(answers, compare, undefined, order);
+      return isSparse ? mergeAgreed(answers, compare, order) : mergeAnswers(answers, compare, undefined, order);
     }
     const isDead = (meta: Uint8Array): boolean => isDeletion(meta) || isExpired({ meta }, deadBy);
-    const isLeftOut = this.#isSparse ? isDead : undefined;
+    const isLeftOut = isSparse ? isDead : undefined;
     if (this.#kind === 'plain') return mergeAnswers(answers, compare, isLeftOut, order);
     const merged = mergeAnswers(answers, (a, b) => compareSets(a, b, isDead), isLeftOut, order);
     return isLeftOut ? { ...merged, entries: merged.entries.filter(({ meta }) => !isDead(meta)) } : merged;
@@ -100,30 +95,12 @@ export class PartitionScan extends ReadDriver<Effect, PartitionScanResult, Parti
       this.#tree = undefined;
       for (const alike of this.#equalOwners.splice(0)) this.#askForEntries(alike, 'version');
     }
-    // The tree of a member of version 0.1.0 does not reveal that it has lost records.
-    const isCompared = owner !== this.dependencies.self && this.#supports(owner, features.sparseScans);
-    if (isCompared && this.#tree !== undefined) this.ask(owner, this.#tree);
+    if (owner !== this.dependencies.self && this.#tree !== undefined) this.ask(owner, this.#tree);
     else this.#askForEntries(owner, want);
   }
 
-  /** An owner that has not said hello yet may be of an earlier release. */
-  protected override deliver(call: ReplicaCall): void {
-    if (this.#message.type === 'replica-scan' || this.#supports(call.to, features.orderedScans)) super.deliver(call);
-    else call.failed('unreachable', 'NOT_GREETED');
-  }
-
   #askForEntries(owner: string, want: ReplicaScan['want']): void {
-    const { deadBy, want: maxWant, ...message } = this.#message;
-    const isSparse = deadBy !== undefined && this.#isSparse && this.#leavesOut(owner);
-    this.ask(owner, { ...message, want: want === 'value' ? maxWant : want, ...(isSparse && { deadBy }) });
-  }
-
-  /** True if the owner supports leaving out dead records. */
-  readonly #leavesOut = (owner: string): boolean =>
-    this.#supports(owner, this.#kind === 'plain' ? features.sparseScans : features.allSparseScans);
-
-  #supports(owner: string, feature: number): boolean {
-    return this.dependencies.handshake.knowsFeature(owner, feature, false);
+    this.ask(owner, want === 'value' ? this.#message : { ...this.#message, want });
   }
 
   protected onReply({ to }: ReplicaCall, answer: Answer, now: number): readonly Effect[] {

@@ -19,8 +19,7 @@ export class PartitionWalk implements Walk {
   readonly #page: Page;
   readonly #reader: StretchReader;
   readonly #span: GroupSpan;
-  /** Undefined if a member cannot read groups. */
-  readonly #partitionOf: PlacedTopology['partitionOf'] | undefined;
+  readonly #partitionOf: PlacedTopology['partitionOf'];
   #start: StretchStart;
   /** The first stretches of later partitions. */
   readonly #alone = new Map<number, Promise<PartitionScanResult>>();
@@ -33,12 +32,7 @@ export class PartitionWalk implements Walk {
   /** True once the stretch of a group has ended after only a few entries. */
   #hasLargeValues = false;
 
-  constructor(
-    page: Page,
-    reader: StretchReader,
-    span: GroupSpan,
-    partitionOf: PlacedTopology['partitionOf'] | undefined,
-  ) {
+  constructor(page: Page, reader: StretchReader, span: GroupSpan, partitionOf: PlacedTopology['partitionOf']) {
     this.#page = page;
     this.#reader = reader;
     this.#span = span;
@@ -91,8 +85,6 @@ export class PartitionWalk implements Walk {
   }
 
   #readGroups(first: number, end: number): void {
-    const partitionOf = this.#partitionOf;
-    if (partitionOf === undefined) return;
     const partitions = Math.min(end - first, this.#span.limit);
     this.#groupedTo = first + partitions;
     const groups = this.#reader.groups(first, this.#groupedTo);
@@ -103,18 +95,14 @@ export class PartitionWalk implements Walk {
         this.#span.note(partitions, stretch);
         const isCut = stretch.outcome === 'scanned' && stretch.through !== undefined;
         if (isCut && stretch.entries.length < minEntries) this.#hasLargeValues = true;
-        return this.#byPartition(group, stretch, partitionOf);
+        return this.#byPartition(group, stretch);
       });
       for (const partition of group) this.#grouped.set(partition, whole);
     }
   }
 
   /** Returns undefined unless the stretch covers the whole group. Its partitions are then read by themselves. */
-  #byPartition(
-    group: Group,
-    stretch: PartitionScanResult,
-    partitionOf: PlacedTopology['partitionOf'],
-  ): Map<number, MergedEntry[]> | undefined {
+  #byPartition(group: Group, stretch: PartitionScanResult): Map<number, MergedEntry[]> | undefined {
     if (stretch.outcome !== 'scanned' || stretch.differ || stretch.through !== undefined) {
       for (const partition of group) this.#grouped.delete(partition);
       return undefined;
@@ -122,7 +110,7 @@ export class PartitionWalk implements Walk {
     for (const partition of group) this.#arrived.add(partition);
     const partitions = new Map<number, MergedEntry[]>();
     for (const entry of stretch.entries) {
-      const partition = partitionOf(entry.key);
+      const partition = this.#partitionOf(entry.key);
       const entries = partitions.get(partition);
       if (entries === undefined) partitions.set(partition, [entry]);
       else entries.push(entry);

@@ -101,7 +101,7 @@ describe('a scan of a strong keyspace', () => {
     expect(deletions()).not.toEqual(before);
   });
 
-  it('does not count a member of version 0.1.0, which finds no key there', async () => {
+  it('does not count an answer that is not marked as one with registers', async () => {
     await start();
     for (const key of keys) await cluster.change(a, key, 'value');
     const nothing: Message = { type: 'replica-scan-reply', entries: [], truncated: false };

@@ -105,30 +105,28 @@ export interface ScanPlan {
 const defaultLimit = 100;
 const maxSplits = 16;
 
-/** Ties cursors to one founding of one cluster. Another founding may have the same keyspace ids, with other keys and partitions. */
-export interface CursorOrigin {
-  /** A checksum of the cluster's id and founding id, which is mixed into the filter of a cursor. */
-  readonly checksum: number;
-  /** False while a member may run an earlier release, which accepts only cursors without the checksum. */
-  readonly isWritten: boolean;
-}
-
-/** @throws RequestError UNKNOWN_KEYSPACE, KEY_EMPTY, KEY_TOO_LONG, INVALID_LIMIT, INVALID_CURSOR, NOT_READY */
-export function planScan(topology: Topology, request: ScanRequest, origin: CursorOrigin): ScanPlan {
+/**
+ * @param origin a checksum of the cluster's id and founding id, which is mixed into the filter of a cursor. Another
+ *   founding may have the same keyspace ids, with other keys and partitions
+ * @throws RequestError UNKNOWN_KEYSPACE, KEY_EMPTY, KEY_TOO_LONG, INVALID_LIMIT, INVALID_CURSOR, NOT_READY
+ */
+export function planScan(topology: Topology, request: ScanRequest, origin: number): ScanPlan {
   const { limit = defaultLimit, values = true, settled = false, cursor, order } = request;
   const keyspace = knownKeyspace(topology, request.keyspace);
   if (!(Number.isInteger(limit) && limit >= 1 && limit <= maxScanEntries)) {
     throw new RequestError('INVALID_LIMIT', `a page has 1 to ${maxScanEntries} entries, got ${limit}`);
   }
   const bounds = boundsOf(request);
+  // Members of earlier releases also give out cursors with the plain filter.
   const plain = scanFilter(bounds, order);
-  const tied = (plain ^ origin.checksum) >>> 0;
-  const filter = origin.isWritten ? tied : plain;
+  const filter = (plain ^ origin) >>> 0;
   const [first, end] = partitionsOf(topology, bounds.prefix);
   const partitioning = partitioningOf(topology.state);
   const { splits } = partitioning;
   const from: NumberedPosition =
-    cursor === undefined ? { partition: first, after: undefined, splits } : readCursor(cursor, keyspace, [plain, tied]);
+    cursor === undefined
+      ? { partition: first, after: undefined, splits }
+      : readCursor(cursor, keyspace, [plain, filter]);
   const [partition, behind] = presentPartitions(from, splits, [first, order === undefined ? end : first + 1]);
   const encode = (at: Position, numbering: number): NextPage => {
     const position = { keyspaceId: keyspace.id, filter: (filter ^ numbering) >>> 0, partition: at.partition };

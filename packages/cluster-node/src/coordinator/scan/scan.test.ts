@@ -128,17 +128,6 @@ describe('a scan', () => {
       expect(keysOf((await page(a, { prefix, limit: 1 })).entries)).toEqual([number(1400)]);
       expect(Math.max(...told), 'only what lies behind that key').toBe(16);
     });
-
-    it('receives them in few answers from members of version 0.1.0, which leave out none', async () => {
-      for (const { node } of [a, c]) b.node!.checkHello({ ...node!.hello('node'), features: 0 });
-      b.intercept = (frame, from) => {
-        if (decodeFrame(frame).message.type !== 'replica-write') b.node!.receive(from, frame);
-      };
-      await cluster.put(a, number(2000), 'only elsewhere');
-      b.intercept = undefined;
-      expect(keysOf((await page(b, { prefix, limit: 1 })).entries)).toEqual([number(1500)]);
-      expect(told).toEqual([16, 256, 1024, 206]);
-    });
   });
 
   it('asks for several partitions at once where they have few keys, and for one after the other where they have many', {

@@ -5,14 +5,13 @@
  */
 import { noCodec } from '@kv/lsm-storage/core';
 import { primary, reachableServers, RequestLedger, type Version, type WriteFailure } from '@kv/quorum';
-import { decodeContext, features, packQuorum, type SiblingWriteRequest, WireError } from '@kv/wire';
+import { decodeContext, packQuorum, type SiblingWriteRequest, WireError } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { countAnswer, writeCounters } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
 import { packValue, type WrittenValue } from '../../base/record.ts';
 import { deadlinePassed } from '../../base/refusals.ts';
 import type { PutResult } from '../../base/requests.ts';
-import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import { maxSetBytesFor } from '../../replica/sibling-decisions.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
@@ -81,16 +80,11 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
     this.send(new ReplicaCall(this, owner, message, endsBefore));
   }
 
-  protected onReply({ to }: ReplicaCall, answer: Answer, now: number): readonly string[] {
+  protected onReply(_: ReplicaCall, answer: Answer): readonly string[] {
     if (answer.type !== 'sibling-write-reply') return [];
     const { outcome, reason, siblings, receipt } = answer;
     // Only a write that was stamped here is certain not to have been made elsewhere already.
     if (reason === 'write-too-old' && this.#stamped === 'here') return this.#stampAgain();
-    // An owner of version 0.1.0 answers like this when it refuses.
-    if (outcome === 'rejected' && reason === 'refused') {
-      const own = receipt.replicas.find(({ replica }) => replica === to);
-      return this.#refused(to, own?.reason ?? 'REFUSED', now);
-    }
     const known = outcome === 'applied' ? {} : { reason: knownReason(reason) };
     return this.#answer({ outcome, receipt, ...known, ...(siblings !== undefined && { siblings }) });
   }
@@ -155,12 +149,11 @@ function knownReason(reason: string | undefined): WriteFailure {
 /**
  * Validates and encodes the content of a sibling write.
  * @param value undefined for a deletion
- * @throws RequestError INVALID_CONTEXT, VALUE_TOO_LARGE; NOT_SUPPORTED for a deadline that an owner would not
- *   understand
+ * @throws RequestError INVALID_CONTEXT, VALUE_TOO_LARGE
  */
 export function newSibling(
-  { handshake, codec }: Uses<'codec'> & { readonly handshake: Handshake },
-  { replicas, keyspace, recordKey }: RequestPlan,
+  { codec }: Uses<'codec'>,
+  { keyspace, recordKey }: RequestPlan,
   context: Uint8Array | undefined,
   value: WrittenValue | undefined,
 ): NewSibling {
@@ -171,13 +164,6 @@ export function newSibling(
     throw new RequestError('INVALID_CONTEXT', message);
   }
   const { contentType, deadline } = value;
-  if (
-    deadline !== undefined &&
-    !replicas.every((owner) => handshake.knowsFeature(owner, features.mortalSiblings, true))
-  ) {
-    const message = 'a time to live beside siblings needs all owners of the key to run a version after 0.1.0';
-    throw new RequestError('NOT_SUPPORTED', message);
-  }
   checkValue(value.value, maxSetBytesFor(keyspace.replicas));
   const { bytes, ...packed } = packValue(value.value, keyspace.compressed ? codec : noCodec);
   return {

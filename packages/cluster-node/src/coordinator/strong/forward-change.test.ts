@@ -28,7 +28,7 @@ function forwarded(timeoutMs = 5000, answeredAt = new Map<string, number>(), usu
     clock: time,
     alarm: new Alarm({ clock: time, timers: time }),
     membership: { stateOf: () => 'alive' },
-    handshake: { knowsFeature: () => true },
+    handshake: { hasGreeted: () => true },
     peers: { ask: (request: PeerRequest) => asked.push(request) },
   } as unknown as StrongDependencies;
   const plan = { replicas: ['first', 'second', 'third'], needed: 2, epoch: 1 };

@@ -8,7 +8,6 @@ import {
   type Change,
   type ChangeReply,
   decodeRecordMeta,
-  features,
   type Sleeper,
 } from '@kv/wire';
 import type { RegisterConfirm } from '@kv/wire/internal';
@@ -73,8 +72,6 @@ type Forwarded = Change | AtomicStep | RegisterConfirm;
  */
 export interface Forwardable<Asking extends Forwarded> {
   readonly request: StrongRequest;
-  /** The `features` that a member needs to make it. */
-  readonly needs: number;
   /**
    * True if it avoids an owner that has left another change unanswered, even after that owner's next heartbeat. Steps
    * follow each other and hold keys, so their waits would add up.
@@ -102,11 +99,10 @@ export function forward(
   here: LocalProposer,
 ): boolean {
   const { request, change, operation, done } = stamped;
-  const { message: build, needs = features.increments } = change;
+  const { message: build } = change;
   if (build === undefined) return false;
   return forwardToOwner<Change>(dependencies, links, {
     request,
-    needs,
     message: () => build(operation),
     make: (mayBeMade) => here.make(stamped, mayBeMade),
     timeOut: () => here.timeOut(stamped),
@@ -145,7 +141,7 @@ export function forwardToOwner(
     !isRecent(lostAt.get(owner)) &&
     !isSilent(owner) &&
     !responsiveness.isStarved(owner) &&
-    handshake.knowsFeature(owner, job.needs, false);
+    handshake.hasGreeted(owner);
   const first = plan.replicas.find((owner) => owner === self || isUp(owner));
   if (first === undefined || first === self) return false;
   const [totalMs, ownersMs] = [deadline - now, usualMs.get(first) ?? 0];

@@ -6,7 +6,6 @@
  * so a few watchers could keep a key from being written for seconds.
  */
 import { majority } from '@kv/quorum';
-import { features } from '@kv/wire';
 import type { RegisterConfirm, RegisterConfirmReply } from '@kv/wire/internal';
 import { partitioningOf } from '../../base/partitioning.ts';
 import type { RecordKey } from '../../base/range.ts';
@@ -42,7 +41,6 @@ export function forwardConfirm(
   return forwardToOwner<RegisterConfirm>(dependencies, links, {
     // A read has sorted the owners of its plan by distance.
     request: { ...request, plan: planOfRound(topology, recordKey) },
-    needs: features.release4,
     unheard,
     message: () => ({ type: 'register-confirm', partition, key, nowMs: Math.max(0, Math.floor(nowMs)) }),
     make,

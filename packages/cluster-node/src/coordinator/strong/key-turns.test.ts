@@ -1,7 +1,6 @@
 /** Many writers of one key, in virtual time. A frame takes 5 ms. */
 // @module-tag thorough
 import type { Version } from '@kv/quorum';
-import { features } from '@kv/wire';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { ChangeRequest, ChangeResult } from '../../base/requests.ts';
 import {
@@ -144,35 +143,25 @@ it('a claim that is repeated through the other nodes gets one turn', async () =>
   expect(now() - startedAt).toBeLessThan(300);
 });
 
-it.each([
-  ['is told', 0, true],
-  ['is not told, if its release lacks the message,', features.intents, false],
-])('a member %s that its change waits for a turn', async (_, lacking, isTold) => {
+it('a member is told that its change waits for a turn', async () => {
   const [owner, other] = cluster.placesOf('key').owners as [TestMember, TestMember];
   await run(increment(owner, 0));
-  const hello = other.node!.hello('node');
-  owner.node!.checkHello({ ...hello, features: hello.features & ~lacking });
   const sent = new Set<string>();
   cluster.tap(({ type }) => sent.add(type));
   const condition = { type: 'version', version: outdated } as const;
   await run(Promise.all([1, 2, 3].map((client) => ask(other, client, { to: seven, condition, wantsTurn: true }))));
-  expect(sent.has('changes-waiting')).toBe(isTold);
+  expect(sent.has('changes-waiting')).toBe(true);
 });
 
-it.each([
-  ['gets', 0, ['atomic-step', 'change']],
-  ['of release 0.3.0 does not get', features.release4, []],
-])('a first owner %s the additions with a bound', async (_, lacking, expected) => {
+it('a first owner gets the additions with a bound', async () => {
   const [owner, other] = cluster.placesOf('key').owners as [TestMember, TestMember];
   await change(owner, [add('key', 2)]);
-  const hello = owner.node!.hello('node');
-  other.node!.checkHello({ ...hello, features: hello.features & ~lacking });
   const sent = new Set<string>();
   cluster.tap(({ type }) => sent.add(type));
   const to = { type: 'add', by: -1, min: 0 } as const;
   await change(other, [{ ...add('key', 0), to }]);
   await run(ask(other, 1, { to }));
-  expect(['atomic-step', 'change'].filter((type) => sent.has(type))).toEqual(expected);
+  expect([sent.has('atomic-step'), sent.has('change')]).toEqual([true, true]);
   expect(await get(first, 'key')).toBe('0');
 });
 

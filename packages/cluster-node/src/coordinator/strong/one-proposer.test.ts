@@ -1,6 +1,6 @@
 /** The rounds of a key run at one member, because two proposers outbid each other. */
 import { setImmediate } from 'node:timers/promises';
-import { decodeFrame, features, type Message } from '@kv/wire';
+import { decodeFrame, type Message } from '@kv/wire';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { GetResult } from '../../base/requests.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
@@ -89,14 +89,6 @@ it('a reader with little time does not forward to a first owner that left its re
   third.intercept = undefined;
   drop(first, () => true);
   expect(textOf(await cluster.get(second, 'key', { timeoutMs: 650 }))).toBe('new');
-  expect([second.node!.counters.readsConfirmed, confirms()]).toEqual([1, 0]);
-});
-
-it('a first owner of an earlier release is not asked to confirm', async () => {
-  await disagree();
-  const hello = first.node!.hello('node');
-  second.node!.checkHello({ ...hello, features: hello.features & ~features.release4 });
-  expect(textOf(await cluster.get(second, 'key'))).toBe('half');
   expect([second.node!.counters.readsConfirmed, confirms()]).toEqual([1, 0]);
 });
 

@@ -1,7 +1,7 @@
 /** What a change costs if its proposer does not remember the key. */
 import { setImmediate } from 'node:timers/promises';
 import type { StorageEngine } from '@kv/lsm-storage/core';
-import { decodeFrame, features, type Message } from '@kv/wire';
+import { decodeFrame, type Message } from '@kv/wire';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { defaultStrategies } from '../../node/strategies.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
@@ -61,14 +61,6 @@ it('a compare-and-set costs the same', async () => {
   const found = await cluster.get(first, 'key');
   const condition = { type: 'version', version: 'version' in found && found.version };
   expect(await costOfPut({ condition })).toEqual({ read: 1, stored: 3, sent: 2 });
-});
-
-it('beside a member of an earlier release, only that member reads and sends its value', async () => {
-  const hello = second.node!.hello('node');
-  for (const { node } of cluster.members) {
-    if (node !== second.node) node!.checkHello({ ...hello, features: hello.features & ~features.release4 });
-  }
-  expect(await costOfPut()).toEqual({ read: 2, stored: 3, sent: 3 });
 });
 
 it('a proposer whose own copy is old builds on the value of the others', async () => {

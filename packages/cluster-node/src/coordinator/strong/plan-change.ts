@@ -1,8 +1,7 @@
 /** Validates a change and prepares it for any number of attempts, so that its value is compressed only once. */
 import { type Codec, noCodec } from '@kv/lsm-storage/core';
 import type { Version } from '@kv/quorum';
-import { type Change, type ChangeTo, deadlineOfMeta, features, isTombstoneMeta, type TopologyKeyspace } from '@kv/wire';
-import { hasBounds } from '@kv/wire/internal';
+import { type Change, type ChangeTo, deadlineOfMeta, isTombstoneMeta, type TopologyKeyspace } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { isDropped, openRecord, type StoredRecord, tombstoneRecord, valueRecords } from '../../base/record.ts';
 import type { ChangeRequest } from '../../base/requests.ts';
@@ -22,8 +21,6 @@ export interface PlannedChange extends Pick<KeyChange, 'condition' | 'record' | 
   readonly bytes: number;
   /** Builds the message that forwards the change, with its stamp. Absent if the condition is a function, which cannot be sent. */
   readonly message?: ((stamp: Version) => Change) | undefined;
-  /** The `features` that a member needs to make it. Default: `increments`. */
-  readonly needs?: number | undefined;
   /** The deadline of the new value, which the answer reports. */
   readonly deadline?: number | undefined;
 }
@@ -55,23 +52,16 @@ export function planChange(
           } as const;
           return to.type !== 'put' || deadline === undefined ? change : { ...change, deadline };
         };
-  const needs = wantsTurn === true || hasBounds(to) ? features.release4 : featureFor(condition, to);
-  if (to.type === 'delete')
-    return { operation, condition, record: tombstoneRecord, bytes: 0, message, needs, wantsTurn };
+  if (to.type === 'delete') return { operation, condition, record: tombstoneRecord, bytes: 0, message, wantsTurn };
   if (to.type === 'add') {
     const record = sumsOf(to, deadline, codec);
-    return { operation, condition, record, bytes: 0, message, needs, sumIn: (held) => numberIn(held, codec) };
+    return { operation, condition, record, bytes: 0, message, sumIn: (held) => numberIn(held, codec) };
   }
   const { value, contentType } = to;
   checkValue(value, options.maxValueBytes);
   checkContentType(contentType);
   const record = valueRecords({ contentType, value, deadline }, keyspace.compressed ? codec : noCodec);
-  return { operation, condition, record, bytes: value.length, message, needs, deadline, wantsTurn };
-}
-
-function featureFor(condition: KeyChange['condition'], to: ChangeRequest['to']): number | undefined {
-  if (condition.type === 'absent-since' || isIntegerAddition(to)) return features.integers;
-  return to.type === 'add' && to.ttlMs !== undefined ? features.sums : undefined;
+  return { operation, condition, record, bytes: value.length, message, deadline, wantsTurn };
 }
 
 /**

@@ -13,7 +13,7 @@ import {
   RequestLedger,
   Voters,
 } from '@kv/quorum';
-import { type Accept, encodeRegisterValue, features, type Prepare, type RegisterValue, versionOfMeta } from '@kv/wire';
+import { type Accept, encodeRegisterValue, type Prepare, type RegisterValue, versionOfMeta } from '@kv/wire';
 import { nameOfKey } from '../../base/range.ts';
 import { RoundTimer } from '../../cluster/clocks/round-timer.ts';
 import { type AskVoter, driveRegister } from '../../cluster/consensus/register-driver.ts';
@@ -208,7 +208,7 @@ export class ProposalQueue {
         deadline,
         traceparent,
         tenant: batch[0]?.job.request.tenant,
-        message: message.type === 'prepare' ? this.#prepareFor(to, message, deletes, own?.ballot) : message,
+        message: message.type === 'prepare' ? this.#prepareFor(message, deletes, own?.ballot) : message,
         answered: (reply) => {
           const now = clock.monotonicMs();
           if (reply.outcome === 'outbid') {
@@ -246,16 +246,11 @@ export class ProposalQueue {
     round.isFenced = true;
   }
 
-  /**
-   * Adds the fields that the voter understands.
-   * @param deletes true for a deletion. On a full disk a member promises only for these
-   */
-  #prepareFor(to: string, prepare: Prepare, deletes: boolean, known: Ballot | undefined): Prepare {
-    const { handshake } = this.#dependencies;
+  /** @param deletes true for a deletion. On a full disk a member promises only for these */
+  #prepareFor(prepare: Prepare, deletes: boolean, known: Ballot | undefined): Prepare {
     const { type, partition, key, ballot } = prepare;
-    const knows = (feature: number): boolean => handshake.knowsFeature(to, feature, false);
-    if (known !== undefined && knows(features.release4)) return { type, partition, key, ballot, deletes, known };
-    return deletes && knows(features.increments) ? { type, partition, key, ballot, deletes } : prepare;
+    if (known !== undefined) return { type, partition, key, ballot, deletes, known };
+    return deletes ? { type, partition, key, ballot, deletes } : prepare;
   }
 
   /**

@@ -39,8 +39,6 @@ export interface KeyChange {
   readonly nowMs: number;
   /** Only an addition has this: it reads the number in a record. */
   readonly sumIn?: ((record: StoredRecord) => number | undefined) | undefined;
-  /** True if the register may remember the sum for a retry. Default: it may not. */
-  readonly remembersSum?: (() => boolean) | undefined;
 }
 
 export type ChangeOutcome =
@@ -64,7 +62,7 @@ type Applied = Extract<ChangeMemory, { outcome: 'applied' }>;
 type Conflict = Extract<ChangeMemory, { outcome: 'conflict' }>;
 
 export function changeOnce(change: KeyChange): (current: RegisterValue | undefined) => ChangeStep {
-  const { operation, condition, record, nowMs, sumIn, remembersSum } = change;
+  const { operation, condition, record, nowMs, sumIn } = change;
   return (current) => {
     const live = withoutExpired(current, nowMs);
     /** The proposal of a change that writes nothing: a tombstone if the value has expired, else `undefined`, and the value stays. */
@@ -86,8 +84,7 @@ export function changeOnce(change: KeyChange): (current: RegisterValue | undefin
     if (made !== undefined) {
       const applied = { outcome: 'applied', version } as const;
       const result = withSum(applied, sumIn?.(made));
-      const noted = result !== applied && remembersSum?.() === true ? result : applied;
-      const remembered = rememberLast<ChangeMemory>(memory, operation, noted, rememberedOperations);
+      const remembered = rememberLast<ChangeMemory>(memory, operation, result, rememberedOperations);
       const next = { meta: made.meta, value: made.value, memory: remembered };
       // Other keys may still depend on a committed intent.
       return { next: atomic?.intent === undefined ? next : { ...next, atomic: { ...atomic, frees: false } }, result };

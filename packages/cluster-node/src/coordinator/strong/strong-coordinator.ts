@@ -10,7 +10,7 @@
  * A writer that has lost a compare-and-set may claim the key's next turn (key-turns.ts).
  */
 import { type Receipt, type Version, zeroStamp } from '@kv/quorum';
-import { type AtomicStep, features, versionOfMeta } from '@kv/wire';
+import { type AtomicStep, versionOfMeta } from '@kv/wire';
 import type { RegisterConfirm } from '@kv/wire/internal';
 import { changeCounters, countAnswer, countStoredRead } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
@@ -56,15 +56,6 @@ export class StrongCoordinator {
     waitedAt: new Map(),
     silentAt: new Map(),
     usualMs: new Map(),
-  };
-  /**
-   * No sum is stored while a member runs an older release, so that a rolling upgrade can be rolled back. A member that
-   * has not been heard from counts as new enough. Otherwise one member that is down would disable the sums just when
-   * clients retry.
-   */
-  readonly #remembersSum = (): boolean => {
-    const { handshake, topology } = this.#dependencies;
-    return handshake.membersWithout(topology().state.members, features.sums, true).length === 0;
   };
 
   constructor(dependencies: StrongDependencies) {
@@ -236,7 +227,6 @@ export class StrongCoordinator {
       record,
       nowMs,
       sumIn,
-      remembersSum: this.#remembersSum,
     });
     const apply: Operation<Made>['apply'] = (current) => {
       const step = applyChange(current);

@@ -146,13 +146,6 @@ it('a member that is down is not asked, and the others report their hints for it
   expect(reportsIn(collected)[0]!.hints.count).toBe(1);
 });
 
-it('a member of an older release is not asked', async () => {
-  const hello = c.node!.hello('node');
-  a.node!.checkHello({ ...hello, features: hello.features & ~features.activity });
-  expect(statesIn(await collect())).toEqual(['reported', 'reported', 'too-old']);
-  expect(requests).toBe(1);
-});
-
 it('a member reports its process only to members that can read this', async () => {
   const hello = a.node!.hello('node');
   c.node!.checkHello({ ...hello, features: hello.features & ~features.release5 });

@@ -34,6 +34,7 @@ export interface CollectedActivity {
 
 export type CollectedMember = { readonly id: string; readonly name: string } & (
   | { readonly state: 'reported'; readonly report: ActivityReport }
+  // Only members of earlier releases give `too-old`.
   | { readonly state: 'down' | 'silent' | 'too-old' }
 );
 
@@ -56,7 +57,7 @@ export class ActivityReports implements Service {
     'activity-request': {
       serve: ({ samples }, _, reply, { from }) => {
         const { process, ...report } = this.#sharedReport(samples);
-        const isCurrent = from === undefined || this.#parts.handshake.knowsFeature(from, features.release5, false);
+        const isCurrent = from === undefined || this.#parts.handshake.knowsFeature(from, features.release5);
         reply(isCurrent && process !== undefined ? { ...report, process } : report);
       },
     },
@@ -102,10 +103,10 @@ export class ActivityReports implements Service {
   }
 
   async #askAll(samples: boolean, now: number): Promise<CollectedActivity> {
-    const { corrected, handshake, timers, topology } = this.#parts;
+    const { corrected, timers, topology } = this.#parts;
     const atMs = Math.floor(corrected.wallMs());
     const awaited = topology().state.members.flatMap(({ id }) => {
-      if (this.#isDown(id) || !handshake.knowsFeature(id, features.activity, false)) return [];
+      if (this.#isDown(id)) return [];
       // A member that is late already is neither asked again nor waited for.
       return now - (this.#askedAt.get(id) ?? now) >= waitMs ? [] : [this.#ask(id, samples, now)];
     });
@@ -131,9 +132,8 @@ export class ActivityReports implements Service {
   }
 
   #collected(id: string, name: string): CollectedMember {
-    const { clock, handshake } = this.#parts;
+    const { clock } = this.#parts;
     if (this.#isDown(id)) return { id, name, state: 'down' };
-    if (!handshake.knowsFeature(id, features.activity, true)) return { id, name, state: 'too-old' };
     const answer = this.#answers.get(id);
     if (answer === undefined || clock.monotonicMs() - answer.at >= usableMs) return { id, name, state: 'silent' };
     return { id, name, state: 'reported', report: answer.report };

@@ -1,17 +1,15 @@
 /** Reports the history of this member to others, and collects theirs. Nothing is sent unless somebody asks. */
-import { features, type TopologyMember } from '@kv/wire';
+import type { TopologyMember } from '@kv/wire';
 import type { HistoryPeriod, HistorySpan } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import type { Handlers } from '../../cluster/calls/handler.ts';
-import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Service } from '../../cluster/service.ts';
 import { historySpans } from './history.ts';
 import type { TrafficMeter } from './traffic-meter.ts';
 
 interface HistoryParts extends Uses<'clock' | 'corrected' | 'self'> {
-  readonly handshake: Handshake;
   readonly peers: PeerRequests;
   readonly stateOf: StateOf;
   readonly traffic: TrafficMeter;
@@ -23,7 +21,7 @@ export interface CollectedHistory {
   readonly stepMs: number;
   /** The periods of all members that ended within the span, in no order. */
   readonly periods: readonly HistoryPeriod[];
-  /** The names of the members that are down, did not answer in time, or run a release before 0.4.0. */
+  /** The names of the members that are down or did not answer in time. */
   readonly missing: readonly string[];
 }
 
@@ -57,9 +55,9 @@ export class HistoryReports implements Service {
   }
 
   async #ask(to: string, span: HistorySpan): Promise<readonly HistoryPeriod[] | undefined> {
-    const { clock, handshake, peers, self, stateOf, traffic } = this.#parts;
+    const { clock, peers, self, stateOf, traffic } = this.#parts;
     if (to === self) return traffic.history(span);
-    if (stateOf(to) === 'down' || !handshake.knowsFeature(to, features.release4, false)) return undefined;
+    if (stateOf(to) === 'down') return undefined;
     const deadline = clock.monotonicMs() + waitMs;
     const answer = await peers.call({ to, keyspaceId: 0, message: { type: 'history-request', span }, deadline });
     return answer.type === 'error' ? undefined : answer.periods;

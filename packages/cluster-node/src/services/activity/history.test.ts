@@ -1,5 +1,4 @@
 import { setImmediate } from 'node:timers/promises';
-import { features } from '@kv/wire';
 import { expect, it, onTestFinished } from 'vitest';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
@@ -50,7 +49,7 @@ it('keeps one hour, and stays in order when the clock is set back', () => {
 it('collects what all members did before anybody asked, and names those that cannot tell', async () => {
   const cluster = await TestCluster.start({ turn: () => setImmediate(), partitions: 8 });
   onTestFinished(() => cluster.close());
-  const [a, b, c] = cluster.members as [TestMember, TestMember, TestMember];
+  const [a, , c] = cluster.members as [TestMember, TestMember, TestMember];
   await cluster.elapse(1000);
   let requests = 0;
   cluster.tap(({ type }) => (requests += type === 'history-request' ? 1 : 0));
@@ -67,8 +66,6 @@ it('collects what all members did before anybody asked, and names those that can
   };
   expect(await collect()).toEqual({ writes: 3, missing: [] });
 
-  const hello = b.node!.hello('node');
-  a.node!.checkHello({ ...hello, features: hello.features & ~features.release4 });
   await cluster.kill(c);
-  expect(await collect()).toEqual({ writes: 1, missing: ['node-2', 'node-3'] });
+  expect(await collect()).toEqual({ writes: 2, missing: ['node-3'] });
 });

@@ -16,7 +16,6 @@ import {
 import { type Stamp, zeroStamp } from '@kv/quorum';
 import {
   differInCountingDeadlines,
-  features,
   type Message,
   type Refusal,
   type TreeCompare,
@@ -27,7 +26,6 @@ import type { TreeSketch } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { PlannedKey, Range } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
-import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import { kindIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
@@ -41,7 +39,6 @@ import type { RecordCopy } from './record-copy.ts';
 export type ExchangeQuestion = TreeCompare | TreeList | TreeSketch;
 
 export interface ExchangeParts extends Uses<'counters' | 'self'> {
-  readonly handshake: Handshake;
   readonly peers: PeerRequests;
   readonly records: RecordCopy;
   readonly strategies: { readonly isNewer: typeof isNewerVersion };
@@ -121,7 +118,7 @@ export async function compareRange(
  * @throws StorageError if the local keys that it must list are damaged
  */
 export async function repairWith(parts: ExchangeParts, range: Range, peer: string): Promise<boolean> {
-  const { counters, handshake, peers, records, self, strategies, topology, trees, watermarks } = parts;
+  const { counters, peers, records, self, strategies, topology, trees, watermarks } = parts;
   const { partitions } = topology().state;
   let isRepaired = true;
   const recordKeyOf = (key: Uint8Array): PlannedKey => ({ ...range, key, epoch: topology().epoch });
@@ -158,8 +155,7 @@ export async function repairWith(parts: ExchangeParts, range: Range, peer: strin
     if (answer.type === 'tree-compare-reply') watermarks.raise(range, answer.watermark);
     return answer;
   };
-  const locate = (): Promise<Difference[]> =>
-    handshake.knowsFeature(peer, features.release4, false) ? locateDifferences(trees, range, ask) : Promise.resolve([]);
+  const locate = (): Promise<Difference[]> => locateDifferences(trees, range, ask);
   return (await compareRange(parts, range, ask, repairAll, locate)) && isRepaired && !hasSplit();
 }
 

@@ -64,13 +64,13 @@ async function owner() {
 }
 
 /** Lets two owners differ in these keys, and returns how many entries each of them reads to repair that. */
-async function readsToRepair(ours: readonly number[], theirs: readonly number[], isCurrent = true): Promise<number[]> {
+async function readsToRepair(ours: readonly number[], theirs: readonly number[]): Promise<number[]> {
   const [here, there] = [await owner(), await owner()];
   for (const number of ours) await here.update(keyOf(number));
   for (const number of theirs) await there.update(keyOf(number));
   const call = ({ message }: { message: ExchangeQuestion }) => answerTree(there as never, range, message);
   const copy = ({ key }: RecordKey, from: string) => (from === 'here' ? there : here).update(key);
-  const more = { self: 'here', peers: { call }, records: { copy }, handshake: { knowsFeature: () => isCurrent } };
+  const more = { self: 'here', peers: { call }, records: { copy } };
   expect(await repairWith({ ...here, ...more } as never, range, 'there')).toBe(true);
   expect(here.trees.of(range)!.tree.root).toEqual(there.trees.of(range)!.tree.root);
   expect(here.counters).toMatchObject({ exchangeRepairsSent: ours.length, exchangeRepairsFetched: theirs.length });
@@ -84,8 +84,4 @@ it('a few keys of a large range are repaired by reading 256 entries for each', a
 it('many keys are repaired by reading the range', async () => {
   const many = Array.from({ length: 30 }, (_, n) => n * 7);
   expect(Math.min(...(await readsToRepair(many, [])))).toBeGreaterThanOrEqual(size);
-});
-
-it('an owner of an earlier release is not asked for its sketch', async () => {
-  expect(Math.min(...(await readsToRepair([17], [], false)))).toBeGreaterThanOrEqual(size);
 });

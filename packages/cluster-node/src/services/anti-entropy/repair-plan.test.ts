@@ -4,7 +4,7 @@ import { RepairPlan, type Survey, type SurveyResult } from './repair-plan.ts';
 
 const intervalMs = 60_000;
 const all = (): boolean => true;
-const found = (...singles: number[]): SurveyResult => ({ singles: new Set(singles), wasAsked: true, isEarly: false });
+const found = (...singles: number[]): SurveyResult => ({ singles: new Set(singles), isEarly: false });
 let plan: RepairPlan;
 
 beforeEach(() => {

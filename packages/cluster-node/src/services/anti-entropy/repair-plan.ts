@@ -20,8 +20,6 @@ export interface Survey {
 export interface SurveyResult {
   /** The shared ranges that were not found equal. */
   readonly singles: ReadonlySet<number>;
-  /** False if the peer was not asked, so that most singles are equal after all. */
-  readonly wasAsked: boolean;
   /** True if another survey may soon find more ranges equal. */
   readonly isEarly: boolean;
 }
@@ -156,7 +154,7 @@ export class RepairPlan {
     const peer = this.#peers.get(id);
     const isCurrent = (): boolean => this.#peers.get(id)?.survey === survey;
     if (peer === undefined || !isCurrent()) return;
-    const withinMs = this.#intervalMs * (result?.wasAsked === true ? spread : 1);
+    const withinMs = this.#intervalMs * (result === undefined ? 1 : spread);
     let looked = 0;
     for (const ranges of result === undefined ? [] : [peer.singles, result.singles]) {
       for (const range of ranges) {

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { StorageEngine } from '@kv/lsm-storage/core';
-import { features, type Message } from '@kv/wire';
+import type { Message } from '@kv/wire';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { Losses } from '../../replica/ranges/losses.ts';
 import { Watermarks } from '../../replica/ranges/watermarks.ts';
@@ -75,17 +75,6 @@ it('a higher watermark reaches the other owner although the roots are equal', as
   one!.raise(range, watermark);
   await cluster.elapse(2 * options.repairIntervalMs);
   expect(other!.of(range).watermark).toEqual(watermark);
-});
-
-it('owners of an earlier release are compared range by range', async () => {
-  for (const [own, other] of [
-    [a, b],
-    [b, a],
-  ] as const) {
-    const hello = other.node!.hello('node');
-    own.node!.checkHello({ ...hello, features: hello.features - features.release4 });
-  }
-  expect(await requests()).toEqual(Array.from({ length: partitions }, (_, partition) => `tree-compare ${partition}`));
 });
 
 it('only ranges with keys have trees, and these count towards the memory budget', async () => {

@@ -2,14 +2,13 @@
  * Runs both sides of a survey, which finds the ranges that differ among all that two members own together. They compare one digest of
  * all these ranges, then one for each keyspace, and then the ranges of the keyspaces that differ, thousands in a message.
  */
-import { features, type Message, type Refusal, type TopologyKeyspace } from '@kv/wire';
+import type { Message, Refusal, TopologyKeyspace } from '@kv/wire';
 import { maxSurveyedRanges, type RangeDigest, type TreeRoots, type TreeSummary } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { numberOfRange, type Range } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
 import type { Steps } from '../../base/time-slices.ts';
 import type { Handler, Handlers } from '../../cluster/calls/handler.ts';
-import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { TopologyFollower } from '../../cluster/consensus/topology-follower.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
@@ -17,21 +16,15 @@ import { digestOf, type DigestParts, isSameDigest, rangesPerStep, summaryWith } 
 import type { SurveyResult } from './repair-plan.ts';
 
 export interface SurveyParts extends DigestParts, Uses<'counters' | 'slices'> {
-  readonly handshake: Handshake;
   readonly peers: PeerRequests;
   readonly topology: () => PlacedTopology;
 }
 
-/** Resolves to undefined if the peer does not answer. All shared ranges of a peer of an earlier release are singles. */
+/** Resolves to undefined if the peer does not answer. */
 export async function survey(parts: SurveyParts, peer: string): Promise<SurveyResult | undefined> {
-  const { counters, handshake, peers, sharedRanges, slices } = parts;
+  const { counters, peers, sharedRanges, slices } = parts;
   const topology = parts.topology();
   const { keyspaces } = topology.state;
-  if (!handshake.knowsFeature(peer, features.release4, false)) {
-    const singles = new Set(Array.from(rangesWith(parts, peer, topology, keyspaces), numberOfRange));
-    // The first exchange makes a peer say hello that has not done so yet.
-    return { singles, wasAsked: false, isEarly: handshake.knowsFeature(peer, features.release4, true) };
-  }
   const { digest, keyspaces: own } = await slices.run(summaryWith(parts, peer, topology));
   const message = { type: 'tree-summary', digest } as const;
   const answer = await peers.call({ to: peer, keyspaceId: 0, epoch: topology.epoch, message });
@@ -85,7 +78,7 @@ async function compareRoots(
   }
   for (;;) {
     const ranges = await parts.slices.run(nextDigests());
-    if (ranges.length === 0) return { singles, wasAsked: true, isEarly };
+    if (ranges.length === 0) return { singles, isEarly };
     const answer = await parts.peers.call({ to: peer, keyspaceId: 0, epoch, message: { type: 'tree-roots', ranges } });
     if (answer.type === 'error') return undefined;
     const equal = new Set(answer.equal);

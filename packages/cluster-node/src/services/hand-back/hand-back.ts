@@ -140,7 +140,7 @@ export class HandBack implements Service {
     const { handshake, peers, self, stateOf, topology } = this.#parts;
     const message = { type: 'hand-back-report', folders: this.#progress().slice(0, maxReportedFolders) } as const;
     for (const { id } of topology().state.members) {
-      const listens = stateOf(id) === 'alive' && handshake.knowsFeature(id, features.release5, false);
+      const listens = stateOf(id) === 'alive' && handshake.knowsFeature(id, features.release5);
       if (listens && id !== self) peers.send(id, message);
     }
   }

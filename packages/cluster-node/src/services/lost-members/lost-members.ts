@@ -227,7 +227,7 @@ export class LostMembers implements Service {
   async #lead(machines: readonly Lost[]): Promise<void> {
     const { handshake, peers, ready, self, topology } = this.#parts;
     const { awaited, members } = topology().state;
-    const older = handshake.membersWithout(members, features.release5, false);
+    const older = handshake.membersWithout(members, features.release5);
     if (awaited === undefined && older.length === 0) await this.#agree(withHealingParts);
     for (const lost of machines) {
       if (!ready()) return;
@@ -295,9 +295,9 @@ export class LostMembers implements Service {
 
   /** The live members, with this one. */
   #peersToAsk(): string[] {
-    const { handshake, stateOf, topology } = this.#parts;
+    const { stateOf, topology } = this.#parts;
     const ids = topology().state.members.map(({ id }) => id);
-    return ids.filter((id) => stateOf(id) === 'alive' && handshake.knowsFeature(id, features.release4, false));
+    return ids.filter((id) => stateOf(id) === 'alive');
   }
 
   #agree(next: (current: TopologyState) => TopologyState): Promise<TopologyChangeResult> {

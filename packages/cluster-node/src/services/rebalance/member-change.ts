@@ -67,19 +67,15 @@ export function changeMembers(...given: Parameters<typeof changeMembersInSteps>)
   return atOnce(changeMembersInSteps(...given));
 }
 
-/**
- * Like {@link changeMembers}, in time slices. The ring is cached, so a following call of `changeMembers` does not compute it again.
- * @param maySplit true if the partitions can split, so that they do not limit the number of members
- */
+/** Like {@link changeMembers}, in time slices. The ring is cached, so a following call of `changeMembers` does not compute it again. */
 export function* changeMembersInSteps(
   state: TopologyState,
   asked: MemberChange,
   stateOf: StateOf,
-  maySplit = false,
 ): Steps<TopologyState> {
   const change = asked.kind === 'join' ? afterHealing(state, asked) : asked;
   const changed = yield* changedBy(state, change, stateOf);
-  if (change.kind === 'join' && change.instead === undefined) checkShareLeft(state, changed, maySplit);
+  if (change.kind === 'join' && change.instead === undefined) checkShareLeft(state, changed);
   // A member that asks to join again only changes its address.
   const isKnown = change.kind === 'join' && state.members.some(({ id }) => id === change.member.id);
   if (changed !== state && !isKnown && mustCountMoves(state)) yield* countMoves(changed, change);
@@ -182,14 +178,11 @@ function* joined(
 }
 
 /** Each member needs a partition of its own. */
-function checkShareLeft(state: TopologyState, joined: TopologyState, maySplit: boolean): void {
+function checkShareLeft(state: TopologyState, joined: TopologyState): void {
   const [sharing, needed] = [countSharing(state), countSharing(joined)];
-  if (needed === sharing || needed <= state.partitions || (maySplit && needed <= mostPartitions(state))) return;
+  if (needed === sharing || needed <= Math.max(state.partitions, mostPartitions(state))) return;
   const found = `${sharing} members share the ${state.partitions} partitions of this cluster, so another one would hold nothing`;
-  const remedy = maySplit
-    ? 'wait until the new members have their shares'
-    : 'upgrade all members to 0.4.0, so that the partitions can split';
-  throw new RequestError('TOO_MANY_MEMBERS', `${found}: ${remedy}`);
+  throw new RequestError('TOO_MANY_MEMBERS', `${found}: wait until the new members have their shares`);
 }
 
 /** A member that joined, but could not listen on its address, asks again with another address. */

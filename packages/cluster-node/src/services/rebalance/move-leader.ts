@@ -2,13 +2,12 @@
  * The leader's side of a rebalance: it collects the receivers' reports, and proposes the next epoch. Two leaders at
  * once do no harm, nor does a leader that stops, because each epoch follows from the topology and the reports.
  */
-import { features, type MoveReport, type MovesTold, type TopologyMember, type TopologyState } from '@kv/wire';
+import type { MoveReport, MovesTold, TopologyMember, TopologyState } from '@kv/wire';
 import type { JournalsHandedOver } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import { numberOfRange } from '../../base/range.ts';
 import type { Steps } from '../../base/time-slices.ts';
-import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { TopologyChanger } from '../../cluster/consensus/topology-changer.ts';
 import type { Incarnations } from '../../cluster/membership/incarnations.ts';
 import { copiesOf, countCopies } from '../../cluster/topology/data-centres.ts';
@@ -31,7 +30,6 @@ type Next = (current: TopologyState) => TopologyState;
 export interface MoveLeaderParts extends Uses<'clock' | 'corrected' | 'log' | 'options' | 'ready' | 'self' | 'slices'> {
   readonly agree: TopologyChanger['agree'];
   readonly changer: Pick<TopologyChanger, 'neededMs'>;
-  readonly handshake: Handshake;
   readonly leader: () => string | undefined;
   readonly incarnations: Incarnations;
   readonly room: Pick<Room, 'isLacking'>;
@@ -134,16 +132,15 @@ export class MoveLeader {
 
   /**
    * Members of all releases must compute the same first ring and the same first voters. That ring may leave out a very light member, so
-   * that keys lack a copy, and those voters may share a rack. Both are corrected once all members run and can read such a change.
+   * that keys lack a copy, and those voters may share a rack. Both are corrected once all members run.
    */
   #correctFirstLayout(topology: PlacedTopology, now: number): void {
-    const { handshake, slices, stateOf } = this.#parts;
+    const { slices, stateOf } = this.#parts;
     const { state } = topology;
     const { members, keyspaces, partitions } = state;
     const isUp = (member: string): boolean => stateOf(member) === 'alive';
     this.#scanAt = now + rescanMs;
-    const older = handshake.membersWithout(members, features.elastic, false);
-    if (older.length > 0 || !members.every(({ id }) => isUp(id))) return;
+    if (!members.every(({ id }) => isUp(id))) return;
     const lacksCopies = keyspaces.some(
       (each) => topology.targetOwners(each, 0).length < countCopies(copiesOf(state, each)),
     );
@@ -205,7 +202,7 @@ export class MoveLeader {
    * @returns true if the next epoch is for that split
    */
   #splitFirst(state: TopologyState): boolean {
-    const { handshake, stateOf } = this.#parts;
+    const { stateOf } = this.#parts;
     const { moving, leaving } = state.elastic ?? emptyElastic;
     const ringMembers = new Set(state.owners);
     const isUp = ({ id }: TopologyMember): boolean => stateOf(id) === 'alive';
@@ -214,7 +211,7 @@ export class MoveLeader {
     const hasNew = state.members.some(isNew);
     const isAtRest = leaving.length === 0 && state.members.every(isUp);
     const partitions = this.#partitionsDue(state);
-    const isDue = partitions > state.partitions && (hasNew || isAtRest) && handshake.allHaveRelease4(state, false);
+    const isDue = partitions > state.partitions && (hasNew || isAtRest);
     // Moves that wait for a member that is down may never end, and must not keep the new members empty.
     this.#awaitsSplit =
       isDue && hasNew && state.members.every((member, index) => isUp(member) || !ringMembers.has(index));
@@ -315,22 +312,19 @@ export class MoveLeader {
   }
 
   #departures(state: TopologyState, silentMs: (member: string) => number): Departures {
-    const { corrected, handshake, incarnations, stateOf } = this.#parts;
+    const { corrected, incarnations, stateOf } = this.#parts;
     const keeperOf = (member: string): string | undefined => this.#drained.get(member)?.keeper;
-    const keepsJournals = state.journals !== undefined && handshake.allHaveRelease4(state, false);
-    // A keeper can be noted only after every member has said which release it runs.
-    const awaitsHello = state.journals !== undefined && !keepsJournals && handshake.allHaveRelease4(state, true);
     const hasReported = (member: string): boolean => {
       const journals = this.#drained.get(member);
       // In another epoch the member may have more journals to hand over, or their keeper may be leaving too.
-      return journals === undefined ? this.#drained.has(member) : journals.epoch === state.epoch && !awaitsHello;
+      return journals === undefined ? this.#drained.has(member) : journals.epoch === state.epoch;
     };
     return {
       // A member that never started keeps no hints, and cannot say so. A member that is down may have met only other members, and may still
       // keep hints.
       isDrained: (member) => hasReported(member) || (stateOf(member) === 'unheard' && !incarnations.knows(member)),
       isMissing: (member) => silentMs(member) >= missingMs,
-      journals: keepsJournals ? { keeperOf, nowMs: Math.floor(corrected.wallMs()) } : undefined,
+      journals: state.journals && { keeperOf, nowMs: Math.floor(corrected.wallMs()) },
     };
   }
 }

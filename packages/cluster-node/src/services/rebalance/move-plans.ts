@@ -135,13 +135,11 @@ export class MovePlans {
 
   /** Describes the moves that this change would cause. Rejects with the RequestError that the change would get. */
   async preview(change: MemberChange): Promise<MovePlan> {
-    const { handshake, options, room, slices, topology } = this.#parts;
+    const { options, room, slices, topology } = this.#parts;
     const { state } = topology();
     const next = await topologyAfter(this.#parts, state, change);
-    handshake.checkReaders(state, next);
     const isNew = change.kind === 'join' && change.instead === undefined && next.elastic?.moving.length === 0;
-    const maySplit = isNew && handshake.allHaveRelease4(state, false);
-    const parted = maySplit ? withSplit(next, partitionsForBalance(next, options.splitBelowCopies)) : next;
+    const parted = isNew ? withSplit(next, partitionsForBalance(next, options.splitBelowCopies)) : next;
     const split = parted !== next && { split: { from: next.partitions, to: parted.partitions } };
     const grown = withRing(parted, await slices.run(growRing(parted)));
     const checked = needsRoom(room, change) && { room: await room.check(change.kind === 'leave' ? grown : next) };

@@ -3,7 +3,6 @@ import type { TopologyState } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
-import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { TopologyChanger, TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
 import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import { growRing, withRing } from '../../cluster/topology/next-ring.ts';
@@ -15,7 +14,6 @@ export interface ProposeMembersParts extends Uses<'clock' | 'ready' | 'slices'> 
   readonly addresses: AddressBook;
   readonly agree: TopologyChanger['agree'];
   readonly changer: TopologyChanger;
-  readonly handshake: Handshake;
   readonly room: Room;
   readonly stateOf: StateOf;
   readonly topology: () => PlacedTopology;
@@ -28,12 +26,12 @@ export function proposeMembers(
   timeoutMs: number,
   done: (result: TopologyChangeResult) => void,
 ): void {
-  const { addresses, agree, changer, clock, handshake, room, slices, stateOf, topology } = parts;
+  const { addresses, agree, changer, clock, room, slices, stateOf, topology } = parts;
   const deadline = clock.monotonicMs() + timeoutMs;
   const next = (current: TopologyState): TopologyState => {
     // A new server may take an address that a member has left, and must learn where the members are now.
     const present = addresses.applyTo(current);
-    const changed = changeMembers(present, change, stateOf, handshake.allHaveRelease4(current, true));
+    const changed = changeMembers(present, change, stateOf);
     return changed === present ? current : changed;
   };
   const decide = (): void => {
@@ -61,12 +59,10 @@ export function needsRoom(room: Room, change: MemberChange): boolean {
 
 /** Computes the topology after the change, in time slices. @throws RequestError NOT_READY */
 export function topologyAfter(
-  { addresses, handshake, ready, slices, stateOf }: ProposeMembersParts,
+  { addresses, ready, slices, stateOf }: ProposeMembersParts,
   state: TopologyState,
   change: MemberChange,
 ): Promise<TopologyState> {
   if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
-  return slices.run(
-    changeMembersInSteps(addresses.applyTo(state), change, stateOf, handshake.allHaveRelease4(state, true)),
-  );
+  return slices.run(changeMembersInSteps(addresses.applyTo(state), change, stateOf));
 }

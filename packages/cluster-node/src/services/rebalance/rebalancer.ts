@@ -4,7 +4,7 @@
  * member leads.
  */
 import { StorageError } from '@kv/lsm-storage/core';
-import { features, type MoveReport, type MovesTold } from '@kv/wire';
+import type { MoveReport, MovesTold } from '@kv/wire';
 import type { JournalsHandedOver } from '@kv/wire/internal';
 import type { Factory, Uses } from '../../base/basics.ts';
 import { numberOfRange, type Range } from '../../base/range.ts';
@@ -163,7 +163,7 @@ export class Rebalancer {
   };
 
   #report(): void {
-    const { self, clock, peers, leader, hints, handBack, journalHandover, handshake } = this.#parts;
+    const { self, clock, peers, leader, hints, handBack, journalHandover } = this.#parts;
     this.#reportAt = clock.monotonicMs() + reportEveryMs;
     const reports = Array.from(this.#receivers.values(), ({ job, state = 'copying' }): MoveReport => {
       return { ...job.range, since: job.since, done: state === 'copying' ? 'nothing' : state, bytesLeft: 0 };
@@ -175,8 +175,6 @@ export class Rebalancer {
     const leaderId = leader();
     if (leaderId === undefined) return;
     const journals = typeof progress === 'object' && { journals: progress };
-    // A leader that has not said hello may be unable to read this.
-    if (journals && !handshake.knowsFeature(leaderId, features.release4, false)) return;
     const message = { type: 'moves-told', reports, hintsLeft, ...journals } as const;
     if (leaderId === self) this.onProgress(self, message);
     else peers.send(leaderId, message);

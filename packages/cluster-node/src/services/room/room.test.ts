@@ -1,5 +1,4 @@
 import { setImmediate } from 'node:timers/promises';
-import { features } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
@@ -96,11 +95,9 @@ it('lets a full member give data away', async () => {
   await cluster.elapseUntil(() => a.node?.topology.state.members.length === 3);
 });
 
-it('names members that are frozen or run an earlier release, and sends the latter nothing new', async () => {
+it('names members that are frozen', async () => {
   const [a, b, c] = await start();
-  const hello = b.node!.hello('node');
-  a.node?.checkHello({ ...hello, features: hello.features & ~features.release4 });
-  free.set(b, short);
+  b.intercept = () => undefined;
   c.intercept = () => undefined;
   expect(await preview(a, leave)).toMatchObject({ room: { unchecked: ['node-2', 'node-3'] } });
 });

@@ -2,14 +2,13 @@
  * Keeps moves from filling a disk. Before a plan begins, it is checked against the estimated sizes of its ranges.
  * Estimates can be wrong and data grows, so a member also pauses incoming copies while its free space is below `DiskRoom.kept`.
  */
-import { features, type TopologyState } from '@kv/wire';
+import type { TopologyState } from '@kv/wire';
 import { type DiskRoom, maxMeasuredRanges, type RoomReport } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import type { Range } from '../../base/range.ts';
 import type { Handlers } from '../../cluster/calls/handler.ts';
-import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Service } from '../../cluster/service.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
@@ -17,13 +16,12 @@ import { awaitsCopies, growthIn, holdersOf, sizesFrom } from './growth.ts';
 import { describeBytes, measureRanges, ownRoom, type OwnRoomParts } from './own-room.ts';
 
 interface RoomParts extends OwnRoomParts, Uses<'diskSpace' | 'log' | 'timers'> {
-  readonly handshake: Handshake;
   readonly peers: PeerRequests;
   readonly stateOf: StateOf;
 }
 
 export interface RoomCheck {
-  /** The names of the members that would get more data, but did not report their room: they are silent, or run an earlier release. */
+  /** The names of the members that would get more data, but did not report their room. */
   readonly unchecked: readonly string[];
 }
 
@@ -176,9 +174,8 @@ export class Room implements Service {
   }
 
   #reachable(): string[] {
-    const { handshake, stateOf, topology } = this.#parts;
-    const answers = (id: string): boolean =>
-      ['alive', 'suspect'].includes(stateOf(id)) && handshake.knowsFeature(id, features.release4, false);
+    const { stateOf, topology } = this.#parts;
+    const answers = (id: string): boolean => ['alive', 'suspect'].includes(stateOf(id));
     return topology().state.members.flatMap(({ id }) => (answers(id) ? [id] : []));
   }
 

@@ -3,20 +3,19 @@
  * leader applies the policy and stores the wanted number in the topology, so the tool that starts and stops members
  * sees a single number.
  */
-import { features, type LoadTold, type Message, type ScalingTold, type TopologyState } from '@kv/wire';
+import type { LoadTold, Message, ScalingTold, TopologyState } from '@kv/wire';
 import type { HotSpot } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import { refusal } from '../../base/refusals.ts';
 import type { MemberLoad, ScalingDecision, ScalingPorts } from '../../base/scaling-ports.ts';
 import type { Handlers } from '../../cluster/calls/handler.ts';
-import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { TopologyChanger } from '../../cluster/consensus/topology-changer.ts';
 import type { Health } from '../../cluster/health/health.ts';
 import type { Service } from '../../cluster/service.ts';
 import { emptyElastic } from '../../cluster/topology/next-ring.ts';
-import { countVacancies } from '../../cluster/topology/places.ts';
+import { maxMembers } from '../../cluster/topology/places.ts';
 import type { LostMembers } from '../lost-members/lost-members.ts';
 import { hottestOf } from './hot-spot.ts';
 import { LoadMeter, type LoadMeterParts } from './load-meter.ts';
@@ -24,7 +23,6 @@ import { downMembers, reasonToWait } from './reason-to-wait.ts';
 
 interface ScalingParts extends LoadMeterParts, Uses<'faults' | 'log'> {
   readonly agree: TopologyChanger['agree'];
-  readonly handshake: Handshake;
   readonly health: Health;
   readonly leader: () => string | undefined;
   readonly lostMembers: LostMembers;
@@ -91,7 +89,7 @@ export class Scaling implements Service {
   }
 
   tick(): void {
-    const { self, clock, topology, peers, handshake, leader } = this.#parts;
+    const { self, clock, topology, peers, leader } = this.#parts;
     const now = clock.monotonicMs();
     if (this.#ports === undefined || now < this.#nextAt) return;
     this.#nextAt = now + everyMs;
@@ -104,13 +102,11 @@ export class Scaling implements Service {
       return;
     }
     this.#loads.clear();
-    if (decider === undefined || !handshake.knowsFeature(decider, features.elastic, false)) return;
+    if (decider === undefined) return;
     const answered = ({ type: _, ...value }: ScalingTold): void => {
       this.#decision = { at: clock.monotonicMs(), value };
     };
-    const { operations, loop, disk, latencyMs } = load;
-    const known = this.#isCurrent(decider) ? load : { operations, loop, disk, latencyMs };
-    const message = { type: 'load-told', ...known } as const;
+    const message = { type: 'load-told', ...load } as const;
     peers.ask({ to: decider, keyspaceId: 0, message, deadline: now + everyMs, answered, failed: () => undefined });
   }
 
@@ -119,8 +115,7 @@ export class Scaling implements Service {
     if (from === undefined || leader() !== self) return reply(refusal('NOT_READY', 'another member decides'));
     this.#loads.set(from, { at: clock.monotonicMs(), value: load });
     if (this.#decision === undefined) return reply(refusal('NOT_READY', 'this member has not decided anything yet'));
-    const { hotSpot, ...decision } = this.#decision.value;
-    reply({ type: 'scaling-told', ...decision, ...(hotSpot !== undefined && this.#isCurrent(from) && { hotSpot }) });
+    reply({ type: 'scaling-told', ...this.#decision.value });
   }
 
   status(): ScalingStatus {
@@ -135,10 +130,6 @@ export class Scaling implements Service {
     // If the latest decision differs, the agreed number is about to be withdrawn.
     const wanted = decision.members === state.elastic?.wanted ? decision.members : members;
     return { ...undecided, wanted, decision, ...(hotSpot !== undefined && { hotSpot }) };
-  }
-
-  #isCurrent(member: string): boolean {
-    return this.#parts.handshake.knowsFeature(member, features.release4, false);
   }
 
   #decide({ policy, acts }: ScalingPorts, state: TopologyState, now: number): void {
@@ -158,7 +149,7 @@ export class Scaling implements Service {
     const waitingFor = maintained ?? reasonToWait(topology(), stateOf) ?? silent;
     const hotSpot = hottestOf(loads);
     const hot = hotSpot && { hotSpot: { name: this.#nameOf(hotSpot), share: hotSpot.share } };
-    const vacancies = countVacancies(state, this.#parts.handshake.allHaveRelease4(state, true));
+    const vacancies = maxMembers - state.members.length;
     const decision = policy.decide({ nowMs: now, loads, down: down.length, copies, vacancies, waitingFor, ...hot });
     const members = countStaying(state);
     const { wanted } = state.elastic ?? emptyElastic;

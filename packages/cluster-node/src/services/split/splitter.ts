@@ -4,7 +4,6 @@
  */
 import type { TopologyKeyspace } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
-import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { TopologyChanger, TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
 import type { Service } from '../../cluster/service.ts';
 import { rangeBytes, type RangeBytesParts } from '../../replica/trees/range-bytes.ts';
@@ -12,7 +11,6 @@ import { mostPartitions, withSplit } from './split.ts';
 
 interface SplitterParts extends RangeBytesParts, Uses<'clock' | 'failures' | 'log' | 'options' | 'ready'> {
   readonly agree: TopologyChanger['agree'];
-  readonly handshake: Handshake;
   readonly leader: () => string | undefined;
 }
 
@@ -39,8 +37,7 @@ export class Splitter implements Service {
 
   /** @throws RequestError what {@link split} would be refused with now */
   check(partitions: number): void {
-    const { state } = this.#parts.topology();
-    this.#parts.handshake.checkReaders(state, withSplit(state, partitions));
+    withSplit(this.#parts.topology().state, partitions);
   }
 
   tick(): void {
@@ -53,11 +50,11 @@ export class Splitter implements Service {
   }
 
   async #splitIfLarge(): Promise<void> {
-    const { engine, handshake, log, options, ready, topology } = this.#parts;
+    const { engine, log, options, ready, topology } = this.#parts;
     const { state } = topology();
     const { runBytes, valueBytes } = engine.stats();
     if (runBytes + valueBytes <= options.splitAboveBytes || (state.elastic?.moving.length ?? 0) > 0) return;
-    if (!handshake.allHaveRelease4(state, false) || mostPartitions(state) === state.partitions) return;
+    if (mostPartitions(state) === state.partitions) return;
     for (const keyspace of state.keyspaces) {
       const bytes = await this.#medianBytes(keyspace);
       if (!ready() || topology().epoch !== state.epoch) return;

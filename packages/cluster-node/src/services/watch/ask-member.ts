@@ -1,11 +1,9 @@
-import { type AnswerTo, features, type JournalRead, type JournalReply, type Question } from '@kv/wire';
+import type { AnswerTo, JournalRead, JournalReply, Question } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import type { StateOf } from '../../base/member-state.ts';
-import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 
 export interface AskMemberParts extends Uses<'clock' | 'ready' | 'timers'> {
-  readonly handshake: Handshake;
   readonly peers: PeerRequests;
   readonly stateOf: StateOf;
 }
@@ -15,12 +13,12 @@ export const askAgainMs = 500;
 const answerWithinMs = 2000;
 
 /**
- * Sends a request to a member. Resolves to undefined if it fails, or if the member is down or does not know watches.
+ * Sends a request to a member. Resolves to undefined if it fails, or if the member is down.
  * @param waitMs how long the member may hold the request
  * @param onFailure gets the code of the failure, if the request was sent
  */
 export function askMember<Asking extends Question>(
-  { clock, handshake, peers, ready, stateOf }: AskMemberParts,
+  { clock, peers, ready, stateOf }: AskMemberParts,
   to: string,
   keyspaceId: number,
   message: Asking,
@@ -29,7 +27,7 @@ export function askMember<Asking extends Question>(
 ): Promise<AnswerTo<Asking> | undefined> {
   return new Promise((answered) => {
     const failed = (): void => answered(undefined);
-    if (!ready() || stateOf(to) === 'down' || !handshake.knowsFeature(to, features.watches, false)) return failed();
+    if (!ready() || stateOf(to) === 'down') return failed();
     peers.ask<Asking>({
       to,
       keyspaceId,
@@ -44,7 +42,7 @@ export function askMember<Asking extends Question>(
   });
 }
 
-/** Like {@link askMember}. A member of an earlier release does not advance, and reads from `after` instead of `afterEpoch`. */
+/** Like {@link askMember}. It sends the shorter form of the message if that says the same. */
 export function askJournal(
   parts: AskMemberParts,
   to: string,
@@ -53,7 +51,6 @@ export function askJournal(
   onFailure?: (code: string) => void,
 ): Promise<JournalReply | undefined> {
   const { advances, afterEpoch, ...plain } = message;
-  const isPlain =
-    (!advances && afterEpoch === undefined) || !parts.handshake.knowsFeature(to, features.release4, false);
+  const isPlain = !advances && afterEpoch === undefined;
   return askMember<JournalRead>(parts, to, keyspaceId, isPlain ? plain : message, message.waitMs, onFailure);
 }

@@ -19,7 +19,7 @@ function partsOf(members: readonly string[], former: readonly string[] = [], fou
     ...{ elastic: { former: [firstFormer, ...former] }, journals: [{ keyspaceId: 1, since: 2, keptMs: 24 * hourMs }] },
   } as unknown as TopologyState;
   const topology = { state, member: (id: string) => state.members.find((each) => each.id === id) } as PlacedTopology;
-  return { topology: () => topology, handshake: { founding, knowsFeature: () => true }, exactMembers: 0 };
+  return { topology: () => topology, handshake: { founding }, exactMembers: 0 };
 }
 
 /** @param agesMs how far the position of each member is behind the present time */

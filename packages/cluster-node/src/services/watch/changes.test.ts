@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { decodeFrame, features, type Message } from '@kv/wire';
+import { decodeFrame, type Message } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
 import { defaultStrategies } from '../../node/strategies.ts';
 import { TestCluster, type TestClusterSettings } from '../../testing/test-cluster.ts';
@@ -442,13 +442,9 @@ describe('a watcher of a prefix is refused', () => {
 });
 
 describe('changesKeptMs', () => {
-  it('is refused below a second, and while a member runs an earlier release', async () => {
+  it('is refused below a second', async () => {
     await start({ keyspaces: [], defaultKeyspace: { changesKeptMs: 0 } });
     expect(await alter(999)).toMatchObject({ error: { code: 'INVALID_KEYSPACE' } });
-    const hello = c.node?.hello('node') as never as { features: number };
-    for (const { node } of [a, b])
-      node?.checkHello({ ...hello, features: hello.features & ~features.watches } as never);
-    expect(await alter(1000)).toMatchObject({ error: { code: 'MEMBERS_TOO_OLD' } });
   });
 
   it('leaves the topology with its keyspace', async () => {

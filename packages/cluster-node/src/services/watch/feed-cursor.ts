@@ -1,5 +1,5 @@
 /** Converts between a cursor and the progress of a watcher, and chooses the form of the cursor. See docs/formats/journal.md. */
-import { type ChangesCursor, crc32, defaultFounding, features, type TopologyState } from '@kv/wire';
+import { type ChangesCursor, crc32, defaultFounding, type TopologyState } from '@kv/wire';
 import type { BriefPlaces, TaggedPlace } from '@kv/wire/internal';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import { journalOf } from '../../cluster/topology/journal-settings.ts';
@@ -18,7 +18,7 @@ import {
 } from './brief-places.ts';
 
 export interface FeedCursorParts {
-  readonly handshake: Pick<Handshake, 'founding' | 'knowsFeature'>;
+  readonly handshake: Pick<Handshake, 'founding'>;
   readonly topology: () => PlacedTopology;
   /** Up to this many members, a cursor has the exact position of each. Default 16. */
   readonly exactMembers?: number | undefined;
@@ -48,11 +48,6 @@ const maxListedFormers = 64;
 /** True if the members must move the ends of their journals with the time, so that they can share a position. */
 export function sharesPosition({ exactMembers = 16, topology }: FeedCursorParts): boolean {
   return topology().state.members.length > exactMembers;
-}
-
-/** A member that has not been heard does not count: if it turns out to be of an earlier release, it answers a brief cursor with `reset`. */
-export function hasEarlierRelease({ handshake, topology }: FeedCursorParts): boolean {
-  return topology().state.members.some(({ id }) => !handshake.knowsFeature(id, features.release4, true));
 }
 
 /** Returns the members that have left after this one. Undefined if it is not among the former members. */
@@ -98,7 +93,7 @@ export function cursorOf(
   const isShared = !isNarrow && sharesPosition(parts);
   const departed = formerAfter(state, lastFormer) ?? [];
   const hasMarks = [...places.values()].some(({ afterEpoch }) => afterEpoch !== undefined);
-  if (!isNarrow && !hasMarks && departed.length === 0 && (!isShared || hasEarlierRelease(parts))) {
+  if (!isNarrow && !hasMarks && departed.length === 0 && !isShared) {
     return { ...common, positions: Array.from(places, ([member, place]) => ({ member, ...place })) };
   }
   const tagged = (member: string): TaggedPlace => ({ tag: tagOf(member), ...(places.get(member) ?? journalStart) });

@@ -1,5 +1,5 @@
 /** Watchers of a prefix in a cluster that is large, or whose members and ranges change. */
-import { decodeChangesCursor, decodeFrame, maxPollItems } from '@kv/wire';
+import { decodeFrame, maxPollItems } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
 import { memberWaitMs } from '../../cluster/calls/long-polls.ts';
 import type { TestMember } from '../../testing/test-member.ts';
@@ -18,7 +18,6 @@ import {
   leave,
   mirrorAt,
   nameOf,
-  pretendEarlierRelease,
   putAll,
   restart,
   start,
@@ -93,18 +92,6 @@ describe('a cursor with one position for all members', () => {
     await cluster.elapse(1000);
     expect(eventsOf(await mirror.catchUp(c))).toEqual(['synced', 'reset', 'synced']);
   });
-
-  it('becomes a cursor of release 0.3.0 while a member runs that release, and back', async () => {
-    await start(asIfLarge);
-    const mirror = await mirrorAt(b);
-    pretendEarlierRelease(c);
-    await cluster.put(a, 'k', '1');
-    await mirror.catchUp(a);
-    expect(decodeChangesCursor(mirror.cursor!)).toMatchObject({ keyspaceId: 1, positions: { length: 3 } });
-    await cluster.put(a, 'k', '2');
-    await mirror.catchUp(b);
-    expect([mirror.seen, briefOf(mirror)?.shared?.members]).toEqual([['synced', 'k=1', 'k=2'], 3]);
-  });
 });
 
 describe('a watcher of a hash tag', () => {
@@ -174,12 +161,6 @@ describe('a watcher of a hash tag', () => {
     await leave(ownersOfTag());
     expect((await mirror.catchUp(a)).seen).toEqual(['synced', `${prefix}k=1`]);
     expect(briefOf(mirror)).toMatchObject({ formers: 0, listed: { length: 1 } });
-  });
-
-  it('asks all members while one runs an earlier release', async () => {
-    await start({ members: 5 });
-    pretendEarlierRelease(c);
-    expect(decodeChangesCursor((await mirrorAt(a, prefix)).cursor!).positions).toHaveLength(5);
   });
 });
 

@@ -10,7 +10,7 @@ import { journalEnd } from '@kv/wire/internal';
 import { keeperOf } from '../../cluster/topology/journal-keepers.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { journalStart, type Place } from './brief-places.ts';
-import { type FeedCursorParts, formerAfter, hasEarlierRelease, type Progress } from './feed-cursor.ts';
+import { type FeedCursorParts, formerAfter, type Progress } from './feed-cursor.ts';
 
 /** One member's journal, as far as the feed has fetched it. */
 export interface Source {
@@ -43,7 +43,7 @@ export function narrowTo(
   const keyspace = topology.keyspaceById(keyspaceId);
   const holders = keyspace && holdersOfTag(topology, keyspace, prefix);
   const savesPolls = holders !== undefined && holders.size < topology.state.members.length;
-  return savesPolls && !hasEarlierRelease(parts) ? holders : undefined;
+  return savesPolls ? holders : undefined;
 }
 
 /** Returns the members that have or receive a copy of the keys with this prefix. Undefined if the prefix has no whole hash tag. */

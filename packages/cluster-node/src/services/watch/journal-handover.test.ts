@@ -4,7 +4,7 @@ import { decodeFrame, journalRange, maxPollItems, type Message } from '@kv/wire'
 import { keptJournalsRange, memberOfKeptJournal } from '@kv/wire/internal';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { Journal } from '../../replica/watch/journal.ts';
-import { newMember, type TestMember } from '../../testing/test-member.ts';
+import type { TestMember } from '../../testing/test-member.ts';
 import {
   a,
   allWith,
@@ -13,7 +13,6 @@ import {
   cluster,
   engineOf,
   eventsOf,
-  expectReset,
   isStill,
   keeperOf,
   keptAt,
@@ -21,7 +20,6 @@ import {
   leave,
   mirrorAt,
   nameOf,
-  pretendEarlierRelease,
   putAll,
   restart,
   start,
@@ -298,29 +296,5 @@ describe('the journal of a leaving member', () => {
     dropped.at(-1)!();
     await cluster.elapseUntil(() => stays.node!.topology.member(keeper.id) === undefined);
     expect(eventsOf(await mirror.catchUp(stays))).toEqual(['synced']);
-  });
-
-  it('is not given up because a member has not said which release it runs: the leave waits', async () => {
-    await start({ members: 4 });
-    const silent = { id: newMember(9).id, name: 'silent', address: 'memory:9', weight: 1 };
-    await cluster.changeMembers(a, { kind: 'join', member: silent });
-    const leaver = cluster.members[3]!;
-    const sent = new Set<string>();
-    cluster.tap(({ type }) => sent.add(type));
-    await cluster.changeMembers(a, { kind: 'leave', name: nameOf(leaver) });
-    await cluster.elapseUntil(() => sent.has('journal-kept'));
-    await cluster.elapse(10_000);
-    expect(a.node!.topology.member(leaver.id)).toBeDefined();
-  });
-
-  it('is not kept while a member runs release 0.3.0, which could not read the topology', async () => {
-    await start({ members: 4 });
-    const mirror = await mirrorAt(a);
-    await stayAway();
-    await putAll('1');
-    for (const member of cluster.members) pretendEarlierRelease(c, member);
-    await leave(cluster.members.slice(3));
-    expect(a.node!.topology.state.keepers).toBeUndefined();
-    await expectReset(mirror);
   });
 });

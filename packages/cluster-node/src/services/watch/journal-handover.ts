@@ -6,7 +6,7 @@
  * If no keeper has room, or this member cannot read its journals, it leaves without them. Watchers then get a `reset`.
  */
 import { StorageError } from '@kv/lsm-storage/core';
-import { features, type KeyspaceJournal, type TopologyState } from '@kv/wire';
+import type { KeyspaceJournal, TopologyState } from '@kv/wire';
 import type { JournalsHandedOver, KeepJournal } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { Service } from '../../cluster/service.ts';
@@ -112,19 +112,17 @@ export class JournalHandover implements Service {
   }
 
   #isNeeded(state: TopologyState): boolean {
-    const { handshake, self } = this.#parts;
-    const hasJournals = state.journals !== undefined && !this.#hasGivenUp;
-    return hasJournals && isLeaving(self, state) && handshake.allHaveRelease4(state, true);
+    return state.journals !== undefined && !this.#hasGivenUp && isLeaving(this.#parts.self, state);
   }
 
   /** Prefers this data centre, and then members that keep few journals. Members that leave together take different keepers. */
   #chooseKeeper(): Attempt | undefined {
-    const { handshake, self, stateOf, topology } = this.#parts;
+    const { self, stateOf, topology } = this.#parts;
     const current = topology();
     const { state } = current;
     const isNear = (id: string): boolean => current.member(id)?.dataCentre === current.member(self)?.dataCentre;
     const able = staying(state)
-      .filter((id) => stateOf(id) === 'alive' && handshake.knowsFeature(id, features.release4, false))
+      .filter((id) => stateOf(id) === 'alive')
       .map((id) => ({ id, load: keptBy(state, id).length }))
       .sort((a, b) => a.load - b.load)
       .map(({ id }) => id);

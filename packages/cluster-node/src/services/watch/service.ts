@@ -8,7 +8,7 @@
  * For a prefix the signals are the entries of the members' journals (change-polls.ts, replica/watch/journal.ts), and the keys are read
  * in batches (batched-reads.ts).
  */
-import { type Changes, type ChangesReply, features, type KeyPoll, type ReadState, type WatchReply } from '@kv/wire';
+import type { Changes, ChangesReply, KeyPoll, ReadState, WatchReply } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import { KeyPolls } from '../../cluster/calls/long-polls.ts';
 import type { Service } from '../../cluster/service.ts';
@@ -59,17 +59,10 @@ export class Watches implements Service {
     return { keys, feeds: this.#changes.feeds.size };
   }
 
-  /** @throws RequestError NOT_READY, MEMBERS_TOO_OLD */
+  /** @throws RequestError NOT_READY */
   checkAvailable(): void {
-    const { handshake, ready, topology } = this.#parts;
-    if (this.#isStopped || !ready()) throw new RequestError('NOT_READY', 'this member is starting or stopping');
-    const old = handshake.membersWithout(topology().state.members, features.watches, true);
-    if (old.length === 0) return;
-    const names = old.map(({ name }) => name).join(', ');
-    throw new RequestError(
-      'MEMBERS_TOO_OLD',
-      `watches need release 0.3.0 on all members: upgrade ${names.slice(0, 1000)}`,
-    );
+    if (this.#isStopped || !this.#parts.ready())
+      throw new RequestError('NOT_READY', 'this member is starting or stopping');
   }
 
   /** Calls `done` once. */

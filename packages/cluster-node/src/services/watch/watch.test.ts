@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { decodeFrame, features, type WatchReply } from '@kv/wire';
+import { decodeFrame, type WatchReply } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
 import { TestCluster, type TestClusterSettings } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
@@ -227,12 +227,5 @@ describe('a watch is refused', () => {
     await cluster.changeKeyspace(b, { kind: 'drop', name: 'strong' });
     await cluster.elapse(100);
     expect(watcher.seen).toEqual(['k=', 'UNKNOWN_KEYSPACE']);
-  });
-
-  it('while a member runs an earlier release', async () => {
-    await start();
-    const hello = c.node?.hello('node') as never as { features: number };
-    a.node?.checkHello({ ...hello, features: hello.features & ~features.watches } as never);
-    expect((await watch(a, 'default', 'k')).seen).toEqual(['MEMBERS_TOO_OLD']);
   });
 });

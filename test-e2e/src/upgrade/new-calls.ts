@@ -1,0 +1,28 @@
+/** The calls that release 0.3.0 added. They need the keyspace `strong`, with at least one key. */
+import type { KvClient } from '@kv/client-sdk';
+import { expect } from 'vitest';
+
+function transfer(client: KvClient): Promise<unknown> {
+  return client.keyspace('strong').atomic().increment('from', -1).increment('to').commit();
+}
+
+/** Today's client refuses them for a node of release 0.1.0 or 0.2.0. */
+export async function expectNewCallsRefused(client: KvClient): Promise<void> {
+  const tooOld = { code: 'MEMBERS_TOO_OLD' };
+  await expect(client.keyspace('strong').scanPage({ order: 'descending' })).rejects.toMatchObject(tooOld);
+  await expect(client.keyspace('strong').tryLock('lock')).rejects.toMatchObject(tooOld);
+  await expect(client.keyspace().watch('a').next()).rejects.toMatchObject(tooOld);
+  await expect(client.keyspaces.alter('default', { changesKeptMs: 60_000 })).rejects.toThrow(/release 0\.3\.0|upgrade/);
+  await expect(transfer(client)).rejects.toMatchObject(tooOld);
+}
+
+export async function expectNewCallsWork(client: KvClient): Promise<void> {
+  const strong = client.keyspace('strong');
+  expect((await strong.scanPage({ order: 'descending', limit: 1 })).entries).toHaveLength(1);
+  for await (const entry of client.keyspace().watch('a')) {
+    expect(entry.found).toBe(false);
+    break;
+  }
+  await transfer(client);
+  expect(await strong.getMany(['from', 'to'], { atomic: true, values: true })).toEqual([-1, 1]);
+}

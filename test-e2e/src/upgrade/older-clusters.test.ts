@@ -1,0 +1,47 @@
+/** Clusters of the releases before the last one serve today's client, and are upgraded by stopping all their nodes. */
+// @module-tag thorough
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { connect } from '@kv/client-sdk';
+import { LocalCluster } from '@kv/local-cluster';
+import { expect, it } from 'vitest';
+import { makeTemporaryFolder } from '../temporary-folder.ts';
+import { Load } from './load.ts';
+import { expectNewCallsRefused, expectNewCallsWork } from './new-calls.ts';
+import { install, presentProgram, unpackRelease } from './release.ts';
+
+const refusal = /node-\d runs a release before 0\.4\.0.* upgrade all members to 0\.4\.0 first, or stop all members/;
+
+it.for(['0.1.0', '0.2.0', '0.3.0'])(
+  "a cluster of %s serves today's client, is refused by a node of today, and starts on today's nodes after a stop",
+  async (version) => {
+    await using folder = await makeTemporaryFolder();
+    const release = await unpackRelease(version, folder.path);
+    const program = join(folder.path, 'node.js');
+    await install(release.program, program);
+    await using cluster = await LocalCluster.start({
+      nodes: 3,
+      port: 'free',
+      data: join(folder.path, 'data'),
+      program,
+    });
+    await cluster.waitReady();
+    await using client = await connect(`kv://${cluster.nodes.map(({ address }) => address).join(',')}?timeout=60000ms`);
+    await using load = new Load([{ name: 'present', client }]);
+    await load.start();
+    await expect.poll(() => load.calls).toBeGreaterThan(150);
+    await load.stop();
+    if (version !== '0.3.0') await expectNewCallsRefused(client);
+
+    await install(presentProgram, program);
+    await cluster.node(1).restart();
+    await expect.poll(() => readFile(join(cluster.data, 'node-1/node.log'), 'utf8')).toMatch(refusal);
+
+    await Promise.all(cluster.nodes.map((node) => node.stop()));
+    await Promise.all(cluster.nodes.map((node) => node.start()));
+    await cluster.waitReady();
+    await load.readBack();
+    expect(load.complaints).toEqual([]);
+    await expectNewCallsWork(client);
+  },
+);
