@@ -111,7 +111,7 @@ export async function runUnattended(
   await phase('bits flip on node-3', high, async () => {
     say(`${servers.flipBits('node-3')} is damaged`);
     await until(
-      'node-3 has healed the damage',
+      'node-3 has repaired the damage',
       ({ counters, lostRanges }) => counters.rangesHealed > 0 && lostRanges === 0,
     );
   });

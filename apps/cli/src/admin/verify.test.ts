@@ -7,7 +7,7 @@ const done = { generation: 1, ageMs: 0, bytes: 10, damagedFiles: 0, healing: { f
 const healing = { ...done, damagedFiles: 1, healing: { files: 0, ranges: 2 } };
 const show = (): void => undefined;
 
-it('asks a restarted member again, and waits until the damage is healed', async () => {
+it('asks a restarted member again, and waits until the damage is repaired', async () => {
   const restarted = [done, healing, { ...done, damagedFiles: 1 }].map((answer) => ({ ...answer, generation: 2 }));
   const answers = [{ ...done, bytesLeft: 5 }, ...restarted];
   const methods: string[] = [];
@@ -19,16 +19,16 @@ it('asks a restarted member again, and waits until the damage is healed', async 
 
 it.each([
   [{ ...done, bytesLeft: 5 }, 'node-1 made no progress in verifying its files: see its log'],
-  [healing, 'node-1 has damaged data that is not healed yet: see its log'],
-  [{ ...done, unhealed: ['1.run'] }, 'node-1 cannot heal 1.run: see its log'],
+  [healing, 'node-1 has damaged data that is not repaired yet: see its log'],
+  [{ ...done, unhealed: ['1.run'] }, 'node-1 cannot repair 1.run: see its log'],
 ])('reports a member whose files may still be damaged: %#', async (answer, problem) => {
   expect((await verifyAll([member], { ask: async () => answer, show, patienceMs: 0 })).problems).toEqual([problem]);
 });
 
-it('does not wait for healing while a member is down', async () => {
+it('does not wait for the repair while a member is down', async () => {
   const members = [member, { ...member, name: 'node-2', state: 'down' } as const];
   const { problems } = await verifyAll(members, { ask: async () => healing, show, patienceMs: Infinity });
-  expect(problems).toEqual([expect.stringContaining('not healed yet'), 'node-2 is down']);
+  expect(problems).toEqual([expect.stringContaining('not repaired yet'), 'node-2 is down']);
 });
 
 it('names a member of an earlier release, which is no failure', async () => {

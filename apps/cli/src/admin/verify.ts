@@ -1,4 +1,4 @@
-/** Makes every member verify its files, and waits until the damage is healed. */
+/** Makes every member verify its files, and waits until the damage is repaired. */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { MemberStatus } from '@kv/admin-client';
 import type { scrubSchema } from '@kv/node/formats';
@@ -42,10 +42,10 @@ export async function verifyAll(members: readonly MemberStatus[], options: Repai
     const answers = runs.flatMap(({ latest }) => latest ?? []);
     const figures = JSON.stringify(answers.map(({ bytes, healing }) => [bytes, healing]));
     if (figures !== last.figures) last = { at: performance.now(), figures };
-    // Healing needs every other owner, so it cannot end while one is down.
-    const cannotHeal =
+    // The repair needs every other owner, so it cannot end while one is down.
+    const cannotRepair =
       members.some(({ state }) => state === 'down') && busy.every(({ latest }) => latest?.bytesLeft === undefined);
-    if (cannotHeal || performance.now() - last.at > options.patienceMs) {
+    if (cannotRepair || performance.now() - last.at > options.patienceMs) {
       for (const run of busy) run.problem = describeUnfinished(run);
       return resultOf(runs);
     }
@@ -75,7 +75,7 @@ async function advance(run: Run, ask: RepairOptions['ask']): Promise<void> {
 
 function describeUnfinished({ member, latest }: Run): string {
   if (latest?.bytesLeft !== undefined) return `${member.name} made no progress in verifying its files: see its log`;
-  return `${member.name} has damaged data that is not healed yet: see its log`;
+  return `${member.name} has damaged data that is not repaired yet: see its log`;
 }
 
 function progressOf(answers: readonly Answer[]): Progress {
@@ -85,13 +85,13 @@ function progressOf(answers: readonly Answer[]): Progress {
     return { text: `verifying files: ${describeBytes(left)} left`, fraction: bytes / Math.max(1, bytes + left) };
   }
   const ranges = sum(answers.map(({ healing }) => healing.ranges));
-  return { text: `healing damaged data, which takes at least a minute: ${ranges} ranges left` };
+  return { text: `repairing damaged data, which takes at least a minute: ${ranges} ranges left` };
 }
 
 function resultOf(runs: readonly Run[]): VerifyResult {
   const problemsOf = ({ member, latest, problem }: Run): string[] => [
     ...(problem === undefined ? [] : [problem]),
-    ...(latest?.unhealed.length ? [`${member.name} cannot heal ${latest.unhealed.join(', ')}: see its log`] : []),
+    ...(latest?.unhealed.length ? [`${member.name} cannot repair ${latest.unhealed.join(', ')}: see its log`] : []),
   ];
   return {
     bytes: sum(runs.map(({ latest }) => latest?.bytes ?? 0)),

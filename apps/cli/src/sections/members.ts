@@ -147,7 +147,7 @@ export const members: Section = {
       name: 'repair',
       summary: 'verify and compare all copies now, and repair the differences',
       about: [
-        'First every member reads all its files, and heals the damage that it finds. Then the members compare their copies. The command ends when every copy has all writes from before it. It must reach every member.',
+        'First every member reads all its files, and repairs the damage that it finds. Then the members compare their copies. The command ends when every copy has all writes from before it. It must reach every member.',
         'Members do both by themselves: they verify their files once a week, and compare each range about once a minute.',
         'If a member is down, the others repair each other, and the exit code is 1. After Ctrl-C the members go on.',
       ],

@@ -2,7 +2,7 @@
 import type { StorageOptions } from '@kv/lsm-storage/core';
 
 /**
- * The longest timeout of a request. Healing waits this long, so that no request still counts an acknowledgement from
+ * The longest timeout of a request. The repair of damaged data waits this long, so that no request still counts an acknowledgement from
  * before the damage.
  */
 export const maxTimeoutMs = 60_000;
@@ -105,7 +105,7 @@ export class ClusterNodeOptions {
    * After damaged data is removed, the member waits this long before it restores the data from the other owners. It
    * must exceed the longest request. Shorter: the copy is complete again sooner.
    */
-  readonly healAfterMs: number = maxTimeoutMs + 1000;
+  readonly repairDamageAfterMs: number = maxTimeoutMs + 1000;
   /**
    * The member reads and verifies all its files once in this interval; `Infinity` turns that off. Shorter: damage is
    * found sooner, more reads.
@@ -154,6 +154,8 @@ export class ClusterNodeOptions {
   readonly standInAfterMs: number = this.hedgeAfterMs;
   /** @deprecated Use {@link hedgeShare}. */
   readonly standInShare: number = this.hedgeShare;
+  /** @deprecated Use {@link repairDamageAfterMs}. */
+  readonly healAfterMs: number = this.repairDamageAfterMs;
 }
 
 export const defaultOptions: ClusterNodeOptions = new ClusterNodeOptions();
@@ -161,6 +163,7 @@ export const defaultOptions: ClusterNodeOptions = new ClusterNodeOptions();
 const oldNames = [
   ['hedgeAfterMs', 'standInAfterMs'],
   ['hedgeShare', 'standInShare'],
+  ['repairDamageAfterMs', 'healAfterMs'],
 ] as const;
 
 /** Fills in the defaults. An option that is given under its old name applies unless the new name also differs from its default. */

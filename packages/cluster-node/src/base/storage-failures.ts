@@ -43,7 +43,7 @@ const maxReservedShare = 1 / 3;
 
 export class StorageFailures {
   readonly freeSpace: FreeSpace;
-  /** Damaged files that the healer has not examined yet. */
+  /** Damaged files that the damage repair has not examined yet. */
   readonly damagedFiles: Set<string> = new Set();
   readonly #parts: StorageFailuresParts;
   readonly #logged = new Set<string>();
@@ -72,7 +72,7 @@ export class StorageFailures {
     if (failure === 'STORAGE_FAILED') this.#parts.fatal(error);
   }
 
-  /** Counts the failure and notes the file for the healer. Each damaged location is logged only once. */
+  /** Counts the failure and notes the file for the damage repair. Each damaged location is logged only once. */
   readFailed(error: unknown): void {
     // The member stopped while the read was under way.
     if (error instanceof StorageError && error.code === 'CLOSED') return;

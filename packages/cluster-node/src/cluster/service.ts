@@ -12,7 +12,7 @@ export interface Service {
   /** Called for each new epoch. @param changed the numbers of the ranges whose owners may have changed */
   onTopology?(topology: PlacedTopology, changed: ReadonlySet<number>): void;
   /**
-   * Returns the writes that store the service's local state, from memory. The healer repeats them before it removes
+   * Returns the writes that store the service's local state, from memory. The damage repair repeats them before it removes
    * damaged data, which may include that state.
    */
   ownRecords?(): BatchOperation[];

@@ -176,7 +176,7 @@ describe('a request with any timeout', () => {
     expect(outcomes).toEqual([]);
     await cluster.elapse(1100);
     expect(outcomes).toEqual(['unknown']);
-    expect(defaultOptions.healAfterMs).toBeGreaterThan(maxTimeoutMs);
+    expect(defaultOptions.repairDamageAfterMs).toBeGreaterThan(maxTimeoutMs);
   });
 });
 

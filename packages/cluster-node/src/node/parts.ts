@@ -75,7 +75,7 @@ import { HintReplayer } from '../services/handoff/hint-replayer.ts';
 import type { HintStore } from '../services/handoff/hint-store.ts';
 import { DirtyRanges, openHints } from '../services/handoff/hinted-handoff.ts';
 import { handoffService } from '../services/handoff/service.ts';
-import { Healer } from '../services/healing/healer.ts';
+import { DamageRepair } from '../services/damage/damage-repair.ts';
 import { LostMembers } from '../services/lost-members/lost-members.ts';
 import { ExpirySweeper } from '../services/purge/expiry-sweeper.ts';
 import { PurgeServer } from '../services/purge/purge-round.ts';
@@ -213,7 +213,7 @@ export class Parts extends PartsBase implements Basics {
   /** All incoming ranges share this throttle. */
   readonly throttle: TransferThrottle = new TransferThrottle(this);
   readonly room: Room = new Room(this);
-  readonly healer: Healer = new Healer(this);
+  readonly damageRepair: DamageRepair = new DamageRepair(this);
   readonly scrubber: Scrubber = new Scrubber(this);
   readonly rebalancer: Rebalancer = new Rebalancer(this);
   readonly scaling: Scaling = new Scaling(this, this.inputs.ports.autoscaler);
@@ -243,7 +243,7 @@ export class Parts extends PartsBase implements Basics {
     this.watches,
     this.keptJournals,
     this.journalHandover,
-    this.healer,
+    this.damageRepair,
     this.scrubber,
     this.room,
     this.sizes,

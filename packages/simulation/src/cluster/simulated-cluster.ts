@@ -232,7 +232,7 @@ function drawTopology(
 }
 
 /** Longer than any client waits. */
-const healAfterMs = 12_000;
+const repairDamageAfterMs = 12_000;
 
 function nodeOptions(options: ClusterOptions): SimulatedNode['config']['options'] {
   const {
@@ -251,5 +251,5 @@ function nodeOptions(options: ClusterOptions): SimulatedNode['config']['options'
   const storage = { memtableBytes, blockBytes, scaling, separateBytes, garbageRatio, cacheBytes, readsInFlight };
   const purging = { purgeAfterMs: purge.afterMs, purgeIntervalMs: purge.intervalMs, hintMaxAgeMs };
   const waits = { requestTimeoutMs, hedgeAfterMs, hintAfterMs, repairIntervalMs, ...purging };
-  return { ...waits, ...bounds, repairTreeLevels: 1, expiredKeptMs, healAfterMs, splitBelowCopies, storage };
+  return { ...waits, ...bounds, repairTreeLevels: 1, expiredKeptMs, repairDamageAfterMs, splitBelowCopies, storage };
 }

@@ -29,7 +29,7 @@ const recordFiles = /\.(run|values|log)$/;
 
 export class Incidents {
   readonly #dependencies: IncidentsDependencies;
-  /** For each disk whose rot is not yet healed: the process that ran when it rotted, and its scrubs until then. */
+  /** For each disk whose rot is not yet repaired: the process that ran when it rotted, and its scrubs until then. */
   readonly #rotten = new Map<SimulatedNode, { readonly process: object | undefined; readonly passes: number }>();
   /** How many incidents keep each machine off, and each disk full. */
   readonly #off = new Map<SimulatedNode, number>();
@@ -51,15 +51,15 @@ export class Incidents {
     return this.#hasLostDisk;
   }
 
-  /** The nodes whose rot is not yet found and healed. */
+  /** The nodes whose rot is not yet found and repaired. */
   get rotten(): SimulatedNode[] {
     const { cluster } = this.#dependencies;
     for (const [each, { process, passes }] of this.#rotten) {
       const { node } = each;
       // The first pass that ends after the rot may have begun before it.
       const isScrubbed = node?.ready === true && node.counters.scrubPasses >= (node === process ? passes : 0) + 2;
-      const isHealed = isScrubbed && each.lostRanges === 0 && isClean(node.scrubs.progress());
-      if (isHealed || each.isOut || !cluster.nodes.has(each.machine.name)) this.#rotten.delete(each);
+      const isRepaired = isScrubbed && each.lostRanges === 0 && isClean(node.scrubs.progress());
+      if (isRepaired || each.isOut || !cluster.nodes.has(each.machine.name)) this.#rotten.delete(each);
     }
     return [...this.#rotten.keys()];
   }

@@ -231,7 +231,7 @@ export class UnattendedRun {
     if (this.#servers.areJoining || state.members.length !== nodes.length) return 'a server has not joined';
     if (!this.#cluster.isStill) return `copies still move: ${running[0]?.plans.current().stalled?.because}`;
     const [rotten] = this.#faults.rotten;
-    if (rotten !== undefined) return `the rot on ${rotten.machine.name} is not healed`;
+    if (rotten !== undefined) return `the rot on ${rotten.machine.name} is not repaired`;
     const statuses = running.map((node) => node.status());
     const handing = statuses.flatMap(({ handBacks = [] }) => handBacks).find(({ state }) => state === 'running');
     if (handing !== undefined) return `${handing.member} is still handing writes back`;
@@ -262,7 +262,7 @@ export class UnattendedRun {
     const read = Promise.all(nodes.map((node) => readStoredCopies(node, topology, keys)));
     const disks = await awaitWithin(this.world, 'the disks could not be read', limits.closed, read);
     this.#note(...checkDisks(disks, 0));
-    // A disk that has rotted is healed by now, so its copies get no excuse.
+    // A disk that has rotted is repaired by now, so its copies get no excuse.
     return disks.flatMap(({ copies }) => copies).map(({ damaged: _, ...copy }) => copy);
   }
 

@@ -1,10 +1,10 @@
 /**
  * Keeps a durable list of the keys that this member has lost to disk damage and has not restored yet. Requests for a
  * lost key are refused, because the member may have forgotten writes that it acknowledged. Repair writes from the other
- * owners are accepted, because they restore the key (see `Healer`).
+ * owners are accepted, because they restore the key (see `DamageRepair`).
  *
  * The disk has one record for each bucket. So after a restart its keys count as lost in all its ranges, also in those
- * that were healed already.
+ * that were repaired already.
  */
 import { compareKeys } from '@kv/anti-entropy';
 import type { BatchOperation, KeyRange as EngineRange, StorageEngine } from '@kv/lsm-storage/core';

@@ -54,7 +54,7 @@ export async function saveTrees(
   },
 ): Promise<void> {
   const { counters, engine, failures, identity, store, incomingRanges } = parts;
-  // A rebuild finds the damage again, and reports it to the healer.
+  // A rebuild finds the damage again, and reports it to the damage repair.
   if (counters.damagedReads > 0) return;
   // The trees follow the topology in memory. Unless that is stored, the disk still has the ranges that it erases.
   if (!store.hasStored(store.current.epoch)) return;

@@ -76,7 +76,7 @@ export class BackupBarrier {
   }
 
   /**
-   * Checks every block of the storage, whose files a copy shares, and hands damaged files to the healer. Calls that overlap share one pass.
+   * Checks every block of the storage, whose files a copy shares, and hands damaged files to the damage repair. Calls that overlap share one pass.
    * @returns a sentence for each damaged file
    */
   verify(): Promise<string[]> {

@@ -235,7 +235,7 @@ export class HintStore {
    * count.
    */
   async keepsUpTo(range: Range, upTo: Stamp): Promise<boolean> {
-    // The partition may be readable by now. If not, its damage is reported to the healer again.
+    // The partition may be readable by now. If not, its damage is reported to the damage repair again.
     const isCounted = !this.#uncounted.has(range.partition) || (await this.countAgain(range.partition));
     return !isCounted || !(await this.reader.areAbove(range, upTo));
   }

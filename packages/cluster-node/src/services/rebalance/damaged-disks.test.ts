@@ -34,8 +34,8 @@ async function corrupt({ disk }: TestMember, text: string): Promise<boolean> {
 it.each([
   ['before', 2000],
   ['after', 61_000],
-])('the place of a lost member is filled although the loss of another owner heals %s that', async (_, healAfterMs) => {
-  const options = { storage, repairIntervalMs: 3_600_000, healAfterMs };
+])('the place of a lost member is filled although the loss of another owner repairs %s that', async (_, repairDamageAfterMs) => {
+  const options = { storage, repairIntervalMs: 3_600_000, repairDamageAfterMs };
   cluster = await TestCluster.start({ turn: () => setImmediate(), options });
   await cluster.elapse(100);
   const [first, second] = cluster.members as [TestMember, TestMember];
@@ -57,7 +57,7 @@ it.each([
 });
 
 it('records that are corrupt at the sender of a range come from the other owners', async () => {
-  const options = { storage, repairIntervalMs: 3_600_000, healAfterMs: 2000 };
+  const options = { storage, repairIntervalMs: 3_600_000, repairDamageAfterMs: 2000 };
   cluster = await TestCluster.start({ turn: () => setImmediate(), options });
   await cluster.elapse(100);
   const [first, sender] = cluster.members as [TestMember, TestMember];
@@ -93,7 +93,7 @@ it('records that are corrupt at the sender of a range come from the other owners
 });
 
 it('an additional copy is soon there although one of the owners has lost something', async () => {
-  const options = { storage, repairIntervalMs: 3_600_000, healAfterMs: 61_000 };
+  const options = { storage, repairIntervalMs: 3_600_000, repairDamageAfterMs: 61_000 };
   cluster = await TestCluster.start({ turn: () => setImmediate(), members: 4, options });
   await cluster.elapse(100);
   const [first, second] = cluster.members as [TestMember, TestMember];
@@ -154,7 +154,7 @@ it.each([
 /** Starts a join, and holds the handovers back. Returns a key of a keyspace with one copy that waits for its handover, and its sender. */
 async function handOverOnlyCopy(mode: 'eventual' | 'strong') {
   const keyspaces = [{ name: 'single', replicas: 1, mode, sloppy: false }];
-  const options = { storage, healAfterMs: 2000 };
+  const options = { storage, repairDamageAfterMs: 2000 };
   cluster = await TestCluster.start({ turn: () => setImmediate(), options, keyspaces });
   await cluster.elapse(100);
   const senders = [...cluster.members];

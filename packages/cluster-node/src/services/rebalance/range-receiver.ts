@@ -133,7 +133,7 @@ export class RangeReceiver {
     const { range } = this.job;
     await this.copy.handOver(from);
     while ((await this.copy.look(from)) > 0);
-    // Records that the other member has lost by now did not arrive. They count as lost here too, and this member heals them.
+    // Records that the other member has lost by now did not arrive. They count as lost here too, and this member repairs them.
     const lost = (await this.copy.handOver(from)).map((keys) => ({ range, keys }));
     if (lost.length > 0) await losses.add(lost, []);
   }

@@ -62,7 +62,7 @@ export function sendRange(
     return reply(refusal('NOT_AN_OWNER', 'this member knows of no such step of the range'));
   }
   if (!ownership.givesTo(from, range)) return reply(refusal('NOT_AN_OWNER', 'the range is not for who asked'));
-  // An owner that has lost records heals them before it sends its copy. If it only helps to fill a place of an eventual
+  // An owner that has lost records repairs them before it sends its copy. If it only helps to fill a place of an eventual
   // keyspace, it just reports its losses, because other owners have those records.
   const isStrong = keyspace.mode === 'strong';
   const mustBeWhole = ownership.owns(range) && (isStrong || step.from !== undefined);

@@ -108,7 +108,7 @@ describe('damage that nobody reads', () => {
   /** Returns a member in whose newest file with this ending a bit has flipped. */
   async function rotten(ending: string, { members = 3, scrubIntervalMs = Number.POSITIVE_INFINITY }) {
     const storage = { memtableBytes: ending === '.log' ? mebibyte : 8192, separateBytes: 2000, cacheBytes: 0 };
-    const options = { storage, scrubIntervalMs, healAfterMs: 1000 };
+    const options = { storage, scrubIntervalMs, repairDamageAfterMs: 1000 };
     cluster = await TestCluster.start({ turn: () => setImmediate(), members, partitions: 8, options });
     await cluster.elapse(100);
     const member = cluster.members[0] as TestMember;
@@ -125,7 +125,7 @@ describe('damage that nobody reads', () => {
     return { member, node: member.node!, path };
   }
 
-  it.each(['.run', '.values', '.log'])('is found in a %s file and healed', async (ending) => {
+  it.each(['.run', '.values', '.log'])('is found in a %s file and repaired', async (ending) => {
     const { member, node, path } = await rotten(ending, { scrubIntervalMs: 5000 });
     await cluster.elapseUntil(() => member.logged.includes('storage-damaged'));
     await cluster.elapse(6000);

@@ -1,5 +1,5 @@
 /**
- * Reads all files of this member once in each `scrubIntervalMs`, and hands damage to the healer. Otherwise a block that
+ * Reads all files of this member once in each `scrubIntervalMs`, and hands damage to the damage repair. Otherwise a block that
  * nobody reads could rot unnoticed, until the other copies are gone too.
  */
 import { type BatchOperation, type CorruptionError, type ScrubPosition, StorageError } from '@kv/lsm-storage/core';
@@ -26,15 +26,15 @@ export interface ScrubProgress extends ScrubStatus {
   readonly bytes: number;
   /** The files in which the present or last pass has found damage. */
   readonly damagedFiles: number;
-  /** The damaged files and the ranges that are still being healed. */
+  /** The damaged files and the ranges that are still being repaired. */
   readonly healing: { readonly files: number; readonly ranges: number };
-  /** The damaged files that this member cannot heal. */
+  /** The damaged files that this member cannot repair. */
   readonly unhealed: readonly string[];
 }
 
 export interface ScrubberParts
   extends Uses<'clock' | 'counters' | 'engine' | 'failures' | 'faults' | 'log' | 'options' | 'ready' | 'timers'> {
-  readonly healer: { readonly filesLeft: number };
+  readonly damageRepair: { readonly filesLeft: number };
   readonly identity: { readonly generation: number };
   readonly losses: { readonly ranges: readonly unknown[] };
   readonly throttle: { busyForMs(): number };
@@ -118,16 +118,16 @@ export class Scrubber implements Service {
 
   /** @throws RequestError NOT_READY */
   progress(): ScrubProgress {
-    const { engine, healer, identity, losses } = this.#parts;
+    const { engine, damageRepair, identity, losses } = this.#parts;
     this.#checkReady();
-    const files = healer.filesLeft + this.#flushes;
+    const files = damageRepair.filesLeft + this.#flushes;
     return {
       ...this.status(),
       generation: identity.generation,
       bytes: this.#bytes,
       damagedFiles: this.#damaged.size,
       healing: { files, ranges: losses.ranges.length },
-      // Healing replaces a damaged file, so one that is still in use afterwards was not healed.
+      // The repair replaces a damaged file, so one that is still in use afterwards was not repaired.
       unhealed: files > 0 ? [] : [...this.#damaged].filter((file) => engine.scrub.has(file)),
     };
   }
@@ -176,7 +176,7 @@ export class Scrubber implements Service {
       const { next, bytes, damage } = await engine.scrub.step(pass.next);
       counters.scrubbedBytes += bytes;
       this.#bytes += bytes;
-      for (const error of damage) this.#heal(error);
+      for (const error of damage) this.#repair(error);
       // The first step reads the whole log, which was written lately and is in the page cache.
       const pacedBytes = pass.next === undefined ? 0 : bytes;
       if (this.#pass === pass && ready()) this.#advance(pass, next);
@@ -201,7 +201,7 @@ export class Scrubber implements Service {
     return Math.min(isBusy ? rates.busy : rates.idle, Math.max(rates.lowest, neededRate));
   }
 
-  #heal(error: CorruptionError): void {
+  #repair(error: CorruptionError): void {
     const { engine, failures } = this.#parts;
     this.#damaged.add(error.file);
     failures.readFailed(error);

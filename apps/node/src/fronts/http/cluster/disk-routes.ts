@@ -30,8 +30,8 @@ export const scrubSchema = scrubStatusSchema.extend({
   generation: count.meta({ description: 'Of this node. If it changes, the node has forgotten the request.' }),
   bytes: count.meta({ description: 'What the present or last pass has read.' }),
   damagedFiles: count.meta({ description: 'Files in which the present or last pass has found damage.' }),
-  healing: z.object({ files: count, ranges: count }).meta({ description: 'What is still being healed.' }),
-  unhealed: z.array(z.string()).readonly().meta({ description: 'Damaged files that this node cannot heal.' }),
+  healing: z.object({ files: count, ranges: count }).meta({ description: 'What is still being repaired.' }),
+  unhealed: z.array(z.string()).readonly().meta({ description: 'Damaged files that this node cannot repair.' }),
 });
 
 export const roomSchema = z.object({
@@ -50,7 +50,7 @@ export function addDiskRoutes(app: Hono<{ Bindings: HttpBindings }>, { member }:
     '/v1/cluster/scrub',
     describeRoute({
       summary: 'This node verifies all its files now',
-      description: 'It heals the damage that it finds. To verify the whole cluster, send it to every member.',
+      description: 'It repairs the damage that it finds. To verify the whole cluster, send it to every member.',
       operationId: 'beginScrub',
       tags: ['cluster'],
       responses: { 202: jsonAnswer('The pass has begun.', scrubSchema), ...problemResponses([400, 503]) },

@@ -16,7 +16,7 @@
  * still reach another owner. So a strong range is first sealed at all owners, with a ballot at least as high as any
  * that this member was ever offered.
  *
- * A moving range is healed by the member that serves it: the receiver inherits the sender's losses. If the receiver's
+ * A moving range is repaired by the member that serves it: the receiver inherits the sender's losses. If the receiver's
  * own copy is damaged before it serves the range, it copies the range again.
  */
 import { type BatchOperation, CorruptionError, StorageError } from '@kv/lsm-storage/core';
@@ -42,7 +42,7 @@ import type { Repairer } from '../anti-entropy/repairer.ts';
 import type { HintStore } from '../handoff/hint-store.ts';
 import type { Rebalancer } from '../rebalance/rebalancer.ts';
 
-export interface HealerParts
+export interface DamageRepairParts
   extends Uses<'clock' | 'counters' | 'engine' | 'failures' | 'log' | 'options' | 'ready' | 'self'> {
   readonly ceiling: BallotCeiling;
   readonly hints: HintStore;
@@ -62,8 +62,8 @@ export interface HealerParts
   readonly watermarks: Watermarks;
 }
 
-/** The progress of healing one range. */
-interface Healing {
+/** The progress of repairing one range. */
+interface RangeRepair {
   readonly range: Range;
   /** The earliest time of the next attempt, in monotonic milliseconds. */
   dueAt: number;
@@ -86,24 +86,24 @@ const failuresBeforeWarning = 8;
  */
 const transientCodes: ReadonlySet<string> = new Set(['CORRUPTION', 'NOT_FOUND', 'IO_ERROR']);
 
-export class Healer implements Service {
-  readonly #parts: HealerParts;
-  /** Files that cannot be healed. Each is logged once and left as it is. */
-  readonly #unhealableFiles = new Set<string>();
-  readonly #healings = new Map<string, Healing>();
+export class DamageRepair implements Service {
+  readonly #parts: DamageRepairParts;
+  /** Files that cannot be repaired. Each is logged once and left as it is. */
+  readonly #irreparableFiles = new Set<string>();
+  readonly #repairs = new Map<string, RangeRepair>();
   /** Buckets whose hints must be counted again. */
   readonly #hints = new Set<number>();
-  /** Members that were logged as blocking the healing. Each is logged once, until all ranges are healed. */
+  /** Members that were logged as blocking the repair. Each is logged once, until all ranges are repaired. */
   readonly #loggedBlockers = new Set<string>();
-  /** The number of partitions by which `#healings` are named. */
+  /** The number of partitions by which `#repairs` are named. */
   #partitions: number;
   #cutting = false;
   #counting = false;
-  #healing = false;
+  #isRepairing = false;
   #cutAt = 0;
   #checkCompactionsAt = 0;
 
-  constructor(parts: HealerParts) {
+  constructor(parts: DamageRepairParts) {
     this.#parts = parts;
     this.#partitions = parts.topology().state.partitions;
   }
@@ -117,12 +117,12 @@ export class Healer implements Service {
     this.#checkCompactions();
     void this.#cutNext();
     if (!this.#counting) void this.#countHints();
-    if (!this.#cutting) void this.#healAll();
+    if (!this.#cutting) void this.#repairAll();
   }
 
-  /** The halves of a range that has split are healed from the beginning. */
+  /** The halves of a range that has split are repaired from the beginning. */
   onTopology({ state }: PlacedTopology): void {
-    if (state.partitions !== this.#partitions) this.#healings.clear();
+    if (state.partitions !== this.#partitions) this.#repairs.clear();
     this.#partitions = state.partitions;
   }
 
@@ -149,7 +149,7 @@ export class Healer implements Service {
   async #cutNext(): Promise<void> {
     const { clock, failures, ready } = this.#parts;
     const { damagedFiles: files } = failures;
-    for (const file of this.#unhealableFiles) files.delete(file);
+    for (const file of this.#irreparableFiles) files.delete(file);
     const [file] = files;
     if (this.#cutting || file === undefined || clock.monotonicMs() < this.#cutAt) return;
     this.#cutting = true;
@@ -178,11 +178,11 @@ export class Healer implements Service {
     const ranges = [...new Set(records.map(({ range }) => range))];
     // If this member is still receiving one of these ranges, no other copy exists, and an operator has accepted that
     // loss. Without the cut the range would never be served.
-    const reason = this.#cannotHeal(ranges.filter((range) => !this.#parts.incomingRanges.isTaking(range)));
+    const reason = this.#cannotRepair(ranges.filter((range) => !this.#parts.incomingRanges.isTaking(range)));
     if (reason !== undefined) return this.#giveUp(file, reason);
     for (const { partition } of lost.hints) this.#hints.add(partition);
     hints.lost(lost.hints, (bucket) => partitioning.partsOf(bucket).flatMap((range) => ownersIn(topology(), range)));
-    for (const range of ranges) this.#healings.delete(nameOfRange(range));
+    for (const range of ranges) this.#repairs.delete(nameOfRange(range));
     await losses.add(records, lost.own ? this.#parts.ownRecords() : []);
     // After the cut a reader could not tell that entries are missing.
     for (const journal of this.#parts.journals.within(loss.ranges)) await journal.lose();
@@ -214,8 +214,8 @@ export class Healer implements Service {
     log.warn('storage-cut-out', { file, ranges: ranges.length });
   }
 
-  /** Returns the reason why these ranges cannot be healed, or undefined if they can. */
-  #cannotHeal(ranges: readonly Range[]): string | undefined {
+  /** Returns the reason why these ranges cannot be repaired, or undefined if they can. */
+  #cannotRepair(ranges: readonly Range[]): string | undefined {
     for (const range of ranges) {
       const others = this.#othersOf(range).length;
       if (others === 0 || this.#sendsOnlyCopy(range)) return 'NO_OTHER_OWNER';
@@ -225,7 +225,7 @@ export class Healer implements Service {
   }
 
   /**
-   * True if this member is handing over the only copy. The receiver is no source for healing: it makes its copy equal
+   * True if this member is handing over the only copy. The receiver is no source for the repair: it makes its copy equal
    * to this one, so a cut would erase the records there too. It cannot serve them instead, because the damaged part may
    * hold newer writes or deletions.
    */
@@ -248,51 +248,51 @@ export class Healer implements Service {
   }
 
   #giveUp(file: string, reason: string): void {
-    this.#unhealableFiles.add(file);
+    this.#irreparableFiles.add(file);
     this.#parts.log.warn('storage-not-healed', { file, reason });
   }
 
-  /** Heals one range at a time. A file holds parts of many ranges, and healing competes with all other work. */
-  async #healAll(): Promise<void> {
+  /** Repairs one range at a time. A file holds parts of many ranges, and the repair competes with all other work. */
+  async #repairAll(): Promise<void> {
     const { losses, clock, ready, ownership } = this.#parts;
-    for (const [name, { range }] of this.#healings) if (!ownership.answersFor(range)) this.#healings.delete(name);
-    if (this.#healing) return;
-    this.#healing = true;
+    for (const [name, { range }] of this.#repairs) if (!ownership.answersFor(range)) this.#repairs.delete(name);
+    if (this.#isRepairing) return;
+    this.#isRepairing = true;
     for (const range of losses.ranges) {
       // During a cut the trees still cover the damaged records, so ranges would wrongly equal the other owners'.
       if (this.#cutting || !ready()) break;
-      const healing = ownership.answersFor(range) ? this.#healingOf(range) : undefined;
-      if (healing !== undefined && clock.monotonicMs() >= healing.dueAt) await this.#heal(healing);
+      const repair = ownership.answersFor(range) ? this.#repairOf(range) : undefined;
+      if (repair !== undefined && clock.monotonicMs() >= repair.dueAt) await this.#repair(repair);
     }
-    this.#healing = false;
+    this.#isRepairing = false;
   }
 
-  #healingOf(range: Range): Healing {
+  #repairOf(range: Range): RangeRepair {
     const { clock, ceiling } = this.#parts;
     const name = nameOfRange(range);
-    const known = this.#healings.get(name);
+    const known = this.#repairs.get(name);
     if (known !== undefined) return known;
-    const dueAt = clock.monotonicMs() + (this.#isStrong(range) ? 0 : this.#parts.options.healAfterMs);
+    const dueAt = clock.monotonicMs() + (this.#isStrong(range) ? 0 : this.#parts.options.repairDamageAfterMs);
     const owners = { sealed: new Set<string>(), compared: new Set<string>() };
-    const healing = { range, dueAt, seal: ceiling.seal, ...owners, failures: 0 };
-    this.#healings.set(name, healing);
-    return healing;
+    const repair = { range, dueAt, seal: ceiling.seal, ...owners, failures: 0 };
+    this.#repairs.set(name, repair);
+    return repair;
   }
 
-  async #heal(healing: Healing): Promise<void> {
+  async #repair(repair: RangeRepair): Promise<void> {
     const { repairer, topology } = this.#parts;
-    const { range, sealed, compared } = healing;
+    const { range, sealed, compared } = repair;
     const kind = kindIn(topology(), range);
     if (kind === undefined) return;
     const isStrong = kind === 'strong';
-    // A vacant place has nothing to heal from. In a strong keyspace it may have held a value that no other owner has,
+    // A vacant place has nothing to repair from. In a strong keyspace it may have held a value that no other owner has,
     // so the loss stays.
     const others = this.#othersOf(range).filter((other) => isStrong || !isVacant(other));
-    const seal = (other: string): Promise<boolean> => this.#sealAt(other, healing);
-    if (isStrong && !(await this.#withEach(others, sealed, seal, healing))) return;
+    const seal = (other: string): Promise<boolean> => this.#sealAt(other, repair);
+    if (isStrong && !(await this.#withEach(others, sealed, seal, repair))) return;
     if (!repairer.isCounted(range)) return;
     const compare = (other: string): Promise<boolean> => new Promise((done) => repairer.compare(range, other, done));
-    if (await this.#withEach(others, compared, compare, healing)) await this.#lift(healing);
+    if (await this.#withEach(others, compared, compare, repair)) await this.#lift(repair);
   }
 
   /**
@@ -303,7 +303,7 @@ export class Healer implements Service {
     owners: readonly string[],
     taken: Set<string>,
     step: (owner: string) => Promise<boolean>,
-    healing: Healing,
+    repair: RangeRepair,
   ): Promise<boolean> {
     const { membership } = this.#parts;
     if (owners.every((owner) => taken.has(owner))) return true;
@@ -313,42 +313,42 @@ export class Healer implements Service {
       if (await step(owner)) taken.add(owner);
       else blocker = owner;
     }
-    if (blocker === undefined) healing.failures = 0;
-    else this.#retry(healing, blocker);
+    if (blocker === undefined) repair.failures = 0;
+    else this.#retry(repair, blocker);
     return false;
   }
 
-  async #sealAt(other: string, { range: { partition, keyspaceId }, seal }: Healing): Promise<boolean> {
+  async #sealAt(other: string, { range: { partition, keyspaceId }, seal }: RangeRepair): Promise<boolean> {
     const message = { type: 'purge-seal', partition, upTo: seal } as const;
     const answer = await this.#parts.peers.call({ to: other, keyspaceId, message });
     return answer.type !== 'error' && answer.outcome === 'clear';
   }
 
-  #retry(healing: Healing, blocker: string): void {
+  #retry(repair: RangeRepair, blocker: string): void {
     const { clock, log, losses } = this.#parts;
-    healing.dueAt = clock.monotonicMs() + Math.min(maxRetryMs, retryMs * 2 ** healing.failures);
-    healing.failures += 1;
-    if (healing.failures !== failuresBeforeWarning || this.#loggedBlockers.has(blocker)) return;
+    repair.dueAt = clock.monotonicMs() + Math.min(maxRetryMs, retryMs * 2 ** repair.failures);
+    repair.failures += 1;
+    if (repair.failures !== failuresBeforeWarning || this.#loggedBlockers.has(blocker)) return;
     // Often many ranges have the same cause.
     this.#loggedBlockers.add(blocker);
-    log.warn('range-not-healed', { ...healing.range, member: blocker, ranges: losses.ranges.length });
+    log.warn('range-not-healed', { ...repair.range, member: blocker, ranges: losses.ranges.length });
   }
 
-  async #lift(healing: Healing): Promise<void> {
+  async #lift(repair: RangeRepair): Promise<void> {
     const { losses, counters, log, failures } = this.#parts;
-    const { range } = healing;
+    const { range } = repair;
     const name = nameOfRange(range);
     // More records were lost meanwhile.
-    if (this.#healings.get(name) !== healing) return;
+    if (this.#repairs.get(name) !== repair) return;
     try {
       await losses.lift(range);
     } catch (error) {
-      healing.dueAt = this.#parts.clock.monotonicMs() + retryMs;
+      repair.dueAt = this.#parts.clock.monotonicMs() + retryMs;
       failures.writeFailed(error);
       return;
     }
     failures.freeSpace.checkRecovery();
-    this.#healings.delete(name);
+    this.#repairs.delete(name);
     if (losses.ranges.length === 0) this.#loggedBlockers.clear();
     counters.rangesHealed += 1;
     log.info('range-healed', { ...range });
@@ -359,7 +359,7 @@ export class Healer implements Service {
   }
 
   /**
-   * The owners to heal from. A member that is filling a place is left out: it waits for this member, and has nothing
+   * The owners to repair from. A member that is filling a place is left out: it waits for this member, and has nothing
    * that the others lack. In a strong keyspace the rest must be a majority without it, because the place's former owner
    * may have known more than they do.
    */

@@ -9,9 +9,9 @@ import { firstTopology } from '../../cluster/topology/first-topology.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import type { Parts } from '../../node/parts.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
-import { Healer } from './healer.ts';
+import { DamageRepair } from './damage-repair.ts';
 
-it('heals a file whose damage was found before the healer was created, as with hints', () => {
+it('repairs a file whose damage was found before the damage repair was created, as with hints', () => {
   const log = { info: () => undefined, warn: () => undefined, error: () => undefined };
   const failures = new StorageFailures({ log, counters: createCounters() } as never);
   failures.readFailed(new CorruptionError('early.run', 0, 'rotten'));
@@ -21,7 +21,7 @@ it('heals a file whose damage was found before the healer was created, as with h
     return new Promise(() => undefined);
   };
   const engine = { stats: () => ({}), lossOf };
-  new Healer({
+  new DamageRepair({
     clock: new VirtualTime(),
     engine,
     failures,
@@ -38,7 +38,7 @@ it('compares no further range during a cut: the trees still cover the damaged re
     self: 'a',
     ready: () => true,
     clock: new VirtualTime(),
-    options: { healAfterMs: 0 },
+    options: { repairDamageAfterMs: 0 },
     topology: () => ({
       state: {},
       keyspaceById: () => ({ mode: 'eventual' }),
@@ -59,11 +59,11 @@ it('compares no further range during a cut: the trees still cover the damaged re
       },
     },
   };
-  const healer = new Healer(parts as unknown as Parts);
-  healer.tick();
+  const damageRepair = new DamageRepair(parts as unknown as Parts);
+  damageRepair.tick();
   await setImmediate();
   files.add('damaged.run');
-  healer.tick();
+  damageRepair.tick();
   confirm(true);
   await setImmediate();
   expect(compared).toEqual([1]);
@@ -110,7 +110,7 @@ it('a range that is given up while damage is cut out of it does not count as los
   const added: number[] = [];
   const losses = { add: async (lost: readonly unknown[]) => void added.push(lost.length) };
   const trees = { peek: () => undefined, rebuild: async () => undefined, retryUnreadable: () => undefined };
-  new Healer(partsWithDamage(2, { losses, trees })).tick();
+  new DamageRepair(partsWithDamage(2, { losses, trees })).tick();
   await setImmediate();
   expect(added).toEqual([1, 0]);
 });
@@ -124,10 +124,10 @@ it('counts hints again only after the cut: before it, those with damaged values 
     cutOut: () => new Promise<void>((resolve) => (endCut = resolve)),
   };
   const hints = { lost: () => undefined, countAgain: vi.fn(async () => true) };
-  const healer = new Healer(partsWithDamage(2, { engine, hints, losses: { add: async () => undefined, ranges: [] } }));
+  const damageRepair = new DamageRepair(partsWithDamage(2, { engine, hints, losses: { add: async () => undefined, ranges: [] } }));
   const tickTwice = async (): Promise<void> => {
     for (let tick = 0; tick < 2; tick += 1) {
-      healer.tick();
+      damageRepair.tick();
       await setImmediate();
     }
   };
@@ -145,7 +145,7 @@ it.each([
 ])('damage to the only copy of a range %s', async (_, isTaking, event) => {
   const logged: string[] = [];
   const log = { warn: (each: string) => void logged.push(each) };
-  new Healer(partsWithDamage(1, { log, incomingRanges: { isTaking: () => isTaking } })).tick();
+  new DamageRepair(partsWithDamage(1, { log, incomingRanges: { isTaking: () => isTaking } })).tick();
   await setImmediate();
   expect(logged).toEqual([event]);
 });
