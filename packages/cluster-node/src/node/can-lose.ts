@@ -61,7 +61,7 @@ export function canLose({ health, membership, stateOf, topology: current }: CanL
   const lists = distinctRanges(topology).map((range) => ownersIn(topology, range));
   const spare = (counted: Counted, needed: (copies: number) => number): number =>
     lists.reduce((least, owners) => Math.min(least, counted(owners).length - needed(owners.length)), members.length);
-  // Damage affects only some keys, and probably other keys on each member. So it uses up the margin, but proves no shortage.
+  // Damage affects only some keys, and probably other keys on each member. So it lowers the result, but not below 0.
   const margin = (all: Counted, undamaged: Counted, needed: (copies: number) => number): number =>
     spare(all, needed) < 0 ? -1 : Math.max(0, spare(undamaged, needed));
   const afterLosing = (domainOf: DomainOf): CanLoseDomain => {

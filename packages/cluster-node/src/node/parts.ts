@@ -50,12 +50,12 @@ import type { AcceptorStore } from '../replica/acceptor-store.ts';
 import type { Journals } from '../replica/watch/journals.ts';
 import { KeptJournals } from '../replica/watch/kept-journals.ts';
 import { KeySignals } from '../replica/watch/key-signals.ts';
-import { Deletions } from '../replica/ranges/deletions.ts';
+import { PurgeCandidates } from '../replica/ranges/purge-candidates.ts';
 import type { IncomingRanges } from '../replica/ranges/incoming-ranges.ts';
 import type { Losses } from '../replica/ranges/losses.ts';
 import type { RangeOwnership } from '../replica/ranges/range-ownership.ts';
 import type { Watermarks } from '../replica/ranges/watermarks.ts';
-import { Promises } from '../replica/promises.ts';
+import { BallotPromises } from '../replica/ballot-promises.ts';
 import { replicaService } from '../replica/replica-service.ts';
 import { Replica } from '../replica/replica.ts';
 import { SoleOwner } from '../replica/sole-owner.ts';
@@ -151,9 +151,9 @@ export class Parts extends PartsBase implements Basics {
   readonly hedges: HedgeBudget = new HedgeBudget(this.options.hedgeShare);
   readonly backupBarrier: BackupBarrier = new BackupBarrier(this);
   readonly failures: StorageFailures = new StorageFailures(this);
-  readonly deletions: Deletions = new Deletions();
+  readonly deletions: PurgeCandidates = new PurgeCandidates();
   /** The deadlines of the values in strong keyspaces. These are due at their deadline, whatever the watermark. */
-  readonly expiries: Deletions = new Deletions();
+  readonly expiries: PurgeCandidates = new PurgeCandidates();
   readonly storedIntents: StoredIntents = new StoredIntents();
   readonly hlc: HybridLogicalClock = this.strategies.clock(readCeiling(this.engine));
   readonly clocks: MemberClocks = new MemberClocks(this);
@@ -192,7 +192,7 @@ export class Parts extends PartsBase implements Basics {
   readonly redisAddresses: RedisAddresses = new RedisAddresses(this, this.inputs.opened.redisAddress);
   readonly health: Health = new Health(this);
   readonly membership: Membership = new Membership(this);
-  readonly promises: Promises = new Promises(this);
+  readonly promises: BallotPromises = new BallotPromises(this);
   readonly acceptors: AcceptorStore = this.strategies.acceptorStore(this);
   readonly ballots: BallotSource = new BallotSource(this);
   readonly soleOwner: SoleOwner = new SoleOwner(this);

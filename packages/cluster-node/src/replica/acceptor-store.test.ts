@@ -23,8 +23,8 @@ import { RingTopology } from '../cluster/topology/ring-topology.ts';
 import { defaultStrategies } from '../node/strategies.ts';
 import { unsliced } from '../testing/virtual-time.ts';
 import { AcceptorStore } from './acceptor-store.ts';
-import { Promises } from './promises.ts';
-import { Deletions } from './ranges/deletions.ts';
+import { BallotPromises } from './ballot-promises.ts';
+import { PurgeCandidates } from './ranges/purge-candidates.ts';
 import { RangeOwnership } from './ranges/range-ownership.ts';
 import { recordsIn, registers, sealedBallot } from './ranges/range-records.ts';
 import { Watermarks } from './ranges/watermarks.ts';
@@ -56,7 +56,7 @@ interface Opened {
   readonly store: AcceptorStore;
   readonly trees: RangeTrees;
   readonly watermarks: Watermarks;
-  readonly deletions: Deletions;
+  readonly deletions: PurgeCandidates;
 }
 
 const log = { info: () => undefined, warn: () => undefined, error: () => undefined };
@@ -66,7 +66,7 @@ function failuresOf(engine: StorageEngine, counters = createCounters()): Storage
   return new StorageFailures({ clock: wall, log, counters, engine, fatal: refuse });
 }
 
-function treesOf(engine: StorageEngine, watermarks: Watermarks, deletions: Deletions): RangeTrees {
+function treesOf(engine: StorageEngine, watermarks: Watermarks, deletions: PurgeCandidates): RangeTrees {
   const made = { self, options: defaultOptions, strategies: defaultStrategies, topology: () => topology };
   return new RangeTrees({
     storedIntents: new StoredIntents(),
@@ -90,11 +90,11 @@ async function open(
   const counters = createCounters();
   const failures = failuresOf(engine, counters);
   const watermarks = new Watermarks({ engine, failures, topology: () => topology });
-  const deletions = new Deletions();
+  const deletions = new PurgeCandidates();
   const trees = treesOf(engine, watermarks, deletions);
   const hlc = new HybridLogicalClock();
   const parts = { failures, hlc, topology: current, watermarks };
-  const promises = promiseBytes === undefined ? undefined : new Promises(parts, promiseBytes);
+  const promises = promiseBytes === undefined ? undefined : new BallotPromises(parts, promiseBytes);
   const store = new AcceptorStore({
     promises,
     storedIntents: new StoredIntents(),

@@ -51,8 +51,8 @@ import { noVersion, tombstoneRecord } from '../base/record.ts';
 import type { WriteFailure } from '../base/storage-failures.ts';
 import type { BallotCeiling } from '../cluster/clocks/ballot-ceiling.ts';
 import type { PlacedTopology } from '../cluster/topology/topology.ts';
-import type { Promises } from './promises.ts';
-import type { Deletions } from './ranges/deletions.ts';
+import type { BallotPromises } from './ballot-promises.ts';
+import type { PurgeCandidates } from './ranges/purge-candidates.ts';
 import type { RangeOwnership } from './ranges/range-ownership.ts';
 import { promiseUnder, registers } from './ranges/range-records.ts';
 import type { Watermarks } from './ranges/watermarks.ts';
@@ -78,12 +78,12 @@ const ignoringPromises: AcceptorRules = {
 
 interface AcceptorStoreDependencies extends Uses<'counters' | 'failures' | 'hlc'> {
   readonly ceiling: BallotCeiling;
-  readonly deletions: Deletions;
+  readonly deletions: PurgeCandidates;
   /** Gets the deadline of each value that is accepted. */
-  readonly expiries?: Deletions | undefined;
+  readonly expiries?: PurgeCandidates | undefined;
   readonly ownership: RangeOwnership;
   /** If absent, every promise is stored with its record. */
-  readonly promises?: Pick<Promises, 'cover' | 'of' | 'answeredFor' | 'hold' | 'answering'> | undefined;
+  readonly promises?: Pick<BallotPromises, 'cover' | 'of' | 'answeredFor' | 'hold' | 'answering'> | undefined;
   readonly storedIntents: StoredIntents;
   readonly topology: () => PlacedTopology;
   readonly trees: RangeTrees;

@@ -10,7 +10,7 @@ import type { TopologyStore } from '../cluster/topology/topology-store.ts';
 import type { AcceptorStore } from './acceptor-store.ts';
 import { dotActorRecord } from './dot-actor.ts';
 import { queryManyHandler } from './query-many.ts';
-import type { Deletions } from './ranges/deletions.ts';
+import type { PurgeCandidates } from './ranges/purge-candidates.ts';
 import type { IncomingRanges } from './ranges/incoming-ranges.ts';
 import type { EraserParts } from './ranges/leftovers.ts';
 import type { Watermarks } from './ranges/watermarks.ts';
@@ -22,8 +22,8 @@ import { type ScanHandlerParts, scanHandlers } from './scan-handlers.ts';
 
 interface ReplicaServiceParts extends EraserParts, ScanHandlerParts, Uses<'dotActor'> {
   readonly acceptors: AcceptorStore;
-  readonly deletions: Deletions;
-  readonly expiries: Deletions;
+  readonly deletions: PurgeCandidates;
+  readonly expiries: PurgeCandidates;
   readonly replica: Replica;
   readonly incomingRanges: IncomingRanges;
   readonly store: TopologyStore;

@@ -11,7 +11,7 @@ import { firstTopology } from '../cluster/topology/first-topology.ts';
 import { RingTopology } from '../cluster/topology/ring-topology.ts';
 import { defaultStrategies } from '../node/strategies.ts';
 import { unsliced } from '../testing/virtual-time.ts';
-import { Deletions } from './ranges/deletions.ts';
+import { PurgeCandidates } from './ranges/purge-candidates.ts';
 import { Watermarks } from './ranges/watermarks.ts';
 import { Replica } from './replica.ts';
 import { StoredIntents } from './ranges/stored-intents.ts';
@@ -33,7 +33,7 @@ function refuse(error: unknown): never {
 interface Opened {
   readonly engine: StorageEngine;
   readonly replica: Replica;
-  readonly deletions: Deletions;
+  readonly deletions: PurgeCandidates;
   readonly failures: StorageFailures;
 }
 
@@ -45,7 +45,7 @@ async function open(): Promise<Opened> {
   const wall = { wallMs: () => 0, monotonicMs: () => 0 };
   const failures = new StorageFailures({ clock: wall, log, counters, engine, fatal: refuse });
   const watermarks = new Watermarks({ engine, failures, topology: () => topology });
-  const deletions = new Deletions();
+  const deletions = new PurgeCandidates();
   const stored = { engine, watermarks, deletions, strategies: defaultStrategies };
   const trees = new RangeTrees({
     storedIntents: new StoredIntents(),

@@ -24,7 +24,7 @@ import { isDeletion, type StoredRecord } from '../base/record.ts';
 import type { WriteFailure } from '../base/storage-failures.ts';
 import { maxDeadlineMs } from '../base/time-to-live.ts';
 import type { PlacedTopology } from '../cluster/topology/topology.ts';
-import type { Deletions } from './ranges/deletions.ts';
+import type { PurgeCandidates } from './ranges/purge-candidates.ts';
 import { versionedRecords } from './ranges/range-records.ts';
 import { belowWatermark, refusedUpTo, type Watermarks } from './ranges/watermarks.ts';
 import { type DottedWrite, dottingDecision, mergingDecision, type SiblingStrategies } from './sibling-decisions.ts';
@@ -32,7 +32,7 @@ import type { RangeTrees } from './trees/range-trees.ts';
 import { Declined, emptyOffer, type Offer, type RecordWrite, writeRecord } from './write-record.ts';
 
 interface ReplicaParts extends Uses<'counters' | 'engine' | 'failures' | 'hlc'> {
-  readonly deletions: Deletions;
+  readonly deletions: PurgeCandidates;
   readonly strategies: { readonly decide: Decide; readonly siblings: SiblingStrategies };
   readonly topology: () => PlacedTopology;
   readonly trees: RangeTrees;

@@ -23,8 +23,8 @@ import type { InboundRequest } from '../cluster/calls/handler.ts';
 import type { BallotCeiling } from '../cluster/clocks/ballot-ceiling.ts';
 import type { BallotSource } from '../cluster/clocks/ballot-source.ts';
 import { purgedRegister, storedAs } from './acceptor-store.ts';
-import type { Promises } from './promises.ts';
-import type { Deletions } from './ranges/deletions.ts';
+import type { BallotPromises } from './ballot-promises.ts';
+import type { PurgeCandidates } from './ranges/purge-candidates.ts';
 import type { Losses } from './ranges/losses.ts';
 import type { RangeOwnership } from './ranges/range-ownership.ts';
 import { promiseUnder, registers } from './ranges/range-records.ts';
@@ -37,10 +37,10 @@ interface SoleOwnerParts
     Uses<'clock' | 'counters' | 'engine' | 'hlc' | 'ready' | 'self' | 'tracer'> {
   readonly ballots: BallotSource;
   readonly ceiling: BallotCeiling;
-  readonly expiries: Deletions;
+  readonly expiries: PurgeCandidates;
   readonly losses: Losses;
   readonly ownership: RangeOwnership;
-  readonly promises: Promises;
+  readonly promises: BallotPromises;
   readonly stateOf: StateOf;
   readonly storedIntents: StoredIntents;
   readonly watermarks: Watermarks;

@@ -11,7 +11,7 @@ import type { Journal } from './watch/journal.ts';
 import type { Journals } from './watch/journals.ts';
 import type { KeySignals } from './watch/key-signals.ts';
 import { signalOf } from './watch/signal-of.ts';
-import type { Deletions } from './ranges/deletions.ts';
+import type { PurgeCandidates } from './ranges/purge-candidates.ts';
 import type { RangeRecords } from './ranges/range-records.ts';
 import type { Watermarks } from './ranges/watermarks.ts';
 import type { KeyspaceSizes } from './trees/keyspace-sizes.ts';
@@ -19,7 +19,7 @@ import type { RangeTree, VersionChange, WriteNote } from './trees/range-tree.ts'
 import type { RangeTrees } from './trees/range-trees.ts';
 
 export interface WriterParts extends Uses<'failures'> {
-  readonly deletions: Deletions;
+  readonly deletions: PurgeCandidates;
   readonly journals?: Pick<Journals, 'of'>;
   readonly keySignals?: Pick<KeySignals, 'written'>;
   readonly sizes?: Pick<KeyspaceSizes, 'created'>;

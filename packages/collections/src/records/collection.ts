@@ -12,7 +12,7 @@ import type { Store } from '../store/store.ts';
 import { transact } from '../store/transact.ts';
 import { declare, type Item, type Options, readDeclaration } from './declaration.ts';
 import { Draft } from './encoding.ts';
-import { Filler } from './filler.ts';
+import { Backfill } from './backfill.ts';
 import { IndexReader } from './queries.ts';
 import { repair } from './repair.ts';
 import { Skipped } from './skipped.ts';
@@ -55,9 +55,9 @@ export function collection(schema: RecordSchema, options: object = {}): Part {
 }
 
 function open(store: Store, table: Table): OpenPart {
-  const filler = new Filler(store, table);
+  const backfill = new Backfill(store, table);
   const indexes = [...table.declared.indexes.keys()].map(
-    (name) => [name, new IndexReader(store, table, filler, name)] as const,
+    (name) => [name, new IndexReader(store, table, backfill, name)] as const,
   );
   return {
     calls: { ...callsOf(store, table), ...Object.fromEntries(indexes) },
@@ -68,12 +68,12 @@ function open(store: Store, table: Table): OpenPart {
       return { ...callsWithin(store, table, attempt), ...Object.fromEntries(lookups) };
     },
     async ready() {
-      await filler.fill();
+      await backfill.fill();
       table.checkDeclared(store.catalog.state);
     },
     repair: () => repair(store, table),
     verify: () => verify(store, table),
-    ended: () => filler.ended(),
+    ended: () => backfill.ended(),
   };
 }
 

@@ -7,7 +7,7 @@ import type { CatalogIndex, CatalogState } from '../store/catalog.ts';
 import { allItems, readPage, type Row } from '../store/pages.ts';
 import type { Store } from '../store/store.ts';
 import { type Item, listOf } from './declaration.ts';
-import type { Filler } from './filler.ts';
+import type { Backfill } from './backfill.ts';
 import { Skipped } from './skipped.ts';
 import type { Table } from './table.ts';
 import type { QueryOptions, RecordPage } from './types.ts';
@@ -16,20 +16,20 @@ import { RecordWriter } from './writes.ts';
 export class IndexReader {
   readonly #store: Store;
   readonly #table: Table;
-  readonly #filler: Filler;
+  readonly #backfill: Backfill;
   readonly #name: string;
 
-  constructor(store: Store, table: Table, filler: Filler, name: string) {
+  constructor(store: Store, table: Table, backfill: Backfill, name: string) {
     this.#store = store;
     this.#table = table;
-    this.#filler = filler;
+    this.#backfill = backfill;
     this.#name = name;
   }
 
   async page(equal: unknown, given: QueryOptions<unknown> = {}): Promise<RecordPage<Item>> {
     checkOptions(given, ['order', 'limit', 'cursor', 'range']);
     const { range = {}, ...options } = given;
-    const [index, skipped] = [await this.#filler.ready(this.#name), new Skipped(this.#store, this.#table)];
+    const [index, skipped] = [await this.#backfill.ready(this.#name), new Skipped(this.#store, this.#table)];
     const bounds = this.#keysOf(index).bounds(this.#checked(index, equal), range);
     return skipped.in(await readPage(this.#store, bounds, options, (rows) => this.#recordsOf(index, rows, skipped)));
   }
@@ -55,7 +55,7 @@ export class IndexReader {
   }
 
   async #uniqueKey(equal: unknown): Promise<[CatalogIndex, string]> {
-    const index = await this.#filler.ready(this.#name);
+    const index = await this.#backfill.ready(this.#name);
     if (!index.unique) throw this.#refusal('is not unique: use page');
     const values = this.#checked(index, equal);
     if (values.length < (index.fields?.length ?? 1)) throw this.#refusal('needs all its values for get');
@@ -93,7 +93,7 @@ export class IndexReader {
 
   /** @throws CollectionError INDEX_NOT_READY, OUTDATED */
   #checkServes({ since }: CatalogIndex, catalog: CatalogState): void {
-    if (this.#filler.complete(catalog, this.#name).since === since) return;
+    if (this.#backfill.complete(catalog, this.#name).since === since) return;
     const [collection, index] = [this.#table.name, this.#name];
     const message = `index ${index} of ${collection} was restored during the query: repeat the query`;
     throw new CollectionError('INDEX_NOT_READY', message, { collection, index });

@@ -3,7 +3,7 @@ import type { Keyspace } from '@kv/client-sdk';
 import { CollectionError, isKvError } from '../base/errors.ts';
 import { type Ports, randomBelow, sleep } from '../base/ports.ts';
 import { Catalog, guardCount } from './catalog.ts';
-import { CounterLines } from './counter-lines.ts';
+import { CounterQueues } from './counter-queues.ts';
 
 export interface StoreSettings {
   readonly ports: Ports;
@@ -21,7 +21,7 @@ export class Store {
   readonly timeoutMs: number;
   /** For each contended key, the end of the last transaction that waits for its turn. */
   readonly turns: Map<string, Promise<unknown>> = new Map();
-  readonly counterLines: CounterLines = new CounterLines();
+  readonly counterQueues: CounterQueues = new CounterQueues();
   readonly #onError: (error: unknown) => unknown;
   readonly #closing = new AbortController();
   #lane: number;

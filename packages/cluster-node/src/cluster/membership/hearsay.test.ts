@@ -3,7 +3,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 
-it('a member that was cut off does not count on one that has died meanwhile', async () => {
+it('after a network partition, canLose leaves out a member that died during it', async () => {
   const cluster = await TestCluster.start({ turn: () => setImmediate(), partitions: 8 });
   onTestFinished(() => cluster.close());
   const [dead, witness, returning] = cluster.members as [TestMember, TestMember, TestMember];

@@ -10,7 +10,7 @@ export const emptyHealing: NonNullable<TopologyState['healing']> = { maintenance
 const maxRemoved = 256;
 
 /**
- * Notes the members in the epoch that removes them.
+ * Adds the members to `healing.removed`, so that they may join again.
  * @param untilMs until when the cluster waits for their writes, in milliseconds since 1970
  */
 export function withRemoved(state: TopologyState, members: readonly TopologyMember[], untilMs: number): TopologyState {

@@ -7,7 +7,7 @@ import { type GroupScan, maxGroupPartitions } from '@kv/wire';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { recordsIn } from '../../replica/ranges/range-records.ts';
 import { nearestFirst } from '../request/request-plan.ts';
-import type { Errand, EarlierAnswers, Task } from './member-round.ts';
+import type { EarlierAnswers, MemberRequest, Task } from './member-round.ts';
 import { earliest, endOf } from './merge-answers.ts';
 import { type ListedGroup, type ListedKey, type Listing, mergeListings, type MergeRules } from './merge-listings.ts';
 import type { Page } from './page.ts';
@@ -82,7 +82,7 @@ export class KeyListings implements Task {
     return this.#short !== undefined || this.#groups.every(isCovered);
   }
 
-  errands(): readonly Errand[] {
+  nextRequests(): readonly MemberRequest[] {
     const requests: Request[] = [];
     const filling = new Map<string, Request>();
     for (const group of this.#groups) {
@@ -99,7 +99,7 @@ export class KeyListings implements Task {
       }
     }
     const held = this.#listings.length + requests.length;
-    return requests.map((request) => this.#errand(request, held));
+    return requests.map((request) => this.#requestTo(request, held));
   }
 
   /** After a round: returns the failure of a group that lacks listings, if there is one. */
@@ -150,7 +150,7 @@ export class KeyListings implements Task {
     return unasked.slice(0, missing);
   }
 
-  #errand({ member, groups, partitions }: Request, held: number): Errand {
+  #requestTo({ member, groups, partitions }: Request, held: number): MemberRequest {
     const { room, request } = this.#page;
     const { isDead, kind } = this.#rules;
     const next = this.#next.get(member);
@@ -162,7 +162,7 @@ export class KeyListings implements Task {
     const listing: Listing = { member, groups, isSparse: message.deadBy !== undefined, limit: message.limit };
     this.#listings.push(listing);
     for (const group of groups) group.listings.push(listing);
-    const take: Errand['take'] = (answer) => {
+    const take: MemberRequest['take'] = (answer) => {
       if (answer.type !== 'replica-scan-reply' || !isAnswerTo(message, answer, recordsIn(request.keyspace)))
         return false;
       listing.entries = answer.entries;

@@ -11,7 +11,7 @@ import type { Answer, ReplicaCall, RequestContext } from '../request/request-dri
 import type { PartitionScanDependencies } from './partition-scan.ts';
 
 /** One request of a round. */
-export interface Errand {
+export interface MemberRequest {
   readonly to: string;
   readonly message: GroupScan | ScanValues;
   /** Returns false if the answer is not valid. */
@@ -22,7 +22,7 @@ export interface Task {
   /** True once no further answer is needed, or none can help. */
   readonly isDone: boolean;
   /** Returns the requests that are missing, given the members that have failed or are late. They count as sent. */
-  errands(): readonly Errand[];
+  nextRequests(): readonly MemberRequest[];
 }
 
 /** `stale`: a member refused the epoch of the round, and this member has a later topology now. */
@@ -47,7 +47,7 @@ export class EarlierAnswers {
   }
 }
 
-type Effect = Errand | RoundEnd;
+type Effect = MemberRequest | RoundEnd;
 
 export class MemberRound extends ReadDriver<Effect, RoundEnd, PartitionScanDependencies, ReplicaPlan> {
   protected readonly machine: RoundState;
@@ -86,8 +86,8 @@ class RoundState {
   answered = false;
   readonly #task: Task;
   readonly #earlier: EarlierAnswers;
-  /** The errands that have no answer yet, by their message. */
-  readonly #open = new Map<ReplicaCall['message'], Errand>();
+  /** The requests that have no answer yet, by their message. */
+  readonly #open = new Map<ReplicaCall['message'], MemberRequest>();
 
   constructor(task: Task, earlier: EarlierAnswers) {
     this.#task = task;
@@ -95,9 +95,9 @@ class RoundState {
   }
 
   askMore(): readonly Effect[] {
-    const errands = this.#task.errands();
-    for (const errand of errands) this.#open.set(errand.message, errand);
-    return this.#task.isDone ? this.end('done') : errands;
+    const requests = this.#task.nextRequests();
+    for (const request of requests) this.#open.set(request.message, request);
+    return this.#task.isDone ? this.end('done') : requests;
   }
 
   receive(call: ReplicaCall, answer: Answer): readonly Effect[] {

@@ -14,7 +14,7 @@ import { partitioningOf } from '../../base/partitioning.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import { refuseQuorum } from '../request/request-checks.ts';
 import { PartitionPlans } from '../request/request-plan.ts';
-import { GroupSpan } from './group-span.ts';
+import { ReadAheadLimit } from './read-ahead-limit.ts';
 import { MemberWalk } from './member-walk.ts';
 import { Page, type PageParts, type Walk } from './page.ts';
 import { PartitionWalk } from './partition-walk.ts';
@@ -33,7 +33,7 @@ export type PageResult = ScanResult<PageEntry>;
 export class Scanner {
   readonly #parts: ScannerParts;
   readonly #readerParts: StretchReaderParts;
-  readonly #groupSpan = new GroupSpan();
+  readonly #readAhead = new ReadAheadLimit();
 
   constructor(parts: ScannerParts) {
     const { alarm, clock, counters, follower, hedges, membership, options, peers, self, topology } = parts;
@@ -101,7 +101,7 @@ export class Scanner {
     if (page.request.order !== undefined) return new MemberWalk(this.#readerParts, page, reader);
     // An answer may arrive after a split, and its keys must still be sorted into the partitions of the page.
     const begun = this.#parts.topology();
-    return new PartitionWalk(page, reader, this.#groupSpan, (key) => begun.partitionOf(key));
+    return new PartitionWalk(page, reader, this.#readAhead, (key) => begun.partitionOf(key));
   }
 
   async #fill(page: Page, walk: Walk): Promise<PageResult> {

@@ -3,7 +3,7 @@ import { setImmediate } from 'node:timers/promises';
 import { decodeFrame } from '@kv/wire';
 import { afterEach, expect, it } from 'vitest';
 import { TestCluster } from '../../testing/test-cluster.ts';
-import { GroupSpan } from './group-span.ts';
+import { ReadAheadLimit } from './read-ahead-limit.ts';
 import type { PartitionScanResult } from './partition-scan.ts';
 import { maxGroupsAtOnce } from './stretch-reader.ts';
 
@@ -44,10 +44,10 @@ it.each([
 });
 
 it('reads ahead in full again once the owners answer in time', () => {
-  const span = new GroupSpan();
+  const readAhead = new ReadAheadLimit();
   const limitAfter = (outcome: string) => {
-    for (let count = 0; count < 30; count += 1) span.note(span.limit, { outcome } as PartitionScanResult);
-    return span.limit;
+    for (let count = 0; count < 30; count += 1) readAhead.note(readAhead.limit, { outcome } as PartitionScanResult);
+    return readAhead.limit;
   };
   expect([limitAfter('timed-out'), limitAfter('scanned')]).toEqual([1, maxGroupsAtOnce]);
 });

@@ -3,7 +3,7 @@
  * page: a few of them each by itself, and many nearly empty ones in groups.
  */
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
-import type { GroupSpan } from './group-span.ts';
+import type { ReadAheadLimit } from './read-ahead-limit.ts';
 import type { MergedEntry } from './merge-answers.ts';
 import type { Page, Walk } from './page.ts';
 import type { Group } from './partition-groups.ts';
@@ -18,7 +18,7 @@ const maxSparseEntries = 4;
 export class PartitionWalk implements Walk {
   readonly #page: Page;
   readonly #reader: StretchReader;
-  readonly #span: GroupSpan;
+  readonly #readAhead: ReadAheadLimit;
   readonly #partitionOf: PlacedTopology['partitionOf'];
   #start: StretchStart;
   /** The first stretches of later partitions. */
@@ -32,10 +32,10 @@ export class PartitionWalk implements Walk {
   /** True once the stretch of a group has ended after only a few entries. */
   #hasLargeValues = false;
 
-  constructor(page: Page, reader: StretchReader, span: GroupSpan, partitionOf: PlacedTopology['partitionOf']) {
+  constructor(page: Page, reader: StretchReader, readAhead: ReadAheadLimit, partitionOf: PlacedTopology['partitionOf']) {
     this.#page = page;
     this.#reader = reader;
-    this.#span = span;
+    this.#readAhead = readAhead;
     this.#partitionOf = partitionOf;
     this.#start = { after: page.after };
   }
@@ -85,14 +85,14 @@ export class PartitionWalk implements Walk {
   }
 
   #readGroups(first: number, end: number): void {
-    const partitions = Math.min(end - first, this.#span.limit);
+    const partitions = Math.min(end - first, this.#readAhead.limit);
     this.#groupedTo = first + partitions;
     const groups = this.#reader.groups(first, this.#groupedTo);
     for (const group of groups) {
       const limit = minEntries + Math.ceil((2 * this.#page.room * group.length) / partitions);
       const reading = this.#reader.ofGroup(group, {}, limit, groups.length);
       const whole = reading.then((stretch) => {
-        this.#span.note(partitions, stretch);
+        this.#readAhead.note(partitions, stretch);
         const isCut = stretch.outcome === 'scanned' && stretch.through !== undefined;
         if (isCut && stretch.entries.length < minEntries) this.#hasLargeValues = true;
         return this.#byPartition(group, stretch);

@@ -6,7 +6,7 @@ import type { HeldKey } from '@kv/wire';
 import type { ScanValues } from '@kv/wire/internal';
 import type { RangeRecords } from '../../replica/ranges/range-records.ts';
 import { maxScannedValueBytes } from '../../replica/scan/replica-scanner.ts';
-import type { Errand, EarlierAnswers, Task } from './member-round.ts';
+import type { EarlierAnswers, MemberRequest, Task } from './member-round.ts';
 import type { ListedKey } from './merge-listings.ts';
 import { shareOfMemory } from './stretch-reader.ts';
 
@@ -35,7 +35,7 @@ export class ValueFetch implements Task {
     return this.#open.size === 0;
   }
 
-  errands(): readonly Errand[] {
+  nextRequests(): readonly MemberRequest[] {
     const earlier = this.#earlier;
     const requests = new Map<string, WantedValue[]>();
     for (const [wanted, asked] of this.#open) {
@@ -47,7 +47,7 @@ export class ValueFetch implements Task {
         requests.get(member)?.push(wanted);
       } else if (asked.every((each) => earlier.failed.has(each))) this.#settle(wanted, undefined);
     }
-    return [...requests].map(([member, wanted]) => this.#errand(member, wanted, requests.size));
+    return [...requests].map(([member, wanted]) => this.#requestTo(member, wanted, requests.size));
   }
 
   /** Leaves the keys that have no answer to gets. */
@@ -62,14 +62,14 @@ export class ValueFetch implements Task {
     return left.find((each) => isFree(each) && holders.includes(each) && this.#earlier.isPrompt(each)) ?? left[0];
   }
 
-  #errand(to: string, wanted: readonly WantedValue[], requests: number): Errand {
+  #requestTo(to: string, wanted: readonly WantedValue[], requests: number): MemberRequest {
     const message: ScanValues = {
       type: 'scan-values',
       keys: wanted.map(({ listed }) => listed.entry.key),
       maxBytes: Math.ceil(wanted.reduce((sum, { bytes }) => sum + bytes, 0)),
       maxValueBytes: Math.ceil(shareOfMemory(requests) * maxScannedValueBytes),
     };
-    const take: Errand['take'] = (answer) => {
+    const take: MemberRequest['take'] = (answer) => {
       if (answer.type !== 'scan-values-reply') return false;
       const { records } = answer;
       if (records.length === 0 || records.some((each) => each && !this.#records.isMeta(each.meta))) return false;

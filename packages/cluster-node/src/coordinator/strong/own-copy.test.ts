@@ -57,7 +57,7 @@ it('only the proposer reads the old value, and no owner stores or sends it again
   expect(await costOfPut()).toEqual({ read: 1, stored: 3, sent: 2 });
 });
 
-it('a compare-and-set costs the same', async () => {
+it('a compare-and-set reads one copy, like a put', async () => {
   const found = await cluster.get(first, 'key');
   const condition = { type: 'version', version: 'version' in found && found.version };
   expect(await costOfPut({ condition })).toEqual({ read: 1, stored: 3, sent: 2 });

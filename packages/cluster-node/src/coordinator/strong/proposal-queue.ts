@@ -56,7 +56,7 @@ export class ProposalQueue {
     return this.#roundTimer.roundMs;
   }
 
-  /** @param placed called once the proposal has its place, and before its round begins. The proposals that it makes follow directly */
+  /** @param placed runs after the proposal is queued, before its round. Proposals that it adds are queued right behind */
   run(job: Proposal, placed?: () => void): void {
     const { request } = job;
     const bytes = job.bytes + overheadBytes;

@@ -5,7 +5,7 @@ import { zeroStamp } from '@kv/quorum';
 import { encodeRecordMeta, type MoveStep, versionBytesOfMeta } from '@kv/wire';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { defaultStrategies } from '../../node/strategies.ts';
-import { Deletions } from '../ranges/deletions.ts';
+import { PurgeCandidates } from '../ranges/purge-candidates.ts';
 import { versionedRecords } from '../ranges/range-records.ts';
 import { StoredIntents } from '../ranges/stored-intents.ts';
 import { RangeTrees } from './range-trees.ts';
@@ -42,7 +42,7 @@ beforeEach(async () => {
     moveOf: () => ({ step: { phase } }),
   };
   trees = new RangeTrees({
-    deletions: new Deletions(),
+    deletions: new PurgeCandidates(),
     storedIntents: new StoredIntents(),
     ready: () => true,
     slices: { do: (step: () => unknown) => beforeStep().then(step) },

@@ -10,7 +10,7 @@ import { type Partitioning, partitioningOf } from '../../base/partitioning.ts';
 import { numberOfRange, type Range, rangeNumbered } from '../../base/range.ts';
 import { mayRunInBackground } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
-import type { Deletions } from '../ranges/deletions.ts';
+import type { PurgeCandidates } from '../ranges/purge-candidates.ts';
 import { keysOf, type RangeRecords, recordsIn } from '../ranges/range-records.ts';
 import type { Watermarks } from '../ranges/watermarks.ts';
 import type { StoredIntents } from '../ranges/stored-intents.ts';
@@ -48,7 +48,7 @@ const pieceEntries = 4096;
 const listedEntries = 10_000;
 
 interface RangeTreesParts extends Uses<'engine' | 'failures' | 'options' | 'ready' | 'self' | 'slices'> {
-  readonly deletions: Deletions;
+  readonly deletions: PurgeCandidates;
   readonly storedIntents: StoredIntents;
   readonly strategies: { readonly rangeTree: Factory<typeof RangeTree> };
   readonly topology: () => PlacedTopology;

@@ -6,7 +6,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { createCounters } from '../../base/counters.ts';
 import type { RecordKey } from '../../base/range.ts';
 import { defaultStrategies } from '../../node/strategies.ts';
-import { Deletions } from '../../replica/ranges/deletions.ts';
+import { PurgeCandidates } from '../../replica/ranges/purge-candidates.ts';
 import { versionedRecords } from '../../replica/ranges/range-records.ts';
 import { StoredIntents } from '../../replica/ranges/stored-intents.ts';
 import { RangeTrees } from '../../replica/trees/range-trees.ts';
@@ -37,7 +37,7 @@ async function owner() {
     ...{ ...unsliced, engine, strategies: defaultStrategies, options: { repairTreeLevels: 3 } },
     ...{
       topology: () => topology,
-      deletions: new Deletions(),
+      deletions: new PurgeCandidates(),
       storedIntents: new StoredIntents(),
       counters: createCounters(),
     },

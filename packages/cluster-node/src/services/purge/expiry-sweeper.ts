@@ -14,7 +14,7 @@ import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { Service } from '../../cluster/service.ts';
 import { ownersIn, rangesIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
-import type { Deletions } from '../../replica/ranges/deletions.ts';
+import type { PurgeCandidates } from '../../replica/ranges/purge-candidates.ts';
 import type { RangeOwnership } from '../../replica/ranges/range-ownership.ts';
 import { keysOf, registers } from '../../replica/ranges/range-records.ts';
 import type { RangeTree } from '../../replica/trees/range-tree.ts';
@@ -24,7 +24,7 @@ import { maxWaitIntervals } from './purger.ts';
 
 interface ExpirySweeperParts extends Uses<'clock' | 'engine' | 'failures' | 'options' | 'ready' | 'self' | 'slices'> {
   readonly clocks: MemberClocks;
-  readonly expiries: Deletions;
+  readonly expiries: PurgeCandidates;
   readonly ownership: RangeOwnership;
   readonly records: RecordCopy;
   readonly stateOf: (member: string) => string;

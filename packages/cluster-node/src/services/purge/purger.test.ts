@@ -2,12 +2,12 @@ import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import type { Range } from '../../base/range.ts';
 import type { Parts } from '../../node/parts.ts';
-import { Deletions } from '../../replica/ranges/deletions.ts';
+import { PurgeCandidates } from '../../replica/ranges/purge-candidates.ts';
 import type { PurgeRoundDependencies } from './purge-round.ts';
 import { Purger } from './purger.ts';
 
-function deletionsIn(range: Range): Deletions {
-  const deletions = new Deletions();
+function deletionsIn(range: Range): PurgeCandidates {
+  const deletions = new PurgeCandidates();
   deletions.note(range);
   return deletions;
 }

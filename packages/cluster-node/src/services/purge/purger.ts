@@ -14,7 +14,7 @@ import type { Membership } from '../../cluster/membership/membership.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology, Topology } from '../../cluster/topology/topology.ts';
 import { isSameSet } from '../../cluster/topology/voters.ts';
-import type { Deletions } from '../../replica/ranges/deletions.ts';
+import type { PurgeCandidates } from '../../replica/ranges/purge-candidates.ts';
 import { recordsIn } from '../../replica/ranges/range-records.ts';
 import type { Watermarks } from '../../replica/ranges/watermarks.ts';
 import type { RangeTrees } from '../../replica/trees/range-trees.ts';
@@ -28,7 +28,7 @@ interface PurgerParts
   extends Uses<'clock' | 'counters' | 'engine' | 'failures' | 'log' | 'options' | 'ready' | 'self' | 'slices'> {
   readonly clocks: MemberClocks;
   readonly backupBarrier: BackupBarrier;
-  readonly deletions: Deletions;
+  readonly deletions: PurgeCandidates;
   readonly membership: Membership;
   readonly peers: PeerRequests;
   readonly purges: PurgeServer;

@@ -12,7 +12,7 @@ export type RingChange = Pick<TopologyState, 'owners' | 'keyspaces'>;
 
 type Owners = TopologyState['owners'];
 
-/** Changes of the owner table that are this far apart seldom affect the same range. */
+/** Each pass reassigns every eighth partition, so two changes seldom affect one range. */
 const stride = 8;
 
 /**

@@ -30,7 +30,7 @@ import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { BallotCeiling } from '../../cluster/clocks/ballot-ceiling.ts';
 import { mayRunInBackground } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
-import type { Deletions } from '../../replica/ranges/deletions.ts';
+import type { PurgeCandidates } from '../../replica/ranges/purge-candidates.ts';
 import type { IncomingRanges } from '../../replica/ranges/incoming-ranges.ts';
 import { keysOf, type RangeRecords, sealedBallot } from '../../replica/ranges/range-records.ts';
 import type { Watermarks } from '../../replica/ranges/watermarks.ts';
@@ -49,7 +49,7 @@ export interface RangeCopyDependencies
   readonly ceiling: BallotCeiling;
   readonly storedIntents: StoredIntents;
   readonly throttle: TransferThrottle;
-  readonly deletions: Deletions;
+  readonly deletions: PurgeCandidates;
   readonly peers: PeerRequests;
   readonly records: RecordCopy;
   readonly repairer: Repairer;

@@ -8,7 +8,7 @@ import { createCounters } from '../../base/counters.ts';
 import type { Range } from '../../base/range.ts';
 import { TimeSlices } from '../../base/time-slices.ts';
 import { rangesIn } from '../../cluster/topology/ranges.ts';
-import { Deletions } from '../../replica/ranges/deletions.ts';
+import { PurgeCandidates } from '../../replica/ranges/purge-candidates.ts';
 import { recordsIn } from '../../replica/ranges/range-records.ts';
 import { RangeTree } from '../../replica/trees/range-tree.ts';
 import { RangeTrees } from '../../replica/trees/range-trees.ts';
@@ -34,7 +34,7 @@ function receiverFrom(
 ): RangeReceiver {
   const dependencies = {
     counters: createCounters(),
-    deletions: new Deletions(),
+    deletions: new PurgeCandidates(),
     throttle: { giveWay: (work: () => Promise<unknown>) => work() },
     engine: { iterator: () => [], batch: () => Promise.resolve() },
     clock: { monotonicMs: () => 0 },
@@ -129,7 +129,7 @@ async function partsWithDisk(partitions = 2) {
   };
   const strategies = { rangeTree: (levels: number) => new RangeTree(levels) };
   const options = { repairTreeLevels: 2 };
-  const parts = { self: 'self', deletions: new Deletions(), engine, strategies, topology: () => topology, options };
+  const parts = { self: 'self', deletions: new PurgeCandidates(), engine, strategies, topology: () => topology, options };
   const trees = new RangeTrees({ ...parts, ...unsliced } as unknown as ConstructorParameters<typeof RangeTrees>[0]);
   let record: IncomingRangeRecord = { since: 5, state: 'copying' };
   const note = (_: Range, next: IncomingRangeRecord): Promise<void> => {

@@ -10,7 +10,7 @@ import type { Factory, Uses } from '../../base/basics.ts';
 import { numberOfRange, type Range } from '../../base/range.ts';
 import { isLeaving, isVacant } from '../../cluster/topology/places.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
-import type { Deletions } from '../../replica/ranges/deletions.ts';
+import type { PurgeCandidates } from '../../replica/ranges/purge-candidates.ts';
 import { recordsIn } from '../../replica/ranges/range-records.ts';
 import type { HintStore } from '../handoff/hint-store.ts';
 import type { Room } from '../room/room.ts';
@@ -20,7 +20,7 @@ import type { RangeSenderParts } from './range-sender.ts';
 import { stalledAfterMs } from './stall.ts';
 
 export interface RebalancerParts extends RangeSenderParts, MoveLeaderParts, RangeReceiverDependencies, Uses<'faults'> {
-  readonly deletions: Deletions;
+  readonly deletions: PurgeCandidates;
   readonly handBack: { readonly isRunning: boolean };
   readonly hints: HintStore;
   readonly journalHandover: { readonly progress: JournalsHandedOver | 'unfinished' | undefined };

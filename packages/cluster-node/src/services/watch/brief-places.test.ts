@@ -4,7 +4,7 @@ import { type ChangesCursor, decodeChangesCursor, encodeChangesCursor, type Topo
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
-import type { Place } from './brief-places.ts';
+import type { JournalPlace } from './brief-places.ts';
 import { cursorOf, type FeedCursorParts, progressOf } from './feed-cursor.ts';
 
 const nowMs = 1_800_000_000_000;
@@ -23,11 +23,11 @@ function partsOf(members: readonly string[], former: readonly string[] = [], fou
 }
 
 /** @param agesMs how far the position of each member is behind the present time */
-function placesOf(agesMs: readonly number[]): Map<string, Place> {
+function placesOf(agesMs: readonly number[]): Map<string, JournalPlace> {
   return new Map(agesMs.map((age, index) => [ids[index]!, { journal: index + 1, position: (nowMs - age) * 1024 + 7 }]));
 }
 
-function bytesOf(places: ReadonlyMap<string, Place>, positions = new Map<string, number>()): Uint8Array {
+function bytesOf(places: ReadonlyMap<string, JournalPlace>, positions = new Map<string, number>()): Uint8Array {
   const parts = partsOf([...places.keys()]);
   const progress = { places, isNarrow: false, known: 5000, lastFormer: firstFormer };
   const origin = { keyspaceId: 1, since: 2, filter: 3 };
@@ -107,7 +107,7 @@ it('never gives a member a later position than it had, whoever has joined or lef
     const resumed = read(bytes, partsOf(members, former))!.places;
     expect(characters(bytes)).toBeLessThan(4000);
     // A member that has joined later is read from the mark of its first epoch.
-    const isSafe = (id: string, { position, afterEpoch }: Place) =>
+    const isSafe = (id: string, { position, afterEpoch }: JournalPlace) =>
       places.has(id) ? position <= places.get(id)!.position : position === 0 || afterEpoch === 5000;
     expect(all.filter((id) => !isSafe(id, resumed.get(id)!))).toEqual([]);
   });

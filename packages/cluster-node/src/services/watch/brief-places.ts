@@ -8,7 +8,7 @@ import type { BriefPlaces, SharedPosition, TaggedPlace } from '@kv/wire/internal
 import { positionsPerMs } from '../../replica/watch/journal.ts';
 
 /** Where the reading of a journal continues. */
-export type Place = Omit<TaggedPlace, 'tag'>;
+export type JournalPlace = Omit<TaggedPlace, 'tag'>;
 
 /** The journal entries that the watcher has received. A shared position may make it read them again. */
 export interface Reported {
@@ -27,7 +27,7 @@ export const maxListed = 140;
 const maxRecent = 3;
 /** The positions of members that are up differ by less than this: their polls wait two seconds, and they store the time once a second. */
 const maxSpreadMs = 5000;
-export const journalStart: Place = { journal: 0, position: 0 };
+export const journalStart: JournalPlace = { journal: 0, position: 0 };
 
 const tags = new WeakMap<readonly TopologyMember[], readonly number[]>();
 
@@ -49,7 +49,7 @@ export function tagsOf(members: readonly TopologyMember[]): readonly number[] {
  */
 export function sharePosition(
   members: readonly TopologyMember[],
-  places: ReadonlyMap<string, Place>,
+  places: ReadonlyMap<string, JournalPlace>,
   keptMs: number,
   reported: Reported | undefined,
   room: number,
@@ -92,7 +92,7 @@ export function sharedPlaces(
   epoch: number,
   members: readonly TopologyMember[],
   departures: number,
-): Place[] {
+): JournalPlace[] {
   const { laggards, lagging, position } = shared;
   const last = tagsOf(members).indexOf(shared.lastTag);
   const covered = last >= 0 ? last + 1 : shared.members - departures;
@@ -108,13 +108,13 @@ export function sharedPlaces(
 }
 
 /** Returns the place of a member whose index in that epoch is not known. It may have been a laggard, or may have joined only later. */
-export function placeOfAnybody({ laggards, lagging, position: usual }: SharedPosition, epoch: number): Place {
+export function placeOfAnybody({ laggards, lagging, position: usual }: SharedPosition, epoch: number): JournalPlace {
   const position = laggards.length > 0 ? lagging : usual;
   return position === 0 ? journalStart : { journal: 0, position, afterEpoch: epoch };
 }
 
 /** Returns a place that fits any journal, and is not later than one of these. */
-export function earliestOf(places: readonly Place[]): Place {
+export function earliestOf(places: readonly JournalPlace[]): JournalPlace {
   if (places.some(({ position, afterEpoch }) => position === 0 && afterEpoch === undefined)) return journalStart;
   const positions = places.map(({ position }) => position).filter((position) => position > 0);
   const epochs = places.flatMap(({ afterEpoch }) => afterEpoch ?? []);

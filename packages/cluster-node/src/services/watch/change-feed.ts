@@ -18,7 +18,7 @@ import { memberWaitMs, type Watcher } from '../../cluster/calls/long-polls.ts';
 import { keeperOf } from '../../cluster/topology/journal-keepers.ts';
 import { gap, hasPrefix } from '../../replica/watch/journal.ts';
 import { askAgainMs, askJournal, askMember, type AskMemberParts } from './ask-member.ts';
-import type { Place, Reported } from './brief-places.ts';
+import type { JournalPlace, Reported } from './brief-places.ts';
 import { cursorOf, type FeedCursorParts, sharesPosition } from './feed-cursor.ts';
 import { type FeedSources, isFinished, type Source } from './feed-sources.ts';
 import type { QuietFeeds, QuietWait } from './quiet-feeds.ts';
@@ -177,7 +177,7 @@ export class ChangeFeed implements Watcher {
 
   /** Moves the cursor to the position before each member's first entry that still waits for a read. */
   #moveCursor(): void {
-    const places = new Map<string, Place>();
+    const places = new Map<string, JournalPlace>();
     for (const [member, { fetched }] of this.#sources.all) {
       places.set(member, this.#polls.get(member)?.shared?.position() ?? fetched);
     }
@@ -256,7 +256,7 @@ export class ChangeFeed implements Watcher {
   }
 
   /** @param place undefined asks only for the end of the journal */
-  #askMember(member: string, place: Place | undefined, isUrgent: boolean): Promise<JournalReply | undefined> {
+  #askMember(member: string, place: JournalPlace | undefined, isUrgent: boolean): Promise<JournalReply | undefined> {
     return askJournal(this.#parts, member, this.#context.keyspaceId, {
       type: 'journal-read',
       ...{ since: this.#cursor.since, prefix: this.prefix, waitMs: isUrgent ? 0 : memberWaitMs },
@@ -265,7 +265,7 @@ export class ChangeFeed implements Watcher {
     });
   }
 
-  #askKeeper(member: string, place: Place): Promise<JournalReply | undefined> {
+  #askKeeper(member: string, place: JournalPlace): Promise<JournalReply | undefined> {
     const { since } = this.#cursor;
     const keeper = keeperOf(this.#parts.topology().state, member);
     if (keeper === undefined) return Promise.resolve(gap);
@@ -334,7 +334,7 @@ export class ChangeFeed implements Watcher {
   }
 }
 
-function fieldsOf({ afterEpoch, ...after }: Place): { readonly after: JournalPosition; readonly afterEpoch?: number } {
+function fieldsOf({ afterEpoch, ...after }: JournalPlace): { readonly after: JournalPosition; readonly afterEpoch?: number } {
   return afterEpoch === undefined ? { after } : { after, afterEpoch };
 }
 

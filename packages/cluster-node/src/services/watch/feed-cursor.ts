@@ -8,7 +8,7 @@ import {
   earliestOf,
   journalStart,
   maxListed,
-  type Place,
+  type JournalPlace,
   placeOfAnybody,
   type Reported,
   sharedPlaces,
@@ -27,7 +27,7 @@ export interface FeedCursorParts {
 /** How far a watcher has come. */
 export interface Progress {
   /** By member, also for those that have left after `lastFormer`. */
-  readonly places: ReadonlyMap<string, Place>;
+  readonly places: ReadonlyMap<string, JournalPlace>;
   /**
    * True if the members without a place have no entry for the watcher from the epochs up to `known`. Otherwise they are read from their
    * first entry.
@@ -124,7 +124,7 @@ function placesIn(
   known: number,
   { members }: TopologyState,
   departed: readonly string[],
-): Map<string, Place> | undefined {
+): Map<string, JournalPlace> | undefined {
   const ids = [...members.map(({ id }) => id), ...departed];
   const tags = [...tagsOf(members), ...departed.map(tagOf)];
   const usual = shared === undefined ? [] : sharedPlaces(shared, known, members, departed.length - formers);

@@ -9,12 +9,12 @@ import type { JournalPosition, TopologyKeyspace } from '@kv/wire';
 import { journalEnd } from '@kv/wire/internal';
 import { keeperOf } from '../../cluster/topology/journal-keepers.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
-import { journalStart, type Place } from './brief-places.ts';
+import { journalStart, type JournalPlace } from './brief-places.ts';
 import { type FeedCursorParts, formerAfter, type Progress } from './feed-cursor.ts';
 
 /** One member's journal, as far as the feed has fetched it. */
 export interface Source {
-  fetched: Place;
+  fetched: JournalPlace;
   /** True if the member logs nothing more for the feed. */
   isRetired: boolean;
   /** The end of a retired journal, once its member has named it. */
@@ -26,7 +26,7 @@ export interface Source {
  * single epoch still sees every member that may log entries for it.
  */
 const maxEpochStep = 2;
-const afterAll: Place = { journal: 0, position: journalEnd };
+const afterAll: JournalPlace = { journal: 0, position: journalEnd };
 
 /** True if the feed has fetched all that the member will ever log for it. */
 export function isFinished({ fetched, end }: Source): boolean {
@@ -118,7 +118,7 @@ export class FeedSources {
    * Drops the sources that the watcher is done with, and returns its progress.
    * @param places for each source, the place up to which the watcher has been told of all entries
    */
-  confirm(places: Map<string, Place>): Progress {
+  confirm(places: Map<string, JournalPlace>): Progress {
     const topology = this.#parts.topology();
     const drop = (member: string): boolean => this.all.delete(member) && places.delete(member);
     for (const [member, source] of this.all) {
@@ -134,7 +134,7 @@ export class FeedSources {
     return { ...this.#progress, places };
   }
 
-  #add(member: string, fetched: Place): Source {
+  #add(member: string, fetched: JournalPlace): Source {
     const source = { fetched, isRetired: false, end: undefined };
     this.all.set(member, source);
     return source;

@@ -19,7 +19,7 @@ const sampleSize = 128;
 /** The fractions of its multiples spread evenly and have no period, so they can stand in for random numbers. */
 const goldenRatio = (1 + Math.sqrt(5)) / 2;
 
-export class Deletions {
+export class PurgeCandidates {
   /** By range number. */
   readonly #ranges = new Map<number, Noted>();
   /** By range number: how many keys have a promise but no value, as far as this incarnation wrote them. */

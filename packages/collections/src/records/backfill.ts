@@ -12,7 +12,7 @@ import type { Table } from './table.ts';
 
 const maxObstacles = 20;
 
-export class Filler {
+export class Backfill {
   readonly #store: Store;
   readonly #table: Table;
   #running: Promise<void> | undefined;

@@ -9,7 +9,7 @@ import { maxGroupsAtOnce } from './stretch-reader.ts';
 /** The limit halves after a timeout. It grows more slowly, so that few pages waste a request. */
 const growth = 1.25;
 
-export class GroupSpan {
+export class ReadAheadLimit {
   #limit = maxGroupsAtOnce;
 
   /** In partitions; at least 1. */

@@ -32,7 +32,7 @@ const reserveMs = 3000;
 /** The memory that a promise takes in addition to its key. */
 const overheadBytes = 256;
 
-export class Promises {
+export class BallotPromises {
   readonly #dependencies: PromisesDependencies;
   readonly #maxBytes: number;
   /** By the name of the key, oldest first. */
@@ -71,7 +71,7 @@ export class Promises {
     return this.#find(recordKey)?.answered;
   }
 
-  /** @param ballot above the present promise, and covered: see {@link cover} */
+  /** @param ballot must exceed the present promise. Call {@link cover} first */
   hold(recordKey: RecordKey, ballot: Ballot): void {
     const name = nameOfKey(recordKey);
     const held = this.#held.get(name);

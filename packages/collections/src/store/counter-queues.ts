@@ -1,6 +1,6 @@
 /**
  * Lets the commits of one program take turns at a counter. The nodes would order them too. But a commit that waits there
- * holds its other keys, such as a guard and the signal of a queue. A long line would then delay unrelated transactions,
+ * holds its other keys, such as a guard and the signal of a queue. A long queue would then delay unrelated transactions,
  * and its commits would abort each other.
  */
 import { isKvError } from '../base/errors.ts';
@@ -8,7 +8,7 @@ import { isKvError } from '../base/errors.ts';
 /** How many commits of one counter are sent at once. The next one should be at the node when the counter becomes free. */
 const width = 3;
 
-export class CounterLines {
+export class CounterQueues {
   /** For each key, the ends of the commits that run or wait. An end rejects if the cluster has failed. */
   readonly #lines = new Map<string, Promise<unknown>[]>();
 

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { Deletions } from './deletions.ts';
+import { PurgeCandidates } from './purge-candidates.ts';
 
-it('Deletions keeps one object for each range, without a key, until the range is forgotten', () => {
-  const deletions = new Deletions();
+it('PurgeCandidates keeps one object for each range, without a key, until the range is forgotten', () => {
+  const deletions = new PurgeCandidates();
   const [one, other] = [
     { partition: 1, keyspaceId: 2 },
     { partition: 2, keyspaceId: 1 },
@@ -20,8 +20,8 @@ it('Deletions keeps one object for each range, without a key, until the range is
   expect(deletions.ranges).toEqual([other]);
 });
 
-it.each([2, 3, 8, 10])('Deletions estimates how many records are due if one in %i is', (period) => {
-  const deletions = new Deletions();
+it.each([2, 3, 8, 10])('PurgeCandidates estimates how many records are due if one in %i is', (period) => {
+  const deletions = new PurgeCandidates();
   const range = { partition: 1, keyspaceId: 2 };
   for (let record = 1; record <= 100_000; record += 1) deletions.note(range, record % period === 0 ? 10 : 20);
   expect([9, 20].map((ms) => deletions.countDueBy(range, ms))).toEqual([0, 100_000]);
