@@ -1,22 +1,14 @@
 /** Makes a backup: brings the copies of all members to a target, verifies them, and writes the description. */
+import { setTimeout as pause } from 'node:timers/promises';
 import type { CopiedStorage } from '@kv/node/formats';
 import { askMember } from '../admin/ask.ts';
 import type { Endpoint } from '../admin/endpoint.ts';
 import { CommandError } from '../terminal/command-error.ts';
-import {
-  type BackedUpMember,
-  type Backup,
-  type BackupDocument,
-  checkNameIsFree,
-  folderOf,
-  removeDocument,
-  writeDocument,
-} from './backup-document.ts';
+import { type BackedUpMember, type Backup, type BackupDocument, checkNameIsFree, folderOf, removeDocument, writeDocument } from './backup-document.ts';
 import { type Copies, copyAtOnce, type CopyAtOnceOptions } from './copy-at-once.ts';
 import type { Encryption } from './encryption.ts';
 import { fetchFile } from './fetch-file.ts';
 import { areTooFewLeft, askEach, discardCopies, type Member, reportStored } from './members.ts';
-import { repeatDuring } from './repeat-during.ts';
 import { splitStoredName, stemOf, StoredFiles } from './stored-files.ts';
 import type { Target } from './target.ts';
 
@@ -201,5 +193,28 @@ class Transfer {
       })) as { readonly done: boolean; readonly damage: readonly string[] };
       if (done) return damage.map((each) => `the disk of ${name} is damaged: ${each}`);
     }
+  }
+}
+
+/** Calls `again` periodically until `work` has ended. Failures of `again` are ignored. */
+async function repeatDuring<Result>(
+  work: () => Promise<Result>,
+  again: () => Promise<unknown>,
+  everyMs: number,
+): Promise<Result> {
+  const over = new AbortController();
+  const repeat = async (): Promise<void> => {
+    for (;;) {
+      await pause(everyMs, undefined, { signal: over.signal }).catch(() => undefined);
+      if (over.signal.aborted) return;
+      await again().catch(() => undefined);
+    }
+  };
+  const repeated = repeat();
+  try {
+    return await work();
+  } finally {
+    over.abort();
+    await repeated;
   }
 }

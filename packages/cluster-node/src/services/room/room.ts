@@ -7,13 +7,14 @@ import { type DiskRoom, maxMeasuredRanges, type RoomReport } from '@kv/wire/inte
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
-import type { Range } from '../../base/range.ts';
+import { numberOfRange, type Range } from '../../base/range.ts';
 import type { Handlers } from '../../cluster/calls/handler.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Service } from '../../cluster/service.ts';
+import { hasWholeCopy } from '../../cluster/topology/places.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
-import { awaitsCopies, growthIn, holdersOf, sizesFrom } from './growth.ts';
-import { describeBytes, measureRanges, ownRoom, type OwnRoomParts } from './own-room.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import { rangeBytes, type RangeBytesParts } from '../../replica/trees/range-bytes.ts';
 
 interface RoomParts extends OwnRoomParts, Uses<'diskSpace' | 'log' | 'timers'> {
   readonly peers: PeerRequests;
@@ -213,4 +214,107 @@ function spareOf({ free, kept }: DiskRoom): number {
 
 function describeShortage({ free, kept }: DiskRoom): string {
   return `has ${describeBytes(free)} free, and keeps ${describeBytes(kept)} for writes`;
+}
+
+/** The bytes of one copy of a range; `undefined` if they are not known. */
+type SizeOf = (range: Range) => number | undefined;
+
+/** A range that was not measured counts as the mean of the measured ranges of its keyspace. */
+function sizesFrom(measured: readonly (readonly [Range, number])[]): SizeOf {
+  const sizes = new Map(measured.map(([range, bytes]) => [numberOfRange(range), bytes]));
+  const totals = new Map<number, { bytes: number; ranges: number }>();
+  for (const [{ keyspaceId }, size] of measured) {
+    const { bytes = 0, ranges = 0 } = totals.get(keyspaceId) ?? {};
+    totals.set(keyspaceId, { bytes: bytes + size, ranges: ranges + 1 });
+  }
+  return (range) => {
+    const total = totals.get(range.keyspaceId);
+    return sizes.get(numberOfRange(range)) ?? (total && total.bytes / total.ranges);
+  };
+}
+
+/**
+ * Returns the bytes that each member gains once all moves have ended, less those that it gives away. The result is
+ * `NaN` for a member that gains a range of unknown size.
+ */
+function growthIn(topology: PlacedTopology, sizeOf: SizeOf): ReadonlyMap<string, number> {
+  const growth = new Map<string, number>();
+  const add = (member: string, bytes: number): void => void growth.set(member, (growth.get(member) ?? 0) + bytes);
+  for (const range of topology.state.elastic?.moving ?? []) {
+    const keyspace = topology.keyspaceById(range.keyspaceId);
+    if (keyspace === undefined) continue;
+    const size = sizeOf(range);
+    const owners = topology.owners(keyspace, range.partition);
+    const goal = topology.targetOwners(keyspace, range.partition);
+    for (const member of goal) if (!owners.includes(member)) add(member, size ?? Number.NaN);
+    for (const member of owners) if (!goal.includes(member)) add(member, -(size ?? 0));
+  }
+  return growth;
+}
+
+/** True if a moving range must still be copied to this member. */
+function awaitsCopies(member: string, topology: PlacedTopology): boolean {
+  return (topology.state.elastic?.moving ?? []).some(({ keyspaceId, partition }) => {
+    const keyspace = topology.keyspaceById(keyspaceId);
+    if (keyspace === undefined || topology.owners(keyspace, partition).includes(member)) return false;
+    return topology.targetOwners(keyspace, partition).includes(member);
+  });
+}
+
+/** The members from which the size of a range can be asked. */
+function holdersOf(range: Range, topology: PlacedTopology): string[] {
+  const keyspace = topology.keyspaceById(range.keyspaceId);
+  if (keyspace === undefined) return [];
+  const owners = topology.owners(keyspace, range.partition);
+  return owners.filter((owner) => hasWholeCopy(owner, topology, keyspace, range.partition));
+}
+
+interface OwnRoomParts extends RangeBytesParts, Uses<'clock' | 'failures'> {}
+
+/** Moves leave this share of a member's space to clients, on top of the reserve of the storage engine. */
+const clientShare = 0.1;
+
+/** Returns `undefined` if the disk cannot be queried. */
+function ownRoom({ engine, failures }: Uses<'engine' | 'failures'>): DiskRoom | undefined {
+  const { space } = failures.freeSpace;
+  if (space === undefined) return undefined;
+  const { runBytes, valueBytes, segmentBytes } = engine.stats();
+  const free = wholeBytes(space.free);
+  // The files of other programs do not count. A laptop whose disk is 95 % full has room for a small cluster.
+  const usable = runBytes + valueBytes + segmentBytes + free;
+  return { free, kept: wholeBytes(failures.freeSpace.reserveOf(space) + clientShare * usable) };
+}
+
+/**
+ * Estimates the bytes of each range, until the time runs out or a read fails.
+ * @param until in monotonic milliseconds
+ */
+async function measureRanges(parts: OwnRoomParts, ranges: readonly Range[], until: number): Promise<number[]> {
+  const { clock, engine, failures, self, topology } = parts;
+  const copies = topology().state.keyspaces.reduce((sum, each) => sum + topology().shareOf(self, each).copies, 0);
+  // The engine measures only what it has flushed.
+  const inMemory = engine.stats().memtableBytes / Math.max(1, copies);
+  const sizes: number[] = [];
+  try {
+    for (const range of ranges) {
+      const keyspace = topology().keyspaceById(range.keyspaceId);
+      if (keyspace === undefined || clock.monotonicMs() >= until) break;
+      sizes.push(wholeBytes(inMemory + (await rangeBytes(parts, keyspace, range))));
+    }
+  } catch (error) {
+    failures.readFailed(error);
+  }
+  return sizes;
+}
+
+/** For people, in decimal units. */
+function describeBytes(bytes: number): string {
+  const units = ['bytes', 'kB', 'MB', 'GB', 'TB', 'PB'];
+  const power = Math.min(units.length - 1, Math.floor(Math.log10(Math.max(1, bytes)) / 3));
+  return `${(bytes / 1000 ** power).toFixed(power === 0 ? 0 : 1)} ${units[power]}`;
+}
+
+/** Network file systems report sizes of 2^63 bytes, which a frame cannot hold. */
+function wholeBytes(bytes: number): number {
+  return Math.max(0, Math.min(Math.floor(bytes), Number.MAX_SAFE_INTEGER));
 }

@@ -3,7 +3,7 @@
  * leader applies the policy and stores the wanted number in the topology, so the tool that starts and stops members
  * sees a single number.
  */
-import type { LoadTold, Message, ScalingTold, TopologyState } from '@kv/wire';
+import type { LoadTold, Message, MovingRange, ScalingTold, TopologyMember, TopologyState } from '@kv/wire';
 import type { HotSpot } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { StateOf } from '../../base/member-state.ts';
@@ -16,10 +16,9 @@ import type { Health } from '../../cluster/health/health.ts';
 import type { Service } from '../../cluster/service.ts';
 import { emptyElastic } from '../../cluster/topology/next-ring.ts';
 import { maxMembers } from '../../cluster/topology/places.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { LostMembers } from '../lost-members/lost-members.ts';
-import { hottestOf } from './hot-spot.ts';
 import { LoadMeter, type LoadMeterParts } from './load-meter.ts';
-import { downMembers, reasonToWait } from './reason-to-wait.ts';
 
 interface ScalingParts extends LoadMeterParts, Uses<'faults' | 'log'> {
   readonly agree: TopologyChanger['agree'];
@@ -203,4 +202,52 @@ export class Scaling implements Service {
 
 function countStaying({ members, elastic = emptyElastic }: TopologyState): number {
   return members.length - elastic.leaving.length;
+}
+
+/** Adds up the hot spots that the members have reported. The `share` of the result refers to all requests of the cluster. */
+function hottestOf(loads: readonly MemberLoad[]): HotSpot | undefined {
+  const operations = loads.reduce((sum, load) => sum + load.operations, 0);
+  if (operations === 0) return undefined;
+  const sums = new Map<string, HotSpot>();
+  for (const { hotSpot, operations: own } of loads) {
+    if (hotSpot === undefined) continue;
+    const identity = `${hotSpot.keyspaceId} ${hotSpot.partition}`;
+    const share = (sums.get(identity)?.share ?? 0) + (hotSpot.share * own) / operations;
+    sums.set(identity, { ...hotSpot, share });
+  }
+  return [...sums.values()].sort((a, b) => b.share - a.share)[0];
+}
+
+/** A dead member is unheard after this one has restarted. So an unheard member counts as down if it owns partitions. */
+function downMembers({ members, owners }: TopologyState, stateOf: StateOf): TopologyMember[] {
+  return members.filter(({ id }, at) => stateOf(id) === 'down' || (stateOf(id) === 'unheard' && owners.includes(at)));
+}
+
+/** Returns undefined if the cluster is stable. Whatever waits for a member that is down may wait for ever, and is no reason. */
+function reasonToWait(topology: PlacedTopology, stateOf: StateOf): string | undefined {
+  const { state } = topology;
+  const { members, owners, voters, elastic = emptyElastic } = state;
+  const down = downMembers(state, stateOf);
+  const isDown = (member: string | undefined): boolean => down.some(({ id }) => id === member);
+  if (2 * voters.filter(isDown).length >= voters.length) return 'a majority of the voters does not answer';
+  const unsure = members.find(({ id }) => stateOf(id) !== 'alive' && !isDown(id));
+  if (unsure !== undefined) return `${unsure.name} is ${stateOf(unsure.id) === 'suspect' ? 'silent' : 'yet to start'}`;
+  const [leaver] = elastic.leaving;
+  if (leaver !== undefined && down.length === 0) return `${members[leaver]?.name} leaves`;
+  const ringMembers = new Set(owners);
+  const newcomer = members.find((_, index) => !ringMembers.has(index));
+  if (newcomer !== undefined && down.length === 0) return `${newcomer.name} is about to get its part of the data`;
+  const canMove = (range: MovingRange): boolean => {
+    const keyspace = topology.keyspaceById(range.keyspaceId);
+    const { owners: present = [], step } = topology.moveOf(range) ?? {};
+    const goal = keyspace === undefined ? [] : topology.targetOwners(keyspace, range.partition);
+    const moves = (member: string): boolean => present.includes(member) !== goal.includes(member);
+    const isResized = present.length > goal.length;
+    return !down.some(
+      ({ id }) => moves(id) || step?.from === id || step?.to === id || (isResized && goal.includes(id)),
+    );
+  };
+  if (elastic.moving.some(canMove)) return elastic.paused ? 'the move of copies is paused' : 'copies move';
+  const staying = members.length - elastic.leaving.length;
+  return elastic.wanted > staying ? `${elastic.wanted} members are wanted, and there are ${staying}` : undefined;
 }

@@ -10,11 +10,8 @@ import {
   type MeasuredBackup,
   type MeasuredGate,
 } from './collectors.ts';
-import { addHandBackMetrics } from './hand-back-metrics.ts';
-import { addHealthMetrics } from './health-metrics.ts';
 import { addClockOffsetMetric, addHintMetrics, nameOf } from './peer-metrics.ts';
-import { addSizeMetrics } from './size-metrics.ts';
-import { addWorkMetrics } from './work-metrics.ts';
+import { addHandBackMetrics, addHealthMetrics, addSizeMetrics, addWorkMetrics } from './status-metrics.ts';
 
 interface MetricName {
   readonly name: string;

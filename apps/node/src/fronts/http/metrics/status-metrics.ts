@@ -1,0 +1,84 @@
+/** Gauges that follow the node's status. Each function adds its gauges, and returns the function that sets them. */
+import type { HealthProblem, NodeStatus } from '@kv/cluster-node';
+import { Gauge, type Registry } from 'prom-client';
+
+const problems: readonly HealthProblem[] = ['cannot-sync', 'cannot-read', 'no-room', 'no-majority', 'damaged'];
+
+/** The member's judgement of itself, and the failures that the cluster can still bear. */
+export function addHealthMetrics(registry: Registry): (status: NodeStatus) => void {
+  const registers = [registry];
+  const unhealthy = new Gauge({
+    name: 'kv_health_problem',
+    help: '1 while this node has the problem.',
+    labelNames: ['problem'],
+    registers,
+  });
+  const slow = new Gauge({ name: 'kv_disk_slow', help: '1 while the disk of this node answers slowly.', registers });
+  const losable = new Gauge({
+    name: 'kv_can_lose_members',
+    help: 'Members that may still fail before some key loses its last copy (data) or its majority (availability). -1: it has.',
+    labelNames: ['keeping'],
+    registers,
+  });
+  return ({ health, canLose }) => {
+    for (const problem of problems) unhealthy.set({ problem }, health?.problems.includes(problem) ? 1 : 0);
+    slow.set(health?.slow ? 1 : 0);
+    for (const keeping of ['data', 'availability'] as const) losable.set({ keeping }, canLose[keeping]);
+  };
+}
+
+/** The folders that this node has of members that healing removed. */
+export function addHandBackMetrics(registry: Registry): (status: NodeStatus) => void {
+  const registers = [registry];
+  const folders = new Gauge({
+    name: 'kv_hand_back_folders',
+    help: 'Folders of removed members on this node, by the state of their hand-back.',
+    labelNames: ['state'],
+    registers,
+  });
+  const unmerged = new Gauge({
+    name: 'kv_hand_back_unmerged_keys',
+    help: 'Keys in these folders that the cluster no longer accepts.',
+    registers,
+  });
+  return ({ name, handBacks = [] }) => {
+    const own = handBacks.filter(({ member }) => member === name);
+    for (const state of ['running', 'complete', 'incomplete']) {
+      folders.set({ state }, own.filter((each) => each.state === state).length);
+    }
+    unmerged.set(own.reduce((sum, each) => sum + each.unmerged, 0));
+  };
+}
+
+export function addSizeMetrics(registry: Registry): (status: NodeStatus) => void {
+  const gauge = (name: string, help: string) =>
+    new Gauge({ name, help, labelNames: ['keyspace'], registers: [registry] });
+  const gauges = {
+    keys: gauge('kv_keyspace_estimated_keys', 'Keys of the whole keyspace, estimated from the ranges of this node.'),
+    bytes: gauge('kv_keyspace_estimated_bytes', 'Stored bytes of one copy of the keyspace, estimated in the same way.'),
+  };
+  return ({ estimatedSizes = [] }) => {
+    for (const field of ['keys', 'bytes'] as const) {
+      gauges[field].reset();
+      for (const size of estimatedSizes) gauges[field].set({ keyspace: size.keyspace }, size[field]);
+    }
+  };
+}
+
+/** The admission of requests, and overload. */
+export function addWorkMetrics(registry: Registry): (status: NodeStatus) => void {
+  const gauge = (name: string, help: string): Gauge => new Gauge({ name, help, registers: [registry] });
+  const overloaded = gauge('kv_overloaded', '1 while this node lacks processor time.');
+  const delay = gauge('kv_processor_delay_seconds', 'How long work has recently waited for the processor.');
+  const limit = gauge('kv_work_limit', 'The work in progress from which new requests wait.');
+  const running = gauge('kv_work_running', 'The work of the requests in progress here.');
+  const waiting = gauge('kv_requests_waiting', 'Requests that wait here to start, for the limit or for a crowded key.');
+  return ({ health, work }) => {
+    overloaded.set(health?.overloaded ? 1 : 0);
+    if (work === undefined) return;
+    delay.set(work.processorDelayMs / 1000);
+    limit.set(work.limit);
+    running.set(work.running);
+    waiting.set(work.waiting);
+  };
+}
