@@ -196,15 +196,15 @@ describe('partitions split by themselves', () => {
     expect(await strayRecords(cluster, turn)).toEqual([]);
   });
 
-  it('after a join during which they could not, and then the shares become even', async () => {
-    await start({ members: 4, options: { splitBelowCopies: 12 } });
-    // Nobody knows the release of a member that has not started, so the next one gets its share of 8 partitions.
-    const member = { id: crypto.randomUUID(), name: 'late', address: 'memory:9' };
-    await cluster.changeMembers(first, { kind: 'join', member });
+  it('after a join during which they did not, and then the shares become even', async () => {
+    await start({ members: 4 });
     const joined = await cluster.addMember();
-    await cluster.elapseUntil(() => new Set(state().owners).size === 5 && state().elastic?.moving.length === 0);
+    await settled();
     expect(state().partitions).toBe(8);
-    await cluster.changeMembers(first, { kind: 'remove', name: 'late' });
+    for (const member of cluster.members) {
+      await cluster.kill(member);
+      await cluster.restart(member, { options: { splitBelowCopies: 12 } });
+    }
     await cluster.elapseUntil(() => state().partitions === 32);
     await cluster.elapse(2000);
     await settled();
