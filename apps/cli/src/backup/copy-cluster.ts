@@ -4,7 +4,15 @@ import type { CopiedStorage } from '@kv/node/formats';
 import { askMember } from '../admin/ask.ts';
 import type { Endpoint } from '../admin/endpoint.ts';
 import { CommandError } from '../terminal/command-error.ts';
-import { type BackedUpMember, type Backup, type BackupDocument, checkNameIsFree, folderOf, removeDocument, writeDocument } from './backup-document.ts';
+import {
+  type BackedUpMember,
+  type Backup,
+  type BackupDocument,
+  checkNameIsFree,
+  folderOf,
+  removeDocument,
+  writeDocument,
+} from './backup-document.ts';
 import { type Copies, copyAtOnce, type CopyAtOnceOptions } from './copy-at-once.ts';
 import type { Encryption } from './encryption.ts';
 import { fetchFile } from './fetch-file.ts';

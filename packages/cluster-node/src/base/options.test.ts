@@ -14,3 +14,7 @@ it.each([
   expect(completeOptions({ ...base, ...hedging })).toMatchObject(hedging);
   expect(completeOptions({ ...base, standInAfterMs: 7, standInShare: 1, ...hedging })).toMatchObject(hedging);
 });
+
+it('healAfterMs still sets repairDamageAfterMs', () => {
+  expect(completeOptions({ healAfterMs: 5 }).repairDamageAfterMs).toBe(5);
+});

@@ -96,7 +96,10 @@ export class RangeFilter {
 const noSplits = { times: 0 };
 const known = new Map<number, Partitioning>();
 
-/** All epochs between two splits get the same object, so `!==` tells that there was a split. */
+/**
+ * All epochs between two splits get the same object, so `!==` tells that there was a split. Use a topology's
+ * `partitioning` instead, unless a program may have made that topology.
+ */
 export function partitioningOf({ partitions, splits }: Pick<TopologyState, 'partitions' | 'splits'>): Partitioning {
   const { times } = splits ?? noSplits;
   const name = partitions * 32 + times;

@@ -9,6 +9,19 @@ import type { Tenant } from '@kv/wire/internal';
 /** V8 stores numbers of up to 30 bits without an allocation. */
 const mask = 2 ** 30 - 1;
 
+/** Whose request it is. Every message that the request causes carries this. */
+export interface Origin {
+  /** The parent span, if the request is traced. */
+  readonly traceparent: string | undefined;
+  /** The client, if there is one. */
+  readonly tenant: Tenant | undefined;
+}
+
+/** Copies the two fields, so that all origins have one shape and keep no value alive. */
+export function originOf({ traceparent, tenant }: Partial<Origin>): Origin {
+  return { traceparent, tenant };
+}
+
 export class Tenants {
   #connection: number;
 

@@ -34,6 +34,7 @@ import type {
   PutResult,
   RequestOptions,
 } from '../base/requests.ts';
+import { originOf } from '../base/tenants.ts';
 import { deadlineOf } from '../base/time-to-live.ts';
 import type { InboundRequest, Reply } from '../cluster/calls/handler.ts';
 import { OwnRead } from './eventual/own-read.ts';
@@ -149,11 +150,7 @@ export class Coordinator {
   }
 
   /** Serves a change that another member forwarded to this one, the first owner of the key. */
-  serveChange(
-    { from, keyspaceId, deadline, traceparent, tenant }: InboundRequest,
-    message: Change,
-    reply: Reply,
-  ): void {
+  serveChange({ from, keyspaceId, deadline, origin }: InboundRequest, message: Change, reply: Reply): void {
     const { topology, clock, self } = this.#dependencies;
     const refuse = ({ code, message: why }: RequestError): void => reply(refusal(code, why));
     const keyspace = topology().keyspaceById(keyspaceId)?.name ?? '';
@@ -161,8 +158,7 @@ export class Coordinator {
       keyspace,
       key: message.key,
       timeoutMs: Math.max(1, deadline - clock.monotonicMs()),
-      traceparent,
-      tenant,
+      ...origin,
     };
     try {
       this.change(changeRequest(message, options), (result) => reply(changeReply(result, true)), refuse, from ?? self);
@@ -173,11 +169,7 @@ export class Coordinator {
   }
 
   /** Serves a sibling write that was sent to this member as an owner of the key. */
-  serveSibling(
-    { keyspaceId, deadline, traceparent, tenant }: InboundRequest,
-    message: SiblingWriteRequest,
-    reply: Reply,
-  ): void {
+  serveSibling({ keyspaceId, deadline, origin }: InboundRequest, message: SiblingWriteRequest, reply: Reply): void {
     const { clock, deadlineClock } = this.#dependencies;
     const plan = this.#planDot(keyspaceId, message);
     const { number: w } = unpackQuorum(message.w);
@@ -188,13 +180,7 @@ export class Coordinator {
     const planAgain = (): RequestPlan => this.#planDot(keyspaceId, message, isMajority);
     const refused = ({ code, message: why }: RequestError): void => reply(refusal(code, why));
     const timeoutMs = Number.isFinite(deadline) ? deadline - clock.monotonicMs() : undefined;
-    const requestContext = this.#requestContext(
-      { timeoutMs, traceparent, tenant },
-      planAgain,
-      refused,
-      deadlineClock(),
-      plan,
-    );
+    const requestContext = this.#requestContext({ timeoutMs, ...origin }, planAgain, refused, deadlineClock(), plan);
     writeWithDot(this.#dependencies, requestContext, message, reply);
   }
 
@@ -272,7 +258,7 @@ export class Coordinator {
   }
 
   #requestContext(
-    { timeoutMs, traceparent, tenant }: Pick<RequestOptions, 'timeoutMs' | 'traceparent' | 'tenant'>,
+    request: Pick<RequestOptions, 'timeoutMs' | 'traceparent' | 'tenant'>,
     planAgain: (id?: number) => RequestPlan,
     refused: Refused | undefined,
     nowMs = this.#dependencies.deadlineClock(),
@@ -280,7 +266,8 @@ export class Coordinator {
   ): RequestContext<RequestPlan> {
     const { clock, options } = this.#dependencies;
     const startedAt = clock.monotonicMs();
-    const deadline = startedAt + Math.min(timeoutMs ?? options.requestTimeoutMs, maxTimeoutMs);
-    return { keyspaceId: plan.keyspace.id, plan, planAgain, startedAt, deadline, nowMs, traceparent, tenant, refused };
+    const deadline = startedAt + Math.min(request.timeoutMs ?? options.requestTimeoutMs, maxTimeoutMs);
+    const origin = originOf(request);
+    return { keyspaceId: plan.keyspace.id, plan, planAgain, startedAt, deadline, nowMs, origin, refused };
   }
 }

@@ -116,11 +116,12 @@ const notCounted = refusal('NOT_A_MEMBER', 'it has left the cluster');
 function relay(parts: Parts, frame: TracedFrame, { coordinator, others, ...write }: RelayedWrite): void {
   const { follower, peers } = parts;
   const { header, traceparent } = frame;
+  const origin = { traceparent, tenant: header.tenant };
   const forward = (): void => {
     for (const { member, operationId } of others) {
       // The coordinator soon sends the write directly to owners that did not get it.
       if (peers.isFull(member)) continue;
-      peers.send(member, { coordinator, others: [], ...write }, { traceparent, ...header, operationId });
+      peers.send(member, { coordinator, others: [], ...write }, { origin, ...header, operationId });
     }
   };
   // The other owners will ask this member for an epoch that they do not know, so it needs that epoch first.
@@ -137,7 +138,7 @@ function serve(parts: Parts, from: string, { header, message, traceparent }: Tra
   if (keyspaceId !== 0 && deadlineMs !== 0 && parts.processor.isSwamped)
     return reply(parts, from, operationId, swamped);
   const deadline = deadlineMs === 0 ? Number.POSITIVE_INFINITY : clock.monotonicMs() + deadlineMs;
-  const request = { from, keyspaceId, epoch, message, deadline, traceparent, tenant, isRepair: false };
+  const request = { from, keyspaceId, epoch, message, deadline, origin: { traceparent, tenant }, isRepair: false };
   const returnsValues = server.returnsValues(message);
   const begin = (): void => server.serve(request, (answer) => reply(parts, from, operationId, answer, returnsValues));
   if (keyspaceId === 0) begin();

@@ -2,7 +2,6 @@
 import { type AnswerTo, type Message, type Question, replyTypeOf } from '@kv/wire';
 import type { Uses } from '../base/basics.ts';
 import type { StateOf } from '../base/member-state.ts';
-import { partitioningOf } from '../base/partitioning.ts';
 import type { Range, RecordKey, RequestedKey } from '../base/range.ts';
 import { flowOf } from '../base/tenants.ts';
 import { failureIn, type Handler, type InboundRequest, type Reply } from '../cluster/calls/handler.ts';
@@ -45,10 +44,11 @@ export class MemberServer {
 
   /** Calls `reply` at most once, often synchronously. */
   serve(request: InboundRequest, reply: Reply): void {
-    const { message, traceparent } = request;
-    const span = traceparent === undefined ? undefined : this.#parts.tracer?.begin(message.type, traceparent);
+    const { message, origin } = request;
+    const span =
+      origin?.traceparent === undefined ? undefined : this.#parts.tracer?.begin(message.type, origin.traceparent);
     if (span === undefined) return this.#dispatch(request, reply);
-    this.#dispatch({ ...request, traceparent: span.traceparent }, (answer) => {
+    this.#dispatch({ ...request, origin: { traceparent: span.traceparent, tenant: origin?.tenant } }, (answer) => {
       span.end(failureIn(answer));
       reply(answer);
     });
@@ -82,7 +82,7 @@ export class MemberServer {
     const { message, keyspaceId } = request;
     if (!('key' in message && 'partition' in message)) return request;
     const place = { partition: message.partition, keyspaceId, key: message.key };
-    const { partition } = partitioningOf(this.#parts.topology().state).renumbered(place);
+    const { partition } = this.#parts.topology().partitioning.renumbered(place);
     return partition === message.partition ? request : { ...request, message: { ...message, partition } };
   }
 
@@ -134,10 +134,10 @@ export class MemberServer {
 }
 
 /** If the message has no partition or key, those fields are undefined. Its handler does not read them. */
-function recordKeyOf({ keyspaceId, epoch, message, deadline, tenant, isRepair }: InboundRequest): RequestedKey {
+function recordKeyOf({ keyspaceId, epoch, message, deadline, origin, isRepair }: InboundRequest): RequestedKey {
   const { partition, key } = message as Message & Pick<RecordKey, 'partition' | 'key'>;
   const background = isRepair || message.type === 'repair-write' || ('background' in message && message.background);
-  const flow = flowOf(tenant, keyspaceId);
+  const flow = flowOf(origin?.tenant, keyspaceId);
   return { partition, keyspaceId, key, epoch, deadlineMs: deadline, flow, background, latest: true };
 }
 

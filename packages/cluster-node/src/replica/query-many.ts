@@ -35,7 +35,7 @@ export function queryManyHandler(parts: QueryManyParts, ofKey: Requirements): Ha
       const query = async (key: Uint8Array, index: number): Promise<QueriedRegister | undefined> => {
         const [partition, want] = [topology().partitionOf(key), index < withRecord ? 'value' : 'ballot'] as const;
         const message = { type: 'register-query', partition, key, want } as const;
-        const request = { from, keyspaceId, epoch, message, deadline, traceparent: undefined, isRepair: false };
+        const request = { from, keyspaceId, epoch, message, deadline, isRepair: false };
         const isServed = (): boolean => refusalOf(parts, request, ofKey) === undefined;
         if (!isServed() || (want === 'value' && bytes > maxValueBytes)) return undefined;
         const read = acceptors.query({ partition, keyspaceId, key }, want, options);

@@ -15,7 +15,6 @@ import {
 } from '@kv/wire';
 import type { Uses } from '../base/basics.ts';
 import type { StateOf } from '../base/member-state.ts';
-import { partitioningOf } from '../base/partitioning.ts';
 import type { Span } from '../base/ports.ts';
 import type { RecordKey } from '../base/range.ts';
 import { flowOf } from '../base/tenants.ts';
@@ -48,7 +47,7 @@ interface SoleOwnerParts
 
 type KeyPlan = ReplicaPlan & { readonly recordKey: RecordKey };
 type Registers = readonly (RegisterValue | undefined)[];
-type Request = Pick<InboundRequest, 'deadline' | 'tenant'> & { readonly traceparent?: string | undefined };
+type Request = Pick<InboundRequest, 'deadline' | 'origin'>;
 
 /** Returns the next register of each key, or undefined for a key that stays. It is called at most once. */
 type ChangeRegisters = (current: Registers) => Registers;
@@ -110,7 +109,7 @@ class SoleWrite {
   #outcome: Parameters<Ended>[0] | undefined;
 
   constructor(parts: SoleOwnerParts, owner: SoleOwner, job: Job) {
-    const { traceparent } = job.request;
+    const traceparent = job.request.origin?.traceparent;
     this.#parts = parts;
     this.#owner = owner;
     this.#job = job;
@@ -161,7 +160,7 @@ class SoleWrite {
       for (const { write } of this.#logged) write.notWritten();
       failures.writeFailed(error, (failure) => this.#end(failure === 'STORAGE_FAILED' ? 'failed' : 'refused'));
     };
-    const flow = flowOf(request.tenant, (plans[0] as KeyPlan).recordKey.keyspaceId);
+    const flow = flowOf(request.origin?.tenant, (plans[0] as KeyPlan).recordKey.keyspaceId);
     const keys = writes.map(({ storageKey }) => storageKey);
     engine.applyBatch(keys, decide, { deadlineMs: request.deadline, flow }).then(durable, refused);
   }
@@ -210,7 +209,7 @@ class SoleWrite {
       const written = (): void => {
         write.written(meta);
         promises.answering(recordKey, ballot, true);
-        if (deadline !== undefined) expiries.note(partitioningOf(topology().state).renumbered(recordKey), deadline);
+        if (deadline !== undefined) expiries.note(topology().partitioning.renumbered(recordKey), deadline);
         if (hasIntent === true) storedIntents.note(recordKey);
         else if (metas[at]?.hasIntent === true) storedIntents.forget(recordKey);
       };

@@ -148,7 +148,7 @@ export class Attempt {
       else if (write.type === 'delete') change.delete(key);
       else change.increment(key, write.by, { min: write.min, max: write.max, ttlMs: 0 });
     }
-    return await this.#store.counterLines.run([...this.counters], () => this.#send(change, this.#rules));
+    return await this.#store.counterQueues.run([...this.counters], () => this.#send(change, this.#rules));
   }
 
   /** Returns undefined if all that the function has read was true at one moment, or else a key that has changed. */

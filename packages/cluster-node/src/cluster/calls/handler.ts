@@ -1,8 +1,8 @@
 /** A handler serves one type of message, from other members and from this member itself. */
 import type { AnswerTo, Message, MessageType, Question } from '@kv/wire';
-import type { Tenant } from '@kv/wire/internal';
 import type { KeyspaceKind } from '../../base/keyspace-kind.ts';
 import type { RequestedKey } from '../../base/range.ts';
+import type { Origin } from '../../base/tenants.ts';
 
 /** A request as its handler sees it. Local and remote requests have the same fields. */
 export interface InboundRequest {
@@ -14,10 +14,8 @@ export interface InboundRequest {
   readonly message: Message;
   /** Monotonic milliseconds after which the answer is of no use. */
   readonly deadline: number;
-  /** The parent span, if the request is traced. */
-  readonly traceparent: string | undefined;
-  /** The client for which the request is made, if there is one. */
-  readonly tenant?: Tenant | undefined;
+  /** Absent for this member's own work. */
+  readonly origin?: Origin | undefined;
   /**
    * True for this member's own repair, which may access lost keys in order to restore them. Remote requests cannot set
    * it.

@@ -17,6 +17,7 @@ import {
 } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { busy, deadlinePassed } from '../../base/refusals.ts';
+import type { Origin } from '../../base/tenants.ts';
 import type { MemberClocks } from '../clocks/member-clocks.ts';
 import { isVacant } from '../topology/places.ts';
 import type { PlacedTopology } from '../topology/topology.ts';
@@ -30,7 +31,7 @@ export type PeerFailure = 'refused' | 'unreachable';
 /** Exactly one of its two methods is called, or none if this member stops first. */
 export interface PeerRequest<Asking extends Question = Question>
   extends Pick<InboundRequest, 'keyspaceId' | 'deadline'>,
-    Partial<Pick<InboundRequest, 'epoch' | 'traceparent' | 'tenant' | 'isRepair'>> {
+    Partial<Pick<InboundRequest, 'epoch' | 'origin' | 'isRepair'>> {
   readonly to: string;
   readonly message: Asking;
   answered(answer: AnswerTo<Asking>): void;
@@ -46,9 +47,11 @@ interface OpenRequest {
   readonly relayed?: { readonly by: string; readonly at: number };
 }
 
-/** The fields of the frame header, except the stamp. They default to 0, and the epoch to the current one. */
-type SendOptions = { readonly [Field in keyof Omit<FrameHeader, 'stamp'>]?: FrameHeader[Field] | undefined } & {
-  readonly traceparent?: string | undefined;
+/** The fields of the frame header, except the stamp and the tenant. They default to 0, and the epoch to the current one. */
+type SendOptions = {
+  readonly [Field in keyof Omit<FrameHeader, 'stamp' | 'tenant'>]?: FrameHeader[Field] | undefined;
+} & {
+  readonly origin?: Origin | undefined;
   /** True if a reply is expected. Default false. */
   readonly isAsked?: boolean;
 };
@@ -99,8 +102,8 @@ export class PeerRequests {
     const { self, server } = this.#parts;
     const { to, message } = request;
     if (to === self) {
-      const { keyspaceId, epoch, deadline, traceparent, tenant, isRepair = false } = request;
-      const inbound = { from: undefined, keyspaceId, epoch, message, deadline, traceparent, tenant, isRepair };
+      const { keyspaceId, epoch, deadline, origin, isRepair = false } = request;
+      const inbound = { from: undefined, keyspaceId, epoch, message, deadline, origin, isRepair };
       return server.serve(inbound, (answer) => end(request, answer));
     }
     const reason = isVacant(to) ? 'NO_MEMBER' : 'key' in message && this.isFull(to) ? busy : undefined;
@@ -131,13 +134,13 @@ export class PeerRequests {
   }
 
   #sendRequest(request: PeerRequest, message: Message): void {
-    const { to, keyspaceId, epoch, deadline, traceparent, tenant } = request;
+    const { to, keyspaceId, epoch, deadline, origin } = request;
     const operationId = this.#open.nextId();
     const sentAt = this.#parts.clock.monotonicMs();
     this.#open.add({ operationId, request, sentAt });
     if ('key' in message || message.type === 'attempt-query') this.#parts.responsiveness.asked(to);
     const deadlineMs = Math.max(1, Math.ceil(deadline - sentAt));
-    this.send(to, message, { operationId, keyspaceId, epoch, deadlineMs, traceparent, tenant, isAsked: true });
+    this.send(to, message, { operationId, keyspaceId, epoch, deadlineMs, origin, isAsked: true });
   }
 
   /**
@@ -149,11 +152,11 @@ export class PeerRequests {
     request: Omit<PeerRequest<Asking>, 'answered' | 'failed' | 'deadline'> & { readonly deadline?: number },
   ): Promise<AnswerTo<Asking> | Refusal> {
     const { clock, options } = this.#parts;
-    const { to, keyspaceId, epoch, message, traceparent, tenant, isRepair = false } = request;
+    const { to, keyspaceId, epoch, message, origin, isRepair = false } = request;
     const { deadline = clock.monotonicMs() + options.requestTimeoutMs } = request;
     return new Promise((answered) => {
       const failed = (_: PeerFailure, code: string): void => answered({ type: 'error', code, message: '' });
-      this.ask<Asking>({ to, keyspaceId, epoch, message, deadline, traceparent, tenant, isRepair, answered, failed });
+      this.ask<Asking>({ to, keyspaceId, epoch, message, deadline, origin, isRepair, answered, failed });
     });
   }
 
@@ -161,7 +164,7 @@ export class PeerRequests {
   send(
     to: string,
     message: Message,
-    { operationId = 0, keyspaceId = 0, deadlineMs = 0, epoch, traceparent, tenant, isAsked = false }: SendOptions = {},
+    { operationId = 0, keyspaceId = 0, deadlineMs = 0, epoch, origin, isAsked = false }: SendOptions = {},
   ): void {
     const { transport, membership, clocks, topology, framePool, processor } = this.#parts;
     const address = membership.addressOf(to);
@@ -171,8 +174,8 @@ export class PeerRequests {
     const stamp = clocks.outgoingStamp();
     // A reply has no deadline. Its field tells the asker how long work waits for the processor here.
     const ms = isReply(message) ? Math.round(processor.delayMs) : deadlineMs;
-    const header = { operationId, keyspaceId, deadlineMs: ms, epoch: planned, stamp, tenant: tenant || undefined };
-    const frame = encodeTraced(header, message, traceparent, framePool);
+    const header = { operationId, keyspaceId, deadlineMs: ms, epoch: planned, stamp, tenant: origin?.tenant };
+    const frame = encodeTraced(header, message, origin?.traceparent, framePool);
     transport.send(to, address, frame, isAsked);
   }
 
@@ -244,9 +247,14 @@ export class PeerRequests {
 
 /** The relay may have forwarded the write. So a refusal of the second try no longer means that nothing was done. */
 function asRetry(request: PeerRequest): PeerRequest {
-  const { to, message, keyspaceId, epoch, deadline, traceparent, tenant } = request;
+  const { to, message, keyspaceId, epoch, deadline, origin } = request;
   return {
-    ...{ to, message, keyspaceId, epoch, deadline, traceparent, tenant },
+    to,
+    message,
+    keyspaceId,
+    epoch,
+    deadline,
+    origin,
     answered: (answer) => request.answered(answer),
     failed: (_, reason) => request.failed('unreachable', reason),
   };

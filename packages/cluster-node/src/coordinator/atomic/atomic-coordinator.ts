@@ -11,6 +11,7 @@ import { RequestError } from '../../base/errors.ts';
 import { maxTimeoutMs } from '../../base/options.ts';
 import type { RecordKey } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
+import { originOf } from '../../base/tenants.ts';
 import type { InboundRequest, Reply } from '../../cluster/calls/handler.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
@@ -121,10 +122,10 @@ export class AtomicCoordinator implements Intents, Settler {
   }
 
   /** Serves a step that another member forwarded to this one, the first owner of the key. */
-  serveStep({ from, keyspaceId, deadline, traceparent, tenant }: InboundRequest, step: AtomicStep, reply: Reply): void {
+  serveStep({ from, keyspaceId, deadline, origin }: InboundRequest, step: AtomicStep, reply: Reply): void {
     const refuse = ({ code, message }: RequestError): void => reply(refusal(code, message));
     const limit = this.#parts.clock.monotonicMs() + maxTimeoutMs;
-    const registers = this.#registers({ keyspaceId, deadline: Math.min(deadline, limit), traceparent, tenant });
+    const registers = this.#registers({ keyspaceId, deadline: Math.min(deadline, limit), origin });
     try {
       const request = registers.requestFor(step.key, refuse, from);
       registers.make(request, step, false, (answer) => reply({ type: 'atomic-step-reply', ...answer }));
@@ -134,8 +135,8 @@ export class AtomicCoordinator implements Intents, Settler {
   }
 
   readPast(request: StrongRequest, found: RegisterReading, intent: PendingIntent): Promise<RegisterReading> {
-    const { keyspaceId, deadline, traceparent, tenant, plan } = request;
-    const registers = this.#registers({ keyspaceId, deadline, traceparent, tenant });
+    const { keyspaceId, deadline, origin, plan } = request;
+    const registers = this.#registers({ keyspaceId, deadline, origin });
     return this.#parts.strategies.readPastIntent(registers, plan.recordKey.key, found, intent);
   }
 
@@ -235,13 +236,14 @@ export class AtomicCoordinator implements Intents, Settler {
   }
 
   /** @throws RequestError NOT_READY, UNKNOWN_KEYSPACE, NOT_SUPPORTED */
-  #begin({ keyspace: name, timeoutMs, traceparent, tenant }: AtomicOptions): {
+  #begin(request: AtomicOptions): {
     readonly keyspace: TopologyKeyspace;
     readonly registers: KeyspaceRegisters;
     readonly run: Run;
   } {
     const { clock, options, ready, topology } = this.#parts;
     if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
+    const { keyspace: name, timeoutMs } = request;
     const keyspace = knownKeyspace(topology(), name);
     if (keyspace.mode !== 'strong') {
       throw new RequestError('NOT_SUPPORTED', needsStrongKeyspace('an atomic change or read', name));
@@ -251,7 +253,7 @@ export class AtomicCoordinator implements Intents, Settler {
     return {
       keyspace,
       run,
-      registers: this.#registers({ keyspaceId: keyspace.id, deadline, traceparent, tenant, run }),
+      registers: this.#registers({ keyspaceId: keyspace.id, deadline, origin: originOf(request), run }),
     };
   }
 

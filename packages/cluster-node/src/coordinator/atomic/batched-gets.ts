@@ -72,7 +72,7 @@ export class BatchedGets {
     const { clock, latencies, peers, timers } = this.#parts;
     const withRecord = reads.filter(({ owners }) => owners[0] === to);
     const asked = [...withRecord, ...reads.filter(({ owners }) => owners.indexOf(to) > 0)];
-    const { keyspaceId, plan, deadline, traceparent, tenant } = (asked[0] as KeyRead).request;
+    const { keyspaceId, plan, deadline, origin } = (asked[0] as KeyRead).request;
     const keys = asked.map(({ request }) => request.plan.recordKey.key);
     const waitMs = Math.max(0, patienceMs(this.#parts, deadline - clock.monotonicMs()));
     return new Promise((done) => {
@@ -87,7 +87,7 @@ export class BatchedGets {
         done();
       };
       peers.ask({
-        ...{ to, keyspaceId, epoch: plan.epoch, deadline, traceparent, tenant },
+        ...{ to, keyspaceId, epoch: plan.epoch, deadline, origin },
         message: { type: 'register-query-many', keys, withRecord: withRecord.length } as const,
         answered: ({ registers }) => {
           for (const [at, { owners, answers }] of asked.entries()) answers[owners.indexOf(to)] = registers[at];

@@ -15,6 +15,7 @@ import type { Timer } from '../../base/ports.ts';
 import { nameOfKey, type RecordKey } from '../../base/range.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Priority, Retry, StrongRequest } from '../strong/dependencies.ts';
+import { reassureEveryMs } from '../strong/forward-change.ts';
 
 /** None of the methods rejects. */
 export interface Settler {
@@ -31,9 +32,9 @@ interface WaiterParts extends Uses<'clock' | 'counters' | 'processor' | 'timers'
 
 /**
  * A release at this member wakes the waiters at once. A look at this interval finds a release at another member, or a
- * dead coordinator. It is well below the time after which a member takes over a change that it has forwarded.
+ * dead coordinator. Each look also reassures the members whose forwarded changes wait.
  */
-const lookMs = 100;
+const lookMs = reassureEveryMs;
 /** An attempt waits for a processor about this often. On a busy member, earlier looks would only add work. */
 const delaysPerAttempt = 30;
 /** In a line that moves, a request waits for this share of its time. The rest is for its answer to arrive in time. */

@@ -1,9 +1,9 @@
 /** Gives the protocol the registers of one keyspace: it plans each read and each step, and has the owners agree on it. */
 import { compareStamps, nextStamp, type Stamp, type Version } from '@kv/quorum';
 import { type AtomicPart, type AtomicStep, maxAtomicKeys, type RegisterValue, versionOfMeta } from '@kv/wire';
-import type { Tenant } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
+import type { Origin } from '../../base/tenants.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { StampSource } from '../../cluster/clocks/stamp-source.ts';
 import type { Refused } from '../request/request-driver.ts';
@@ -37,8 +37,7 @@ export interface Scope {
   readonly keyspaceId: number;
   /** In monotonic milliseconds. Default: `requestTimeoutMs` from now. */
   readonly deadline?: number | undefined;
-  readonly traceparent?: string | undefined;
-  readonly tenant?: Tenant | undefined;
+  readonly origin?: Origin | undefined;
   /** True if steps are not forwarded to the first owners of their keys. */
   readonly isHere?: boolean | undefined;
   /** Absent if the work makes no attempts of its own. */
@@ -83,8 +82,8 @@ export class KeyspaceRegisters implements Registers {
   }
 
   withNewDeadline(): Registers {
-    const { keyspaceId, traceparent, tenant, isHere, run } = this.#scope;
-    return new KeyspaceRegisters(this.#shared, { keyspaceId, traceparent, tenant, isHere, run });
+    const { keyspaceId, origin, isHere, run } = this.#scope;
+    return new KeyspaceRegisters(this.#shared, { keyspaceId, origin, isHere, run });
   }
 
   wave(steps: readonly AtomicStep[]): Promise<StepAnswer[]> {
@@ -158,7 +157,7 @@ export class KeyspaceRegisters implements Registers {
   /** @throws RequestError NOT_READY, UNKNOWN_KEYSPACE, and for an invalid key */
   requestFor(key: Uint8Array, refused: Refused, forwardedBy?: string): StrongRequest {
     const { clock, deadlineClock, ready } = this.#parts;
-    const { keyspaceId, traceparent, tenant } = this.#scope;
+    const { keyspaceId, origin } = this.#scope;
     const planAgain = (): RequestPlan => {
       if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
       return this.#shared.plans.ofRequest({ keyspace: '', key }, { name: 'w' }, 'strong', keyspaceId);
@@ -171,8 +170,7 @@ export class KeyspaceRegisters implements Registers {
       startedAt,
       deadline,
       nowMs,
-      traceparent,
-      tenant,
+      origin,
       refused,
       forwardedBy,
     };

@@ -1,9 +1,9 @@
 /** The fast path for a read at R = 1 on an owner. If the record is in memory, the read needs no state machine. */
 import { noRepairs, type ReplicaAnswer } from '@kv/quorum';
 import type { ReplicaRead, ReplicaReadReply } from '@kv/wire';
-import type { Tenant } from '@kv/wire/internal';
 import { countStoredRead } from '../../base/count-requests.ts';
 import { heldIn, isLiveWithoutBytes } from '../../base/record.ts';
+import type { Origin } from '../../base/tenants.ts';
 import type { PeerFailure, PeerRequest } from '../../cluster/calls/peer-requests.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import type { StoredReadResult } from '../request/read-driver.ts';
@@ -15,7 +15,7 @@ export class OwnRead implements PeerRequest<ReplicaRead> {
   readonly keyspaceId: number;
   readonly epoch: number;
   readonly deadline: number;
-  readonly tenant: Tenant | undefined;
+  readonly origin: Origin | undefined;
   readonly message: ReplicaRead;
   /** Receives the reply if it arrives later, from the disk. */
   listener: Pick<PeerRequest, 'answered' | 'failed'> | undefined;
@@ -25,10 +25,10 @@ export class OwnRead implements PeerRequest<ReplicaRead> {
   /** Starts the local read. Returns undefined if this member's answer would not be enough, or its disk is slow. */
   static begin(
     { self, health, peers }: CoordinatorDependencies,
-    { plan, deadline, tenant }: RequestContext<RequestPlan>,
+    { plan, deadline, origin }: RequestContext<RequestPlan>,
   ): OwnRead | undefined {
     if (plan.needed !== 1 || !plan.replicas.includes(self) || health.own.slow) return undefined;
-    const read = new OwnRead(self, plan, deadline, tenant);
+    const read = new OwnRead(self, plan, deadline, origin);
     peers.ask(read);
     return read;
   }
@@ -37,13 +37,13 @@ export class OwnRead implements PeerRequest<ReplicaRead> {
     self: string,
     { recordKey: { partition, keyspaceId, key }, epoch }: RequestPlan,
     deadline: number,
-    tenant: Tenant | undefined,
+    origin: Origin | undefined,
   ) {
     this.to = self;
     this.keyspaceId = keyspaceId;
     this.epoch = epoch;
     this.deadline = deadline;
-    this.tenant = tenant;
+    this.origin = origin;
     this.message = { type: 'replica-read', partition, key, want: 'value' };
   }
 

@@ -106,7 +106,7 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
 
   async #askOthers(first: string): Promise<OtherCopies> {
     const { machine, plan } = this;
-    const { deadline, nowMs, tenant } = this.requestContext;
+    const { deadline, nowMs, origin } = this.requestContext;
     const { partition, keyspaceId, key } = plan.recordKey;
     const message = { type: 'replica-read', partition, key, want: 'value' } as const;
     const others: OtherCopies = { newest: undefined, allAnswered: true };
@@ -117,7 +117,7 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
         epoch: plan.epoch,
         message,
         deadline,
-        tenant,
+        origin,
       });
       if (answer.type === 'error') others.allAnswered = false;
       if (answer.type === 'error' || machine !== this.machine) return;

@@ -11,9 +11,9 @@
  */
 import type { ReplicaPlan } from '@kv/quorum';
 import type { AnswerTo, Question, Sleeper } from '@kv/wire';
-import type { Tenant } from '@kv/wire/internal';
 import type { RequestError } from '../../base/errors.ts';
 import { deadlinePassed } from '../../base/refusals.ts';
+import type { Origin } from '../../base/tenants.ts';
 import type { PeerFailure, PeerRequest } from '../../cluster/calls/peer-requests.ts';
 import type { CoordinatorDependencies, RequestDriverDependencies } from './dependencies.ts';
 import { isStalePlan, planAgain } from './plan-again.ts';
@@ -36,9 +36,7 @@ export interface RequestContext<Plan extends ReplicaPlan> {
   readonly deadline: number;
   /** The wall time against which values expire, in milliseconds since 1970. It is fixed for the whole request. */
   readonly nowMs: number;
-  /** The W3C trace context of the span that caused the request. */
-  readonly traceparent?: string | undefined;
-  readonly tenant?: Tenant | undefined;
+  readonly origin?: Origin | undefined;
   /** If absent, a request whose keyspace was dropped ends as if its owners had refused. */
   readonly refused?: Refused | undefined;
 }
@@ -222,8 +220,7 @@ export class ReplicaCall implements PeerRequest {
   readonly keyspaceId: number;
   readonly epoch: number;
   readonly deadline: number;
-  readonly traceparent: string | undefined;
-  readonly tenant: Tenant | undefined;
+  readonly origin: Origin | undefined;
   readonly attempt: number;
   /** When the call was sent, in monotonic milliseconds. Only reads set it. */
   askedAt = 0;
@@ -235,8 +232,7 @@ export class ReplicaCall implements PeerRequest {
     this.keyspaceId = driver.requestContext.keyspaceId;
     this.epoch = driver.plan.epoch;
     this.deadline = deadline;
-    this.traceparent = driver.requestContext.traceparent;
-    this.tenant = driver.requestContext.tenant;
+    this.origin = driver.requestContext.origin;
     this.attempt = driver.attempt;
     this.#driver = driver;
   }

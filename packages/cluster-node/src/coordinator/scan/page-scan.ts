@@ -10,7 +10,7 @@ import { countPage } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
 import { kindOf } from '../../base/keyspace-kind.ts';
 import { maxTimeoutMs } from '../../base/options.ts';
-import { partitioningOf } from '../../base/partitioning.ts';
+import { originOf } from '../../base/tenants.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import { refuseQuorum } from '../request/request-checks.ts';
 import { PartitionPlans } from '../request/request-plan.ts';
@@ -61,14 +61,18 @@ export class Scanner {
   page(request: ScanRequest, done: (result: PageResult) => void, pool?: FramePool): void {
     const { ready, topology, clock, clocks, codec, options, deadlineClock } = this.#parts;
     if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
-    const { timeoutMs = options.requestTimeoutMs, r, level, traceparent, tenant } = request;
+    const { timeoutMs = options.requestTimeoutMs, r, level } = request;
     const plan = planScan(topology(), request, this.#cursorOrigin());
     const kind = kindOf(plan.keyspace);
     if (kind === 'strong') refuseQuorum(plan.keyspace.name, { r, level });
     const startedAt = clock.monotonicMs();
     const page = new Page(this.#parts, {
       ...plan,
-      ...{ codec, pool, kind, startedAt, traceparent, tenant },
+      codec,
+      pool,
+      kind,
+      startedAt,
+      origin: originOf(request),
       nowMs: kind === 'siblings' ? clocks.offsets.cautiousMs() : deadlineClock(),
       quorum: { name: 'r', number: r, level },
       until: startedAt + Math.min(options.scanPageMs, timeoutMs / 2),
@@ -130,7 +134,7 @@ export class Scanner {
 
   /** A split renumbers the partitions of a page. The page then ends where it is, even if it is empty. */
   #hasSplit({ request }: Page): boolean {
-    return partitioningOf(this.#parts.topology().state) !== request.partitioning;
+    return this.#parts.topology().partitioning !== request.partitioning;
   }
 }
 

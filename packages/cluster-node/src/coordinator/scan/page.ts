@@ -15,7 +15,7 @@ import type { ScanFailure, ScanPlan } from './scan-request.ts';
 export interface PageRequest
   extends ScanPlan,
     EntryOptions,
-    Pick<RequestContext<ReplicaPlan>, 'startedAt' | 'deadline' | 'traceparent' | 'tenant'> {
+    Pick<RequestContext<ReplicaPlan>, 'startedAt' | 'deadline' | 'origin'> {
   readonly quorum: RequestedQuorum;
   /** No new stretch starts after this time. */
   readonly until: number;
@@ -110,12 +110,12 @@ export class Page {
   /** Reads one key with an ordinary strict get. */
   #read(key: Uint8Array): Promise<GetResult> {
     const { coordinator, clock, topology } = this.#parts;
-    const { keyspace, quorum, deadline, traceparent, tenant } = this.request;
+    const { keyspace, quorum, deadline, origin } = this.request;
     const timeoutMs = Math.max(1, deadline - clock.monotonicMs());
     // The keyspace may have been renamed, and another one may have the old name.
     const { name } = knownKeyspace(topology(), keyspace.id);
     const counted = { r: quorum.number, level: quorum.level, sloppy: false };
-    const request = { keyspace: name, key, timeoutMs, traceparent, tenant, ...counted };
+    const request = { keyspace: name, key, timeoutMs, ...origin, ...counted };
     return new Promise((done, refused) => coordinator.get(request, done, refused));
   }
 

@@ -32,7 +32,12 @@ export class PartitionWalk implements Walk {
   /** True once the stretch of a group has ended after only a few entries. */
   #hasLargeValues = false;
 
-  constructor(page: Page, reader: StretchReader, readAhead: ReadAheadLimit, partitionOf: PlacedTopology['partitionOf']) {
+  constructor(
+    page: Page,
+    reader: StretchReader,
+    readAhead: ReadAheadLimit,
+    partitionOf: PlacedTopology['partitionOf'],
+  ) {
     this.#page = page;
     this.#reader = reader;
     this.#readAhead = readAhead;

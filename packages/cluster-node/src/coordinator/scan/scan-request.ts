@@ -15,9 +15,9 @@ import {
   WireError,
 } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
-import { type Partitioning, partitioningOf } from '../../base/partitioning.ts';
+import type { Partitioning } from '../../base/partitioning.ts';
 import type { FoundValue, GetRequest } from '../../base/requests.ts';
-import type { Topology } from '../../cluster/topology/topology.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { checkKey, maxKeyBytes } from '../request/request-checks.ts';
 import { knownKeyspace } from '../request/request-plan.ts';
 
@@ -110,7 +110,7 @@ const maxSplits = 16;
  *   founding may have the same keyspace ids, with other keys and partitions
  * @throws RequestError UNKNOWN_KEYSPACE, KEY_EMPTY, KEY_TOO_LONG, INVALID_LIMIT, INVALID_CURSOR, NOT_READY
  */
-export function planScan(topology: Topology, request: ScanRequest, origin: number): ScanPlan {
+export function planScan(topology: PlacedTopology, request: ScanRequest, origin: number): ScanPlan {
   const { limit = defaultLimit, values = true, settled = false, cursor, order } = request;
   const keyspace = knownKeyspace(topology, request.keyspace);
   if (!(Number.isInteger(limit) && limit >= 1 && limit <= maxScanEntries)) {
@@ -121,7 +121,7 @@ export function planScan(topology: Topology, request: ScanRequest, origin: numbe
   const plain = scanFilter(bounds, order);
   const filter = (plain ^ origin) >>> 0;
   const [first, end] = partitionsOf(topology, bounds.prefix);
-  const partitioning = partitioningOf(topology.state);
+  const partitioning = topology.partitioning;
   const { splits } = partitioning;
   const from: NumberedPosition =
     cursor === undefined
@@ -174,7 +174,7 @@ function boundsOf({ prefix = new Uint8Array(0), gt, gte, lt, lte }: ScanRequest)
 /**
  * The partitions to scan, as a half-open interval. A prefix that contains a whole hash tag needs only one partition.
  */
-function partitionsOf(topology: Topology, prefix: Uint8Array): readonly [number, number] {
+function partitionsOf(topology: PlacedTopology, prefix: Uint8Array): readonly [number, number] {
   if (hashTag(prefix).length === prefix.length) return [0, topology.state.partitions];
   const partition = topology.partitionOf(prefix);
   return [partition, partition + 1];

@@ -2,7 +2,6 @@
 import type { ReplicaPlan } from '@kv/quorum';
 import { type GroupScan, maxScanEntries, narrowBounds, type ReplicaScan, type TopologyKeyspace } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
-import { partitioningOf } from '../../base/partitioning.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { maxScannedValueBytes } from '../../replica/scan/replica-scanner.ts';
 import type { RequestContext } from '../request/request-driver.ts';
@@ -116,14 +115,13 @@ export class StretchReader {
 
   /** Returns the context of one request of the page. */
   contextOf(plan: ReplicaPlan, planAgain: () => ReplicaPlan): RequestContext<ReplicaPlan> {
-    const { keyspace, startedAt, deadline, nowMs, traceparent, tenant } = this.#page;
-    return { keyspaceId: keyspace.id, plan, planAgain, startedAt, deadline, traceparent, tenant, nowMs };
+    const { keyspace, startedAt, deadline, nowMs, origin } = this.#page;
+    return { keyspaceId: keyspace.id, plan, planAgain, startedAt, deadline, origin, nowMs };
   }
 
   get #keyspace(): TopologyKeyspace {
     const topology = this.#parts.topology();
-    if (partitioningOf(topology.state) === this.#page.partitioning)
-      return knownKeyspace(topology, this.#page.keyspace.id);
+    if (topology.partitioning === this.#page.partitioning) return knownKeyspace(topology, this.#page.keyspace.id);
     throw new RequestError('NOT_READY', 'the partitions have split since the page began');
   }
 

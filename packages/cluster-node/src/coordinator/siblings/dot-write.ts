@@ -38,7 +38,7 @@ export function writeWithDot(
   reply: Reply,
 ): void {
   const { clock, counters, deadlineClock, replica, self, stamps } = dependencies;
-  const { keyspaceId, plan, startedAt, deadline, traceparent, tenant } = requestContext;
+  const { keyspaceId, plan, startedAt, deadline, origin } = requestContext;
   const { key, version } = message;
   const value = valueIn(message);
   let context: Context = new Map();
@@ -76,8 +76,7 @@ export function writeWithDot(
       epoch: plan.epoch,
       message,
       deadline,
-      traceparent,
-      tenant,
+      origin,
       isRepair: false,
     };
     // The topology may have changed since the request arrived.
@@ -88,7 +87,7 @@ export function writeWithDot(
       if (value !== undefined && after !== set) checkSize(after, plan.keyspace.replicas);
       return after;
     };
-    const recordKey = { ...plan.recordKey, deadlineMs: deadline, flow: flowOf(tenant, keyspaceId) };
+    const recordKey = { ...plan.recordKey, deadlineMs: deadline, flow: flowOf(origin?.tenant, keyspaceId) };
     replica.writeSibling(recordKey, { id: version, makesRoom: value === undefined }, change, forward, fail);
   };
   stamps.issue(make, ({ code }) => fail(code), value === undefined, deadline);

@@ -30,6 +30,8 @@ const linkDistrustMs = 10_000;
  * be busy.
  */
 const minTimeoutMs = 300;
+/** An owner says this often that a forwarded change still waits there, so that its sender does not take it over. */
+export const reassureEveryMs: number = minTimeoutMs / 3;
 /**
  * With a slow network or disk every change takes longer than the minimum. So an owner gets this multiple of its usual
  * time.
@@ -127,7 +129,7 @@ export function forwardToOwner(
   job: Forwardable<Forwarded>,
 ): boolean {
   const { self, membership, handshake, clock, alarm, hedges, peers, processor, responsiveness } = dependencies;
-  const { keyspaceId, plan, deadline, traceparent, tenant } = job.request;
+  const { keyspaceId, plan, deadline, origin } = job.request;
   const now = clock.monotonicMs();
   const isRecent = (at: number | undefined): boolean => at !== undefined && now - at < linkDistrustMs;
   // Until a dead owner is believed down, all members would take its changes over and outbid each other. So they turn to the next owner.
@@ -207,8 +209,7 @@ export function forwardToOwner(
     keyspaceId,
     epoch: plan.epoch,
     message,
-    traceparent,
-    tenant,
+    origin,
     // Slightly earlier, so that the owner's own timeout reply arrives in time.
     deadline: deadline - totalMs / 10,
     answered: (reply) => {

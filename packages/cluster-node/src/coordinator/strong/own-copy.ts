@@ -20,7 +20,7 @@ export class OwnCopy {
   /** @param roundMs how long the owners usually take. A slow disk delays the round by no more than that. */
   constructor(
     { peers, self, timers }: Pick<StrongDependencies, 'peers' | 'self' | 'timers'>,
-    { plan: { epoch, recordKey }, deadline, traceparent, tenant }: StrongRequest,
+    { plan: { epoch, recordKey }, deadline, origin }: StrongRequest,
     roundMs: number,
   ) {
     const { partition, keyspaceId, key } = recordKey;
@@ -29,8 +29,7 @@ export class OwnCopy {
       keyspaceId,
       epoch,
       deadline,
-      traceparent,
-      tenant,
+      origin,
       message: { type: 'register-query', partition, key, want: 'value' },
       answered: ({ accepted }) => this.#end(accepted?.value && { ballot: accepted.ballot, value: accepted.value }),
       failed: () => this.#end(),

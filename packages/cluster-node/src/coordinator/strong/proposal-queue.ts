@@ -20,6 +20,7 @@ import { type AskVoter, driveRegister } from '../../cluster/consensus/register-d
 import { isStalePlan, planAgain } from '../request/plan-again.ts';
 import type { RequestPlan } from '../request/request-plan.ts';
 import type { StrongDependencies, StrongRequest } from './dependencies.ts';
+import { reassureEveryMs } from './forward-change.ts';
 import { LastRounds } from './last-rounds.ts';
 import { OwnCopy } from './own-copy.ts';
 import { emptyReceipt, type Proposal, Round, type Waiting } from './round.ts';
@@ -29,8 +30,6 @@ export { emptyReceipt, type Proposal } from './round.ts';
 const maxWaitingBytes = 64 * 1024 * 1024;
 /** About the memory of a queued change without its value. */
 const overheadBytes = 2048;
-/** Members take over a forwarded change after 300 ms of silence. So they hear this often that it is still being made. */
-const reassureEveryMs = 100;
 /** If the voters need more than this multiple of their usual time, another member may reach them better. */
 const stalledFactor = 4;
 /** How long a round waits for the other voters after one has refused its plan as stale. */
@@ -190,7 +189,8 @@ export class ProposalQueue {
         : { type: 'accept', partition, key, ballot, value: round.offered.value };
     const deletes = proposed === undefined && batch.every(({ job }) => job.deletes);
     const deadline = Math.max(...batch.map(({ job }) => job.request.deadline));
-    const traceparent = batch.find(({ job }) => job.request.traceparent !== undefined)?.job.request.traceparent;
+    const traced = batch.find(({ job }) => job.request.origin?.traceparent !== undefined);
+    const origin = (traced ?? batch[0])?.job.request.origin;
     const ledger = new RequestLedger(plan, startedAt);
     /** The number of voters that promised or accepted. */
     let agreed = 0;
@@ -206,8 +206,7 @@ export class ProposalQueue {
         keyspaceId,
         epoch,
         deadline,
-        traceparent,
-        tenant: batch[0]?.job.request.tenant,
+        origin,
         message: message.type === 'prepare' ? this.#prepareFor(message, deletes, own?.ballot) : message,
         answered: (reply) => {
           const now = clock.monotonicMs();

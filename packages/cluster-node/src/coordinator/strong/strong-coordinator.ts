@@ -179,11 +179,11 @@ export class StrongCoordinator {
   /** Runs a round that another member has forwarded to this one, the first owner of the key. */
   serveConfirm(inbound: InboundRequest, { partition, key, nowMs }: RegisterConfirm, reply: Reply): void {
     const { clock, topology } = this.#dependencies;
-    const { from: forwardedBy, keyspaceId, traceparent, tenant } = inbound;
+    const { from: forwardedBy, keyspaceId, origin } = inbound;
     const planAgain = (): RequestPlan => planOfRound(topology(), { partition, keyspaceId, key });
     const startedAt = clock.monotonicMs();
     const deadline = Math.min(inbound.deadline, startedAt + maxTimeoutMs);
-    const request = { keyspaceId, plan: planAgain(), planAgain, startedAt, deadline, nowMs, traceparent, tenant };
+    const request = { keyspaceId, plan: planAgain(), planAgain, startedAt, deadline, nowMs, origin };
     this.#confirmHere({
       request: { forwardedBy, ...request },
       nowMs,

@@ -3,13 +3,12 @@ import type { ReadOptions } from '@kv/lsm-storage/core';
 import { type HeldKey, type TopologyKeyspace, versionOfMeta } from '@kv/wire';
 import type { ScanValues, ScanValuesReply } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
-import { partitioningOf } from '../../base/partitioning.ts';
-import type { Topology } from '../../cluster/topology/topology.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { recordsIn } from '../ranges/range-records.ts';
 import { maxScannedValueBytes } from './replica-scanner.ts';
 
 interface ListedValuesParts extends Uses<'counters' | 'engine' | 'hlc' | 'slices'> {
-  readonly topology: () => Topology;
+  readonly topology: () => PlacedTopology;
 }
 
 /** The most keys that wait for the disk at the same time. */
@@ -33,7 +32,7 @@ export async function readListed(
   const read = async (key: Uint8Array): Promise<HeldKey | undefined> => {
     counters.replicaReads += 1;
     const recordKey = { partition: topology().partitionOf(key), keyspaceId: keyspace.id, key };
-    const bucket = partitioningOf(topology().state).inBucket(recordKey);
+    const bucket = topology().partitioning.inBucket(recordKey);
     const entry = await engine.getEntry(storageKey(bucket, key), anyDeadline, { deadlineMs, flow });
     if (entry === undefined) return undefined;
     hlc.merge(versionOfMeta(entry.meta));

@@ -220,7 +220,7 @@ describe('a scan while an owner has a corrupt disk', () => {
     })) as [TestMember, TestMember, TestMember];
     for (const other of [b, c]) cluster.cut(a, other);
     for (const name of names) await cluster.put(b, name, name.repeat(100), { keyspace });
-    cluster.repair();
+    cluster.heal();
     cluster.cut(b, c);
     for (const file of (await b.disk.list('')).filter((path) => path.endsWith('.run'))) await rotWhole(b, file);
     for (const name of names) await cluster.get(b, name, { keyspace, r: 1, timeoutMs: 400 });
@@ -315,7 +315,7 @@ describe('a strong key that two of three owners lost', () => {
     const told = b.logged.filter((event) => event === 'range-not-healed').length;
     const failedBefore = b.node?.counters.exchangesFailed ?? 0;
     await cluster.elapse(100_000);
-    // By the damage repair every 16 s and by repair every 60 s with each of two others, and not every second.
+    // By the damage repair every 16 s and by anti-entropy every 60 s with each of two others, and not every second.
     const failed = (b.node?.counters.exchangesFailed ?? 0) - failedBefore;
     expect(failed).toBeLessThan(25 * (lossesOf(b) ?? 0));
     const outcomes = await Promise.all(

@@ -34,27 +34,30 @@ async function corrupt({ disk }: TestMember, text: string): Promise<boolean> {
 it.each([
   ['before', 2000],
   ['after', 61_000],
-])('the place of a lost member is filled although the loss of another owner repairs %s that', async (_, repairDamageAfterMs) => {
-  const options = { storage, repairIntervalMs: 3_600_000, repairDamageAfterMs };
-  cluster = await TestCluster.start({ turn: () => setImmediate(), options });
-  await cluster.elapse(100);
-  const [first, second] = cluster.members as [TestMember, TestMember];
-  for (const key of keys) await cluster.put(first, key, key.repeat(50), { w: 3 });
-  await cluster.kill(second);
-  let lost = '';
-  for (const key of keys) if (lost === '' && (await corrupt(first, key.repeat(50)))) lost = key;
-  await cluster.kill(first);
-  await cluster.restart(first);
-  await until(() => (first.node?.status().lostRanges ?? 0) > 0);
-  await cluster.elapse(20_000);
-  const startedAt = cluster.time.monotonicMs();
-  await cluster.addMember({ instead: 'node-2' });
-  await until(() => first.node?.topology.state.elastic?.moving.length === 0);
-  // Nobody waits for the healing.
-  expect(cluster.time.monotonicMs() - startedAt).toBeLessThan(30_000);
-  await until(() => first.node?.status().lostRanges === 0);
-  expect((await cluster.get(first, lost, { r: 3 })).outcome).toBe('found');
-});
+])(
+  'the place of a lost member is filled although the loss of another owner repairs %s that',
+  async (_, repairDamageAfterMs) => {
+    const options = { storage, repairIntervalMs: 3_600_000, repairDamageAfterMs };
+    cluster = await TestCluster.start({ turn: () => setImmediate(), options });
+    await cluster.elapse(100);
+    const [first, second] = cluster.members as [TestMember, TestMember];
+    for (const key of keys) await cluster.put(first, key, key.repeat(50), { w: 3 });
+    await cluster.kill(second);
+    let lost = '';
+    for (const key of keys) if (lost === '' && (await corrupt(first, key.repeat(50)))) lost = key;
+    await cluster.kill(first);
+    await cluster.restart(first);
+    await until(() => (first.node?.status().lostRanges ?? 0) > 0);
+    await cluster.elapse(20_000);
+    const startedAt = cluster.time.monotonicMs();
+    await cluster.addMember({ instead: 'node-2' });
+    await until(() => first.node?.topology.state.elastic?.moving.length === 0);
+    // Nobody waits for the healing.
+    expect(cluster.time.monotonicMs() - startedAt).toBeLessThan(30_000);
+    await until(() => first.node?.status().lostRanges === 0);
+    expect((await cluster.get(first, lost, { r: 3 })).outcome).toBe('found');
+  },
+);
 
 it('records that are corrupt at the sender of a range come from the other owners', async () => {
   const options = { storage, repairIntervalMs: 3_600_000, repairDamageAfterMs: 2000 };

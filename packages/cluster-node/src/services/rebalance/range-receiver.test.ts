@@ -5,6 +5,7 @@ import { zeroStamp } from '@kv/quorum';
 import { type CopiedRange, encodeRecordMeta, type IncomingRangeRecord, type Message } from '@kv/wire';
 import { expect, it, vi } from 'vitest';
 import { createCounters } from '../../base/counters.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
 import { TimeSlices } from '../../base/time-slices.ts';
 import { rangesIn } from '../../cluster/topology/ranges.ts';
@@ -15,6 +16,8 @@ import { RangeTrees } from '../../replica/trees/range-trees.ts';
 import { unsliced, VirtualTime } from '../../testing/virtual-time.ts';
 import { TransferThrottle } from '../throttle/transfer-throttle.ts';
 import { RangeReceiver, type RangeReceiverDependencies } from './range-receiver.ts';
+
+const partitioning = partitioningOf({ partitions: 1 });
 
 interface Question {
   readonly to: string;
@@ -45,7 +48,7 @@ function receiverFrom(
     room: {},
     trees: { of: () => undefined, rebuild: () => Promise.resolve() },
     repairer: { isCounted: () => true },
-    topology: () => ({ state: {} }),
+    topology: () => ({ partitioning, state: {} }),
     ...more,
   } as unknown as RangeReceiverDependencies;
   Object.assign(dependencies.incomingRanges, { leftovers: { erase: () => Promise.resolve(true) } });
@@ -121,6 +124,7 @@ async function partsWithDisk(partitions = 2) {
   const keyspace = { id: 1, mode: 'eventual' };
   const state = { partitions, keyspaces: [keyspace] };
   const topology = {
+    partitioning,
     state,
     keyspaceById: () => keyspace,
     holds: () => true,
@@ -129,7 +133,14 @@ async function partsWithDisk(partitions = 2) {
   };
   const strategies = { rangeTree: (levels: number) => new RangeTree(levels) };
   const options = { repairTreeLevels: 2 };
-  const parts = { self: 'self', deletions: new PurgeCandidates(), engine, strategies, topology: () => topology, options };
+  const parts = {
+    self: 'self',
+    deletions: new PurgeCandidates(),
+    engine,
+    strategies,
+    topology: () => topology,
+    options,
+  };
   const trees = new RangeTrees({ ...parts, ...unsliced } as unknown as ConstructorParameters<typeof RangeTrees>[0]);
   let record: IncomingRangeRecord = { since: 5, state: 'copying' };
   const note = (_: Range, next: IncomingRangeRecord): Promise<void> => {
@@ -244,7 +255,7 @@ it('an owner that loses records while a vacant place is filled does not count as
   const note = vi.fn(() => Promise.resolve());
   const receiver = receiverFrom(undefined, () => undefined, {
     self: 'self',
-    topology: () => ({ state: {}, keyspaceById: () => ({}), owners: () => owners }),
+    topology: () => ({ partitioning, state: {}, keyspaceById: () => ({}), owners: () => owners }),
     stateOf: (member: string) => (member === 'down' ? 'down' : 'alive'),
     incomingRanges: { of: () => ({ since: 5, state: 'copied' }), note },
   });

@@ -334,7 +334,10 @@ export class ChangeFeed implements Watcher {
   }
 }
 
-function fieldsOf({ afterEpoch, ...after }: JournalPlace): { readonly after: JournalPosition; readonly afterEpoch?: number } {
+function fieldsOf({ afterEpoch, ...after }: JournalPlace): {
+  readonly after: JournalPosition;
+  readonly afterEpoch?: number;
+} {
   return afterEpoch === undefined ? { after } : { after, afterEpoch };
 }
 
