@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { decodeFrame, type Message, type ReplicaRead } from '@kv/wire';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { defaultOptions } from '../../base/options.ts';
@@ -46,6 +47,7 @@ describe('PeerRequests', () => {
         handshake: { knowsFeature: () => true },
       },
       processor,
+      timers: time,
       responsiveness: new Responsiveness(processor),
       random: { next: () => 0.999_999_999_9 },
       clocks: { outgoingStamp: () => ({ ms: 5, counter: 6 }) },
@@ -144,6 +146,18 @@ describe('PeerRequests', () => {
     expect(await own).toEqual(answer);
     expect(await lost).toMatchObject({ type: 'error', code: 'LINK_LOST' });
     expect(await refused).toMatchObject({ type: 'error', code: 'NOT_READY' });
+  });
+
+  it('asks many members, and returns the replies that have arrived in time', async () => {
+    const collected = peers.askAll(['self', 'a', 'b', 'c'], () => question, 500);
+    const [a, b, c] = sent.map(({ frame }) => decodeFrame(frame).header.operationId);
+    peers.receiveReply('a', a!, answer);
+    peers.receiveReply('b', b!, { type: 'error', code: 'NOT_READY', message: '' });
+    await setImmediate();
+    time.advance(500);
+    peers.receiveReply('c', c!, answer);
+    await setImmediate();
+    expect([...(await collected).keys()]).toEqual(['self', 'a']);
   });
 
   it('sends no request about a key to a member whose send queue is full', () => {

@@ -67,7 +67,7 @@ interface LocalServer {
 const pingAfterMs = 25;
 
 interface PeerRequestsParts
-  extends Uses<'clock' | 'framePool' | 'options' | 'processor' | 'random' | 'self' | 'transport'> {
+  extends Uses<'clock' | 'framePool' | 'options' | 'processor' | 'random' | 'self' | 'timers' | 'transport'> {
   readonly responsiveness: Responsiveness;
   readonly clocks: MemberClocks;
   readonly handshake: Handshake;
@@ -157,6 +157,38 @@ export class PeerRequests {
     return new Promise((answered) => {
       const failed = (_: PeerFailure, code: string): void => answered({ type: 'error', code, message: '' });
       this.ask<Asking>({ to, keyspaceId, epoch, message, deadline, origin, isRepair, answered, failed });
+    });
+  }
+
+  /**
+   * Asks several members at once. Resolves to the replies that have arrived when all have ended, or after `withinMs`.
+   * It never rejects.
+   * @param questionFor returns the question for a member, which concerns no keyspace
+   */
+  askAll<Asking extends Question>(
+    members: readonly string[],
+    questionFor: (member: string) => Asking,
+    withinMs: number,
+  ): Promise<ReadonlyMap<string, AnswerTo<Asking>>>;
+  askAll(
+    members: readonly string[],
+    questionFor: (member: string) => Question,
+    withinMs: number,
+  ): Promise<ReadonlyMap<string, Message>> {
+    const { clock, timers } = this.#parts;
+    const deadline = clock.monotonicMs() + withinMs;
+    const replies = new Map<string, Message>();
+    const calls = members.map(async (to) => {
+      const reply = await this.call({ to, keyspaceId: 0, message: questionFor(to), deadline });
+      if (reply.type !== 'error') replies.set(to, reply);
+    });
+    return new Promise((resolve) => {
+      // A call to this member itself does not end at its deadline, and its disk may hang.
+      const timer = timers.set(withinMs, () => resolve(new Map(replies)));
+      void Promise.all(calls).then(() => {
+        timer.cancel();
+        resolve(replies);
+      });
     });
   }
 

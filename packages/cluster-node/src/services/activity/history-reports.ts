@@ -9,7 +9,7 @@ import type { Service } from '../../cluster/service.ts';
 import { historySpans } from './history.ts';
 import type { TrafficMeter } from './traffic-meter.ts';
 
-interface HistoryParts extends Uses<'clock' | 'corrected' | 'self'> {
+interface HistoryParts extends Uses<'corrected' | 'self'> {
   readonly peers: PeerRequests;
   readonly stateOf: StateOf;
   readonly traffic: TrafficMeter;
@@ -43,23 +43,16 @@ export class HistoryReports implements Service {
   /** It never rejects. */
   async collect(span: HistorySpan, members: readonly TopologyMember[]): Promise<CollectedHistory> {
     const { stepMs, periods } = historySpans[span];
-    const atMs = Math.floor(this.#parts.corrected.wallMs());
-    const answers = await Promise.all(members.map(({ id }) => this.#ask(id, span)));
+    const { corrected, peers, self, stateOf } = this.#parts;
+    const atMs = Math.floor(corrected.wallMs());
+    const asked = members.map(({ id }) => id).filter((id) => id === self || stateOf(id) !== 'down');
+    const reports = await peers.askAll(asked, () => ({ type: 'history-request', span }) as const, waitMs);
     const isInSpan = ({ endMs }: HistoryPeriod): boolean => endMs <= atMs && endMs > atMs - stepMs * periods;
     return {
       atMs,
       stepMs,
-      periods: answers.flatMap((answer) => answer?.filter(isInSpan) ?? []),
-      missing: members.filter((_, index) => answers[index] === undefined).map(({ name }) => name),
+      periods: [...reports.values()].flatMap((report) => report.periods.filter(isInSpan)),
+      missing: members.filter(({ id }) => !reports.has(id)).map(({ name }) => name),
     };
-  }
-
-  async #ask(to: string, span: HistorySpan): Promise<readonly HistoryPeriod[] | undefined> {
-    const { clock, peers, self, stateOf, traffic } = this.#parts;
-    if (to === self) return traffic.history(span);
-    if (stateOf(to) === 'down') return undefined;
-    const deadline = clock.monotonicMs() + waitMs;
-    const answer = await peers.call({ to, keyspaceId: 0, message: { type: 'history-request', span }, deadline });
-    return answer.type === 'error' ? undefined : answer.periods;
   }
 }

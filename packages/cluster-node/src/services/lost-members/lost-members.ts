@@ -280,17 +280,9 @@ export class LostMembers implements Service {
     return { rule: 'waiting', because: `only ${found}, and a majority must` };
   }
 
-  async #ask(lost: Lost): Promise<Answers> {
-    const { clock, peers } = this.#parts;
+  #ask(lost: Lost): Promise<Answers> {
     const message = { type: 'absence-query', members: lost.map(({ id }) => id) } as const;
-    const deadline = clock.monotonicMs() + answerWithinMs;
-    const answers = new Map<string, AbsenceReply>();
-    const ask = async (to: string): Promise<void> => {
-      const answer = await peers.call({ to, keyspaceId: 0, message, deadline });
-      if (answer.type !== 'error') answers.set(to, answer);
-    };
-    await Promise.all(this.#peersToAsk().map(ask));
-    return answers;
+    return this.#parts.peers.askAll(this.#peersToAsk(), () => message, answerWithinMs);
   }
 
   /** The live members, with this one. */

@@ -181,23 +181,9 @@ export class Room implements Service {
   }
 
   /** Returns the reports that arrive in time. */
-  async #ask(asked: ReadonlyMap<string, readonly Range[]>, withinMs: number): Promise<Map<string, RoomReport>> {
-    const { clock, peers, timers } = this.#parts;
-    const deadline = clock.monotonicMs() + withinMs;
-    const reports = new Map<string, RoomReport>();
-    const calls = [...asked].map(async ([to, ranges]) => {
-      const answer = await peers.call({ to, keyspaceId: 0, message: { type: 'room-request', ranges }, deadline });
-      if (answer.type !== 'error') reports.set(to, answer);
-    });
-    // A call to this member itself does not end at its deadline, and its disk may hang.
-    await new Promise<void>((resolve) => {
-      const timer = timers.set(withinMs, resolve);
-      void Promise.all(calls).then(() => {
-        timer.cancel();
-        resolve();
-      });
-    });
-    return reports;
+  #ask(asked: ReadonlyMap<string, readonly Range[]>, withinMs: number): Promise<ReadonlyMap<string, RoomReport>> {
+    const requestFor = (member: string) => ({ type: 'room-request', ranges: asked.get(member) ?? [] }) as const;
+    return this.#parts.peers.askAll([...asked.keys()], requestFor, withinMs);
   }
 
   async #report(ranges: readonly Range[], deadline: number): Promise<RoomReport> {
