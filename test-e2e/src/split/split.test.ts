@@ -10,8 +10,8 @@ import { parseVersion } from '@kv/quorum';
 import { expect, it } from 'vitest';
 import { followBackup } from '../backup-follower.ts';
 import { kvScript, workspace } from '../bundled-command.ts';
+import { kinds, Load } from '../load/load.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
-import { kinds, Load } from '../upgrade/load.ts';
 import { unpackRelease } from '../upgrade/release.ts';
 
 const sample = join(workspace, 'test-e2e/testdata/embedded/f64cdbf');

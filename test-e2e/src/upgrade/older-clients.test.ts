@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
 import { kvScript } from '../bundled-command.ts';
+import { kinds, Load, type LoadClient } from '../load/load.ts';
 import { startCluster } from '../running-cluster.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
-import { kinds, Load, type LoadClient } from './load.ts';
 import { unpackRelease } from './release.ts';
 
 it('serves the clients of 0.1.0 to 0.3.0, and restores what their commands back up', { timeout: 300_000 }, async () => {

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { connect } from '@kv/client-sdk';
 import { LocalCluster } from '@kv/local-cluster';
 import { expect, it } from 'vitest';
+import { Load } from '../load/load.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
-import { Load } from './load.ts';
 import { expectNewCallsRefused, expectNewCallsWork } from './new-calls.ts';
 import { install, presentProgram, unpackRelease } from './release.ts';
 

@@ -8,8 +8,8 @@ import { LocalCluster } from '@kv/local-cluster';
 import { expect, it } from 'vitest';
 import { followBackup } from '../backup-follower.ts';
 import { kvScript } from '../bundled-command.ts';
+import { kinds, Load } from '../load/load.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
-import { kinds, Load } from './load.ts';
 import { expectNewCallsWork } from './new-calls.ts';
 import { install, presentProgram, unpackRelease } from './release.ts';
 
