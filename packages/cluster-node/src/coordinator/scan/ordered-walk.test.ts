@@ -5,6 +5,7 @@ import { Losses } from '../../replica/ranges/losses.ts';
 import { TestCluster, type TestClusterSettings } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 import type { ScanRequest } from './scan-request.ts';
+import { StretchReader } from './stretch-reader.ts';
 
 const textOf = (bytes: Uint8Array | undefined) => new TextDecoder().decode(bytes);
 const bytesOf = (text: string) => new TextEncoder().encode(text);
@@ -130,6 +131,8 @@ describe('an ordered scan', () => {
   it('limits the bytes that all groups send together', async () => {
     await start({ members: 12, partitions: 64, options: { scanAnswerBytes: 1000, scanPageBytes: 300 } });
     await putAll(keysFrom(40));
+    // A page that finds few groups is read by groups.
+    vi.spyOn(StretchReader.prototype, 'allGroups').mockReturnValueOnce([]);
     await page(a, { order: 'ascending' });
     const asked = sent.flatMap((message) => (message.type === 'group-scan' ? [message] : []));
     const groups = new Map(asked.map(({ partition, maxBytes }) => [partition, maxBytes]));

@@ -153,12 +153,17 @@ describe('a cluster with more ranges than can move at once', () => {
   });
 });
 
-it('a server that would hold nothing cannot join, but can replace a member', () => {
-  const members = [1, 2, 3, 4, 5, 6, 7, 8].map(memberOf);
-  const full = firstTopology({ clusterId: idOf(0), partitions: 8, members, keyspaces: first.keyspaces });
-  const join = { kind: 'join', member: memberOf(9) } as const;
-  expect(() => changed(full, join)).toThrow(expect.objectContaining({ code: 'TOO_MANY_MEMBERS' }) as Error);
-  expect(changed(full, { ...join, instead: 'm4' }, 'down').members.at(-1)?.id).toBe(idOf(9));
+it('a server can join a cluster with a member for each partition, unless the partitions cannot split', () => {
+  const ids = Array.from({ length: 257 }, (_, n) => idOf(0).slice(0, -3) + String(n + 1).padStart(3, '0'));
+  const [member, ...members] = ids.map((id, n) => ({ ...memberOf(n), id }));
+  const join = { kind: 'join', member: member! } as const;
+  const fullWith = (length: number): TopologyState => {
+    const keyspaces = Array.from({ length }, (_, n) => ({ id: n + 1, name: `k${n}`, replicas: 3 }));
+    const founded = firstTopology({ clusterId: idOf(0), partitions: 256, members: members.slice(0, 3), keyspaces });
+    return { ...founded, members };
+  };
+  expect(changed(fullWith(1), join).members).toHaveLength(257);
+  expect(() => changed(fullWith(256), join)).toThrow(expect.objectContaining({ code: 'TOO_MANY_MEMBERS' }) as Error);
 });
 
 describe('another weight', () => {
