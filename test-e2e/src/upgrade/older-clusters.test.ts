@@ -34,7 +34,8 @@ it.for(['0.1.0', '0.2.0', '0.3.0'])(
     if (version !== '0.3.0') await expectNewCallsRefused(client);
 
     await install(presentProgram, program);
-    await cluster.node(1).restart();
+    await cluster.node(1).stop();
+    await cluster.node(1).start();
     await expect.poll(() => readFile(join(cluster.data, 'node-1/node.log'), 'utf8')).toMatch(refusal);
 
     await Promise.all(cluster.nodes.map((node) => node.stop()));
