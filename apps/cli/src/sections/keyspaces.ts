@@ -42,7 +42,7 @@ export const keyspaces: Section = {
       },
       args: [1, 1],
       examples: [
-        ['sessions --ttl 30m', 'make a keyspace whose values expire'],
+        ['cache --ttl 10m', 'make a keyspace whose values expire'],
         ['accounts --mode strong', 'make a keyspace for compare-and-set'],
       ],
       synonyms: ['new'],
