@@ -6,6 +6,7 @@ import type { Clock, Random, Timers } from '@kv/cluster-node';
 export const systemClock: Clock = {
   wallMs: () => Date.now(),
   monotonicMs: () => performance.now(),
+  busyMs: () => performance.eventLoopUtilization().active,
 };
 
 export const systemTimers: Timers = {

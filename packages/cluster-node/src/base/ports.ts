@@ -14,6 +14,8 @@ export interface Clock {
   wallMs(): number;
   /** Milliseconds since an arbitrary moment. It never goes backwards. */
   monotonicMs(): number;
+  /** The milliseconds in which this thread was not idle, since an arbitrary moment. Without it, hints and repairs never yield to clients. */
+  busyMs?(): number;
 }
 
 export interface Timers {

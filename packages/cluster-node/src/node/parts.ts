@@ -88,6 +88,7 @@ import { Room } from '../services/room/room.ts';
 import { Scaling } from '../services/scaling/scaling.ts';
 import { Scrubber } from '../services/scrub/scrubber.ts';
 import { Splitter } from '../services/split/splitter.ts';
+import { CatchUpThrottle } from '../services/throttle/catch-up-throttle.ts';
 import { TransferThrottle } from '../services/throttle/transfer-throttle.ts';
 import { JournalHandover } from '../services/watch/journal-handover.ts';
 import type { Watches } from '../services/watch/service.ts';
@@ -212,6 +213,7 @@ export class Parts extends PartsBase implements Basics {
   readonly watches: Watches = this.strategies.watches(this);
   /** All incoming ranges share this throttle. */
   readonly throttle: TransferThrottle = new TransferThrottle(this);
+  readonly catchUp: CatchUpThrottle = new CatchUpThrottle(this);
   readonly room: Room = new Room(this);
   readonly damageRepair: DamageRepair = new DamageRepair(this);
   readonly scrubber: Scrubber = new Scrubber(this);

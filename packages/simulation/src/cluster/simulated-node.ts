@@ -300,6 +300,7 @@ export class SimulatedNode {
       clock: {
         wallMs: () => this.machine.wallClock.wallMs() + incarnation.workedMs,
         monotonicMs: () => incarnation.now,
+        busyMs: () => this.machine.processor?.busyMs ?? 0,
       },
       timers: this.machine.timers(),
       random,

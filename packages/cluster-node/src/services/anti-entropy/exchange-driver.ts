@@ -33,12 +33,14 @@ import type { Losses } from '../../replica/ranges/losses.ts';
 import type { Watermarks } from '../../replica/ranges/watermarks.ts';
 import type { RangeTree } from '../../replica/trees/range-tree.ts';
 import type { RangeTrees } from '../../replica/trees/range-trees.ts';
+import type { CatchUpThrottle } from '../throttle/catch-up-throttle.ts';
 import { locateDifferences } from './locate-differences.ts';
 import type { RecordCopy } from './record-copy.ts';
 
 export type ExchangeQuestion = TreeCompare | TreeList | TreeSketch;
 
 export interface ExchangeParts extends Uses<'counters' | 'self'> {
+  readonly catchUp: CatchUpThrottle;
   readonly peers: PeerRequests;
   readonly records: RecordCopy;
   readonly strategies: { readonly isNewer: typeof isNewerVersion };
@@ -143,7 +145,11 @@ export async function repairWith(parts: ExchangeParts, range: Range, peer: strin
   const repairAll = async (differences: readonly Difference[], theirWatermark: Stamp): Promise<void> => {
     const left = differences.values();
     const repairWorker = async (): Promise<void> => {
-      for (const difference of left) if (!(await repair(difference, theirWatermark))) isRepaired = false;
+      for (const difference of left) {
+        const turn = parts.catchUp.turn();
+        if (turn !== undefined) await turn;
+        if (!(await repair(difference, theirWatermark))) isRepaired = false;
+      }
     };
     await Promise.all(Array.from({ length: repairsAtOnce }, repairWorker));
   };

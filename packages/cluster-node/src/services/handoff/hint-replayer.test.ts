@@ -14,6 +14,7 @@ it('hints for a range that their owner is receiving are replayed once it has the
   const call = vi.fn(() => Promise.resolve({ type: 'replica-write-reply' }));
   let step: object | undefined = { to: 'owner' };
   const replayer = new HintReplayer({
+    catchUp: { turn: () => undefined },
     ...{
       clock: new VirtualTime(),
       backupBarrier: { areHeld: false },

@@ -10,10 +10,12 @@ import type { Membership } from '../../cluster/membership/membership.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { BackupBarrier } from '../backup/backup-barrier.ts';
+import type { CatchUpThrottle } from '../throttle/catch-up-throttle.ts';
 import type { Hint, HintStore } from './hint-store.ts';
 
 interface HintReplayerParts extends Uses<'clock' | 'counters' | 'ready'> {
   readonly backupBarrier: BackupBarrier;
+  readonly catchUp: CatchUpThrottle;
   readonly hints: HintStore;
   readonly membership: Membership;
   readonly peers: PeerRequests;
@@ -65,6 +67,8 @@ export class HintReplayer {
     // From now on no tick begins another replay for the owner.
     this.#underWay.set(owner, () => undefined);
     for await (const hint of this.#hintsFor(owner)) {
+      const turn = this.#parts.catchUp.turn();
+      if (turn !== undefined) await turn;
       while (this.#isOpenTo(owner) && !mayGo(hint)) await nextWakeUp();
       if (!this.#isOpenTo(owner)) break;
       // The range may have moved during the wait. The owner would refuse the hint, and each refusal pauses all others.
