@@ -178,7 +178,7 @@ export class AtomicCoordinator implements Intents, Settler {
     operation: Version | undefined,
   ): Promise<AtomicChangeResult> {
     if (parts.every(({ to }) => to === undefined)) return this.#check(registers, parts, operation);
-    await this.#requirement.ensure();
+    await this.#requirement.ensure(parts.length);
     const mayBeRepeated = operation !== undefined && parts.length > maxQuickKeys;
     for (;;) {
       const stamp = operation ?? (await registers.newAttempt());

@@ -2,7 +2,7 @@
  * Before the first atomic change, the topology gains `intents` and `release4` as required features. From then on members
  * of release 0.4.0 too refuse older ones, which cannot read every intent, and atomic reads may hold keys.
  */
-import { features, type TopologyState } from '@kv/wire';
+import { features, maxAtomicKeys, type TopologyState } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import type { TopologyChanger } from '../../cluster/consensus/topology-changer.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
@@ -14,6 +14,7 @@ export interface RequirementParts {
 
 /** The voters need far less, but the change then waits this long for a silent member. The request needs time too. */
 const agreeMs = 2000;
+const bothFeatures = features.intents | features.release4;
 
 export class IntentRequirement {
   readonly #parts: RequirementParts;
@@ -25,12 +26,16 @@ export class IntentRequirement {
 
   /** True if intents may be stored. */
   get isMet(): boolean {
-    return requiresIntents(this.#parts.topology().state);
+    return requires(this.#parts.topology().state, features.intents);
   }
 
-  /** Returns undefined if intents may be stored now. The promise rejects with TOO_FEW_VOTERS. */
-  ensure(): Promise<void> | undefined {
-    if (this.isMet) return undefined;
+  /**
+   * Returns undefined if a change of this many keys may store its intents now. The promise rejects with TOO_FEW_VOTERS.
+   * Earlier releases may have required only `intents`, which does not cover bulk changes.
+   */
+  ensure(keys: number): Promise<void> | undefined {
+    if (requires(this.#parts.topology().state, keys > maxAtomicKeys ? bothFeatures : features.intents))
+      return undefined;
     this.#agreeing ??= this.#agree().finally(() => (this.#agreeing = undefined));
     return this.#agreeing;
   }
@@ -38,7 +43,7 @@ export class IntentRequirement {
   #agree(): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#parts.agree(withIntents, agreeMs, (result) => {
-        if (result.outcome === 'changed' || this.isMet) return resolve();
+        if (result.outcome === 'changed' || requires(this.#parts.topology().state, bothFeatures)) return resolve();
         if (result.outcome === 'refused') return reject(result.error);
         const why = 'the first atomic change of a cluster needs a majority of the voters';
         reject(new RequestError('TOO_FEW_VOTERS', `${why}, and too few can be reached; nothing was changed`));
@@ -47,12 +52,12 @@ export class IntentRequirement {
   }
 }
 
-function requiresIntents({ required }: TopologyState): boolean {
-  return ((required?.features ?? 0) & features.intents) !== 0;
+function requires({ required }: TopologyState, bits: number): boolean {
+  return ((required?.features ?? 0) & bits) === bits;
 }
 
 function withIntents(state: TopologyState): TopologyState {
-  if (requiresIntents(state)) return state;
-  const required = { features: (state.required?.features ?? 0) | features.intents | features.release4 };
+  if (requires(state, bothFeatures)) return state;
+  const required = { features: (state.required?.features ?? 0) | bothFeatures };
   return { ...state, epoch: state.epoch + 1, required };
 }
