@@ -1,7 +1,7 @@
 /**
  * This member's CASPaxos acceptors: one for each key that it owns in a strong keyspace. An acceptor's state is one
  * entry in the storage engine, and changes atomically there. A promise that no accept has followed yet is usually kept
- * in promises.ts instead. A reply is sent only when a crash can no longer undo it.
+ * in ballot-promises.ts instead. A reply is sent only when a crash can no longer undo it.
  */
 import {
   andThen,

@@ -40,7 +40,6 @@ import type { RecordCopy } from './record-copy.ts';
 export type ExchangeQuestion = TreeCompare | TreeList | TreeSketch;
 
 export interface ExchangeParts extends Uses<'counters' | 'self'> {
-  readonly catchUp: CatchUpThrottle;
   readonly peers: PeerRequests;
   readonly records: RecordCopy;
   readonly strategies: { readonly isNewer: typeof isNewerVersion };
@@ -119,7 +118,12 @@ export async function compareRange(
  * before the call.
  * @throws StorageError if the local keys that it must list are damaged
  */
-export async function repairWith(parts: ExchangeParts, range: Range, peer: string): Promise<boolean> {
+export async function repairWith(
+  parts: ExchangeParts,
+  range: Range,
+  peer: string,
+  throttle?: CatchUpThrottle,
+): Promise<boolean> {
   const { counters, peers, records, self, strategies, topology, trees, watermarks } = parts;
   const { partitions } = topology().state;
   let isRepaired = true;
@@ -146,7 +150,7 @@ export async function repairWith(parts: ExchangeParts, range: Range, peer: strin
     const left = differences.values();
     const repairWorker = async (): Promise<void> => {
       for (const difference of left) {
-        const turn = parts.catchUp.turn();
+        const turn = throttle?.turn();
         if (turn !== undefined) await turn;
         if (!(await repair(difference, theirWatermark))) isRepaired = false;
       }

@@ -12,6 +12,7 @@ import { decodeWholeNumber, encodeWholeNumber } from '../../base/whole-number.ts
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import type { CatchUpThrottle } from '../throttle/catch-up-throttle.ts';
 import type { TransferThrottle } from '../throttle/transfer-throttle.ts';
 import { type ExchangeParts, repairWith } from './exchange-driver.ts';
 import { RepairPlan, type Survey } from './repair-plan.ts';
@@ -21,6 +22,7 @@ interface RepairerParts
   extends ExchangeParts,
     SurveyParts,
     Uses<'clock' | 'corrected' | 'engine' | 'failures' | 'options' | 'random' | 'ready'> {
+  readonly catchUp: CatchUpThrottle;
   readonly throttle: TransferThrottle;
   readonly membership: Membership;
 }
@@ -245,10 +247,11 @@ export class Repairer {
     if (single === undefined) return;
     const range = rangeNumbered(single.range);
     if (!this.isCounted(range)) return this.#plan.exchanged(false, clock.monotonicMs());
-    this.compare(range, single.peer, (confirmed) => {
+    const done = (confirmed: boolean): void => {
       this.#plan.exchanged(confirmed, clock.monotonicMs());
       this.#beginExchange();
-    });
+    };
+    this.compare(range, single.peer, done, this.#parts.catchUp);
   }
 
   /** True once the range's hash tree is built. Until then the range cannot be compared. */
@@ -259,13 +262,14 @@ export class Repairer {
   /**
    * Compares the range with another owner and repairs the differences. `done` gets true if both now have all earlier
    * writes.
+   * @param throttle omit it if requests wait for the result, as they do for damaged data
    */
-  compare(range: Range, peer: string, done: (confirmed: boolean) => void): void {
+  compare(range: Range, peer: string, done: (confirmed: boolean) => void, throttle?: CatchUpThrottle): void {
     const { self, counters, failures, ready, topology, ownership } = this.#parts;
     const isOwner = ownersIn(topology(), range).includes(self) && ownership.mayCompare(range);
     // The sender and the receiver of a move have a tree of the range too, so a tree alone does not prove ownership.
     if (!ready() || !isOwner || !this.isCounted(range)) return done(false);
-    void repairWith(this.#parts, range, peer)
+    void repairWith(this.#parts, range, peer, throttle)
       .catch((error: unknown) => {
         if (ready()) failures.readFailed(error);
         return false;

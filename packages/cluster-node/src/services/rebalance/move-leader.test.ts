@@ -11,7 +11,6 @@ import { MoveLeader, type MoveLeaderParts } from './move-leader.ts';
 
 const usualParts = {
   changer: { neededMs: 0 },
-  handshake: { allHaveRelease4: () => true },
   options: { splitBelowCopies: 0 },
 };
 const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;

@@ -39,7 +39,7 @@ it('leaves spare time to clients that use half of the processor', () => {
 });
 
 it('goes on in proportion to clients that use all of it', () => {
-  const records = recordsPerSecond(4000, 1);
+  const records = recordsPerSecond(1600, 1);
   expect(records).toBeGreaterThanOrEqual(400);
   expect(records).toBeLessThan(550);
 });

@@ -9,13 +9,27 @@ type CatchUpParts = Uses<'clock' | 'counters' | 'timers'>;
 
 /** The share of the time that the processor may be busy. Higher: a member catches up sooner. Lower: clients wait less. */
 const targetShare = 0.7;
-/** Catching up always gets this many records a second, and this share of the clients' requests. So it ends under any load. */
+/** Catching up always gets this many records a second, and this share of the clients' requests. */
 const minPerSecond = 20;
-const minShareOfRequests = 0.1;
+const minShareOfRequests = 0.25;
 const growth = 1.25;
 const sampleMs = 250;
 /** Timers fire late, so a record may use the time that those before it have left unused. */
 const maxCreditMs = 10;
+
+/** Requests that failed count too: under overload there may be no others. */
+const requestCounters = [
+  'readsFound',
+  'readsAbsent',
+  'readsTimedOut',
+  'writesApplied',
+  'writesUnknown',
+  'changesApplied',
+  'changesConflicting',
+  'changesUnknown',
+  'scanPages',
+  'busyRefusals',
+] as const;
 
 interface Sample {
   readonly at: number;
@@ -63,8 +77,7 @@ export class CatchUpThrottle {
 
   #sample(): Sample {
     const { clock, counters } = this.#parts;
-    const { readsFound, readsAbsent, writesApplied, changesApplied, scanPages } = counters;
-    const requests = readsFound + readsAbsent + writesApplied + changesApplied + scanPages;
+    const requests = requestCounters.reduce((sum, name) => sum + counters[name], 0);
     return { at: clock.monotonicMs(), busyMs: clock.busyMs?.() ?? 0, requests };
   }
 }
