@@ -60,7 +60,9 @@ async function poll(times = 1): Promise<void> {
 }
 
 const names = () => servers.all.map(({ name }) => name);
-const written = (file: string) => vi.waitFor(() => readFileSync(join(root, file), 'utf8').trim(), patiently);
+/** A shell creates the file before it writes to it. */
+const written = (file: string) =>
+  vi.waitUntil(() => existsSync(join(root, file)) && readFileSync(join(root, file), 'utf8').trim(), patiently);
 const saying = (text: string) => vi.waitFor(() => expect(said.join('\n')).toContain(text), patiently);
 
 async function joins(name: string): Promise<void> {
