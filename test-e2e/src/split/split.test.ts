@@ -29,6 +29,7 @@ interface Plan {
 }
 
 it('a folder of openKv grows to five nodes and splits twice, and its backup restores', {
+  tags: 'soak',
   timeout: 600_000,
 }, async () => {
   await using folder = await makeTemporaryFolder();
