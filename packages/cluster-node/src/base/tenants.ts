@@ -9,7 +9,7 @@ import type { Tenant } from '@kv/wire/internal';
 /** V8 stores numbers of up to 30 bits without an allocation. */
 const mask = 2 ** 30 - 1;
 
-/** Whose request it is. Every message that the request causes carries this. */
+/** The client and the trace of a request. Every message that the request causes carries both. */
 export interface Origin {
   /** The parent span, if the request is traced. */
   readonly traceparent: string | undefined;

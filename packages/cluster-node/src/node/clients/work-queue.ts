@@ -63,7 +63,7 @@ interface WorkQueueParts extends Uses<'clock' | 'counters' | 'processor'> {
 
 /**
  * The limit of a member that has not been busy lately. A moderate delay does not lower it further: other programs may take the
- * processor too, and then less work would not help. Higher: a burst needs no wait. Lower: less of a dear burst starts at once.
+ * processor too, and then less work would not help. Higher: a burst needs no wait. Lower: fewer expensive requests start at once.
  */
 const minLimit = 32;
 /** The lowest limit of a member whose delay is far above `starvedFromMs`. */

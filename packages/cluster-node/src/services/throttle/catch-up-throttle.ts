@@ -38,8 +38,8 @@ interface Sample {
 }
 
 export class CatchUpThrottle {
-  /** Records a second. */
-  rate: number = Number.POSITIVE_INFINITY;
+  /** In records per second. */
+  #rate = Number.POSITIVE_INFINITY;
   readonly #parts: CatchUpParts;
   #last: Sample;
   /** The records since the last sample. */
@@ -59,7 +59,7 @@ export class CatchUpThrottle {
     if (now - this.#last.at >= sampleMs) this.#adjust();
     this.#records += 1;
     const at = Math.max(this.#nextAt, now - maxCreditMs);
-    this.#nextAt = at + 1000 / this.rate;
+    this.#nextAt = at + 1000 / this.#rate;
     return at > now ? new Promise((resume) => void timers.set(at - now, resume)) : undefined;
   }
 
@@ -68,9 +68,9 @@ export class CatchUpThrottle {
     const passedMs = now.at - before.at;
     const perSecond = (count: number): number => (1000 * count) / passedMs;
     const requests = perSecond(now.requests - before.requests);
-    if (requests === 0) this.rate = Number.POSITIVE_INFINITY;
-    else if (now.busyMs - before.busyMs <= targetShare * passedMs) this.rate *= growth;
-    else this.rate = Math.max(minPerSecond, minShareOfRequests * requests, perSecond(this.#records) / 2);
+    if (requests === 0) this.#rate = Number.POSITIVE_INFINITY;
+    else if (now.busyMs - before.busyMs <= targetShare * passedMs) this.#rate *= growth;
+    else this.#rate = Math.max(minPerSecond, minShareOfRequests * requests, perSecond(this.#records) / 2);
     this.#last = now;
     this.#records = 0;
   }
