@@ -68,6 +68,44 @@ describe('many calls at once', () => {
     expect(await outcomes([...burst, values.set('patient', 1)])).toEqual({ done: 13 });
   });
 
+  it('are refused at once while an overload lasts, unless they may wait longer, and are served again after it', async () => {
+    for (const node of cluster.nodes) node.worksForMs = 300;
+    const ends: { code: string; ms: number }[] = [];
+    const offer = async (count: number) => {
+      for (let n = 0; n < count; n++) {
+        const at = cluster.time.now;
+        void values
+          .set(`${n}`, n, { timeoutMs: 1000 })
+          .then(
+            () => 'done',
+            (error: KvError) => `${error.code} ${error.outcome}`,
+          )
+          .then((code) => ends.push({ code, ms: cluster.time.now - at }));
+        await cluster.time.pass(2);
+      }
+    };
+    await offer(1000);
+    ends.length = 0;
+    await offer(1000);
+    expect(new Set(ends.map(({ code }) => code))).toEqual(new Set(['done', 'BUSY rejected']));
+    // 16 requests are in flight, so 2 s serve about 106.
+    expect(ends.filter(({ code }) => code === 'done').length).toBeGreaterThan(95);
+    expect(ends.filter(({ code, ms }) => code !== 'done' && ms > 0).length).toBeLessThan(50);
+    expect(await outcomes([values.set('a', 1), values.set('b', 1, { timeoutMs: 5000 })])).toEqual({ done: 2 });
+
+    await cluster.time.pass(2000);
+    const burst = Array.from({ length: 32 }, (_, n) => values.set(`${n}`, n, { timeoutMs: 1000 }));
+    expect(await outcomes(burst)).toEqual({ done: 32 });
+  });
+
+  it('are not sent too late because their program was busy', async () => {
+    for (const node of cluster.nodes) node.worksForMs = 100;
+    const calls = Array.from({ length: 100 }, (_, n) => values.set(`${n}`, n, { timeoutMs: 1000 }));
+    await cluster.time.pass(50);
+    cluster.time.stall(900);
+    expect(await outcomes(calls)).toEqual({ done: 64, BUSY: 36 });
+  });
+
   it('wait a minute at the most before their time counts', async () => {
     cluster.everywhere(refuse('BUSY'));
     const startedAt = cluster.time.now;

@@ -6,11 +6,6 @@ import { onAbort } from './signals.ts';
 
 /** The longest wait while nodes only refuse. Higher: a call outlasts longer overloads. Lower: its caller learns of them sooner. */
 const maxQueuedMs = 60_000;
-/**
- * An option for `@kv/collections`, in milliseconds: the call is refused at once if others have waited this long in the send queue.
- * So a lasting overload leaves no long backlog, and a burst is still served whole.
- */
-const maxBacklog: unique symbol = Symbol.for('kv.maxBacklogMs');
 
 export class CallContext {
   /** The timeout that the caller gave, or the client's default. */
@@ -20,24 +15,17 @@ export class CallContext {
   readonly hasOwnTimeout: boolean;
   /** Sent to nodes, which continue the trace. Undefined if the call is not traced. */
   readonly traceparent: string | undefined;
-  readonly maxBacklogMs: number;
   #deadline: number;
   /** The time that the call may still wait for busy nodes without using up its timeout. */
   #freeMs: number;
   /** Waiting is accounted for up to this moment. */
   #knownTo: number;
 
-  constructor(
-    now: number,
-    { timeoutMs, signal, [maxBacklog]: maxBacklogMs }: CallTime,
-    defaultMs: number,
-    traceparent?: string,
-  ) {
+  constructor(now: number, { timeoutMs, signal }: CallTime, defaultMs: number, traceparent?: string) {
     this.timeoutMs = timeoutMs ?? defaultMs;
     this.signal = signal;
     this.hasOwnTimeout = timeoutMs !== undefined;
     this.traceparent = traceparent;
-    this.maxBacklogMs = maxBacklogMs ?? Number.POSITIVE_INFINITY;
     this.#deadline = now + this.timeoutMs;
     this.#freeMs = this.hasOwnTimeout ? 0 : maxQueuedMs;
     this.#knownTo = now;
@@ -64,7 +52,7 @@ export class CallContext {
   }
 }
 
-type CallTime = Pick<CallOptions, 'timeoutMs' | 'signal'> & { readonly [maxBacklog]?: number };
+type CallTime = Pick<CallOptions, 'timeoutMs' | 'signal'>;
 
 const sinceItBegan = Number.NEGATIVE_INFINITY;
 

@@ -22,28 +22,26 @@ export interface QueueWaitTerms {
 }
 
 export class QueueWait {
+  /** In monotonic milliseconds. */
+  readonly since: number;
   readonly #ports: QueuePorts;
   readonly #terms: QueueWaitTerms;
-  readonly #since: number;
   readonly #forgetSignal: () => void;
   #timer: Timer;
 
   constructor(ports: QueuePorts, terms: QueueWaitTerms) {
     this.#ports = ports;
     this.#terms = terms;
-    this.#since = ports.clock.monotonicMs();
+    this.since = ports.clock.monotonicMs();
     this.#forgetSignal = onAbort(terms.call.signal, () => this.fail(abortError(terms.call)));
     this.#timer = this.#watchTime();
   }
 
-  get waitedMs(): number {
-    return this.#ports.clock.monotonicMs() - this.#since;
-  }
-
-  /** Ends the wait, and lets the call run. */
+  /** Ends the wait, and lets the call run. If the timer is late, the call may have too little time left, and then fails. */
   enter(): void {
     this.#stop();
-    this.#terms.over();
+    const { neededMs, late, over } = this.#terms;
+    over(neededMs > 0 && this.#leftMs < 0 ? late() : undefined);
   }
 
   fail(error: KvError): void {
@@ -72,7 +70,7 @@ export class QueueWait {
   }
 
   #countWait(until: number): void {
-    this.#terms.call.paused(this.#since, this.#ports.settledAt());
-    this.#terms.call.waited(this.#since, until);
+    this.#terms.call.paused(this.since, this.#ports.settledAt());
+    this.#terms.call.waited(this.since, until);
   }
 }

@@ -8,12 +8,12 @@ import type { Alarm, Frame, Message, Sleeper } from '@kv/wire';
 import type { ClientPorts, Timer } from '../transport/ports.ts';
 import type { LossCause, PendingRequest, RequestHeader, Waiter } from '../transport/session.ts';
 import type { Sessions } from '../transport/sessions.ts';
-import { closedError, KvError, messageOf } from '../values/errors.ts';
+import { closedError, KvError, messageOf, shedError } from '../values/errors.ts';
 import { Attempts, type Candidates, maxHedgeDelayMs } from './attempts.ts';
 import { abortError, type CallContext } from './call-context.ts';
 import { goneOr } from './keyspace-gone.ts';
 import { lostLinkError, type Request, type RequestHistory, timeoutError, type Verdict, writeError } from './request.ts';
-import { neverSent, type Queued, runTimeShare, type SendQueue } from './send-queue.ts';
+import { type Queued, runTimeShare, type SendQueue } from './send-queue.ts';
 import { onAbort } from './signals.ts';
 import { SilenceWatch } from './silence-watch.ts';
 import type { TopologyView } from './topology-view.ts';
@@ -145,7 +145,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     else if (this.#sendBy > now) this.#hedgeIfSilent(now);
     else {
       this.#sendBy = never;
-      if (this.#isWaitingToSend) this.#fail(neverSent());
+      if (this.#isWaitingToSend) this.#fail(shedError);
     }
   }
 

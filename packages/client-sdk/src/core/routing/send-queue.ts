@@ -3,9 +3,10 @@
  * a request that waits here has certainly not been applied. Reads and writes alternate, each in call order, so that a
  * burst of one kind does not starve the other.
  */
-import { closedError, KvError } from '../values/errors.ts';
+import { closedError, KvError, shedError } from '../values/errors.ts';
 import type { CallContext } from './call-context.ts';
 import { type QueuePorts, QueueWait } from './queue-wait.ts';
+import { Line, type WaitTerms } from './line.ts';
 import type { Request } from './request.ts';
 import { SendLimit } from './send-limit.ts';
 
@@ -33,9 +34,9 @@ export class SendQueue {
   /** When a request last got its result, in monotonic milliseconds. */
   settledAt: number = Number.NEGATIVE_INFINITY;
   readonly #ports: QueuePorts;
-  readonly #waiting = { read: new Set<QueueWait>(), write: new Set<QueueWait>() };
+  readonly #waiting = { read: new Line(), write: new Line() };
   /** The requests that a node has refused. They go before the others of their kind. */
-  readonly #takenBack = { read: new Set<QueueWait>(), write: new Set<QueueWait>() };
+  readonly #takenBack = { read: new Line(), write: new Line() };
   #lastLetIn: Kind = 'write';
   #waitingBytes = 0;
   readonly #limit = new SendLimit();
@@ -48,10 +49,13 @@ export class SendQueue {
     this.#ports = ports;
   }
 
+  /** True if a new call must be refused at once. A call that has begun may always {@link enter}. */
+  isTooLongFor(kind: Kind, terms: WaitTerms): boolean {
+    return !this.#hasRoom && this.#waiting[kind].isTooLongFor(terms, this.#ports.clock.monotonicMs());
+  }
+
   enter(queued: Queued): void {
-    if (this.#hasRoom) return this.#begin(queued);
-    const [oldest] = this.#waiting[queued.request.kind];
-    if (oldest !== undefined && oldest.waitedMs > queued.call.maxBacklogMs) queued.refuse(neverSent());
+    if (this.#hasRoom) this.#begin(queued);
     else this.#wait(queued, this.#waiting);
   }
 
@@ -86,7 +90,7 @@ export class SendQueue {
   /** Fails all queued requests. */
   close(): void {
     for (const { read, write } of [this.#takenBack, this.#waiting])
-      for (const waiting of [...read, ...write]) waiting.fail(closedError());
+      for (const waiting of [...read.all, ...write.all]) waiting.fail(closedError());
   }
 
   get #hasRoom(): boolean {
@@ -113,30 +117,26 @@ export class SendQueue {
   }
 
   #firstOf(kind: Kind): QueueWait | undefined {
-    const line = this.#takenBack[kind].size > 0 ? this.#takenBack[kind] : this.#waiting[kind];
-    return line.size === 0 ? undefined : line.values().next().value;
+    return this.#takenBack[kind].first ?? this.#waiting[kind].first;
   }
 
-  #wait(queued: Queued, lines: Record<Kind, Set<QueueWait>>): void {
+  #wait(queued: Queued, lines: Record<Kind, Line>): void {
     const { call } = queued;
     const { kind, bytes } = queued.request;
     const held = bytes + overheadBytes;
     if (this.#waitingBytes + held > maxWaitingBytes) return queued.refuse(queueFull());
     this.#waitingBytes += held;
     const over = (error?: KvError): void => {
-      lines[kind].delete(waiting);
+      lines[kind].remove(waiting, error === undefined);
+      if (error === shedError) lines[kind].expired(call, this.#ports.clock.monotonicMs());
       this.#waitingBytes -= held;
       if (error === undefined) this.#begin(queued);
       else queued.refuse(error);
     };
     const neededMs = call.hasOwnTimeout ? call.timeoutMs * runTimeShare : 0;
-    const waiting = new QueueWait(this.#ports, { call, neededMs, late: neverSent, over });
+    const waiting = new QueueWait(this.#ports, { call, neededMs, late: () => shedError, over });
     lines[kind].add(waiting);
   }
-}
-
-export function neverSent(): KvError {
-  return new KvError('BUSY', 'the nodes were overloaded, so the request was not sent: try again later');
 }
 
 function queueFull(): KvError {

@@ -128,7 +128,8 @@ export class KvError extends Error {
     this.version = details.version;
     this.context = details.context;
     const { raw, siblings, outcomes, cause } = details;
-    Object.defineProperties(this, { raw: hidden(raw), siblings: hidden(siblings), outcomes: hidden(outcomes) });
+    if (raw !== undefined || siblings !== undefined || outcomes !== undefined)
+      Object.defineProperties(this, { raw: hidden(raw), siblings: hidden(siblings), outcomes: hidden(outcomes) });
     if (cause === undefined) return;
     // `console.log` prints every cause except a getter, and the issues of a schema may hold the value.
     Object.defineProperty(
@@ -154,6 +155,7 @@ function hidden(value: unknown): PropertyDescriptor {
  * @param outcome used if the error has none: such a write was refused before it was sent
  */
 export function atCaller<Thrown>(error: Thrown, outcome?: 'rejected'): Thrown | KvError {
+  if (error === shedError) return withoutStack(outcome);
   if (!(error instanceof KvError)) return error;
   const { code, message, raw, siblings, outcomes, cause } = error;
   const { receipt, key, keys, version, context } = error;
@@ -170,6 +172,16 @@ export function atCaller<Thrown>(error: Thrown, outcome?: 'rejected'): Thrown | 
     cause,
   };
   return new KvError(code, message, details);
+}
+
+/** The copy of {@link shedError}. A stack trace would cost more than the rest of the refusal. */
+function withoutStack(outcome: 'rejected' | undefined): KvError {
+  const limit: unknown = Reflect.get(Error, 'stackTraceLimit');
+  // Unlike an assignment, this does not throw where `Error` is frozen.
+  Reflect.set(Error, 'stackTraceLimit', 0);
+  const error = new KvError('BUSY', shedError.message, { outcome });
+  Reflect.set(Error, 'stackTraceLimit', limit);
+  return error;
 }
 
 export function closedError(): KvError {
@@ -205,3 +217,9 @@ const retryableCodes: ReadonlySet<KvErrorCode> = new Set([
   'WRITE_UNKNOWN',
   'REFUSED',
 ]);
+
+/** Refuses a call that cannot begin in time. One error serves all, because an overloaded client refuses thousands a second. */
+export const shedError: KvError = new KvError(
+  'BUSY',
+  'the nodes were overloaded, so the request was not sent: try again later',
+);
