@@ -78,7 +78,8 @@ async function tryToCommit(
         : { tenant, retryUntil, wantsTurn, transaction: 'continues' };
     if (changes.length === 0 || (await store.commit(changes, toCommit))) return replies;
     if (!repeats) return undefined;
-    if (performance.now() > retryUntil) {
+    // The wait for a busy node may have used up the time. The command still gets to claim a turn, and to use it.
+    if (attempt >= 2 && performance.now() > retryUntil) {
       throw new ReplyError(
         `other clients kept changing the keys for ${giveUpAfterMs} ms; nothing was changed`,
         'TRYAGAIN',

@@ -31,14 +31,17 @@ export class Fixed {
   }
 }
 
-/** An error that the client receives. Its connection stays open. */
+/** An error that the client receives. Its connection stays open. It has no stack trace, which would cost more than most commands. */
 export class ReplyError extends Error {
   override readonly name = 'ReplyError';
   /** The first word of the reply, by which clients tell errors apart. */
   readonly code: string;
 
   constructor(message: string, code = 'ERR', options?: { cause?: unknown }) {
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 0;
     super(message, options);
+    Error.stackTraceLimit = stackTraceLimit;
     this.code = code;
   }
 }

@@ -103,6 +103,16 @@ it('refuses the commands that have waited long behind one that timed out', async
   expect(commits).toHaveBeenCalledTimes(1);
 });
 
+it('repeats a command after conflicts although the wait for its read has used up its time', async () => {
+  vi.useFakeTimers({ toFake: ['performance'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const store = new MemoryStore();
+  const read = store.read.bind(store);
+  vi.spyOn(store, 'read').mockImplementationOnce((keys) => (vi.advanceTimersByTime(6000), read(keys)));
+  vi.spyOn(store, 'commit').mockResolvedValueOnce(false).mockResolvedValueOnce(false);
+  expect(await open(store).run('APPEND a x')).toEqual([':1']);
+});
+
 it('reads the stored value after an overwrite that failed', async () => {
   const replies = await open().run('SET a old', 'MULTI', 'SET a new EX 999999999999', 'GET a', 'EXEC');
   expect(replies.slice(-2)).toEqual([expect.stringMatching(/^-ERR invalid expire time/), 'old']);
