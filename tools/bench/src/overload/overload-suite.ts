@@ -34,7 +34,8 @@ interface OverloadArguments {
   readonly data: string;
 }
 
-const usual = { warmUpSeconds: 15, stepSeconds: 3, recoverySeconds: 6.5 };
+/** Node.js compiles for half a minute under load, and a shorter step may fall between two flushes of the memtable. */
+const usual = { warmUpSeconds: 30, stepSeconds: 6, recoverySeconds: 6.5 };
 const small = { warmUpSeconds: 0.5, stepSeconds: 0.5, recoverySeconds: 2 };
 
 const nodeProgram = (checkout: string): string => join(checkout, 'apps/node/dist/main.js');

@@ -62,7 +62,7 @@ export async function findCapacity({ clients, effort, say }: Subject): Promise<n
     const [outcome] = await clients.run([{ callers: Math.min(callers, effort.callers), seconds }]);
     return outcome === undefined ? 0 : describe(outcome).successesPerSecond;
   };
-  await rateOf(256, effort.warmUpSeconds);
+  await rateOf(64, effort.warmUpSeconds);
   const capacity = Math.max(await rateOf(32, effort.stepSeconds), await rateOf(256, effort.stepSeconds));
   if (capacity === 0) throw new Error('no call succeeded, even without overload');
   return capacity;
