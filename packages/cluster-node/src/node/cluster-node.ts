@@ -18,6 +18,7 @@ import type {
   PutRequest,
   PutResult,
 } from '../base/requests.ts';
+import { hasExpired } from '../cluster/calls/expired-frames.ts';
 import type { TopologyChangeResult } from '../cluster/consensus/topology-changer.ts';
 import type { Refreshed } from '../cluster/consensus/topology-follower.ts';
 import { changeKeyspaces, type KeyspaceChangeRequest } from '../cluster/consensus/topology-service.ts';
@@ -112,7 +113,11 @@ export class ClusterNode {
       this,
       parts.access,
       (message, call) => clientRequest(message.type).serve(message, call, parts, this.watches),
-      { queue: parts.work, requestTimeoutMs: parts.options.requestTimeoutMs },
+      {
+        queue: parts.work,
+        requestTimeoutMs: parts.options.requestTimeoutMs,
+        hasExpired: (ms) => hasExpired(parts, ms),
+      },
     );
     this.watches = new WatchEntrance(this.entrance, parts.watches);
     this.#clientServer = new ClientServer(parts, this.entrance);

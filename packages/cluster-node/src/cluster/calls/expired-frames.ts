@@ -18,10 +18,10 @@ export const expired: RequestError = new RequestError(
 );
 
 /** True if a pause has probably outlasted the request. A member that is alone refuses nothing: no other has served the request. */
-export function hasExpiredInSocket(
-  { processor, topology }: ExpiryParts,
-  { deadlineMs, keyspaceId }: FrameHeader,
-): boolean {
-  if (deadlineMs === 0 || keyspaceId === 0 || processor.backlogAgeMs() <= deadlineMs) return false;
-  return topology().state.members.length > 1;
+export function hasExpired({ processor, topology }: ExpiryParts, timeoutMs: number): boolean {
+  return processor.backlogAgeMs() > timeoutMs && topology().state.members.length > 1;
+}
+
+export function hasExpiredInSocket(parts: ExpiryParts, { deadlineMs, keyspaceId }: FrameHeader): boolean {
+  return deadlineMs !== 0 && keyspaceId !== 0 && hasExpired(parts, deadlineMs);
 }

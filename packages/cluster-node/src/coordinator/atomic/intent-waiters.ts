@@ -37,6 +37,8 @@ interface WaiterParts extends Uses<'clock' | 'counters' | 'processor' | 'timers'
 const lookMs = reassureEveryMs;
 /** An attempt waits for a processor about this often. On a busy member, earlier looks would only add work. */
 const delaysPerAttempt = 30;
+/** Well below a quarter of the default timeout, after which a sender gives up even on a busy member. */
+const maxExtraGapMs = 6 * lookMs;
 /** In a line that moves, a request waits for this share of its time. The rest is for its answer to arrive in time. */
 const waitShare = 0.75;
 
@@ -192,9 +194,11 @@ export class IntentWaiters {
 
   /** A member that hears nothing of a forwarded change makes it itself, and would outbid this one on a busy key. */
   reassure(member: string | undefined): void {
-    const { clock, peers } = this.#parts;
+    const { clock, peers, processor } = this.#parts;
     const now = clock.monotonicMs();
-    if (member === undefined || now - (this.#reassuredAt.get(member) ?? Number.NEGATIVE_INFINITY) < lookMs / 2) return;
+    // Senders wait longer for a busy member, whose time these messages would take.
+    const gapMs = lookMs / 2 + Math.min(maxExtraGapMs, (delaysPerAttempt / 2) * processor.peakDelayMs);
+    if (member === undefined || now - (this.#reassuredAt.get(member) ?? Number.NEGATIVE_INFINITY) < gapMs) return;
     this.#reassuredAt.set(member, now);
     peers.send(member, { type: 'changes-waiting' });
   }

@@ -1,6 +1,7 @@
 /** Requests through the entrance of a member whose other owners do not answer, so that its work piles up. */
 import { setImmediate } from 'node:timers/promises';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { ProcessorWatch } from '../../base/processor-watch.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { Entrance } from './entrance.ts';
 
@@ -43,6 +44,15 @@ it('refuses the third change of a key after half of its time, unless its transac
   expect(ended).toEqual(['BUSY']);
   await cluster.elapse(200);
   expect(ended).toEqual(['BUSY', 'unavailable']);
+});
+
+it('refuses a request that a pause of the member has outlasted, whichever protocol brought it', () => {
+  const age = vi.spyOn(ProcessorWatch.prototype, 'backlogAgeMs').mockReturnValue(3000);
+  onTestFinished(() => age.mockRestore());
+  change(['a'], { timeoutMs: 2000 });
+  change(['b'], { timeoutMs: 4000 });
+  change(['c'], { timeoutMs: 2000, transaction: 'continues' });
+  expect(ended).toEqual(['BUSY']);
 });
 
 it('refuses the requests that wait when it stops', async () => {

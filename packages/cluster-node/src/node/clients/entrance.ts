@@ -24,6 +24,7 @@ import type {
   RequestOptions,
 } from '../../base/requests.ts';
 import { flowOf } from '../../base/tenants.ts';
+import { expired } from '../../cluster/calls/expired-frames.ts';
 import type { TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
 import type { Refreshed } from '../../cluster/consensus/topology-follower.ts';
 import type { KeyspaceChangeRequest } from '../../cluster/consensus/topology-service.ts';
@@ -110,6 +111,7 @@ type Begin<Request, Result> = (request: Request, done: (result: Result) => void,
 interface Pacing {
   readonly queue: WorkQueue;
   readonly requestTimeoutMs: number;
+  readonly hasExpired: (timeoutMs: number) => boolean;
 }
 
 export class Entrance {
@@ -333,10 +335,11 @@ export class Entrance {
     begin: Begin<Request, Result>,
   ): void {
     if (work === undefined || this.#pacing === undefined) return begin(request, done, refuse);
-    const { queue, requestTimeoutMs } = this.#pacing;
-    const slot = request.transaction === 'continues' ? queue.resume(work) : queue.enter(work);
+    const { queue, requestTimeoutMs, hasExpired } = this.#pacing;
+    const { keyspace, timeoutMs = requestTimeoutMs, maxWaitMs, tenant, transaction } = request;
+    if (transaction !== 'continues' && hasExpired(timeoutMs)) return refuse(expired);
+    const slot = transaction === 'continues' ? queue.resume(work) : queue.enter(work);
     if (slot !== undefined) return beginIn(slot, request, done, refuse, begin);
-    const { keyspace, timeoutMs = requestTimeoutMs, maxWaitMs, tenant } = request;
     queue.wait(work, {
       flow: flowOf(tenant, this.#idOf(keyspace)),
       timeoutMs: Math.min(timeoutMs, maxTimeoutMs),

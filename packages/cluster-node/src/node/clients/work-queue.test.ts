@@ -69,13 +69,18 @@ describe('the limit', () => {
     expect(queue.isOverloaded).toBe(false);
   });
 
-  it('falls further on a starved member, and grows slowly for a while afterwards', () => {
-    calls(4000, writeWork);
+  it.each([
+    ['slowly while its requests are slow', true, 4, 8],
+    ['quickly to its usual size if the delay had another cause', false, 32, 48],
+  ])('falls further on a starved member, and then grows %s', (_, isSlow, low, high) => {
+    const [first] = calls(4000, writeWork);
+    if (!isSlow) first?.slot?.();
     process.run(2000, 400);
+    if (isSlow) first?.slot?.();
     expect(queue.limit).toBe(4);
-    process.run(1000);
-    expect(queue.limit).toBeGreaterThan(4);
-    expect(queue.limit).toBeLessThan(128);
+    process.run(500);
+    expect(queue.limit).toBeGreaterThan(low);
+    expect(queue.limit).toBeLessThan(high);
   });
 
   it('stops a burst within its turn if even its starts take long', () => {

@@ -54,6 +54,8 @@ class Lane {
   running = 0;
   /** The moving average of the time that its requests take from their start, in milliseconds. */
   usualMs = 0;
+  /** The time that its last request took. */
+  lastMs = 0;
   readonly waiting = new FairQueue<Waiter>();
 }
 
@@ -78,6 +80,8 @@ const waitShare = 0.5;
 const overloadAfterMs = 2000;
 /** With this delay a member is overloaded even if no request waits here: others send it the work, or it shares its processor. */
 const starvedFromMs = 5 * targetDelayMs;
+/** Requests that take less would end in time at `minLimit` too. */
+const quickRequestMs = 150;
 
 export class WorkQueue implements Service {
   /** The most work that may be in progress, in keys. The request that reaches it may exceed it. */
@@ -171,7 +175,8 @@ export class WorkQueue implements Service {
       isHeld = false;
       lane.running -= cost;
       this.running -= cost;
-      lane.usualMs += (clock.monotonicMs() - startedAt - lane.usualMs) / 32;
+      lane.lastMs = clock.monotonicMs() - startedAt;
+      lane.usualMs += (lane.lastMs - lane.usualMs) / 32;
       if (keys !== undefined) this.#crowded.leave(keys);
       if (keys !== undefined || this.#waiters.size > 0) this.#startWaiting();
     };
@@ -181,7 +186,7 @@ export class WorkQueue implements Service {
   #watchBurst(): void {
     const { processor } = this.#parts;
     processor.hurry();
-    if (processor.overdueMs() > starvedFromMs) this.limit = Math.min(this.limit, Math.max(minLimit, this.running));
+    if (processor.overdueMs() > starvedFromMs) this.limit = Math.min(this.limit, this.running);
   }
 
   #startWaiting(): void {
@@ -249,14 +254,16 @@ export class WorkQueue implements Service {
     const { clock, processor, responsiveness } = this.#parts;
     const { delayMs } = processor;
     const now = clock.monotonicMs();
-    const isWanted = laneNames.some((name) => this.#lanes[name].waiting.size > 0);
+    const wanted = Object.values(this.#lanes).filter(({ waiting }) => waiting.size > 0);
     if (processor.lastLateMs >= starvedFromMs) this.#starvedAt = now;
     // A slow processor is idle now and then, while the work that it has started is at other members.
     const hasTime = delayMs < targetDelayMs / 2 && now - this.#starvedAt > overloadAfterMs;
+    // The delay that lowered the limit this far had another cause, such as a flood of arrivals.
+    const isTooLow = this.limit < minLimit && wanted.every(({ lastMs }) => lastMs < quickRequestMs);
     this.#isDelayed = responsiveness.areMostDelayed() || delayMs > targetDelayMs;
     if (this.#isDelayed)
       this.limit = lowered(Math.min(this.limit, Math.max(minLimit, 2 * this.#peak)), processor.peakDelayMs);
-    else if (isWanted) this.limit *= hasTime ? quickGrowth : slowGrowth;
+    else if (wanted.length > 0) this.limit *= hasTime || isTooLow ? quickGrowth : slowGrowth;
     // A limit that nobody uses was not tested, and the next burst may be of dearer work.
     else this.limit = Math.min(slowGrowth * this.limit, Math.max(minLimit, Math.min(this.limit, 2 * this.#peak)));
     this.#peak = this.running;
