@@ -171,6 +171,28 @@ describe('a link to a peer', () => {
     expect(peer.operations).toEqual([3]);
   });
 
+  it('keeps recent replies through failed attempts, and delivers them soon after the peer is heard', async () => {
+    let clock = 0;
+    links = new PeerLinks(dependencies, () => clock);
+    const reply = (id: number) => links.send(peer.id, peer.address, frameNumber(id), false);
+    await peer.listen();
+    await peer.stop();
+    // After six failures the backoff is at least 500 ms.
+    for (let attempt = 1; attempt <= 6; attempt += 1) {
+      clock += 1000;
+      reply(attempt);
+      await eventually(() => losses === attempt);
+    }
+    await peer.listen();
+    reply(7);
+    send(8);
+    clock += 100;
+    links.heard(peer.id);
+    reply(9);
+    await eventually(() => peer.operations.includes(9));
+    expect(peer.operations).toEqual([4, 5, 6, 7, 9]);
+  });
+
   it('is one outage while the peer refuses this end, and made again once it does not', async () => {
     peer.refusal = new Error('of another cluster');
     await peer.listen();

@@ -39,6 +39,19 @@ const maxQueuedBytes = 64 * 1024 * 1024;
 const stallMs = 4000;
 /** After a pause of this process, the link waits this long for unread frames before it calls the peer silent. */
 const recheckMs = 100;
+/**
+ * A reply waits this long for a connection, even through a failed attempt. The peer has sent its request on a connection of its own, so it
+ * would not learn of the loss, and would wait until its deadline. A lost request fails at once instead.
+ */
+const keepRepliesMs = 3000;
+/** The longest backoff while frames arrive from the peer. */
+const heardBackoffMs = 100;
+
+interface Waiting {
+  readonly frame: Uint8Array;
+  /** Until this time the frame outlasts a failed attempt to connect. */
+  readonly keptUntil: number;
+}
 
 export class PeerLink {
   readonly address: string;
@@ -46,10 +59,11 @@ export class PeerLink {
   readonly #now: () => number;
   #connection: Connection | undefined;
   #abort: (() => void) | undefined;
-  /** Frames that wait for the connection. Invariant: empty unless connecting. */
-  #waiting: Uint8Array[] = [];
+  /** Frames that wait for the connection. Invariant: empty while it is open. */
+  #waiting: Waiting[] = [];
   #waitingBytes = 0;
   #failures = 0;
+  #lostAt = 0;
   #backoffUntil = 0;
   /** When the first request was sent since the last frame from the peer. */
   #unansweredSince: number | undefined;
@@ -83,15 +97,22 @@ export class PeerLink {
       this.#lose(`nothing came back for ${stallMs} ms`);
     }
     if (this.#closed) return;
-    if (this.#connection?.isOpen === true) this.#pass(this.#connection, frame, now, isAsked);
-    else if (this.#connection !== undefined || this.#abort !== undefined) this.#wait(frame);
-    else if (now < this.#backoffUntil) this.#announce('the peer could not be reached');
-    else this.#connect(frame);
+    if (this.#connection?.isOpen === true) return this.#pass(this.#connection, frame, now, isAsked);
+    if (this.#connection === undefined && this.#abort === undefined) {
+      if (now >= this.#backoffUntil) this.#connect();
+      else if (isAsked) return this.#announce('the peer could not be reached');
+    }
+    this.#waiting.push({ frame, keptUntil: isAsked ? now : now + keepRepliesMs });
+    this.#waitingBytes += frame.length;
+    if (this.#waitingBytes <= maxQueuedBytes) return;
+    this.#takeWaiting();
+    this.#lose(`more than ${maxQueuedBytes} bytes wait for the peer`);
   }
 
   /** Call it when a frame arrives from the peer, on any connection. */
   heard(): void {
     this.#clearStall();
+    if (!this.#isRefused) this.#backoffUntil = Math.min(this.#backoffUntil, this.#lostAt + heardBackoffMs);
     if (!this.#isSilent) return;
     this.#isSilent = false;
     if (this.#connection?.isOpen === true && !this.#isRefused) this.#accepted();
@@ -126,14 +147,14 @@ export class PeerLink {
     if (connection.queuedBytes > maxQueuedBytes) this.#lose(`more than ${maxQueuedBytes} bytes wait for the peer`);
   }
 
-  #wait(frame: Uint8Array): void {
-    this.#waiting.push(frame);
-    this.#waitingBytes += frame.length;
-    if (this.#waitingBytes > maxQueuedBytes) this.#lose(`more than ${maxQueuedBytes} bytes wait for the peer`);
+  #keepOnlyFreshReplies(): void {
+    const now = this.#now();
+    this.#waiting = this.#waiting.filter(({ keptUntil }) => keptUntil > now);
+    this.#waitingBytes = this.#waiting.reduce((sum, { frame }) => sum + frame.length, 0);
   }
 
-  #connect(frame: Uint8Array): void {
-    this.#wait(frame);
+  #connect(): void {
+    this.#keepOnlyFreshReplies();
     const dialing = dialUpgrade(splitAddress(this.address), this.#handlers.tls?.(), connectTimeoutMs, {
       upgraded: ({ socket, head }) => {
         this.#abort = undefined;
@@ -178,28 +199,29 @@ export class PeerLink {
     this.#openSince = now;
     if (!this.#isRefused && !this.#isSilent) this.#accepted();
     // The next request shows whether the peer answers.
-    for (const frame of this.#takeWaiting()) this.#pass(connection, frame, now, false);
+    for (const { frame } of this.#takeWaiting()) this.#pass(connection, frame, now, false);
   }
 
-  #takeWaiting(): Uint8Array[] {
+  #takeWaiting(): Waiting[] {
     const frames = this.#waiting;
     this.#waiting = [];
     this.#waitingBytes = 0;
     return frames;
   }
 
-  /** Drops the connection and its queued frames, and starts the backoff. */
+  /** Drops the connection and the requests that wait for it, and starts the backoff. */
   #lose(reason: string): void {
     const connection = this.#connection;
     this.#connection = undefined;
     this.#abort?.();
     this.#abort = undefined;
     connection?.destroy();
-    this.#takeWaiting();
+    this.#keepOnlyFreshReplies();
     this.#clearStall();
     const rest = Math.min(maxBackoffMs, minBackoffMs * 2 ** this.#failures);
     this.#failures += 1;
-    this.#backoffUntil = this.#now() + rest * (0.5 + Math.random() / 2);
+    this.#lostAt = this.#now();
+    this.#backoffUntil = this.#lostAt + rest * (0.5 + Math.random() / 2);
     this.#announce(reason);
   }
 
