@@ -13,7 +13,7 @@ import { KeyspaceGone } from '../routing/keyspace-gone.ts';
 import type { CallReport, Observers } from '../telemetry/observer.ts';
 import { beginSpan, endSpan, type Span, traceparentOf, type Tracer } from '../telemetry/tracing.ts';
 import type { ClientPorts, Timer } from '../transport/ports.ts';
-import { atCaller, closedError, shedError } from '../values/errors.ts';
+import { atCaller, closedError, type KvError, shedError } from '../values/errors.ts';
 import { encodeKey, type Key } from '../values/key.ts';
 import type { MaybePromise } from '../values/keyspace-values.ts';
 import { checkOptions, optionNames } from '../values/option-names.ts';
@@ -27,8 +27,8 @@ export interface ClusterView {
   readonly dateOffsetMs: ClientPorts['dateOffsetMs'];
   /** @param isForLock true for a call that takes, renews or releases a lock */
   beginCall(keyspace: string, options: CallOptions, traceparent: string | undefined, isForLock?: boolean): KeyspaceCall;
-  /** True if the send queue is so long that a new call must be refused. */
-  isOverloadedFor(kind: 'read' | 'write', options: CallOptions): boolean;
+  /** If the send queue is too long for a new call, this resolves when the call must fail. */
+  refusalFor(kind: 'read' | 'write', options: CallOptions): Promise<void> | undefined;
   ticketFor(keyspace: string, key: Uint8Array, mayWait: boolean): Ticket | undefined;
   watchesIn(keyspace: string): KeyWatches;
   observed(version: Version): void;
@@ -41,7 +41,7 @@ export function viewForLocks(cluster: ClusterView): ClusterView {
   return {
     ...{ calls, watching, locking, dateOffsetMs },
     beginCall: (keyspace, options, traceparent) => cluster.beginCall(keyspace, options, traceparent, true),
-    isOverloadedFor: () => false,
+    refusalFor: () => undefined,
     ticketFor: (...write) => cluster.ticketFor(...write),
     watchesIn: (keyspace) => cluster.watchesIn(keyspace),
     observed: (version) => cluster.observed(version),
@@ -117,7 +117,8 @@ export class PreparedCalls {
         operation === 'atomic' ||
         operation === 'getAtomic';
       checkOptions(options, optionNames[hasOwnOptions ? operation : 'call']);
-      if (cluster.isOverloadedFor(writes.has(operation) ? 'write' : 'read', options)) return this.#refusal(operation);
+      const refusal = cluster.refusalFor(writes.has(operation) ? 'write' : 'read', options);
+      if (refusal !== undefined) return this.#refused(operation, refusal);
       const call = cluster.calls.prepare(() => new PreparedCall(cluster, this.#keyspace, operation, options, take()));
       return () => call.run();
     } catch (error) {
@@ -126,17 +127,18 @@ export class PreparedCalls {
   }
 
   /** A refusal copies no arguments, because it must cost far less than a call that runs. */
-  #refusal(operation: Operation): () => Promise<never> {
+  #refused(operation: Operation, due: Promise<void>): () => Promise<never> {
     const { calls } = this.#cluster;
     const call = calls.prepare(
       (): TrackedCall => ({ operation, keyspace: this.#keyspace, startedAt: 0, span: undefined }),
     );
     return () => {
-      const error = errorForCaller(operation, shedError);
       calls.begin(call);
-      calls.ended(call, error);
-      // Node.js keeps track of each promise that is rejected before it has a handler.
-      return new Promise((_, reject) => void Promise.resolve(error).then(reject));
+      return due.then(() => {
+        const error = errorForCaller(operation, shedError) as KvError;
+        calls.ended(call, error);
+        throw error;
+      });
     };
   }
 }
@@ -197,7 +199,9 @@ const writes: ReadonlySet<Operation> = new Set(['set', 'delete', 'touch', 'incre
 
 /** The error that the caller gets. An update makes it itself, because an error of the caller's function must stay the same object. */
 function errorForCaller(operation: Operation, error: unknown): unknown {
-  return operation === 'update' ? error : atCaller(error, writes.has(operation) ? 'rejected' : undefined);
+  return operation === 'update' && error !== shedError
+    ? error
+    : atCaller(error, writes.has(operation) ? 'rejected' : undefined);
 }
 
 export interface TrackedCall extends Pick<CallReport, 'operation' | 'keyspace'> {

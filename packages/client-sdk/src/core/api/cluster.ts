@@ -216,14 +216,14 @@ export class Cluster implements ClusterView {
     return new KeyspaceCall(dependencies, keyspace, this.#callClock.begin(options, traceparent));
   }
 
+  refusalFor(kind: 'read' | 'write', options: CallOptions): Promise<void> | undefined {
+    return this.#queue.refusalFor(kind, options);
+  }
+
   /**
    * Queues a write behind the others to its key. Returns undefined if it is sent at once and no other write is queued.
    * @param mayWait true if the write may be sent later than it was called
    */
-  isOverloadedFor(kind: 'read' | 'write', options: CallOptions): boolean {
-    return this.#queue.isTooLongFor(kind, options);
-  }
-
   ticketFor(keyspace: string, key: Uint8Array, mayWait: boolean): Ticket | undefined {
     const isHeld = mayWait || this.#seeker.idOf(keyspace) === undefined;
     return isHeld || this.#writes.hasTickets ? this.#writes.take(keyspace, key) : undefined;

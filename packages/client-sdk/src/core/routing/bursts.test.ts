@@ -68,7 +68,7 @@ describe('many calls at once', () => {
     expect(await outcomes([...burst, values.set('patient', 1)])).toEqual({ done: 13 });
   });
 
-  it('are refused at once while an overload lasts, unless they may wait longer, and are served again after it', async () => {
+  it('are refused early while an overload lasts, unless they may wait longer, and are served again after it', async () => {
     for (const node of cluster.nodes) node.worksForMs = 300;
     const ends: { code: string; ms: number }[] = [];
     const offer = async (count: number) => {
@@ -90,12 +90,22 @@ describe('many calls at once', () => {
     expect(new Set(ends.map(({ code }) => code))).toEqual(new Set(['done', 'BUSY rejected']));
     // 16 requests are in flight, so 2 s serve about 106.
     expect(ends.filter(({ code }) => code === 'done').length).toBeGreaterThan(95);
-    expect(ends.filter(({ code, ms }) => code !== 'done' && ms > 0).length).toBeLessThan(50);
+    expect(ends.filter(({ code, ms }) => code !== 'done' && ms > 125).length).toBeLessThan(50);
     expect(await outcomes([values.set('a', 1), values.set('b', 1, { timeoutMs: 5000 })])).toEqual({ done: 2 });
 
     await cluster.time.pass(2000);
     const burst = Array.from({ length: 32 }, (_, n) => values.set(`${n}`, n, { timeoutMs: 1000 }));
     expect(await outcomes(burst)).toEqual({ done: 32 });
+  });
+
+  it('let the event loop turn although their callers repeat each refusal at once', async () => {
+    for (const node of cluster.nodes) node.worksForMs = 300;
+    let tries = 0;
+    const insist = async (key: string) => {
+      while (tries++ < 100_000 && !(await values.set(key, 1, { timeoutMs: 1000 }).catch(() => false)));
+    };
+    await cluster.settle(Promise.all(Array.from({ length: 300 }, (_, n) => insist(`${n}`))));
+    expect(tries).toBeLessThan(10_000);
   });
 
   it('are not sent too late because their program was busy', async () => {

@@ -6,9 +6,9 @@ import type { CallContext } from './call-context.ts';
 import type { QueueWait } from './queue-wait.ts';
 
 /** The wait that a short line aims at, as a share of a call's timeout. Higher: it absorbs longer stalls. Lower: calls end sooner. */
-const shortShare = 1 / 8;
+export const shortShare: number = 1 / 8;
 /**
- * An option for `@kv/collections`, in milliseconds: the call is refused at once if others have waited this long in the send queue.
+ * An option for `@kv/collections`, in milliseconds: the call is refused if others have waited this long in the send queue.
  * So a lasting overload leaves no long backlog, and a burst is still served whole.
  */
 const maxBacklog: unique symbol = Symbol.for('kv.maxBacklogMs');
@@ -16,6 +16,7 @@ const maxBacklog: unique symbol = Symbol.for('kv.maxBacklogMs');
 export interface WaitTerms {
   /** Undefined for the default timeout, which pauses in the queue. */
   readonly timeoutMs?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
   readonly [maxBacklog]?: number;
 }
 
@@ -53,13 +54,14 @@ export class Line {
     this.#isShortUntil = Math.max(this.#isShortUntil, now + timeoutMs);
   }
 
-  /** True if the call must be refused at once. */
+  /** True if the call must not join the line. */
   isTooLongFor({ timeoutMs, [maxBacklog]: maxBacklogMs }: WaitTerms, now: number): boolean {
     const { first } = this;
     if (first === undefined) return false;
     const waitedMs = now - first.since;
     if (maxBacklogMs !== undefined && waitedMs > maxBacklogMs) return true;
-    if (timeoutMs === undefined || timeoutMs > this.#expiredTimeoutMs || now >= this.#isShortUntil) return false;
+    const isAffected = timeoutMs !== undefined && timeoutMs > 0 && timeoutMs <= this.#expiredTimeoutMs;
+    if (!isAffected || now >= this.#isShortUntil) return false;
     // The line is expected to advance as it has since its first call arrived.
     const expectedMs = (this.#waits.size * waitedMs) / Math.max(1, this.#sent - (this.#waits.get(first) ?? 0));
     if (expectedMs <= shortShare * timeoutMs) return false;

@@ -6,7 +6,7 @@
 import { closedError, KvError, shedError } from '../values/errors.ts';
 import type { CallContext } from './call-context.ts';
 import { type QueuePorts, QueueWait } from './queue-wait.ts';
-import { Line, type WaitTerms } from './line.ts';
+import { Line, shortShare, type WaitTerms } from './line.ts';
 import type { Request } from './request.ts';
 import { SendLimit } from './send-limit.ts';
 
@@ -18,6 +18,8 @@ const maxWaitingBytes = 256 * 1024 * 1024;
 const overheadBytes = 2048;
 /** The share of its timeout that a request needs to run. It is refused if it cannot start with this much left. */
 export const runTimeShare = 0.5;
+/** A caller that repeats a refused call at once would otherwise keep the event loop from turning. */
+const maxRefusalDelayMs = 250;
 
 type Kind = Request<unknown>['kind'];
 
@@ -42,6 +44,8 @@ export class SendQueue {
   readonly #limit = new SendLimit();
   #inFlight = 0;
   #bytesInFlight = 0;
+  /** One timer ends all calls that were refused since it was set. */
+  #refusals: { readonly at: number; readonly due: Promise<void> } | undefined;
   /** Guards against recursion: an admitted request may end synchronously. */
   #isLettingIn = false;
 
@@ -49,9 +53,22 @@ export class SendQueue {
     this.#ports = ports;
   }
 
-  /** True if a new call must be refused at once. A call that has begun may always {@link enter}. */
-  isTooLongFor(kind: Kind, terms: WaitTerms): boolean {
-    return !this.#hasRoom && this.#waiting[kind].isTooLongFor(terms, this.#ports.clock.monotonicMs());
+  /** Returns undefined if a new call may {@link enter}. Otherwise the promise resolves when the call must fail. */
+  refusalFor(kind: Kind, terms: WaitTerms): Promise<void> | undefined {
+    if (this.#hasRoom || terms.signal?.aborted === true) return undefined;
+    const { clock, timers } = this.#ports;
+    const now = clock.monotonicMs();
+    if (!this.#waiting[kind].isTooLongFor(terms, now)) return undefined;
+    const ms = Math.min(maxRefusalDelayMs, shortShare * (terms.timeoutMs ?? Number.POSITIVE_INFINITY));
+    if (this.#refusals !== undefined && this.#refusals.at <= now + ms) return this.#refusals.due;
+    const due = new Promise<void>((resolve) =>
+      timers.set(ms, () => {
+        if (this.#refusals?.due === due) this.#refusals = undefined;
+        resolve();
+      }),
+    );
+    this.#refusals = { at: now + ms, due };
+    return due;
   }
 
   enter(queued: Queued): void {
