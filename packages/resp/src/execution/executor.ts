@@ -8,7 +8,6 @@ import type { Reservation } from '../store/host.ts';
 import type { Store } from '../store/store.ts';
 import { Draft } from './draft.ts';
 import { maxBatch, needsThread, type Plan, repliesOf, type Waiting } from './plan.ts';
-import { RefusalPace } from './refusal-pace.ts';
 import { SeveralKeys } from './several-keys.ts';
 import { requestOptions, reserveBuilt, transact } from './transact.ts';
 import { Turns } from './turns.ts';
@@ -27,7 +26,6 @@ export class Executor {
   readonly #queues = new Map<string, Waiting[]>();
   readonly #turns = new Turns(maxRunning);
   readonly #severalKeys: SeveralKeys;
-  readonly #refusals = new RefusalPace();
 
   private constructor(store: Store) {
     this.#store = store;
@@ -50,7 +48,7 @@ export class Executor {
     }
     if (plan.isScript === true && effect === 'read' && needsThread(plan)) return this.#runOnCopy(plan, reservation);
     return new Promise((resolve, reject) => {
-      const waiting: Waiting = { plan, reservation, resolve, reject: (error) => this.#refusals.pass(error, reject) };
+      const waiting = { plan, reservation, resolve, reject };
       if (!isSingle) return this.#severalKeys.add(waiting);
       const queue = this.#queues.get(key);
       if (queue === undefined) void this.#drain(key, [waiting]);

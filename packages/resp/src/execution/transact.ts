@@ -6,7 +6,7 @@ import type { CommitOptions, RequestOptions, Store } from '../store/store.ts';
 import { Draft } from './draft.ts';
 import { keysToRead, needsThread, type Plan, repliesOf, replyOf } from './plan.ts';
 
-/** No further attempt starts after this time, whether the last one had a conflict or the store failed. */
+/** After this time a failure of the store is final, and so is a conflict from the third attempt on. */
 export const giveUpAfterMs = 5000;
 const maxPauseMs = 32;
 /** Every reservation has room for values of this size. */

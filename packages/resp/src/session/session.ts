@@ -15,6 +15,7 @@ import { asReply, bytesOf, encodeReply, type Reply, ReplyError } from '../protoc
 import type { Host, Reservation } from '../store/host.ts';
 import { KeyOrder } from './key-order.ts';
 import { Outbox } from './outbox.ts';
+import { paceRefusal } from './refusal-pace.ts';
 
 /** A command whose reply has not reached the outbox. */
 interface Slot {
@@ -62,6 +63,8 @@ export class Session {
   #isStopped = false;
   /** True if the client must close first. It is still sending, so a close from here would destroy the last reply. */
   #lingers = false;
+  /** Ends the delay of a refusal. */
+  #hurry: (() => void) | undefined;
 
   /** Serves the socket until it closes. With `allowHalfOpen`, a client that ends its side still gets its replies. */
   constructor(socket: Duplex, host: Host) {
@@ -91,6 +94,7 @@ export class Session {
       for (let chunk: unknown; (chunk = socket.read()) !== null; ) receive(chunk as Buffer);
       this.#hasClosed = true;
       this.#outbox.discard();
+      this.#hurry?.();
       this.#advance();
     });
   }
@@ -126,6 +130,7 @@ export class Session {
   stop(): void {
     this.#isStopped = true;
     this.#lingers = false;
+    this.#hurry?.();
     this.#advance();
   }
 
@@ -252,9 +257,26 @@ export class Session {
     if (demand.kind !== 'write' && encoded.length > smallBytes && !this.#reportBuffers(encoded.length)) {
       encoded = encodeReply(new ReplyError('the server has no memory left for this reply', 'TRYAGAIN'), protocol);
     }
+    if (encoded.startsWith('-TRYAGAIN') && this.#isLastCommand) await this.#pause(paceRefusal(store));
     this.#complete(slot, encoded);
     if (this.#slots.length === 0) this.#advance();
     else this.#advanceSoon();
+  }
+
+  /** True if the client waits for one reply only. Delaying each reply of a pipeline would add up. */
+  get #isLastCommand(): boolean {
+    const hasMore = this.#slots.length > 1 || this.#waiting !== undefined || this.#parser.hasInput;
+    return !hasMore && !this.#isStopped && !this.#hasClosed;
+  }
+
+  async #pause(ms: number): Promise<void> {
+    if (ms === 0) return;
+    let timer: NodeJS.Timeout | undefined;
+    await new Promise<void>((resolve) => {
+      this.#hurry = resolve;
+      timer = setTimeout(resolve, ms);
+    });
+    clearTimeout(timer);
   }
 
   /** Replies that become ready in one turn of the event loop share a write. */
