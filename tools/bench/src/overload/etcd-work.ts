@@ -4,6 +4,7 @@ import { Etcd3, EtcdError, GRPCGenericError, GRPCResourceExhastedError, type IOp
 import {
   anyKey,
   anyPage,
+  anyPutKey,
   checkPage,
   newOrder,
   pageEntries,
@@ -56,7 +57,7 @@ export async function openEtcdWork({ workload, addresses }: Target): Promise<Wor
       .commit();
   return {
     explain: (error) => explain(error, true),
-    call: workload === 'atomic' ? change : (timeoutMs) => put(anyKey('k'), timeoutMs),
+    call: workload === 'atomic' ? change : (timeoutMs) => put(anyPutKey(), timeoutMs),
   };
 }
 

@@ -8,6 +8,7 @@ import { z } from 'zod';
 import {
   anyKey,
   anyPage,
+  anyPutKey,
   checkPage,
   newOrder,
   pageEntries,
@@ -50,7 +51,7 @@ export async function openOurWork({ workload, addresses, checkout }: Target): Pr
     };
     return { explain, call };
   }
-  return { explain, call: (timeoutMs) => keyspace.set(anyKey('k'), value, { timeoutMs }) };
+  return { explain, call: (timeoutMs) => keyspace.set(anyPutKey(), value, { timeoutMs }) };
 }
 
 async function openShop(

@@ -43,6 +43,9 @@ const pick = (count: number): number => Math.floor(Math.random() * count);
 /** Calls seldom share one of these keys. */
 export const anyKey = (prefix: string): string => `${prefix}${pick(100_000)}`;
 
+/** With more keys the stored data would grow for the whole run, and flushes and compactions would change the capacity twofold. */
+export const anyPutKey = (): string => `k${pick(10_000)}`;
+
 /** An order counts in the stock of one of 200 items, so concurrent orders share keys. */
 export function newOrder(): { item: string; user: { email: string; team: string }; mail: { to: string } } {
   const email = `${randomUUID()}@example.com`;
