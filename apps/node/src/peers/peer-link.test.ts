@@ -171,26 +171,23 @@ describe('a link to a peer', () => {
     expect(peer.operations).toEqual([3]);
   });
 
-  it('keeps recent replies through failed attempts, and delivers them soon after the peer is heard', async () => {
+  it('delivers recent replies after failed attempts without a further frame, and drops all other frames', async () => {
     let clock = 0;
     links = new PeerLinks(dependencies, () => clock);
-    const reply = (id: number) => links.send(peer.id, peer.address, frameNumber(id), false);
+    const reply = (id: number) => links.send(peer.id, peer.address, frameNumber(id), false, true);
     await peer.listen();
     await peer.stop();
-    // After six failures the backoff is at least 500 ms.
-    for (let attempt = 1; attempt <= 6; attempt += 1) {
-      clock += 1000;
-      reply(attempt);
-      await eventually(() => losses === attempt);
-    }
+    reply(1);
+    clock += 2000;
+    reply(2);
+    send(3);
+    links.send(peer.id, peer.address, frameNumber(4), false);
+    await eventually(() => losses > 0);
+    clock += 2000;
+    reply(5);
     await peer.listen();
-    reply(7);
-    send(8);
-    clock += 100;
-    links.heard(peer.id);
-    reply(9);
-    await eventually(() => peer.operations.includes(9));
-    expect(peer.operations).toEqual([4, 5, 6, 7, 9]);
+    await eventually(() => peer.operations.includes(5));
+    expect(peer.operations).toEqual([2, 5]);
   });
 
   it('is one outage while the peer refuses this end, and made again once it does not', async () => {

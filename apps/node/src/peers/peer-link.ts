@@ -63,6 +63,8 @@ export class PeerLink {
   #waiting: Waiting[] = [];
   #waitingBytes = 0;
   #failures = 0;
+  /** Set while replies wait for the end of the backoff. */
+  #redial: NodeJS.Timeout | undefined;
   #lostAt = 0;
   #backoffUntil = 0;
   /** When the first request was sent since the last frame from the peer. */
@@ -89,8 +91,8 @@ export class PeerLink {
     return this.#waitingBytes + (this.#connection?.queuedBytes ?? 0);
   }
 
-  /** @param isAsked true if the frame is a request, which the peer must answer */
-  send(frame: Uint8Array, isAsked: boolean): void {
+  /** The flags are those of `Transport.send`. */
+  send(frame: Uint8Array, isAsked: boolean, isReply: boolean): void {
     const now = this.#now();
     if (this.#isStalled(now)) {
       this.#isSilent = true;
@@ -100,9 +102,10 @@ export class PeerLink {
     if (this.#connection?.isOpen === true) return this.#pass(this.#connection, frame, now, isAsked);
     if (this.#connection === undefined && this.#abort === undefined) {
       if (now >= this.#backoffUntil) this.#connect();
-      else if (isAsked) return this.#announce('the peer could not be reached');
+      else if (isReply) this.#connectAfterBackoff();
+      else return this.#announce('the peer could not be reached');
     }
-    this.#waiting.push({ frame, keptUntil: isAsked ? now : now + keepRepliesMs });
+    this.#waiting.push({ frame, keptUntil: isReply ? now + keepRepliesMs : now });
     this.#waitingBytes += frame.length;
     if (this.#waitingBytes <= maxQueuedBytes) return;
     this.#takeWaiting();
@@ -112,7 +115,7 @@ export class PeerLink {
   /** Call it when a frame arrives from the peer, on any connection. */
   heard(): void {
     this.#clearStall();
-    if (!this.#isRefused) this.#backoffUntil = Math.min(this.#backoffUntil, this.#lostAt + heardBackoffMs);
+    if (!this.#isRefused) this.#endBackoffBy(this.#lostAt + heardBackoffMs);
     if (!this.#isSilent) return;
     this.#isSilent = false;
     if (this.#connection?.isOpen === true && !this.#isRefused) this.#accepted();
@@ -120,11 +123,12 @@ export class PeerLink {
 
   /** Ends the backoff: the peer has connected to this node, so it runs and waits for answers. */
   wake(): void {
-    this.#backoffUntil = 0;
+    this.#endBackoffBy(0);
   }
 
   close(): void {
     this.#closed = true;
+    clearTimeout(this.#redial);
     this.#abort?.();
     this.#connection?.end();
   }
@@ -153,7 +157,20 @@ export class PeerLink {
     this.#waitingBytes = this.#waiting.reduce((sum, { frame }) => sum + frame.length, 0);
   }
 
+  #endBackoffBy(at: number): void {
+    if (at >= this.#backoffUntil) return;
+    this.#backoffUntil = at;
+    if (this.#redial !== undefined) this.#connectAfterBackoff();
+  }
+
+  #connectAfterBackoff(): void {
+    clearTimeout(this.#redial);
+    this.#redial = setTimeout(() => this.#connect(), Math.max(0, this.#backoffUntil - this.#now())).unref();
+  }
+
   #connect(): void {
+    clearTimeout(this.#redial);
+    this.#redial = undefined;
     this.#keepOnlyFreshReplies();
     const dialing = dialUpgrade(splitAddress(this.address), this.#handlers.tls?.(), connectTimeoutMs, {
       upgraded: ({ socket, head }) => {
@@ -209,7 +226,7 @@ export class PeerLink {
     return frames;
   }
 
-  /** Drops the connection and the requests that wait for it, and starts the backoff. */
+  /** Drops the connection and its queued frames except replies, and starts the backoff. */
   #lose(reason: string): void {
     const connection = this.#connection;
     this.#connection = undefined;
@@ -222,6 +239,7 @@ export class PeerLink {
     this.#failures += 1;
     this.#lostAt = this.#now();
     this.#backoffUntil = this.#lostAt + rest * (0.5 + Math.random() / 2);
+    if (this.#waiting.length > 0 && !this.#closed) this.#connectAfterBackoff();
     this.#announce(reason);
   }
 

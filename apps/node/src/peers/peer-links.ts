@@ -32,8 +32,8 @@ export class PeerLinks implements Transport {
     this.#now = now;
   }
 
-  send(to: string, address: string, frame: Uint8Array, isAsked = true): void {
-    if (!this.#closed) this.#linkTo(to, address).send(frame, isAsked);
+  send(to: string, address: string, frame: Uint8Array, isAsked = true, isReply = false): void {
+    if (!this.#closed) this.#linkTo(to, address).send(frame, isAsked, isReply);
   }
 
   queuedBytes(to: string): number {

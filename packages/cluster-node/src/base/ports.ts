@@ -38,8 +38,9 @@ export interface Transport {
    * synchronously. If the link breaks or cannot be opened, the transport calls `ClusterNode.linkLost`; unanswered
    * frames may or may not have arrived.
    * @param isAsked true if a reply is expected. Only then is the member's silence a sign of failure
+   * @param isReply true if the member waits for this frame, and would not learn of its loss
    */
-  send(to: string, address: string, frame: Uint8Array, isAsked: boolean): void;
+  send(to: string, address: string, frame: Uint8Array, isAsked: boolean, isReply?: boolean): void;
   /** The bytes for this member that have not left the process yet; 0 if the transport cannot know. */
   queuedBytes(to: string): number;
 }

@@ -205,10 +205,11 @@ export class PeerRequests {
     const planned = epoch ?? topology().epoch;
     const stamp = clocks.outgoingStamp();
     // A reply has no deadline. Its field tells the asker how long work waits for the processor here.
-    const ms = isReply(message) ? Math.round(processor.delayMs) : deadlineMs;
+    const replies = isReply(message);
+    const ms = replies ? Math.round(processor.delayMs) : deadlineMs;
     const header = { operationId, keyspaceId, deadlineMs: ms, epoch: planned, stamp, tenant: origin?.tenant };
     const frame = encodeTraced(header, message, origin?.traceparent, framePool);
-    transport.send(to, address, frame, isAsked);
+    transport.send(to, address, frame, isAsked, replies);
   }
 
   /** Returns false if no request waits for this reply from this member: the reply is late, duplicated or forged. */
