@@ -1,7 +1,9 @@
 /** Clusters of the releases before the last one serve today's client, and are upgraded by stopping all their nodes. */
 // @module-tag thorough
+import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { connect } from '@kv/client-sdk';
 import { LocalCluster } from '@kv/local-cluster';
 import { expect, it } from 'vitest';
@@ -10,10 +12,12 @@ import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { expectNewCallsRefused, expectNewCallsWork } from './new-calls.ts';
 import { install, presentProgram, unpackRelease } from './release.ts';
 
+const run = promisify(execFile);
+
 const refusal = /node-\d runs a release before 0\.4\.0.* upgrade all members to 0\.4\.0 first, or stop all members/;
 
 it.for(['0.1.0', '0.2.0', '0.3.0'])(
-  "a cluster of %s serves today's client, is refused by a node of today, and starts on today's nodes after a stop",
+  "a cluster of %s serves today's client, is refused by a node of today, and starts on today's nodes after a stop, after which its servers cannot join",
   async (version) => {
     await using folder = await makeTemporaryFolder();
     const release = await unpackRelease(version, folder.path);
@@ -44,5 +48,11 @@ it.for(['0.1.0', '0.2.0', '0.3.0'])(
     await load.readBack();
     expect(load.complaints).toEqual([]);
     await expectNewCallsWork(client);
+    if (version === '0.1.0') return;
+
+    const { address } = cluster.node(1);
+    const joining = run(process.execPath, [release.program, '--join', address, '--data', join(folder.path, 'new')]);
+    await expect(joining).rejects.toThrow('this server runs a release before 0.5.0');
+    expect(await (await fetch(`http://${address}/v1/cluster/status`)).json()).toHaveProperty('members.length', 3);
   },
 );

@@ -22,6 +22,7 @@ import { holderOf } from '../security/certificate-holder.ts';
 import type { CredentialFiles } from '../security/credentials.ts';
 import { filesOf } from '../security/safe-start.ts';
 import { successorOf } from '../security/successor.ts';
+import { readRelease } from '../system/release.ts';
 import { writeFounding } from './founding-file.ts';
 
 const joinFile = 'join.json';
@@ -50,6 +51,8 @@ const problemSchema = z.object({ detail: z.string() });
 /** How long a cluster may take to agree, or to have a majority again. */
 const timeoutMs = 30_000;
 const pauseMs = 500;
+/** By this header the cluster tells the server from those of releases that are too old to join. */
+const headers = { 'user-agent': `kv-node/${readRelease()}` };
 /** The number of ports after the member's port that are tried. */
 const maxPorts = 100;
 
@@ -153,7 +156,7 @@ async function askToJoin(members: readonly string[], { id, files, asked }: JoinR
         cert: readPem(files.certificate),
         key: readPem(files.key),
       };
-      const request = { method: 'PUT', path: `/v1/cluster/members/${id}`, body: asked, tls };
+      const request = { method: 'PUT', path: `/v1/cluster/members/${id}`, headers, body: asked, tls };
       const { status, body } = await requestJson(at, request);
       if (status === 200) return answerSchema.parse(body);
       why = problemSchema.safeParse(body).data?.detail ?? `${at} answers ${status}`;

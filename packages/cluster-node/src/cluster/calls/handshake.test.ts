@@ -45,6 +45,16 @@ describe('beside members of earlier releases', () => {
     expect(handshake.hasGreeted(idOf(2))).toBe(true);
   });
 
+  it('a server that does not name its release may join only beside a member of release 0.4.0', () => {
+    const handshake = handshakeOf(1);
+    const check = () => handshake.checkOlderServer(first);
+    expect(check).toThrow(expect.objectContaining({ code: 'MEMBERS_TOO_OLD' }));
+    handshake.check(helloWithout(features.release5), new RingTopology(first));
+    expect(check).not.toThrow();
+    handshake.check(helloWithout(0), new RingTopology(first));
+    expect(check).toThrow('install the release that the members run');
+  });
+
   it('the topology gains a part of this release only if every remaining member has said that it reads it', () => {
     const handshake = handshakeOf(1);
     const check = (after: Partial<TopologyState>) => () => handshake.checkReaders(first, { ...first, ...after });

@@ -148,6 +148,17 @@ export class Handshake {
     throw new RequestError('MEMBERS_TOO_OLD', `${why}: upgrade and start them first`);
   }
 
+  /**
+   * Servers before 0.5.0 do not name their release when they ask to join, so one of 0.4.0 looks like an older one. Such a server may
+   * join only while a member is known to run 0.4.0.
+   * @throws RequestError MEMBERS_TOO_OLD
+   */
+  checkOlderServer({ members }: TopologyState): void {
+    if (this.membersWithout(members, features.release5).some(({ id }) => this.hasGreeted(id))) return;
+    const found = 'this server runs a release before 0.5.0, and the cluster has been upgraded';
+    throw new RequestError('MEMBERS_TOO_OLD', `${found}: install the release that the members run, and start it again`);
+  }
+
   /** A folder from an earlier founding of the cluster has a member's id, but the data and epochs of another cluster. */
   #checkFounding(hello: Hello): void {
     const theirs = foundingIn(hello);

@@ -37,7 +37,7 @@ const app = createHttpApp({
 async function ask(method: string, name: string, body: object): Promise<{ readonly code: string }> {
   const url = `/v1/cluster/members/${name}`;
   const stream = Readable.from([Buffer.from(JSON.stringify(body))]);
-  const incoming = Object.assign(stream, { url, method, headers: {}, socket: {} });
+  const incoming = Object.assign(stream, { url, method, headers: { 'user-agent': 'kv-node' }, socket: {} });
   const answer = await app.fetch(new Request(`http://x${url}`, { method }), { incoming });
   return (await answer.json()) as { readonly code: string };
 }

@@ -22,7 +22,10 @@ import { requireDecided } from './topology-answers.ts';
 
 export interface MemberRoutesDependencies {
   /** @throws RequestError NOT_READY while there is no member */
-  readonly member: () => Pick<ClusterNode, 'topology' | 'changeMembers' | 'plans' | 'status' | 'founding'>;
+  readonly member: () => Pick<
+    ClusterNode,
+    'topology' | 'changeMembers' | 'checkOlderServer' | 'plans' | 'status' | 'founding'
+  >;
 }
 
 type MemberChange = Parameters<ClusterNode['changeMembers']>[0];
@@ -75,7 +78,8 @@ export const ignoreRoomParameter = {
 const describeJoin: DescribeRouteOptions = {
   summary: 'A server becomes a member',
   description:
-    'Asked by the server itself, again under the same id until it is told. It may start then, and takes over its part of the data.',
+    'Asked by the server itself, again under the same id until it is told. It may start then, and takes over its part of the data. ' +
+    'A request without a User-Agent counts as one of a release before 0.5.0, which an upgraded cluster refuses.',
   operationId: 'joinCluster',
   tags: ['cluster'],
   parameters: [
@@ -155,6 +159,9 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
     // A missing name or weight is chosen when the members agree on the change, because other servers may join at the same time.
     const change = { kind: 'join', member: { id, ...asked }, instead, formerly, acceptDataLoss } as const;
     if (isDry) return context.json(viewPlan(await here.plans.preview(change), here.topology));
+    // Servers before 0.5.0 send no User-Agent. One that is a member already only asks again.
+    const isOlder = incoming.headers['user-agent'] === undefined;
+    if (isOlder && !here.topology.state.members.some((each) => each.id === id)) here.checkOlderServer();
     const result = await new Promise<TopologyChangeResult>((done) => here.changeMembers(change, timeoutMs, done));
     const { topology } = requireDecided(result, here.topology, 'ask again under the same id');
     return context.json({

@@ -52,6 +52,7 @@ function askFor(method: string, write: DataMember['delete']): Promise<Response> 
     changeMembers: nothing,
     split: nothing,
     checkSplit: nothing,
+    checkOlderServer: nothing,
     status: nothing as never,
     repairs: {} as ClusterNode['repairs'],
     scrubs: {} as ClusterNode['scrubs'],
