@@ -11,9 +11,9 @@ const maxRemoved = 256;
 
 /**
  * Adds the members to `healing.removed`, so that they may join again.
- * @param untilMs until when the cluster waits for their writes, in milliseconds since 1970
+ * @param untilMs until when the cluster waits for their writes, in milliseconds since 1970. Default: it does not wait
  */
-export function withRemoved(state: TopologyState, members: readonly TopologyMember[], untilMs: number): TopologyState {
+export function withRemoved(state: TopologyState, members: readonly TopologyMember[], untilMs = 0): TopologyState {
   const { healing = emptyHealing, awaited = [] } = state;
   const removed = [...healing.removed, ...members.map(({ address: _, ...member }) => member)];
   const isKept = (id: string): boolean =>

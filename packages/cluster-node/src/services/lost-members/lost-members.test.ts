@@ -56,7 +56,7 @@ describe('a member that stays down', () => {
     await cluster.kill(fourth);
     await cluster.elapse(80_000);
     expect(holdsAt(first)).toMatchObject([
-      { rule: 'off', because: expect.stringContaining('kv remove node-4') as unknown },
+      { rule: 'off', because: expect.stringMatching(/^start it again.* kv remove node-4/) as unknown },
     ]);
     expect(first.warned.filter((event) => event === 'member-stays-down')).toHaveLength(1);
     expect(first.node?.topology.epoch).toBe(1);
@@ -66,6 +66,8 @@ describe('a member that stays down', () => {
     const [first, , third] = await start({ members: 3 });
     await cluster.put(first, 'key', 'value');
     await cluster.kill(third);
+    await cluster.elapseUntil(() => holdsAt(first).length > 0);
+    expect(holdsAt(first)[0]?.because).toMatch(/^start it again\. If it is gone for good, add a server: 2 members/);
     await cluster.elapse(longMs);
     expect(rulesAt(first)).toEqual(['node-3 too-few-members']);
     await cluster.addMember();

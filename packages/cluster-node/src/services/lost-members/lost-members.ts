@@ -34,7 +34,15 @@ import { changeMembers } from '../rebalance/member-change.ts';
 import type { MovePlans } from '../rebalance/move-plans.ts';
 import { Absences } from './absences.ts';
 import { maxMaintenanceMs, withHealingParts, withMaintenance } from './healing-part.ts';
-import { byMachine, type HealingRules, type Hold, type Lost, placementHold, type Situation } from './rules.ts';
+import {
+  byMachine,
+  type HealingRules,
+  type Hold,
+  type Lost,
+  placementHold,
+  type Situation,
+  startItAgain,
+} from './rules.ts';
 
 interface LostMembersParts extends Uses<'clock' | 'log' | 'options' | 'ready' | 'self'> {
   readonly agree: TopologyChanger['agree'];
@@ -190,8 +198,8 @@ export class LostMembers implements Service {
     const verdict = this.#verdicts.get(id);
     if (verdict !== undefined && clock.monotonicMs() - verdict.at < freshMs) return verdict.hold;
     if (Number.isFinite(options.removeDownAfterMs)) return asking;
-    const advice = `if it is gone for good, run kv remove ${name}`;
-    return { rule: 'off', because: `without --heal-after nothing restores its copies: ${advice}` };
+    const advice = `${startItAgain} run kv remove ${name}`;
+    return { rule: 'off', because: `${advice}: without --heal-after nothing restores its copies` };
   }
 
   #advise(lost: Lost): void {

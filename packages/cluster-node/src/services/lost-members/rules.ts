@@ -25,7 +25,7 @@ export interface Situation {
   /** True if the member has lost keys of the range. Only ranges of the lost members are asked for. */
   readonly hasDamage: (member: string, range: Range) => boolean;
   /** The ranges in which members have reported damage. In all others, a member has damage everywhere or nowhere. */
-  readonly damaged: readonly Range[];
+  readonly damaged?: readonly Range[];
 }
 
 /** Why members that are down are still members. */
@@ -35,6 +35,9 @@ export interface Hold {
   /** A sentence for people. */
   readonly because: string;
 }
+
+/** A status gives its advice from the first second of an outage, and most members that are down only restart. */
+export const startItAgain = 'start it again. If it is gone for good,';
 
 /** Returns why the members must stay, or undefined if this rule lets them go. */
 type Rule = (lost: Lost, situation: Situation) => string | undefined;
@@ -104,7 +107,7 @@ function failureDomain([member]: Lost, { topology: { state }, isUp }: Situation)
   return `all machines of the rack ${member.rack} are down: ${advice}`;
 }
 
-function liveOwners(lost: Lost, { topology, isUp, damaged, hasDamage }: Situation): string | undefined {
+function liveOwners(lost: Lost, { topology, isUp, damaged = [], hasDamage }: Situation): string | undefined {
   const isLost = (member: string | undefined): boolean => lost.some(({ id }) => id === member);
   for (const range of [...distinctRanges(topology), ...damaged]) {
     const owners = ownersIn(topology, range);
@@ -130,7 +133,7 @@ function enoughMembers([member]: Lost, { topology: { state }, isUp }: Situation)
   const near = left.filter((other) => dataCentreOf(other) === centre);
   for (const keyspace of state.keyspaces) {
     const tooFew = (members: number, copies: number, where = ''): string =>
-      `${members} members are left${where}, and keyspace ${keyspace.name} has ${copies} copies: add a server`;
+      `${startItAgain} add a server: ${members} members are left${where}, and keyspace ${keyspace.name} has ${copies} copies`;
     const copies = copiesWanted(state, keyspace);
     const copiesNear = centresOf(state, keyspace)?.[centre] ?? 0;
     if (near.length < copiesNear) return tooFew(near.length, copiesNear, ` in ${centre}`);
