@@ -40,13 +40,22 @@ export class PublishedPackages {
 
   /** Of each entry of a package, such as `@kv/gossip/testing`, what it exports. */
   exportedNames(): Readonly<Record<string, Names>> {
+    return this.#describeExports(describe);
+  }
+
+  /** Of each entry, the members that a program must supply if it builds an object of an exported type. */
+  requiredMembers(): Readonly<Record<string, Names>> {
+    return this.#describeExports(describeRequired);
+  }
+
+  #describeExports(wordsOf: typeof describe): Readonly<Record<string, Names>> {
     const checker = this.#program.getTypeChecker();
     return Object.fromEntries(
       Array.from(this.#entries, ([entry, path]) => {
         const file = this.#program.getSourceFile(path);
         const module = file && checker.getSymbolAtLocation(file);
         const symbols = module === undefined ? [] : checker.getExportsOfModule(module);
-        return [entry, Object.fromEntries(symbols.map((symbol) => [symbol.name, describe(symbol, checker)]))];
+        return [entry, Object.fromEntries(symbols.map((symbol) => [symbol.name, wordsOf(symbol, checker)]))];
       }),
     );
   }
@@ -97,10 +106,25 @@ function hostFor(files: ReadonlyMap<string, string>): ts.CompilerHost {
 
 /** `value` or `type`, then the names of its public members, or the texts that it is one of. */
 function describe(exported: ts.Symbol, checker: ts.TypeChecker): string {
-  const symbol = exported.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(exported) : exported;
+  const symbol = resolve(exported, checker);
   const isTypeOnly = exported.declarations?.some((each) => ts.isTypeOnlyImportOrExportDeclaration(each)) === true;
   const isValue = !isTypeOnly && (symbol.flags & ts.SymbolFlags.Value) !== 0;
   return [isValue ? 'value' : 'type', ...membersOf(symbol, checker)].join(' ');
+}
+
+/** A subclass inherits new members, so a class requires none. */
+function describeRequired(exported: ts.Symbol, checker: ts.TypeChecker): string {
+  const type = checker.getDeclaredTypeOfSymbol(resolve(exported, checker));
+  if (!(type.flags & (ts.TypeFlags.Object | ts.TypeFlags.Intersection)) || type.isClass()) return '';
+  const required = checker.getPropertiesOfType(type).filter(({ flags }) => !(flags & ts.SymbolFlags.Optional));
+  return required
+    .filter(isPublic)
+    .map(({ name }) => name)
+    .join(' ');
+}
+
+function resolve(exported: ts.Symbol, checker: ts.TypeChecker): ts.Symbol {
+  return exported.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(exported) : exported;
 }
 
 function membersOf(symbol: ts.Symbol, checker: ts.TypeChecker): string[] {

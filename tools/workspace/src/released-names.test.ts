@@ -6,6 +6,11 @@ import { listFiles, root } from './repository.ts';
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 
+const releases = ['0.1.0', '0.2.0', '0.3.0', '0.4.0'];
+
+/** Programs get objects of these types from the packages, and build none. So these types may gain required members. */
+const madeByPackages = ['Counters', 'Queue', 'QueueInTransaction'];
+
 /** Where the options of a command are told to whoever types it. */
 const usages: Readonly<Record<string, string | string[]>> = {
   'npm start': 'tools/workspace/commands/start-cluster.mjs',
@@ -63,7 +68,7 @@ describe('a program written for an earlier release', () => {
   const packages = new PublishedPackages(root, read('tools/workspace/release-0.1.0/program.txt'));
   const now = new Map(Object.entries({ commands: commands(), HTTP: routes(), ...packages.exportedNames() }));
 
-  describe.each(['0.1.0', '0.2.0', '0.3.0', '0.4.0'])('%s', (release) => {
+  describe.each(releases)('%s', (release) => {
     // apps/cli checks the section `kv` against its table of commands.
     it.each([...released(release)].filter(([title]) => title !== 'kv'))(
       'finds all that it knows of %s',
@@ -71,6 +76,19 @@ describe('a program written for an earlier release', () => {
         expect(missing(names, now.get(title))).toEqual([]);
       },
     );
+  });
+
+  it('need not add a member to the objects that it builds', () => {
+    const lists = releases.map(released);
+    const gained = Object.entries(packages.requiredMembers()).flatMap(([entry, types]) => {
+      // A later list has a line only for what has changed.
+      const last: Names = Object.fromEntries(lists.flatMap((list) => Object.entries(list.get(entry) ?? {})));
+      const built = Object.entries(types).filter(
+        ([name, words]) => words !== '' && name in last && !madeByPackages.includes(name),
+      );
+      return missing(Object.fromEntries(built), last);
+    });
+    expect(gained).toEqual([]);
   });
 
   it('compiles', () => {

@@ -97,8 +97,8 @@ const noSplits = { times: 0 };
 const known = new Map<number, Partitioning>();
 
 /**
- * All epochs between two splits get the same object, so `!==` tells that there was a split. Use a topology's
- * `partitioning` instead, unless a program may have made that topology.
+ * All epochs between two splits get the same object, so `!==` tells that there was a split. It is not a field of the
+ * topology, because programs build topologies of their own.
  */
 export function partitioningOf({ partitions, splits }: Pick<TopologyState, 'partitions' | 'splits'>): Partitioning {
   const { times } = splits ?? noSplits;

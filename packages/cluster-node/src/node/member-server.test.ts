@@ -2,7 +2,6 @@ import { setImmediate } from 'node:timers/promises';
 import { zeroStamp } from '@kv/quorum';
 import type { Message } from '@kv/wire';
 import { expect, it, vi } from 'vitest';
-import { partitioningOf } from '../base/partitioning.ts';
 import { coordinatorService } from '../coordinator/coordinator-service.ts';
 import { IncomingRanges } from '../replica/ranges/incoming-ranges.ts';
 import { notReceivedYet } from '../replica/ranges/range-ownership.ts';
@@ -11,8 +10,6 @@ import { antiEntropyService } from '../services/anti-entropy/service.ts';
 import { VirtualTime } from '../testing/virtual-time.ts';
 import { MemberServer } from './member-server.ts';
 import type { Parts } from './parts.ts';
-
-const partitioning = partitioningOf({ partitions: 1 });
 
 const requestBytes = 100_000;
 const recordKey = { partition: 1, key: Uint8Array.of(1) };
@@ -46,7 +43,6 @@ function receivingMember(sloppy: boolean, senderState = 'alive', settings = {}) 
     ...{ self: 'self', options: { requestBytes } },
     topology: () => ({
       epoch: 1,
-      partitioning,
       state: {},
       keyspaceById: () => ({ id: 1, since: 1, sloppy, ...settings }),
       moveOf: () => ({ owners: ['self'], step: { from: 'sender' } }),
@@ -55,7 +51,7 @@ function receivingMember(sloppy: boolean, senderState = 'alive', settings = {}) 
   });
   const answers: Message[] = [];
   const ask = (message: Message, from = 'other'): void => {
-    const request = { from, keyspaceId: 1, epoch: 1, message, deadline: 1000, isRepair: false };
+    const request = { from, keyspaceId: 1, epoch: 1, message, deadline: 1000, traceparent: undefined, isRepair: false };
     server.serve(request, (answer) => answers.push(answer));
   };
   return { timers, answers, ask, kept: () => kept };
@@ -110,13 +106,13 @@ it.each([
   const server = serverOf({
     ...{ clock: { monotonicMs: () => 0 }, options: { requestBytes }, ready: () => true },
     ownership: { givesTo: () => isReceiver, owns: () => true, refusal: () => undefined },
-    topology: () => ({ epoch: 1, partitioning, state: {}, keyspaceById: () => ({ id: 1, since: 1 }) }),
+    topology: () => ({ epoch: 1, state: {}, keyspaceById: () => ({ id: 1, since: 1 }) }),
     trees: { peek: () => ({ complete: false }), buildRange },
   });
   const answers: Message[] = [];
   const tree = { level: 0, nodes: [], hashes: new Uint8Array(0), watermark: zeroStamp };
   const message = { type: 'tree-compare', partition: 1, ...tree } as const;
-  const request = { from: 'other', keyspaceId: 1, epoch: 1, deadline: 1000, isRepair: false };
+  const request = { from: 'other', keyspaceId: 1, epoch: 1, deadline: 1000, traceparent: undefined, isRepair: false };
   server.serve({ ...request, message }, (answer) => answers.push(answer));
   await setImmediate();
   expect(buildRange).toHaveBeenCalledTimes(scans);

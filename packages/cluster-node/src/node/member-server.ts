@@ -2,6 +2,7 @@
 import { type AnswerTo, type Message, type Question, replyTypeOf } from '@kv/wire';
 import type { Uses } from '../base/basics.ts';
 import type { StateOf } from '../base/member-state.ts';
+import { partitioningOf } from '../base/partitioning.ts';
 import type { Range, RecordKey, RequestedKey } from '../base/range.ts';
 import { flowOf } from '../base/tenants.ts';
 import { failureIn, type Handler, type InboundRequest, type Reply } from '../cluster/calls/handler.ts';
@@ -82,7 +83,7 @@ export class MemberServer {
     const { message, keyspaceId } = request;
     if (!('key' in message && 'partition' in message)) return request;
     const place = { partition: message.partition, keyspaceId, key: message.key };
-    const { partition } = this.#parts.topology().partitioning.renumbered(place);
+    const { partition } = partitioningOf(this.#parts.topology().state).renumbered(place);
     return partition === message.partition ? request : { ...request, message: { ...message, partition } };
   }
 

@@ -45,6 +45,7 @@ import {
   versionOfMeta,
 } from '@kv/wire';
 import type { Uses } from '../base/basics.ts';
+import { partitioningOf } from '../base/partitioning.ts';
 import type { RecordKey, RequestedKey } from '../base/range.ts';
 import { noVersion, tombstoneRecord } from '../base/record.ts';
 import type { WriteFailure } from '../base/storage-failures.ts';
@@ -219,7 +220,7 @@ export class AcceptorStore {
           }
           promises?.answering(recordKey, promised, isStored);
           if (isStored && offered?.deadline !== undefined)
-            expiries?.note(topology().partitioning.renumbered(recordKey), offered.deadline);
+            expiries?.note(partitioningOf(topology().state).renumbered(recordKey), offered.deadline);
           if (hasIntentIn(meta)) storedIntents.note(recordKey);
           else if (hadIntent) storedIntents.forget(recordKey);
           done(reply);
@@ -261,7 +262,7 @@ export class AcceptorStore {
     options?: LookupOptions,
   ): MaybePromise<Entry | EntryMeta | undefined> {
     const { engine, topology } = this.#dependencies;
-    const key = registers.storageKey(topology().partitioning.inBucket(recordKey), recordKey.key);
+    const key = registers.storageKey(partitioningOf(topology().state).inBucket(recordKey), recordKey.key);
     if (options === undefined || engine.getEntry === undefined || engine.readMeta === undefined) {
       return want === 'value' ? engine.getEntrySync(key) : engine.getMeta(key);
     }

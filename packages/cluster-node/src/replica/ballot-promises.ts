@@ -7,6 +7,7 @@
  */
 import { type Ballot, compareBallots, higherBallot } from '@kv/quorum';
 import type { Uses } from '../base/basics.ts';
+import { partitioningOf } from '../base/partitioning.ts';
 import { nameOfKey, numberOfRange, type Range, rangeNumbered, type RecordKey } from '../base/range.ts';
 import { sealAbove } from '../cluster/clocks/ballot-ceiling.ts';
 import type { PlacedTopology } from '../cluster/topology/topology.ts';
@@ -75,7 +76,7 @@ export class BallotPromises {
     const name = nameOfKey(recordKey);
     const held = this.#held.get(name);
     if (held !== undefined) return void (held.ballot = ballot);
-    const partitioning = this.#dependencies.topology().partitioning;
+    const partitioning = partitioningOf(this.#dependencies.topology().state);
     const range = numberOfRange(partitioning.renumbered(recordKey));
     this.#held.set(name, { range, splits: partitioning.splits, ballot, answered: undefined });
     this.#bytes += overheadBytes + name.length;
@@ -103,7 +104,7 @@ export class BallotPromises {
   async #sealOlderHalf(): Promise<void> {
     const oldest = [...this.#held].slice(0, Math.ceil(this.#held.size / 2));
     const highest = new Map<number, number>();
-    const partitioning = this.#dependencies.topology().partitioning;
+    const partitioning = partitioningOf(this.#dependencies.topology().state);
     const rangesOf = ({ range, splits }: Held): number[] =>
       partitioning.partsOf(rangeNumbered(range), splits).map(numberOfRange);
     for (const [, held] of oldest) {

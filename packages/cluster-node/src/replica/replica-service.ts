@@ -1,6 +1,7 @@
 /** Serves the reads, writes, votes and scans that coordinators send to an owner. */
 import type { RegisterValue, ReplicaReadReply } from '@kv/wire';
 import type { Uses } from '../base/basics.ts';
+import { partitioningOf } from '../base/partitioning.ts';
 import { isRecordMeta } from '../base/record.ts';
 import { refusal } from '../base/refusals.ts';
 import { atOwner, type Reply, type Requirements } from '../cluster/calls/handler.ts';
@@ -48,7 +49,7 @@ export function replicaService(parts: ReplicaServiceParts): Service {
     trees,
     watermarks,
   } = parts;
-  let partitioning = topology().partitioning;
+  let partitioning = partitioningOf(topology().state);
   return {
     handlers: {
       'replica-write': {
@@ -103,7 +104,7 @@ export function replicaService(parts: ReplicaServiceParts): Service {
     tick: () => void incomingRanges.leftovers.eraseAll(parts, () => store.hasStored(store.current.epoch)),
     onTopology(current, changed) {
       const { splits } = partitioning;
-      partitioning = current.partitioning;
+      partitioning = partitioningOf(current.state);
       if (partitioning.splits !== splits) {
         // The builds of the new trees note the deletions again.
         deletions.split(() => []);

@@ -18,6 +18,7 @@ import {
   type Want,
 } from '@kv/wire';
 import type { Uses } from '../base/basics.ts';
+import { partitioningOf } from '../base/partitioning.ts';
 import type { KeyLookup } from '../base/range.ts';
 import { isDeletion, type StoredRecord } from '../base/record.ts';
 import type { WriteFailure } from '../base/storage-failures.ts';
@@ -143,7 +144,7 @@ export class Replica {
   read(recordKey: KeyLookup, want: Want): MaybePromise<ReplicaReadReply> {
     const { counters, engine, topology } = this.#parts;
     counters.replicaReads += 1;
-    const { partition, keyspaceId, key } = topology().partitioning.inBucket(recordKey);
+    const { partition, keyspaceId, key } = partitioningOf(topology().state).inBucket(recordKey);
     const dataKey = encodeDataKey(partition, keyspaceId, key);
     if (want === 'version') {
       const known = engine.readMeta(dataKey, undefined, recordKey);

@@ -13,6 +13,7 @@ import {
 } from '@kv/wire';
 import type { Uses } from '../base/basics.ts';
 import { kindOf } from '../base/keyspace-kind.ts';
+import { partitioningOf } from '../base/partitioning.ts';
 import type { Range } from '../base/range.ts';
 import { isRecordMeta } from '../base/record.ts';
 import { refusal } from '../base/refusals.ts';
@@ -116,5 +117,8 @@ function isLost(
   const { partition, keyspaceId } = range;
   if ('key' in message) return losses.covers({ partition, keyspaceId, key: message.key });
   if (!('prefix' in message) || losses.of(range).length === 0) return false;
-  return losses.meets(range, storageRange(topology().partitioning.inBucket(range), message, recordsIn(keyspace)));
+  return losses.meets(
+    range,
+    storageRange(partitioningOf(topology().state).inBucket(range), message, recordsIn(keyspace)),
+  );
 }

@@ -15,6 +15,7 @@ import {
 } from '@kv/wire';
 import type { Uses } from '../base/basics.ts';
 import type { StateOf } from '../base/member-state.ts';
+import { partitioningOf } from '../base/partitioning.ts';
 import type { Span } from '../base/ports.ts';
 import type { RecordKey } from '../base/range.ts';
 import { flowOf } from '../base/tenants.ts';
@@ -209,7 +210,7 @@ class SoleWrite {
       const written = (): void => {
         write.written(meta);
         promises.answering(recordKey, ballot, true);
-        if (deadline !== undefined) expiries.note(topology().partitioning.renumbered(recordKey), deadline);
+        if (deadline !== undefined) expiries.note(partitioningOf(topology().state).renumbered(recordKey), deadline);
         if (hasIntent === true) storedIntents.note(recordKey);
         else if (metas[at]?.hasIntent === true) storedIntents.forget(recordKey);
       };

@@ -3,6 +3,7 @@ import { compareKeys } from '@kv/anti-entropy';
 import type { ApplyOptions, Decide, Offered, StorageEngine } from '@kv/lsm-storage/core';
 import type { Refusal } from '@kv/wire';
 import type { Uses } from '../base/basics.ts';
+import { partitioningOf } from '../base/partitioning.ts';
 import type { RecordKey } from '../base/range.ts';
 import type { WriteFailure } from '../base/storage-failures.ts';
 import type { PlacedTopology } from '../cluster/topology/topology.ts';
@@ -76,7 +77,7 @@ export class TrackedWrite {
   #position = 0;
 
   constructor(parts: WriterParts, records: RangeRecords, requested: RecordKey) {
-    const partitioning = parts.topology().partitioning;
+    const partitioning = partitioningOf(parts.topology().state);
     const recordKey = partitioning.renumbered(requested);
     this.storageKey = records.storageKey(partitioning.inBucket(recordKey), recordKey.key);
     this.journal = parts.journals?.of(recordKey);

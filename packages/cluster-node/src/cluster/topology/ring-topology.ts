@@ -1,7 +1,6 @@
 /** Implements one epoch of the topology on the ring of its owner table. */
 import { tokenOf } from '@kv/hash-ring';
 import type { TopologyKeyspace, TopologyMember, TopologyState } from '@kv/wire';
-import { type Partitioning, partitioningOf } from '../../base/partitioning.ts';
 import { numberOfRange, type Range } from '../../base/range.ts';
 import { centresOf, copiesOf, countCopies } from './data-centres.ts';
 import { type Placement, Placements } from './placements.ts';
@@ -11,7 +10,6 @@ import type { PlacedRange, PlacedTopology } from './topology.ts';
 export class RingTopology implements PlacedTopology {
   readonly state: TopologyState;
   readonly epoch: number;
-  readonly partitioning: Partitioning;
   readonly #members: ReadonlyMap<string, TopologyMember>;
   readonly #keyspaces: ReadonlyMap<string, TopologyKeyspace>;
   readonly #keyspacesById: ReadonlyMap<number, TopologyKeyspace>;
@@ -28,7 +26,6 @@ export class RingTopology implements PlacedTopology {
     const { members, keyspaces } = state;
     this.state = state;
     this.epoch = state.epoch;
-    this.partitioning = partitioningOf(state);
     this.#placements = Placements.of(state, before instanceof RingTopology ? before.#placements : undefined);
     this.#members = new Map(members.map((member) => [member.id, member]));
     this.#keyspaces = new Map(keyspaces.map((keyspace) => [keyspace.name, keyspace]));

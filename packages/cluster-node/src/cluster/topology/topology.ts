@@ -3,7 +3,6 @@
  * topology says which are responsible. Every request is planned from one topology and carries its epoch.
  */
 import type { MoveStep, TopologyKeyspace, TopologyMember, TopologyState } from '@kv/wire';
-import type { Partitioning } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
 
 /** One epoch of the topology, as requests see it. */
@@ -28,8 +27,6 @@ export interface Topology {
 
 /** A topology that also knows where the copies are during a rebalance. At other times owners, target owners and holders are the same. */
 export interface PlacedTopology extends Topology {
-  /** All epochs between two splits have the same object, so `!==` tells that there was a split. */
-  readonly partitioning: Partitioning;
   /** The members that own the partition on the ring. They become its {@link owners} when its copies have moved. */
   targetOwners(keyspace: TopologyKeyspace, partition: number): readonly string[];
   /** Like {@link fallbacks}, but it walks the ring only as far as the caller reads. */

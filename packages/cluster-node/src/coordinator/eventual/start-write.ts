@@ -6,6 +6,7 @@
  */
 import { majority, newerOf, noRepairs, type Receipt, type Version } from '@kv/quorum';
 import { countAnswer, writeCounters } from '../../base/count-requests.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import { valueBytesIn } from '../../base/record.ts';
 import type { PutResult } from '../../base/requests.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
@@ -52,7 +53,7 @@ function planIn(
   { self, topology }: Pick<CoordinatorDependencies, 'self' | 'topology'>,
 ): RequestPlan {
   const keyspace = knownKeyspace(topology(), plan.keyspace.id);
-  const recordKey = topology().partitioning.renumbered(plan.recordKey);
+  const recordKey = partitioningOf(topology().state).renumbered(plan.recordKey);
   const owners = plans.of(keyspace, recordKey.partition, centre);
   const remote = { ...plan, ...owners, keyspace, recordKey, others: [] };
   if (plan.inEach === true) return { ...remote, needed: majority(owners.replicas.length) };

@@ -8,7 +8,7 @@ import type { ScanValues } from '@kv/wire/internal';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import { ReadDriver } from '../request/read-driver.ts';
 import type { Answer, ReplicaCall, RequestContext } from '../request/request-driver.ts';
-import type { PartitionScanDependencies } from './partition-scan.ts';
+import { maxSentAtOnce, type StretchReaderParts } from './stretch-reader.ts';
 
 /** One request of a round. */
 export interface MemberRequest {
@@ -49,12 +49,13 @@ export class EarlierAnswers {
 
 type Effect = MemberRequest | RoundEnd;
 
-export class MemberRound extends ReadDriver<Effect, RoundEnd, PartitionScanDependencies, ReplicaPlan> {
+export class MemberRound extends ReadDriver<Effect, RoundEnd, StretchReaderParts, ReplicaPlan> {
   protected readonly machine: RoundState;
+  #requests = 0;
 
   /** @param requestContext only the epoch of its plans counts */
   constructor(
-    dependencies: PartitionScanDependencies,
+    dependencies: StretchReaderParts,
     requestContext: RequestContext<ReplicaPlan>,
     task: Task,
     earlier: EarlierAnswers,
@@ -70,7 +71,8 @@ export class MemberRound extends ReadDriver<Effect, RoundEnd, PartitionScanDepen
 
   protected execute(effect: Effect): void {
     if (typeof effect === 'string') this.done(effect);
-    else if (!this.machine.answered) this.ask(effect.to, effect.message);
+    else if ((this.#requests += 1) <= maxSentAtOnce) this.#sendIfWanted(effect);
+    else this.#sendLater(effect);
   }
 
   protected onReply(call: ReplicaCall, answer: Answer): readonly Effect[] {
@@ -80,10 +82,24 @@ export class MemberRound extends ReadDriver<Effect, RoundEnd, PartitionScanDepen
   protected onFailure(call: ReplicaCall, failure: PeerFailure, reason: string): readonly Effect[] {
     return this.machine.fail(call, failure, reason);
   }
+
+  #sendIfWanted({ to, message }: MemberRequest): void {
+    if (!this.machine.answered) this.ask(to, message);
+  }
+
+  #sendLater(request: MemberRequest): void {
+    this.machine.unsent += 1;
+    void this.dependencies.slices.answer(() => {
+      this.machine.unsent -= 1;
+      this.#sendIfWanted(request);
+    });
+  }
 }
 
 class RoundState {
   answered = false;
+  /** The requests that wait for a time slice. */
+  unsent = 0;
   readonly #task: Task;
   readonly #earlier: EarlierAnswers;
   /** The requests that have no answer yet, by their message. */
@@ -113,6 +129,8 @@ class RoundState {
   }
 
   hedge(): readonly Effect[] {
+    // A member that has not been asked yet is not late.
+    if (this.unsent > 0) return [];
     for (const { to } of this.#open.values()) this.#earlier.late.add(to);
     return this.askMore();
   }

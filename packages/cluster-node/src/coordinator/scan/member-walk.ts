@@ -55,6 +55,11 @@ export class MemberWalk implements Walk {
   step(): Promise<ScanFailure | undefined> {
     if (this.#byGroups !== undefined) return this.#byGroups.step();
     if (this.#decided !== undefined) return this.#take(this.#decided);
+    const preparing = this.#listings === undefined ? this.#reader.prepareGroups() : undefined;
+    return preparing?.then(() => this.#ask()) ?? this.#ask();
+  }
+
+  #ask(): Promise<ScanFailure | undefined> {
     return this.#suitsGroups() ? this.#goOnByGroups() : this.#list();
   }
 
@@ -70,7 +75,7 @@ export class MemberWalk implements Walk {
   }
 
   #goOnByGroups(): Promise<ScanFailure | undefined> {
-    this.#byGroups = new OrderedWalk(this.#page, this.#reader, this.#rules.order, this.#parts.topology);
+    this.#byGroups = new OrderedWalk(this.#page, this.#reader, this.#rules.order, this.#parts);
     return this.#byGroups.step();
   }
 

@@ -9,7 +9,7 @@ import { earliest, type KeyOrder, type MergedAnswers, type MergedEntry } from '.
 import type { Page, Walk } from './page.ts';
 import type { Group } from './partition-groups.ts';
 import type { ScanFailure } from './scan-request.ts';
-import { maxGroupsAtOnce, type StretchReader } from './stretch-reader.ts';
+import { maxGroupsAtOnce, maxSentAtOnce, type StretchReader, type StretchReaderParts } from './stretch-reader.ts';
 import { limitFor, startAfter, type StretchStart } from './stretch-start.ts';
 
 /** A group that has more keys. */
@@ -35,15 +35,17 @@ export class OrderedWalk implements Walk {
   readonly #page: Page;
   readonly #reader: StretchReader;
   readonly #order: KeyOrder;
+  readonly #slices: StretchReaderParts['slices'];
   readonly #topology: () => PlacedTopology;
   readonly #lanes = new Set<Lane>();
   /** The topology in which the lanes are groups. */
   #groupedIn: PlacedTopology | undefined;
 
-  constructor(page: Page, reader: StretchReader, order: KeyOrder, topology: () => PlacedTopology) {
+  constructor(page: Page, reader: StretchReader, order: KeyOrder, { slices, topology }: StretchReaderParts) {
     this.#page = page;
     this.#reader = reader;
     this.#order = order;
+    this.#slices = slices;
     this.#topology = topology;
   }
 
@@ -58,7 +60,9 @@ export class OrderedWalk implements Walk {
       for (const group of this.#reader.allGroups()) this.#open(group);
     }
     const unread = [...this.#lanes].filter(({ stretch }) => stretch === undefined).slice(0, maxGroupsAtOnce);
-    const failures = await Promise.all(unread.map((lane) => this.#read(lane)));
+    const failures = await Promise.all(
+      unread.map((lane, index) => (index < maxSentAtOnce ? this.#read(lane) : this.#readLater(lane))),
+    );
     const failure = failures.find((each) => each !== undefined);
     // A group of an earlier topology cannot always be planned again. The next step forms new groups.
     if (failure?.outcome === 'unavailable' && this.#groupedIn !== this.#topology()) return undefined;
@@ -68,6 +72,12 @@ export class OrderedWalk implements Walk {
 
   #open(group: Group): void {
     this.#lanes.add({ group, start: { after: this.#page.after }, hasRunOut: false, stretch: undefined, passed: 0 });
+  }
+
+  /** Leaves the lane unread if the topology has broken up its group meanwhile. */
+  async #readLater(lane: Lane): Promise<ScanFailure | undefined> {
+    const isGroup = (): boolean => this.#groupedIn === this.#topology() || this.#reader.isGroup(lane.group);
+    return await this.#slices.answer(() => (isGroup() ? this.#read(lane) : undefined));
   }
 
   async #read(lane: Lane): Promise<ScanFailure | undefined> {

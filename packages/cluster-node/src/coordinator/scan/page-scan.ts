@@ -10,6 +10,7 @@ import { countPage } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
 import { kindOf } from '../../base/keyspace-kind.ts';
 import { maxTimeoutMs } from '../../base/options.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import { originOf } from '../../base/tenants.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import { refuseQuorum } from '../request/request-checks.ts';
@@ -36,10 +37,10 @@ export class Scanner {
   readonly #readAhead = new ReadAheadLimit();
 
   constructor(parts: ScannerParts) {
-    const { alarm, clock, counters, follower, hedges, membership, options, peers, self, topology } = parts;
+    const { alarm, clock, counters, follower, hedges, membership, options, peers, self, slices, topology } = parts;
     this.#parts = parts;
     this.#readerParts = {
-      ...{ alarm, clock, counters, follower, hedges, membership, options, peers, self, topology },
+      ...{ alarm, clock, counters, follower, hedges, membership, options, peers, self, slices, topology },
       // Scans share the hedge budget with other reads, but not the latencies: many keys take longer than one.
       latencies: new LatencyTracker(),
       plans: new PartitionPlans(parts),
@@ -134,7 +135,7 @@ export class Scanner {
 
   /** A split renumbers the partitions of a page. The page then ends where it is, even if it is empty. */
   #hasSplit({ request }: Page): boolean {
-    return this.#parts.topology().partitioning !== request.partitioning;
+    return partitioningOf(this.#parts.topology().state) !== request.partitioning;
   }
 }
 

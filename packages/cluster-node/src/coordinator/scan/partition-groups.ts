@@ -3,6 +3,8 @@
  * of three members has one group for every 256 partitions.
  */
 import { maxGroupPartitions, type TopologyKeyspace } from '@kv/wire';
+import { atOnce, type Steps } from '../../base/time-slices.ts';
+import { ownerSetsOf, partitionsPerStep } from '../../cluster/topology/owner-sets.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 
 /** Partitions, ascending; at least one. */
@@ -11,37 +13,52 @@ export type Group = readonly number[];
 const groupsOfAll = new WeakMap<PlacedTopology, Map<number, readonly Group[]>>();
 
 /** Returns the groups of the partitions from `first` to `end`, exclusive. */
-export function groupsBetween(
+export function* groupsBetween(
   topology: PlacedTopology,
   keyspace: TopologyKeyspace,
   first: number,
   end: number,
-): readonly Group[] {
-  const make = (): Group[] =>
-    groupsOf(
-      topology,
-      keyspace,
-      Array.from({ length: end - first }, (_, index) => first + index),
-    );
-  if (end - first < topology.state.partitions) return make();
+): Steps<readonly Group[]> {
+  const make = () => groupInSteps(topology, keyspace, end - first, (index) => first + index);
+  if (end - first < topology.state.partitions) return yield* make();
   const known = groupsOfAll.get(topology) ?? new Map<number, readonly Group[]>();
-  const groups = known.get(keyspace.id) ?? make();
-  groupsOfAll.set(topology, known.set(keyspace.id, groups));
+  groupsOfAll.set(topology, known);
+  const groups = known.get(keyspace.id) ?? (yield* make());
+  known.set(keyspace.id, groups);
   return groups;
 }
 
+/** True if the partitions, which were a group in an earlier topology, still are one. */
+export function isGroup(topology: PlacedTopology, keyspace: TopologyKeyspace, partitions: Group): boolean {
+  return (
+    atOnce(groupInSteps(topology, keyspace, partitions.length, (index) => partitions[index] as number)).length === 1
+  );
+}
+
 /** @param keyspace a keyspace of this topology */
-export function groupsOf(topology: PlacedTopology, keyspace: TopologyKeyspace, partitions: readonly number[]): Group[] {
+function* groupInSteps(
+  topology: PlacedTopology,
+  keyspace: TopologyKeyspace,
+  count: number,
+  partitionAt: (index: number) => number,
+): Steps<Group[]> {
+  const sets = yield* ownerSetsOf(topology, keyspace);
   const groups: number[][] = [];
-  const byOwners = new Map<string, number[]>();
-  for (const partition of partitions) {
+  const byOwners = new Map<number | undefined, number[]>();
+  for (let index = 0; index < count; index += 1) {
+    if (index > 0 && index % partitionsPerStep === 0) yield;
+    const partition = partitionAt(index);
+    const move = topology.moveOf({ partition, keyspaceId: keyspace.id });
     // A range that is being handed over is alone: a request for it may have to wait, and asks the receiver last.
-    const isAlone = topology.moveOf({ partition, keyspaceId: keyspace.id })?.step?.phase === 'handing-over';
-    const name = isAlone ? `${partition}` : topology.owners(keyspace, partition).toSorted().join();
-    let group = byOwners.get(name);
+    if (move?.step?.phase === 'handing-over') {
+      groups.push([partition]);
+      continue;
+    }
+    const set = move === undefined ? sets.ofPartition[partition] : sets.numberOf(move.owners);
+    let group = byOwners.get(set);
     if (group === undefined || group.length === maxGroupPartitions) {
       groups.push((group = []));
-      byOwners.set(name, group);
+      byOwners.set(set, group);
     }
     group.push(partition);
   }

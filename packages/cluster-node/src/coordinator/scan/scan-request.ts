@@ -15,7 +15,7 @@ import {
   WireError,
 } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
-import type { Partitioning } from '../../base/partitioning.ts';
+import { type Partitioning, partitioningOf } from '../../base/partitioning.ts';
 import type { FoundValue, GetRequest } from '../../base/requests.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { checkKey, maxKeyBytes } from '../request/request-checks.ts';
@@ -121,7 +121,7 @@ export function planScan(topology: PlacedTopology, request: ScanRequest, origin:
   const plain = scanFilter(bounds, order);
   const filter = (plain ^ origin) >>> 0;
   const [first, end] = partitionsOf(topology, bounds.prefix);
-  const partitioning = topology.partitioning;
+  const partitioning = partitioningOf(topology.state);
   const { splits } = partitioning;
   const from: NumberedPosition =
     cursor === undefined

@@ -2,17 +2,20 @@
 import type { ReplicaPlan } from '@kv/quorum';
 import { type GroupScan, maxScanEntries, narrowBounds, type ReplicaScan, type TopologyKeyspace } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
+import { atOnce, type TimeSlices } from '../../base/time-slices.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { maxScannedValueBytes } from '../../replica/scan/replica-scanner.ts';
 import type { RequestContext } from '../request/request-driver.ts';
 import { knownKeyspace, type PartitionPlans, type RequestPlan } from '../request/request-plan.ts';
 import type { PageRequest } from './page.ts';
-import { type Group, groupsBetween, groupsOf } from './partition-groups.ts';
+import { type Group, groupsBetween, isGroup } from './partition-groups.ts';
 import { PartitionScan, type PartitionScanDependencies, type PartitionScanResult } from './partition-scan.ts';
 import type { StretchStart } from './stretch-start.ts';
 
 export interface StretchReaderParts extends PartitionScanDependencies {
   readonly plans: PartitionPlans;
+  readonly slices: TimeSlices;
   readonly topology: () => PlacedTopology;
 }
 
@@ -28,6 +31,9 @@ export function shareOfMemory(answers: number): number {
 
 /** Bounds the requests that one step of a page sends. */
 export const maxGroupsAtOnce = 256;
+
+/** Sending this many requests for full groups takes a few milliseconds. Further requests wait for time slices. */
+export const maxSentAtOnce = 16;
 
 /**
  * Owners remember stretches of keys that are dead as of a `deadBy`. Rounding it lets coordinators with slightly
@@ -53,7 +59,22 @@ export class StretchReader {
 
   /** Returns the groups of the partitions from `first` to `end`, exclusive, in the current topology. */
   groups(first: number, end: number): readonly Group[] {
-    return groupsBetween(this.#parts.topology(), this.#keyspace, first, end);
+    return atOnce(groupsBetween(this.#parts.topology(), this.#keyspace, first, end));
+  }
+
+  /** Forms the groups of an ordered page in time slices, for {@link allGroups}. Returns undefined if one step was enough. */
+  prepareGroups(): Promise<void> | undefined {
+    const steps = groupsBetween(this.#parts.topology(), this.#keyspace, this.#page.partition, this.#page.end);
+    const isDone = (): boolean => steps.next().done === true;
+    const finish = async (): Promise<void> => {
+      while (!(await this.#parts.slices.answer(isDone)));
+    };
+    return isDone() ? undefined : finish();
+  }
+
+  /** True if a group of an earlier topology still is one. */
+  isGroup(group: Group): boolean {
+    return isGroup(this.#parts.topology(), this.#keyspace, group);
   }
 
   /** Returns the groups of all partitions of an ordered page, in the current topology. */
@@ -84,7 +105,7 @@ export class StretchReader {
   ofGroup(group: Group, start: StretchStart, limit: number, groups: number): Promise<PartitionScanResult> {
     const message = this.groupScan(group, start, limit, groups);
     return this.#read(message, this.planOf(message.partition), () => {
-      if (groupsOf(this.#parts.topology(), this.#keyspace, group).length === 1) return this.planOf(message.partition);
+      if (this.isGroup(group)) return this.planOf(message.partition);
       throw new RequestError('NOT_READY', 'the partitions of a group have different owners now');
     });
   }
@@ -93,12 +114,12 @@ export class StretchReader {
   groupScan(partitions: readonly number[], start: StretchStart, limit: number, answers: number): GroupScan {
     const { bounds, order = 'ascending' } = this.#page;
     const { after, from } = start;
-    const [partition = 0, ...others] = partitions;
+    const [partition = 0] = partitions;
     const share = shareOfMemory(answers);
     return {
       type: 'group-scan',
       partition,
-      others,
+      others: partitions.slice(1),
       ...narrowBounds(bounds, order === 'ascending' ? { gt: after, gte: from } : { lt: after, lte: from }),
       order,
       maxBytes: Math.ceil(share * this.#parts.options.scanAnswerBytes),
@@ -121,7 +142,8 @@ export class StretchReader {
 
   get #keyspace(): TopologyKeyspace {
     const topology = this.#parts.topology();
-    if (topology.partitioning === this.#page.partitioning) return knownKeyspace(topology, this.#page.keyspace.id);
+    if (partitioningOf(topology.state) === this.#page.partitioning)
+      return knownKeyspace(topology, this.#page.keyspace.id);
     throw new RequestError('NOT_READY', 'the partitions have split since the page began');
   }
 

@@ -7,6 +7,7 @@
  */
 import { majority } from '@kv/quorum';
 import type { RegisterConfirm, RegisterConfirmReply } from '@kv/wire/internal';
+import { partitioningOf } from '../../base/partitioning.ts';
 import type { RecordKey } from '../../base/range.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { knownKeyspace, type RequestPlan } from '../request/request-plan.ts';
@@ -62,7 +63,7 @@ export function confirmReply(...[reason, receipt, value]: Parameters<Proposal['d
  * @throws RequestError UNKNOWN_KEYSPACE
  */
 export function planOfRound(topology: PlacedTopology, requested: RecordKey): RequestPlan {
-  const recordKey = topology.partitioning.renumbered(requested);
+  const recordKey = partitioningOf(topology.state).renumbered(requested);
   const keyspace = knownKeyspace(topology, recordKey.keyspaceId);
   const replicas = topology.owners(keyspace, recordKey.partition);
   return { keyspace, recordKey, replicas, needed: majority(replicas.length), epoch: topology.epoch };

@@ -8,6 +8,7 @@
 import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
 import { decodeLeftoverKey, encodeLeftoverKey, leftoverKeys, type SplitRange } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import { numberOfRange, type Range } from '../../base/range.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { recordsIn } from './range-records.ts';
@@ -62,7 +63,7 @@ export class Leftovers {
    * @param range in the present numbering
    */
   async erase(parts: EraserParts, range: Range): Promise<boolean> {
-    const { splits } = parts.topology().partitioning;
+    const { splits } = partitioningOf(parts.topology().state);
     const bucket = bucketOf({ ...range, splits });
     const covers = (noted: SplitRange): boolean => range.partition >>> (splits - noted.splits) === noted.partition;
     while (this.#noted.get(numberOfRange(bucket))?.some(covers) === true) {
@@ -118,7 +119,7 @@ async function readPiece(
   const keyspace = topology().keyspaceById(bucket.keyspaceId);
   // A dropped keyspace is erased as a whole.
   if (keyspace === undefined) return { keys: [], through: undefined };
-  const partitioning = topology().partitioning;
+  const partitioning = partitioningOf(topology().state);
   const records = recordsIn(keyspace);
   const { gte, lt } = records.rangeOf(bucket);
   const begin = after === undefined ? { gte } : { gt: after };

@@ -4,6 +4,7 @@
  */
 import type { StorageEngine } from '@kv/lsm-storage/core';
 import type { Refusal } from '@kv/wire';
+import { partitioningOf } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
@@ -40,7 +41,7 @@ export class RangeOwnership {
   refusal(place: Range, planned: number): Refusal | undefined {
     const topology = this.#topology();
     if (topology.state.elastic === undefined) return undefined;
-    const range = topology.partitioning.renumbered(place);
+    const range = partitioningOf(topology.state).renumbered(place);
     if (!this.owns(range)) return planned < topology.epoch ? movedSince : elsewhere;
     if (planned < (this.incomingRanges.of(range)?.since ?? 0)) return movedSince;
     return this.incomingRanges.isTaking(range) ? notReceivedYet : undefined;
@@ -49,7 +50,7 @@ export class RangeOwnership {
   /** True if this member is an owner of the range in the current epoch. */
   owns(range: Range): boolean {
     const topology = this.#topology();
-    return ownersIn(topology, topology.partitioning.renumbered(range)).includes(this.#self);
+    return ownersIn(topology, partitioningOf(topology.state).renumbered(range)).includes(this.#self);
   }
 
   /** True if this member serves the range now. Use it to recheck a request that has waited. */

@@ -3,6 +3,7 @@ import type { ReadOptions } from '@kv/lsm-storage/core';
 import { type HeldKey, type TopologyKeyspace, versionOfMeta } from '@kv/wire';
 import type { ScanValues, ScanValuesReply } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { recordsIn } from '../ranges/range-records.ts';
 import { maxScannedValueBytes } from './replica-scanner.ts';
@@ -32,7 +33,7 @@ export async function readListed(
   const read = async (key: Uint8Array): Promise<HeldKey | undefined> => {
     counters.replicaReads += 1;
     const recordKey = { partition: topology().partitionOf(key), keyspaceId: keyspace.id, key };
-    const bucket = topology().partitioning.inBucket(recordKey);
+    const bucket = partitioningOf(topology().state).inBucket(recordKey);
     const entry = await engine.getEntry(storageKey(bucket, key), anyDeadline, { deadlineMs, flow });
     if (entry === undefined) return undefined;
     hlc.merge(versionOfMeta(entry.meta));

@@ -15,6 +15,7 @@ import {
 } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { kindOf } from '../../base/keyspace-kind.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
 import { isDeletion, isExpired } from '../../base/record.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
@@ -57,7 +58,7 @@ export async function scanReplica(
   // In a keyspace without siblings or registers the storage engine itself skips dead records.
   const omittedKeys =
     deadBy === undefined || kindOf(keyspace) === 'plain' ? undefined : new OmittedKeys(records, deadBy);
-  const partitioning = topology().partitioning;
+  const partitioning = partitioningOf(topology().state);
   const partitions = [range.partition, ...('others' in request ? request.others : [])];
   const filter = partitioning.filterFor(partitions);
   // In a plain keyspace the engine shows a dead record only after it has skipped many.

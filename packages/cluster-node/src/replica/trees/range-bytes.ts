@@ -1,6 +1,7 @@
 /** Estimates what a range takes on this member's disk, from the indexes of the storage engine. */
 import type { TopologyKeyspace } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { recordsIn } from '../ranges/range-records.ts';
@@ -18,7 +19,7 @@ export interface RangeBytesParts extends Uses<'engine' | 'self' | 'slices'> {
  */
 export async function rangeBytes(parts: RangeBytesParts, keyspace: TopologyKeyspace, range: Range): Promise<number> {
   const { engine, self, slices, topology, trees } = parts;
-  const partitioning = topology().partitioning;
+  const partitioning = partitioningOf(topology().state);
   const bucket = partitioning.inBucket(range);
   const held = partitioning.partsOf(bucket).filter(({ partition }) => topology().holds(self, keyspace, partition));
   const isCounted = held.every((each) => trees.peek(each)?.complete === true);

@@ -4,14 +4,11 @@ import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
 import { zeroStamp } from '@kv/quorum';
 import { encodeRecordMeta, type MoveStep, versionBytesOfMeta } from '@kv/wire';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { partitioningOf } from '../../base/partitioning.ts';
 import { defaultStrategies } from '../../node/strategies.ts';
 import { PurgeCandidates } from '../ranges/purge-candidates.ts';
 import { versionedRecords } from '../ranges/range-records.ts';
 import { StoredIntents } from '../ranges/stored-intents.ts';
 import { RangeTrees } from './range-trees.ts';
-
-const partitioning = partitioningOf({ partitions: 1 });
 
 const range = { partition: 0, keyspaceId: 1 };
 const version = { ms: 1, counter: 0, actor: '0'.repeat(32) };
@@ -39,7 +36,6 @@ beforeEach(async () => {
   await engine.batch(keys.map((key) => ({ type: 'put', key: versionedRecords.storageKey(range, key), meta, value })));
   const keyspace = { id: 1, mode: 'eventual' };
   const topology = {
-    partitioning,
     state: { partitions: 1, keyspaces: [keyspace] },
     keyspaceById: () => keyspace,
     holds: () => true,

@@ -6,7 +6,7 @@ import { compareKeys, type Entry, HashTree, listFrom, type Listing, type Query }
 import type { IteratorOptions } from '@kv/lsm-storage/core';
 import { hasIntentIn, type ScannedEntry } from '@kv/wire';
 import type { Factory, Uses } from '../../base/basics.ts';
-import type { Partitioning } from '../../base/partitioning.ts';
+import { type Partitioning, partitioningOf } from '../../base/partitioning.ts';
 import { numberOfRange, type Range, rangeNumbered } from '../../base/range.ts';
 import { mayRunInBackground } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
@@ -119,7 +119,7 @@ export class RangeTrees {
     if (keyspace === undefined || !this.#holds(range)) return undefined;
     const tree = strategies.rangeTree(options.repairTreeLevels);
     if (!this.#unbuilt.has(number)) tree.load(tree.tree);
-    const partitioning = this.#followed.partitioning;
+    const partitioning = partitioningOf(this.#followed.state);
     const tracked = {
       range: rangeNumbered(number),
       partitioning,
@@ -143,7 +143,7 @@ export class RangeTrees {
   /** Returns the trees that match the storage exactly. A range with intents is left out: its next build finds them. */
   toSave(): SavedTree[] {
     const { deletions, storedIntents } = this.#parts;
-    const withIntents = storedIntents.rangesIn(this.#followed.partitioning);
+    const withIntents = storedIntents.rangesIn(partitioningOf(this.#followed.state));
     return [...this.#heldRanges()].flatMap((range) => {
       const number = numberOfRange(range);
       const own = this.#trees.get(number)?.tree;

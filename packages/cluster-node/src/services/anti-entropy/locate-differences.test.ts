@@ -4,7 +4,6 @@ import { zeroStamp } from '@kv/quorum';
 import { encodeRecordMeta } from '@kv/wire';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createCounters } from '../../base/counters.ts';
-import { partitioningOf } from '../../base/partitioning.ts';
 import type { RecordKey } from '../../base/range.ts';
 import { defaultStrategies } from '../../node/strategies.ts';
 import { PurgeCandidates } from '../../replica/ranges/purge-candidates.ts';
@@ -13,8 +12,6 @@ import { StoredIntents } from '../../replica/ranges/stored-intents.ts';
 import { RangeTrees } from '../../replica/trees/range-trees.ts';
 import { unsliced } from '../../testing/virtual-time.ts';
 import { answerTree, type ExchangeQuestion, repairWith } from './exchange-driver.ts';
-
-const partitioning = partitioningOf({ partitions: 1 });
 
 const range = { partition: 0, keyspaceId: 1 };
 const size = 25_000;
@@ -35,7 +32,7 @@ async function owner() {
   await engine.batch(stored.map((key) => ({ type: 'put', key, meta, value })));
   const keyspace = { id: 1, mode: 'eventual' };
   const state = { partitions: 1, keyspaces: [keyspace] };
-  const topology = { partitioning, state, keyspaceById: () => keyspace, holds: () => true, moveOf: () => undefined };
+  const topology = { state, keyspaceById: () => keyspace, holds: () => true, moveOf: () => undefined };
   const parts = {
     ...{ ...unsliced, engine, strategies: defaultStrategies, options: { repairTreeLevels: 3 } },
     ...{

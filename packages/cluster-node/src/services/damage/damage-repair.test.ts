@@ -3,7 +3,6 @@ import { CorruptionError } from '@kv/lsm-storage/core';
 import { dataRange, hintsOfRange } from '@kv/wire';
 import { expect, it, vi } from 'vitest';
 import { createCounters } from '../../base/counters.ts';
-import { partitioningOf } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
 import { StorageFailures } from '../../base/storage-failures.ts';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
@@ -11,8 +10,6 @@ import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import type { Parts } from '../../node/parts.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
 import { DamageRepair } from './damage-repair.ts';
-
-const partitioning = partitioningOf({ partitions: 1 });
 
 it('repairs a file whose damage was found before the damage repair was created, as with hints', () => {
   const log = { info: () => undefined, warn: () => undefined, error: () => undefined };
@@ -28,7 +25,7 @@ it('repairs a file whose damage was found before the damage repair was created, 
     clock: new VirtualTime(),
     engine,
     failures,
-    topology: () => ({ partitioning, state: {} }),
+    topology: () => ({ state: {} }),
   } as unknown as Parts).tick();
   expect(looked).toEqual(['early.run']);
 });
@@ -43,7 +40,6 @@ it('compares no further range during a cut: the trees still cover the damaged re
     clock: new VirtualTime(),
     options: { repairDamageAfterMs: 0 },
     topology: () => ({
-      partitioning,
       state: {},
       keyspaceById: () => ({ mode: 'eventual' }),
       owners: () => ['a', 'b'],

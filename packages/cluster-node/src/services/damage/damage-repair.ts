@@ -22,6 +22,7 @@
 import { type BatchOperation, CorruptionError, StorageError } from '@kv/lsm-storage/core';
 import { majority, type Stamp } from '@kv/quorum';
 import type { Uses } from '../../base/basics.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import { nameOfRange, type Range } from '../../base/range.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { BallotCeiling } from '../../cluster/clocks/ballot-ceiling.ts';
@@ -166,10 +167,11 @@ export class DamageRepair implements Service {
     const loss = await engine.lossOf(file);
     if (loss.runs.length === 0 || !ready()) return;
     const lost = lostRecordsIn(loss.ranges, self, topology());
-    const partitioning = topology().partitioning;
+    const partitioning = partitioningOf(topology().state);
     const restarted = await this.#parts.rebalancer.restartCopies(new Set(lost.records.map(({ range }) => range)));
     const checkUnsplit = (): void => {
-      if (topology().partitioning !== partitioning) throw new StorageError('NOT_FOUND', 'the ranges have split');
+      if (partitioningOf(topology().state) !== partitioning)
+        throw new StorageError('NOT_FOUND', 'the ranges have split');
     };
     checkUnsplit();
     const records = lost.records.filter(({ range }) => !restarted.has(range));
@@ -195,7 +197,7 @@ export class DamageRepair implements Service {
     try {
       await engine.cutOut(loss);
     } finally {
-      const partsOf = (range: Range): Range[] => topology().partitioning.partsOf(range, partitioning.splits);
+      const partsOf = (range: Range): Range[] => partitioningOf(topology().state).partsOf(range, partitioning.splits);
       // This must also run if the cut failed halfway. A tree that still covers removed records would equal the others',
       // and end the loss.
       const rebuilds = ranges.flatMap(partsOf).map((range) => trees.rebuild(range));

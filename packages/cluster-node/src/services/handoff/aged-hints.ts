@@ -9,6 +9,7 @@
 import { compareVersions } from '@kv/quorum';
 import { versionOfMeta } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import { nameOfRange, rangeNamed } from '../../base/range.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
@@ -78,14 +79,14 @@ export class AgedHints {
   }
 
   #rangesOf({ intendedOwner, ...bucket }: HintsOfRange): HintsOfRange[] {
-    const ranges = this.#parts.topology().partitioning.partsOf(bucket);
+    const ranges = partitioningOf(this.#parts.topology().state).partsOf(bucket);
     return ranges.map((range) => ({ ...range, intendedOwner }));
   }
 
   /** @param place a range, or a hint */
   #ownersOf(place: HintsOfRange): readonly string[] {
     const topology = this.#parts.topology();
-    return ownersIn(topology, topology.partitioning.renumbered(place));
+    return ownersIn(topology, partitioningOf(topology.state).renumbered(place));
   }
 
   #isOrphan(group: HintsOfRange): boolean {

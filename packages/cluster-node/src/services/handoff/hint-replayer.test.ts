@@ -1,11 +1,8 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
-import { partitioningOf } from '../../base/partitioning.ts';
 import { nameOfRange } from '../../base/range.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
 import { HintReplayer } from './hint-replayer.ts';
-
-const partitioning = partitioningOf({ partitions: 1 });
 
 it('hints for a range that their owner is receiving are replayed once it has the range', async () => {
   const range = { partition: 1, keyspaceId: 1 };
@@ -29,13 +26,7 @@ it('hints for a range that their owner is receiving are replayed once it has the
     },
     membership: { stateOf: () => 'alive' },
     peers: { call },
-    topology: () => ({
-      partitioning,
-      state: {},
-      keyspaceById: () => ({}),
-      owners: () => ['owner'],
-      moveOf: () => ({ step }),
-    }),
+    topology: () => ({ state: {}, keyspaceById: () => ({}), owners: () => ['owner'], moveOf: () => ({ step }) }),
   } as unknown as ConstructorParameters<typeof HintReplayer>[0]);
   replayer.tick();
   await setImmediate();

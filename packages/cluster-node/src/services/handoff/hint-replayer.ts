@@ -4,6 +4,7 @@
  */
 import { HintWindow } from '@kv/quorum';
 import type { Uses } from '../../base/basics.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import { type Range, rangeNamed } from '../../base/range.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
@@ -72,7 +73,7 @@ export class HintReplayer {
       while (this.#isOpenTo(owner) && !mayGo(hint)) await nextWakeUp();
       if (!this.#isOpenTo(owner)) break;
       // The range may have moved during the wait. The owner would refuse the hint, and each refusal pauses all others.
-      const range = this.#parts.topology().partitioning.renumbered(hint);
+      const range = partitioningOf(this.#parts.topology().state).renumbered(hint);
       if (this.#isServedBy(owner, range)) void this.#deliver(hint, window);
     }
     while (window.inFlight > 0) await nextWakeUp();
@@ -90,11 +91,11 @@ export class HintReplayer {
     const isServed = (range: Range): boolean => this.#isServedBy(owner, range);
     for (const name of hints.ledger.rangesOf(owner)) {
       const bucket = { ...rangeNamed(name), intendedOwner: owner };
-      if (!topology().partitioning.partsOf(bucket).some(isServed)) continue;
+      if (!partitioningOf(topology().state).partsOf(bucket).some(isServed)) continue;
       let page: readonly Hint[] = [];
       do {
         page = await hints.reader.page(bucket, page.at(-1)?.key, readAtOnce);
-        yield* page.filter((hint) => isServed(topology().partitioning.renumbered(hint)));
+        yield* page.filter((hint) => isServed(partitioningOf(topology().state).renumbered(hint)));
       } while (page.length === readAtOnce);
     }
   }

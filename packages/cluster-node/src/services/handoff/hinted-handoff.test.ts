@@ -3,15 +3,12 @@ import { StorageError } from '@kv/lsm-storage/core';
 import type { Receipt } from '@kv/quorum';
 import { decodeFrame, encodeFrame, type Message } from '@kv/wire';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { partitioningOf } from '../../base/partitioning.ts';
 import type { Parts } from '../../node/parts.ts';
 import { TestCluster, type TestClusterSettings } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 import { BackupBarrier } from '../backup/backup-barrier.ts';
 import type { HintStoreDependencies } from './hint-store.ts';
 import { openHints } from './hinted-handoff.ts';
-
-const partitioning = partitioningOf({ partitions: 1 });
 
 const turn = () => setImmediate();
 /** Repair would hide missing hints, so it runs only for marked ranges. */
@@ -444,7 +441,7 @@ describe('a server that joined', () => {
         dotActor: '0f'.repeat(16) + (nowMs + aheadMs).toString(16).padStart(12, '0'),
         clocks: { certain: { nowMs: () => nowMs } },
         options: { purgeAfterMs: hour },
-        topology: () => ({ partitioning, state: { elastic: {} } }),
+        topology: () => ({ state: { elastic: {} } }),
         strategies: { hintStore: (dependencies: HintStoreDependencies) => made.push(dependencies) },
       };
       openHints(parts as unknown as Parts);

@@ -2,7 +2,7 @@
 import type { Decide } from '@kv/lsm-storage/core';
 import { type Stamp, zeroStamp } from '@kv/quorum';
 import type { Factory, Uses } from '../../base/basics.ts';
-import { countBuckets } from '../../base/partitioning.ts';
+import { countBuckets, partitioningOf } from '../../base/partitioning.ts';
 import { nameOfRange, type Range } from '../../base/range.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
@@ -128,7 +128,7 @@ export class DirtyRanges {
   tick(): void {
     const topology = this.#parts.topology();
     for (const [name, { intendedOwner, ...bucket }] of this.#unreported) {
-      const all = topology.partitioning.partsOf(bucket);
+      const all = partitioningOf(topology.state).partsOf(bucket);
       const owned = all.filter((range) => ownersIn(topology, range).includes(intendedOwner));
       const notified = (owned.length > 0 ? owned : all).map((range) => this.#notifyOwners({ ...range, intendedOwner }));
       if (notified.includes(true)) this.#unreported.delete(name);

@@ -1,6 +1,7 @@
 /** Hinted handoff (Dynamo §4.6): this member stores writes for owners that are down, and sends them when the owners are back. */
 import { andThen } from '@kv/lsm-storage/core';
 import type { Version } from '@kv/quorum';
+import { partitioningOf } from '../../base/partitioning.ts';
 import type { RequestedKey } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
 import { atAnyMember, type Requirements } from '../../cluster/calls/handler.ts';
@@ -21,7 +22,7 @@ const hasHints: Requirements = { ...atAnyMember, kinds: ['plain'] };
 
 export function handoffService(parts: HandoffParts): Service {
   const { dirtyRanges, hints, ready, replayer, topology } = parts;
-  const inBucket = (recordKey: RequestedKey): RequestedKey => topology().partitioning.inBucket(recordKey);
+  const inBucket = (recordKey: RequestedKey): RequestedKey => partitioningOf(topology().state).inBucket(recordKey);
   const workers = [replayer, new AgedHints(parts), dirtyRanges];
   return {
     handlers: {

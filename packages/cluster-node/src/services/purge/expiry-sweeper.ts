@@ -8,6 +8,7 @@
 import type { IteratorOptions, KeyedEntry } from '@kv/lsm-storage/core';
 import { acceptedKindIn, deadlineOfMeta, decodeRegisterValue } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { Service } from '../../cluster/service.ts';
@@ -75,11 +76,11 @@ export class ExpirySweeper implements Service {
       const tree = ready() && this.#leads(range) ? trees.of(range) : undefined;
       if (tree === undefined || (this.#swept.has(tree) && !this.#isWorthSweeping(range, tree))) continue;
       expiries.forget(range);
-      const { splits } = topology().partitioning;
+      const { splits } = partitioningOf(topology().state);
       if (await this.#sweep(range)) this.#swept.add(tree);
       else {
         this.#swept.delete(tree);
-        for (const part of topology().partitioning.partsOf(range, splits)) expiries.note(part);
+        for (const part of partitioningOf(topology().state).partsOf(range, splits)) expiries.note(part);
       }
     }
   }
@@ -102,11 +103,12 @@ export class ExpirySweeper implements Service {
   /** Deletes the values that have expired, and notes the deadlines of the others. Resolves to false if it could not finish. */
   async #sweep(range: Range): Promise<boolean> {
     const { clocks, expiries, topology } = this.#parts;
-    const partitioning = topology().partitioning;
+    const partitioning = partitioningOf(topology().state);
     let after: Uint8Array | undefined;
     for (;;) {
       const entries = await this.#read(keysOf(range, partitioning, registers, after));
-      if (entries === undefined || topology().partitioning !== partitioning || !this.#leads(range)) return false;
+      if (entries === undefined || partitioningOf(topology().state) !== partitioning || !this.#leads(range))
+        return false;
       if (entries.length === 0) return true;
       const nowMs = clocks.certainMs();
       const expired: Uint8Array[] = [];

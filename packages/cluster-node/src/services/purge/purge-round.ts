@@ -15,6 +15,7 @@
 import type { Stamp } from '@kv/quorum';
 import type { Message, PurgeHints, PurgeRaise, PurgeSeal, Refusal } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
@@ -141,7 +142,7 @@ export class PurgeServer {
   /** @param range the caller has checked that its keyspace exists */
   take(range: Range, request: Pick<PurgeRequest, 'type' | 'upTo'>, reply: (message: Message) => void): void {
     const { watermarks, hints, topology } = this.#parts;
-    const bucket = topology().partitioning.inBucket(range);
+    const bucket = partitioningOf(topology().state).inBucket(range);
     const { type, upTo } = request;
     const refused = this.#refusalOf(range, request);
     if (refused !== undefined) return reply(refused);

@@ -23,7 +23,7 @@ import {
   type TreeList,
 } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
-import type { Partitioning } from '../../base/partitioning.ts';
+import { type Partitioning, partitioningOf } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
 import { maxDeadlineMs } from '../../base/time-to-live.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
@@ -96,7 +96,7 @@ export class RangeCopy {
   constructor(dependencies: RangeCopyDependencies, step: CopiedStep) {
     this.#dependencies = dependencies;
     this.#step = step;
-    this.#partitioning = dependencies.topology().partitioning;
+    this.#partitioning = partitioningOf(dependencies.topology().state);
   }
 
   get isStopped(): boolean {

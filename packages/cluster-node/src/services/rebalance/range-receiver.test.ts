@@ -5,7 +5,6 @@ import { zeroStamp } from '@kv/quorum';
 import { type CopiedRange, encodeRecordMeta, type IncomingRangeRecord, type Message } from '@kv/wire';
 import { expect, it, vi } from 'vitest';
 import { createCounters } from '../../base/counters.ts';
-import { partitioningOf } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
 import { TimeSlices } from '../../base/time-slices.ts';
 import { rangesIn } from '../../cluster/topology/ranges.ts';
@@ -16,8 +15,6 @@ import { RangeTrees } from '../../replica/trees/range-trees.ts';
 import { unsliced, VirtualTime } from '../../testing/virtual-time.ts';
 import { TransferThrottle } from '../throttle/transfer-throttle.ts';
 import { RangeReceiver, type RangeReceiverDependencies } from './range-receiver.ts';
-
-const partitioning = partitioningOf({ partitions: 1 });
 
 interface Question {
   readonly to: string;
@@ -48,7 +45,7 @@ function receiverFrom(
     room: {},
     trees: { of: () => undefined, rebuild: () => Promise.resolve() },
     repairer: { isCounted: () => true },
-    topology: () => ({ partitioning, state: {} }),
+    topology: () => ({ state: {} }),
     ...more,
   } as unknown as RangeReceiverDependencies;
   Object.assign(dependencies.incomingRanges, { leftovers: { erase: () => Promise.resolve(true) } });
@@ -124,7 +121,6 @@ async function partsWithDisk(partitions = 2) {
   const keyspace = { id: 1, mode: 'eventual' };
   const state = { partitions, keyspaces: [keyspace] };
   const topology = {
-    partitioning,
     state,
     keyspaceById: () => keyspace,
     holds: () => true,
@@ -255,7 +251,7 @@ it('an owner that loses records while a vacant place is filled does not count as
   const note = vi.fn(() => Promise.resolve());
   const receiver = receiverFrom(undefined, () => undefined, {
     self: 'self',
-    topology: () => ({ partitioning, state: {}, keyspaceById: () => ({}), owners: () => owners }),
+    topology: () => ({ state: {}, keyspaceById: () => ({}), owners: () => owners }),
     stateOf: (member: string) => (member === 'down' ? 'down' : 'alive'),
     incomingRanges: { of: () => ({ since: 5, state: 'copied' }), note },
   });

@@ -3,11 +3,8 @@ import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
 import { zeroStamp } from '@kv/quorum';
 import { type CopiedRange, encodeFrame, type Message } from '@kv/wire';
 import { describe, expect, it } from 'vitest';
-import { partitioningOf } from '../../base/partitioning.ts';
 import { recordsIn } from '../../replica/ranges/range-records.ts';
 import { type RangeSenderParts, sendRange } from './range-sender.ts';
-
-const partitioning = partitioningOf({ partitions: 1 });
 
 const range = { partition: 1, keyspaceId: 1 };
 const handOver = { type: 'hand-over', partition: 1, since: 5 } as const;
@@ -21,12 +18,7 @@ function answered(more: {
   const { isForReceiver = true, isLost = false, since = 5 } = more;
   const answers: Message[] = [];
   const step = { since: 5, from: 0 };
-  const current = {
-    partitioning,
-    state: {},
-    keyspaceById: () => ({ id: 1, mode: 'eventual' }),
-    moveOf: () => ({ step }),
-  };
+  const current = { state: {}, keyspaceById: () => ({ id: 1, mode: 'eventual' }), moveOf: () => ({ step }) };
   const parts = {
     store: { current },
     ownership: { givesTo: () => isForReceiver, owns: () => true },
@@ -52,7 +44,6 @@ describe('the sender of a range', () => {
 describe('a page of a copy', () => {
   const header = { operationId: 0, epoch: 0, keyspaceId: 0, deadlineMs: 0, stamp: zeroStamp };
   const current = {
-    partitioning,
     state: {},
     keyspaceById: () => ({ id: 1, mode: 'eventual' }),
     moveOf: () => ({ step: { since: 5 } }),

@@ -13,6 +13,7 @@ import {
   versionOfMeta,
 } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
 import type { Reply } from '../../cluster/calls/handler.ts';
@@ -157,7 +158,7 @@ async function readNamed(
   page: Page,
 ): Promise<boolean> {
   const background = mayRunInBackground(store.current, range);
-  const bucket = store.current.partitioning.inBucket(range);
+  const bucket = partitioningOf(store.current.state).inBucket(range);
   const snapshot = engine.snapshot();
   const read = async (key: Uint8Array) => ({
     key,
@@ -182,7 +183,7 @@ async function readNext(
   { after }: CopyRange,
   page: Page,
 ): Promise<boolean> {
-  const partitioning = store.current.partitioning;
+  const partitioning = partitioningOf(store.current.state);
   const filter = partitioning.filterFor([range.partition]);
   const skips = filter && { passes: (key: Uint8Array): boolean => filter.isElsewhere(key) && filter.maySkip() };
   const keys = { ...keysOf(range, partitioning, records, after), ...skips };
