@@ -28,7 +28,6 @@ const reportWithinMs = 500;
 type Host = Pick<NodeJS.Process, 'argv' | 'env' | 'on' | 'send' | 'exit' | 'kill' | 'pid' | 'stdout' | 'stderr'>;
 
 export function runProcess(host: Host): void {
-  spaceOutCollections();
   const lifecycle = new Lifecycle(host);
   lifecycle.start().catch((error: unknown) => lifecycle.fail(error));
 }
@@ -110,6 +109,7 @@ class Lifecycle {
       if (rejoinAt === undefined) throw error;
       return this.#rejoin(config, rejoinAt);
     }
+    spaceOutCollections();
     const { threads, readsInFlight } = threadPool(this.#host.env);
     const advice = `start the node with UV_THREADPOOL_SIZE=${advisedThreads}; with --import, kv cannot set it in time`;
     if (threads < advisedThreads) this.#node.log.warn('few-disk-reads', { threads, readsInFlight, advice });

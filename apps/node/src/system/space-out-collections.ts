@@ -6,7 +6,10 @@
  */
 import { setFlagsFromString } from 'node:v8';
 
-/** Lets the heap grow to three times its live size. For a small heap that is more than the 32 MiB of buffers that cause a small collection. */
+/**
+ * Lets the heap grow to three times its live size. For a small heap that is more than the 32 MiB of buffers that cause a small collection.
+ * Call it after the start: once a flag has changed, V8 rejects the compiled code of Node's own modules, and each new thread compiles them.
+ */
 export function spaceOutCollections(): void {
   setFlagsFromString('--heap-growing-percent=200');
 }
