@@ -1,5 +1,2 @@
 /** True in `npm run soak`, where tests take their long form: more rounds, and a load that keeps the processors busy. */
 export const isSoak: boolean = process.env['KV_SOAK'] !== undefined;
-
-/** True in CI and in `npm run soak`, where tests run all their cases. */
-export const isThorough: boolean = process.env['KV_THOROUGH'] !== undefined;

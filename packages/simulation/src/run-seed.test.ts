@@ -17,7 +17,7 @@ const inSoak = <T>(...seeds: T[]): T[] => (isSoak ? seeds : []);
 
 const knownSeeds = readKnownSeeds();
 
-/** One bug of each scenario shows that its checkers work. CI and the soak search for all of them. */
+/** One bug of each scenario shows that its checkers work. The soak searches for all of them, and so does a renewal of the seeds. */
 const oneOfEachScenario = [
   'admits-everything',
   'context-not-kept',
@@ -32,9 +32,7 @@ const oneOfEachScenario = [
   'watchers-read-apart',
   'writes-over-intents',
 ];
-const searchedBugs = plantedBugs.filter(
-  ({ name }) => process.env['KV_THOROUGH'] !== undefined || oneOfEachScenario.includes(name),
-);
+const searchedBugs = plantedBugs.filter(({ name }) => isSoak || oneOfEachScenario.includes(name));
 
 const cleanRuns = new Map<string, Promise<SeedResult>>();
 

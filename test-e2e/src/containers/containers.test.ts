@@ -180,7 +180,8 @@ describe.skipIf(whyNot !== undefined)(`containers${whyNot ? ` (${whyNot})` : ''}
       return { address: addresses[pods.indexOf(pod)] ?? '', mounts, hostname: pod, command };
     }
 
-    it('are a cluster', () => expectCluster(founders));
+    // In CI, the containers of compose.yaml take these steps, and the next two tests start these pods.
+    it('are a cluster', { tags: 'soak' }, () => expectCluster(founders));
 
     it('are backed up and restored by the pod of deploy/kubernetes/backup', async () => {
       await Promise.all(founders.map(start));

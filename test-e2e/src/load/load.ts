@@ -15,7 +15,7 @@ const steps = { plain: forPlainValues, strong: forPlainValues, siblings: ['set',
 const writers = 4;
 const keysOfEach = 5;
 /** The mean pause between two turns of a worker. Without it, the load takes all the processor time that it can get. */
-const pauseMs = process.env['KV_SOAK'] === undefined ? 100 : 0;
+const pauseMs = process.env['KV_SOAK'] === undefined ? 300 : 0;
 const hourMs = 3_600_000;
 /** Keys that are written once, before all: each scan must find them all. */
 const lasting = Array.from({ length: 200 }, (_, number) => `lasting-${number}`);
@@ -150,7 +150,7 @@ export class Load implements AsyncDisposable {
         this.#complain(name, 'plain', `a scan found ${found.length} keys, ${distinct} distinct, of ${lasting.length}`);
       }
       // In the earlier releases a scan costs as much as hundreds of writes.
-      await sleep(10 * pauseMs);
+      await sleep(4 * pauseMs);
     });
   }
 

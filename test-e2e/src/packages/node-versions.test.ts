@@ -60,7 +60,10 @@ describe.skipIf(!installations)(`kv starts, writes, backs up and restores${how}`
     await useProduct(project, major, packed.environment);
   });
 
-  it('on Node 24 with better-sqlite3 12, compiled against headers that make its garbage abort the process', async () => {
+  // In CI, open-sqlite.test.ts shows that Node 24 collects none of these objects.
+  it('on Node 24 with better-sqlite3 12, compiled against headers that make its garbage abort the process', {
+    tags: 'soak',
+  }, async () => {
     const older = await packed.install('older', [packed.tarballOf('kv'), 'better-sqlite3@12'], {
       PATH: pathWith(24),
       npm_config_build_from_source: 'better-sqlite3',

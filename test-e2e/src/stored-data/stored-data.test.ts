@@ -4,39 +4,47 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { LocalCluster } from '@kv/local-cluster';
 import { expect, it } from 'vitest';
-import { isThorough } from '../soak.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { type KeptAnswer, readAnswer, sampleFile } from './kept-answers.ts';
 
 const samples = fileURLToPath(new URL('../../testdata/stored-data', import.meta.url));
-const releases = (await readdir(samples, { withFileTypes: true })).filter((entry) => entry.isDirectory());
+const commits = (await readdir(samples, { withFileTypes: true })).flatMap((entry) =>
+  entry.isDirectory() ? [entry.name] : [],
+);
 
 /** The sample of release 0.1.0. */
 const oldestRelease = '527d3e9';
+/** These samples are of commits between two releases. */
+const unreleased = ['2403dd3', '4e3c795', 'c5f790e'];
 
-it.each(isThorough ? releases.map(({ name }) => name) : [oldestRelease])(
-  'opens what a cluster of %s stored',
-  { timeout: 120_000 },
-  async (release) => {
-    await using folder = await makeTemporaryFolder();
-    await cp(join(samples, release), folder.path, { recursive: true });
-    const kept = JSON.parse(await readFile(join(folder.path, sampleFile), 'utf8')) as KeptAnswer[];
-    expect(kept.length).toBeGreaterThan(20);
-    await using cluster = await LocalCluster.start({ data: folder.path, port: 'free' });
-    await cluster.waitReady();
-    for (const node of cluster.nodes) {
-      const keyspaces = `http://${node.address}/v1/keyspaces`;
-      for (const answer of kept) {
-        // What a member missed comes to it as a hint, soon.
-        await expect
-          .poll(async () => comparable(await readAnswer(keyspaces, answer.path, ownCopy(answer.path))), {
-            timeout: 30_000,
-          })
-          .toEqual(comparable(answer));
-      }
-    }
-  },
+const title = 'opens what a cluster of %s stored';
+it.each([oldestRelease])(title, expectSampleOpens);
+it.each(commits.filter((commit) => ![oldestRelease, ...unreleased].includes(commit)))(
+  title,
+  { tags: 'thorough' },
+  expectSampleOpens,
 );
+it.each(unreleased)(title, { tags: 'soak' }, expectSampleOpens);
+
+async function expectSampleOpens(commit: string): Promise<void> {
+  await using folder = await makeTemporaryFolder();
+  await cp(join(samples, commit), folder.path, { recursive: true });
+  const kept = JSON.parse(await readFile(join(folder.path, sampleFile), 'utf8')) as KeptAnswer[];
+  expect(kept.length).toBeGreaterThan(20);
+  await using cluster = await LocalCluster.start({ data: folder.path, port: 'free' });
+  await cluster.waitReady();
+  for (const node of cluster.nodes) {
+    const keyspaces = `http://${node.address}/v1/keyspaces`;
+    for (const answer of kept) {
+      // What a member missed comes to it as a hint, soon.
+      await expect
+        .poll(async () => comparable(await readAnswer(keyspaces, answer.path, ownCopy(answer.path))), {
+          timeout: 30_000,
+        })
+        .toEqual(comparable(answer));
+    }
+  }
+}
 
 /** Of an eventual keyspace each member answers what is in its own folder. */
 function ownCopy(path: string): string {

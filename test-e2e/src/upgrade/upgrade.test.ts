@@ -20,11 +20,6 @@ it('upgrades 0.4.0 under load, goes back with one node, and no call fails', { ti
   await install(release.program, program);
   await using cluster = await LocalCluster.start({ nodes: 3, port: 'free', data: join(folder.path, 'data'), program });
   await cluster.waitReady();
-  const restartAs = async (number: number, wanted: string): Promise<void> => {
-    await install(wanted, program);
-    await cluster.node(number).restart();
-    await cluster.waitReady();
-  };
   // A write beside siblings can be retried only at its first node, so a call must outlast a restart.
   const url = `kv://${cluster.nodes.map(({ address }) => address).join(',')}?timeout=60000ms`;
   await using before = await release.connect(url);
@@ -36,6 +31,13 @@ it('upgrades 0.4.0 under load, goes back with one node, and no call fails', { ti
   await load.start();
   await using followed = await follow(release.command, url, join(folder.path, 'backups'));
 
+  const restartAs = async (number: number, wanted: string): Promise<void> => {
+    await install(wanted, program);
+    await cluster.node(number).restart();
+    await cluster.waitReady();
+    const { calls } = load;
+    await expect.poll(() => load.calls).toBeGreaterThan(calls + 100);
+  };
   for (const number of [1, 2, 3]) await restartAs(number, presentProgram);
   await restartAs(1, release.program);
   await restartAs(1, presentProgram);
@@ -44,7 +46,6 @@ it('upgrades 0.4.0 under load, goes back with one node, and no call fails', { ti
   await followed.restore();
   await load.readBack();
   expect(load.complaints).toEqual([]);
-  expect(load.calls).toBeGreaterThan(500);
   await expectNewCallsWork(now);
 });
 

@@ -160,6 +160,7 @@ async function soak(argv, progress) {
   await follow('Redis replies', soakTests('apps/node', 1, ['src/fronts/redis/differential'], limit));
   await follow('Redis applications', soakTests('test-e2e', 1, ['src/redis/applications'], limit));
   await follow('backups', soakTests('apps/cli', 1, ['src/backup/model'], limit));
+  await follow('imports', soakTests('apps/cli', 1, ['src/transfer/every-line'], limit));
   for (const { folder, file } of listSoakFiles()) {
     await follow(`${folder}/${file}`, soakTests(folder, 1, [file, '--tagsFilter=soak'], limit));
   }

@@ -7,7 +7,8 @@ import type { ImportEntry } from './entries/import-entry.ts';
 import { type Note, Notes } from './entries/notes.ts';
 import { countLineEnds } from './text/lines.ts';
 
-const runs = { seed: 1, numRuns: process.env['KV_THOROUGH'] ? 10_000 : 300 };
+const usualRuns = process.env['KV_THOROUGH'] ? 2000 : 300;
+const runs = { seed: 1, numRuns: process.env['KV_SOAK'] ? 10_000 : usualRuns };
 const chunkBytes = fc.constantFrom(1, 7, 65_536);
 const lineEnd = fc.constantFrom('\n', '\r\n', '\r');
 const delimiter = fc.constantFrom(',', ';', '\t', '|');
