@@ -283,11 +283,6 @@ export class ClusterNode {
     proposeMembers(this.#parts, change, timeoutMs, done);
   }
 
-  /** @throws RequestError MEMBERS_TOO_OLD if a server of a release before 0.5.0 must not join */
-  checkOlderServer(): void {
-    this.#parts.handshake.checkOlderServer(this.topology.state);
-  }
-
   /**
    * Splits the partitions, so that there are `partitions` of them. No record moves. It is refused with
    * INVALID_PARTITIONS or RANGES_MOVING.

@@ -48,6 +48,8 @@ export type MemberChange =
        * if that is still free.
        */
       readonly formerly?: string | undefined;
+      /** True if the server runs a release before 0.5.0. An upgraded cluster refuses it with MEMBERS_TOO_OLD. */
+      readonly isOlder?: boolean;
     })
   | (RoomOptions & { readonly kind: 'leave'; readonly name: string })
   /** Changes a member's share of the data. `weight` is its capacity relative to the other members. */

@@ -3,6 +3,7 @@ import type { TopologyState } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { TopologyChanger, TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
 import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import { growRing, withRing } from '../../cluster/topology/next-ring.ts';
@@ -14,6 +15,7 @@ export interface ProposeMembersParts extends Uses<'clock' | 'ready' | 'slices'> 
   readonly addresses: AddressBook;
   readonly agree: TopologyChanger['agree'];
   readonly changer: TopologyChanger;
+  readonly handshake: Handshake;
   readonly room: Room;
   readonly stateOf: StateOf;
   readonly topology: () => PlacedTopology;
@@ -26,13 +28,15 @@ export function proposeMembers(
   timeoutMs: number,
   done: (result: TopologyChangeResult) => void,
 ): void {
-  const { addresses, agree, changer, clock, room, slices, stateOf, topology } = parts;
+  const { addresses, agree, changer, clock, handshake, room, slices, stateOf, topology } = parts;
   const deadline = clock.monotonicMs() + timeoutMs;
   const next = (current: TopologyState): TopologyState => {
     // A new server may take an address that a member has left, and must learn where the members are now.
     const present = addresses.applyTo(current);
     const changed = changeMembers(present, change, stateOf);
-    return changed === present ? current : changed;
+    if (changed === present) return current;
+    if (change.kind === 'join' && change.isOlder === true) handshake.checkOlderServer(current);
+    return changed;
   };
   const decide = (): void => {
     const leftMs = deadline - clock.monotonicMs();

@@ -22,10 +22,7 @@ import { requireDecided } from './topology-answers.ts';
 
 export interface MemberRoutesDependencies {
   /** @throws RequestError NOT_READY while there is no member */
-  readonly member: () => Pick<
-    ClusterNode,
-    'topology' | 'changeMembers' | 'checkOlderServer' | 'plans' | 'status' | 'founding'
-  >;
+  readonly member: () => Pick<ClusterNode, 'topology' | 'changeMembers' | 'plans' | 'status' | 'founding'>;
 }
 
 type MemberChange = Parameters<ClusterNode['changeMembers']>[0];
@@ -156,12 +153,11 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
     const { instead, formerly, acceptDataLoss, ...asked } = await readJsonAs(incoming, joinSchema);
     const here = member();
     checkReachable(asked.address, here.status());
+    // Servers before 0.5.0 send no User-Agent.
+    const release = incoming.headers['user-agent'] === undefined && { isOlder: true };
     // A missing name or weight is chosen when the members agree on the change, because other servers may join at the same time.
-    const change = { kind: 'join', member: { id, ...asked }, instead, formerly, acceptDataLoss } as const;
+    const change = { kind: 'join', member: { id, ...asked }, instead, formerly, acceptDataLoss, ...release } as const;
     if (isDry) return context.json(viewPlan(await here.plans.preview(change), here.topology));
-    // Servers before 0.5.0 send no User-Agent. One that is a member already only asks again.
-    const isOlder = incoming.headers['user-agent'] === undefined;
-    if (isOlder && !here.topology.state.members.some((each) => each.id === id)) here.checkOlderServer();
     const result = await new Promise<TopologyChangeResult>((done) => here.changeMembers(change, timeoutMs, done));
     const { topology } = requireDecided(result, here.topology, 'ask again under the same id');
     return context.json({

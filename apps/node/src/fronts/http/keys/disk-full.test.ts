@@ -52,7 +52,6 @@ function askFor(method: string, write: DataMember['delete']): Promise<Response> 
     changeMembers: nothing,
     split: nothing,
     checkSplit: nothing,
-    checkOlderServer: nothing,
     status: nothing as never,
     repairs: {} as ClusterNode['repairs'],
     scrubs: {} as ClusterNode['scrubs'],
