@@ -161,6 +161,29 @@ describe('many calls at once', () => {
     expect(cluster.time.now - startedAt).toBeLessThan(300);
   });
 
+  it('of atomic changes are seldom sent twice to nodes that need a moment for their first answer', async () => {
+    cluster.further.push({ ...cluster.topology().keyspaces[0]!, id: 2, name: 'strong', mode: 'strong', sloppy: false });
+    for (const node of cluster.nodes) node.features = 2 ** 31 - 1;
+    const strong = (await cluster.connect()).keyspace('strong');
+    for (const node of cluster.nodes) node.worksForMs = 120;
+    cluster.everywhere(refuse('FORBIDDEN'));
+    const changes = Array.from({ length: 60 }, (_, n) => strong.atomic().set(`a${n}`, 1).set(`b${n}`, 1).commit());
+    expect(await outcomes(changes)).toEqual({ FORBIDDEN: 60 });
+    expect(cluster.nodes.flatMap((node) => node.got('atomic-change')).length).toBeLessThanOrEqual(70);
+  });
+
+  it('outlast their default timeout to learn their outcome, while the nodes refuse other calls as busy', async () => {
+    const [written, busy] = [writeReply(cluster, 'applied'), refuse('BUSY')];
+    const busyUntil = cluster.time.now + 12_000;
+    cluster.everywhere((message, node) => {
+      if (cluster.time.now >= busyUntil) return written(message, node);
+      return 'key' in message && message.key.length > 1
+        ? busy(message, node)
+        : writeReply(cluster, 'unknown')(message, node);
+    });
+    expect(await outcomes([values.set('a', 1), values.set('other', 1)])).toEqual({ done: 2 });
+  });
+
   it('stay at a node that answers even its pings late', async () => {
     await outcomes([values.set('a', 1)]);
     for (const node of cluster.nodes) node.worksForMs = 240;

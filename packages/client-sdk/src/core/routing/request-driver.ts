@@ -24,8 +24,9 @@ export interface RequestDriverDependencies {
   readonly ports: ClientPorts;
   readonly alarm: Alarm;
   readonly queue: SendQueue;
-  /** Limits how many requests may hedge early. */
+  /** These limit how many requests may hedge early. */
   readonly hedges: HedgeBudget;
+  readonly atomicHedges: HedgeBudget;
   readonly sessions: Pick<Sessions, 'with' | 'bestFirst' | 'foundSilent' | 'heardAt' | 'isUnreached' | 'areOutOfReach'>;
   /** The addresses that the client was given. They may be the only ones that it can reach. */
   readonly seeds: readonly string[];
@@ -67,7 +68,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
   /** The attempt that waits until its link is open and has room. There is at most one. */
   #unsent: PendingRequest | undefined;
   #forgetSignal: (() => void) | undefined;
-  /** Since this moment the request has found only busy nodes. */
+  /** The time up to this moment has been judged by `#countBusyTime`. */
   #busySince = 0;
   /** The backoff before the next attempt. */
   #pause: Timer | undefined;
@@ -118,19 +119,17 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     this.#beganAt = this.#now();
     this.#busySince = this.#beganAt;
     this.#timeMs = this.#remainingMs;
-    this.#dependencies.hedges.earn();
     this.#dependencies.alarm.add(this);
     try {
       this.#message ??= this.request.message();
     } catch (error) {
-      this.#finish(() => this.refuse(error));
-      return;
+      return this.#finish(() => this.refuse(error));
     }
+    this.#hedges.earn();
     const abort = (): void => this.#fail(abortError(this.call));
     if (signal?.aborted === true) return abort();
     if (this.#timeMs < 1) {
-      this.#fail(new KvError('TIMEOUT', `the ${timeoutMs} ms were over before the request was sent`));
-      return;
+      return this.#fail(new KvError('TIMEOUT', `the ${timeoutMs} ms were over before the request was sent`));
     }
     if (signal !== undefined) this.#forgetSignal = onAbort(signal, abort);
     this.#tryNext();
@@ -141,6 +140,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
   }
 
   wake(now: number): void {
+    if (this.call.deadline <= now) this.#countBusyTime(false);
     if (this.call.deadline <= now) this.#fail(this.#finalError ?? timeoutError(this.call.timeoutMs, this.#history));
     else if (this.#sendBy > now) this.#hedgeIfSilent(now);
     else {
@@ -176,18 +176,16 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
 
   #hedgeIfSilent(now: number): void {
     const session = (this.#unsent ?? this.#sent?.at(-1))?.session;
-    const { hedges, sessions } = this.#dependencies;
-    if (session === undefined || !this.#silence.isSilent(session, now, sessions.heardAt, hedges)) return;
+    const { sessions } = this.#dependencies;
+    if (session === undefined || !this.#silence.isSilent(session, now, sessions.heardAt, this.#hedges)) return;
     sessions.foundSilent(session.address);
+    this.#countBusyTime(false);
     this.#tryNext();
   }
 
   #send(to: string): void {
     const session = this.#dependencies.sessions.with(to);
-    if (session === undefined) {
-      this.#fail(closedError());
-      return;
-    }
+    if (session === undefined) return this.#fail(closedError());
     const now = this.#now();
     this.#dropUnsent();
     const pending = session.ask(this);
@@ -253,8 +251,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     try {
       verdict = this.request.judge(message, this.request.to.nameOf);
     } catch (cause) {
-      this.#foundUnreadable(cause, pending);
-      return;
+      return this.#foundUnreadable(cause, pending);
     }
     if (verdict.type === 'settled') {
       if (verdict.observed !== undefined) this.#dependencies.clock.observed(verdict.observed);
@@ -323,10 +320,11 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     return isPinned !== true || to.replicas.includes(address) || topology().ownersNow(to).replicas.includes(address);
   }
 
-  /** Time spent on busy nodes counts as time in a queue, also while another attempt is in doubt: only a result can end that doubt. */
+  /** Time in which nodes refuse this client as busy counts as time in a queue, also for a write in doubt: only a result ends that doubt. */
   #countBusyTime(isBusy: boolean): void {
-    const now = this.#now();
-    if (isBusy) this.call.waited(this.#busySince, now);
+    const [now, { queue }] = [this.#now(), this.#dependencies];
+    if (isBusy) queue.busyAt = now;
+    if (queue.busyAt >= this.#busySince) this.call.waited(this.#busySince, now);
     this.#busySince = now;
   }
 
@@ -344,6 +342,10 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     const reported = this.request.kind === 'write' ? writeError(error, this.#history) : error;
     const { keyspaceId } = this.request.to;
     this.#finish(() => this.refuse(keyspaceId === 0 ? reported : goneOr(reported, keyspaceId)));
+  }
+
+  get #hedges(): HedgeBudget {
+    return this.#dependencies[this.#message?.type === 'atomic-change' ? 'atomicHedges' : 'hedges'];
   }
 
   get #history(): RequestHistory {

@@ -35,6 +35,8 @@ export interface Queued {
 export class SendQueue {
   /** When a request last got its result, in monotonic milliseconds. */
   settledAt: number = Number.NEGATIVE_INFINITY;
+  /** When a node last refused a request as busy. */
+  busyAt: number = Number.NEGATIVE_INFINITY;
   readonly #ports: QueuePorts;
   readonly #waiting = { read: new Line(), write: new Line() };
   /** The requests that a node has refused. They go before the others of their kind. */
