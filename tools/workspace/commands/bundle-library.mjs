@@ -133,17 +133,21 @@ async function writeCode(name, target, bundled) {
       input: { ...entries, ...more },
     });
   const withWorkers = { chunkFileNames: '[name].js', codeSplitting: { groups: [engineFinder] } };
+  // A store is loaded at each start of a program. Its comments are a quarter of its text, and the types have those that users read.
+  const comments = { jsdoc: !bundled.has('cluster-node') };
   const isEngine = name === 'lsm-storage';
   const ofEngine = isEngine ? engineWorkers : { ...folderHost, ...engineWorkers };
   const code = await build(hasEngine ? ofEngine : name === 'resp' ? scriptWorker : {});
   await code.write({
     dir: join(target, modulesOf(name)),
+    comments,
     ...(hasEngine && withWorkers),
     ...(hasEngine && !isEngine && inSubfolder),
   });
   const { output: written } = await code.write({
     ...(hasEngine && withWorkers),
     ...{ dir: join(target, 'cjs'), format: 'cjs', exports: 'named', esModule: true },
+    comments,
     intro: hasEngine ? `${textCodecs}\n${bytesOfNode}` : textCodecs,
   });
 
