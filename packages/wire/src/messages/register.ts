@@ -191,7 +191,7 @@ export const registerValue: StraightLayout<PlainRegister> = straight<PlainRegist
       const recent: readonly Remembered[] = readItems(from, maxRemembered, remembered.codec.read);
       const memory = { recent } as Draft<RegisterValue['memory']>;
       if (has(from)) memory.forgotten = stamp.codec.read(from);
-      return { meta: its, memory, value: longBytes.read(from) };
+      return { meta: its, value: longBytes.read(from), memory };
     },
     write(to, value) {
       meta.write(to, value.meta);
@@ -214,9 +214,13 @@ const repliedRegister: Layout<RegisterValue> = {
   },
   read(from) {
     const { remaining } = from;
-    if (from.u8() === atomicLayout) return { atomic: atomicState.read(from), ...registerValue.read(from) };
-    from.backTo(remaining);
-    return registerValue.read(from);
+    if (from.u8() !== atomicLayout) {
+      from.backTo(remaining);
+      return registerValue.read(from);
+    }
+    const atomic = atomicState.read(from);
+    const plain = registerValue.read(from);
+    return { meta: plain.meta, value: plain.value, memory: plain.memory, atomic };
   },
 };
 

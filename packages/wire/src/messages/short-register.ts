@@ -75,7 +75,7 @@ export function readShortRegister(from: ByteReader): RegisterValue {
   const memory = { recent: readOperations(from, meta) } as Draft<RegisterValue['memory']>;
   if (has(from)) memory.forgotten = stamp.codec.read(from);
   const value = from.bytes(from.remaining);
-  return atomic === undefined ? { meta, memory, value } : { meta, memory, value, atomic };
+  return atomic === undefined ? { meta, value, memory } : { meta, value, memory, atomic };
 }
 
 function readOperations(from: ByteReader, meta: Uint8Array): RegisterValue['memory']['recent'] {

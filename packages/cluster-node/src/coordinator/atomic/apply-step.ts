@@ -45,8 +45,9 @@ export type StepResult =
 type Applied = Change<RegisterValue, StepResult>;
 type Action<Kind> = Extract<StepAction, { readonly kind: Kind }>;
 
+const noRecord = tombstoneRecord(noVersion);
 /** Readers cannot tell this register from none. */
-export const emptyRegister: RegisterValue = { ...tombstoneRecord(noVersion), memory: noOperations };
+export const emptyRegister: RegisterValue = { meta: noRecord.meta, value: noRecord.value, memory: noOperations };
 /** The entry in a register's memory for a conflict, and for an attempt that is over. */
 const over: ChangeMemory = { outcome: 'conflict' };
 

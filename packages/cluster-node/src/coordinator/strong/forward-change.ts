@@ -173,17 +173,26 @@ export function forwardToOwner(
     return idleMs >= timeoutMs && delayMs < targetDelayMs / 2 && hedges.take();
   };
   let nextLookAt = 0;
+  // A getter in the literal below would give each timeout a slow shape of its own.
+  const dueAt = (): number => {
+    const at = Math.max(nextLookAt, progressAt() + timeoutMs);
+    return at <= latestStart ? at : deadline;
+  };
   hedges.earn();
   // The next tick would also notice the missing answer, but perhaps long after the deadline.
-  const timeout: Sleeper = {
+  const timeout: Omit<Sleeper, 'wakesAt'> & { wakesAt: number } = {
     operationId: 0,
-    get wakesAt() {
-      const at = Math.max(nextLookAt, progressAt() + timeoutMs);
-      return at <= latestStart ? at : deadline;
-    },
+    wakesAt: dueAt(),
     wake: (at) => {
       if (at >= deadline) return end(job.timeOut);
-      if (!mayTakeOver(at)) return void (nextLookAt = at + lookAgainMs);
+      // The owner's progress moves the time on.
+      timeout.wakesAt = dueAt();
+      if (at < timeout.wakesAt) return;
+      if (!mayTakeOver(at)) {
+        nextLookAt = at + lookAgainMs;
+        timeout.wakesAt = dueAt();
+        return;
+      }
       end(() => {
         silentAt.set(first, at);
         withdraw = job.make(true);

@@ -95,9 +95,9 @@ export class Watermarks {
   sealAtNextStart(range: Range, ms: number, done: (durable: boolean) => void): void {
     const marks = this.#marksOf(range);
     if (marks === undefined) return done(false);
-    marks.nextSeal = { ...marks.nextSeal, writtenMs: Math.max(marks.nextSeal.writtenMs, ms) };
+    marks.nextSeal = { durableMs: marks.nextSeal.durableMs, writtenMs: Math.max(marks.nextSeal.writtenMs, ms) };
     const stored = (): void => {
-      marks.nextSeal = { ...marks.nextSeal, durableMs: Math.max(marks.nextSeal.durableMs, ms) };
+      marks.nextSeal = { durableMs: Math.max(marks.nextSeal.durableMs, ms), writtenMs: marks.nextSeal.writtenMs };
       done(true);
     };
     const { engine, failures } = this.#dependencies;
@@ -238,7 +238,7 @@ function keyOf({ range }: Marks): Uint8Array {
 /** Every write of the record must go through this function, or it would lower the seal for the next start. */
 function recordToStore({ written, nextSeal: { writtenMs } }: Marks): Uint8Array {
   const sealed = writtenMs === 0 ? zeroStamp : { ms: writtenMs, counter: maxStampCounter };
-  return encodePurgeRecord(highest(written, { ...untouched, sealed, hintsSealed: sealed }));
+  return encodePurgeRecord(highest(written, { watermark: zeroStamp, sealed, hintsSealed: sealed }));
 }
 
 /**
