@@ -72,6 +72,11 @@ export class Responsiveness {
     return peer !== undefined && this.#processor.listenedMs() - peer.silentSince >= forMs + turnFactor * peer.delayMs;
   }
 
+  /** Like {@link isSilent}, but false for a member that owes no reply. */
+  isOverdue(member: string, forMs: number): boolean {
+    return this.#peers.get(member)?.isAsked === true && this.isSilent(member, forMs);
+  }
+
   /** The wait for the processor that the member last reported, in milliseconds. */
   delayOf(member: string): number {
     return this.#peers.get(member)?.delayMs ?? 0;

@@ -68,7 +68,7 @@ describe('an atomic change', () => {
     const counts = ['accept', 'atomic-step', 'prepare', 'register-query'].map(
       (type) => sent.filter((each) => each === type).length,
     );
-    expect(counts).toEqual([8, 2, 0, 0]);
+    expect(counts).toEqual([7, 2, 0, 0]);
   });
 
   it.each([0, 1, 2])('is not disturbed by an atomic read at member %i right after its commit', async (reader) => {
@@ -83,7 +83,8 @@ describe('an atomic change', () => {
     expect(await read(cluster.members[reader]!, ...keys)).toEqual(keys.map(() => '2'));
     await cluster.elapse(3000);
     const count = (type: string) => sent.filter((each) => each === type).length;
-    expect([count('prepare'), count('accept')]).toEqual([0, 4 * keys.length]);
+    // Each key has two rounds, and all keys but the primary are held at only one other owner.
+    expect([count('prepare'), count('accept')]).toEqual([0, 3 * keys.length + 1]);
     // There are two passes. The first may have to ask the third owner, and to read the primary key.
     expect(count('register-query')).toBeLessThanOrEqual(5 * keys.length);
   });
@@ -97,8 +98,9 @@ describe('an atomic change', () => {
     const changes = Array.from({ length: 20 }, (_, row) => beginChange(first, [set(`row${row}`, ''), add('total', 1)]));
     for (const each of changes) expect((await resultOf(each)).outcome).toBe('applied');
     await cluster.elapse(100);
-    // One more round finds the key held, and one makes the last release. Each round goes to two other owners.
-    expect(accepts / 2).toBe(changes.length + 2);
+    // One more round finds the key held, and one makes the last release.
+    // The first two rounds only hold, so they go to one other owner. The others go to two.
+    expect(accepts).toBe(2 + 2 * changes.length);
     expect(await get(first, 'total')).toBe('21');
   });
 

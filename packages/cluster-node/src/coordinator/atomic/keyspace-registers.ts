@@ -129,6 +129,7 @@ export class KeyspaceRegisters implements Registers {
       request,
       bytes,
       deletes: endsAttempt,
+      forMajority: action.kind === 'hold' ? 'hold' : 'prepare',
       priority: { operation: 'operation' in action ? action.operation : attempt, attempt },
       turn: endsAttempt ? 'passes' : undefined,
       placed: sharesRound ? wakeWaiters : undefined,

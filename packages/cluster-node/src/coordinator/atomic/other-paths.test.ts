@@ -202,9 +202,10 @@ describe('full disks', () => {
 
   /** A get of a key with an intent reads the primary key too. */
   async function isHeld(key: string): Promise<boolean> {
-    const queries = total('acceptorQueries');
+    let readsPrimary = false;
+    cluster.tap((sent) => void (readsPrimary ||= sent.type === 'register-query' && sent.key[0] === bytes('a')[0]));
     await get(second, key);
-    return total('acceptorQueries') - queries > 2;
+    return readsPrimary;
   }
 
   const deleteB = async () =>

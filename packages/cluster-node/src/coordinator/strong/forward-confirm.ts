@@ -5,15 +5,11 @@
  * own round, readers would outbid the change and each other. Their rounds would leave the owners in disagreement again,
  * so a few watchers could keep a key from being written for seconds.
  */
-import { majority } from '@kv/quorum';
 import type { RegisterConfirm, RegisterConfirmReply } from '@kv/wire/internal';
-import { partitioningOf } from '../../base/partitioning.ts';
-import type { RecordKey } from '../../base/range.ts';
-import type { PlacedTopology } from '../../cluster/topology/topology.ts';
-import { knownKeyspace, type RequestPlan } from '../request/request-plan.ts';
 import type { StrongDependencies, StrongRequest, Withdraw } from './dependencies.ts';
 import { forwardToOwner, type LinkTimes } from './forward-change.ts';
 import { emptyReceipt, type Proposal } from './proposal-queue.ts';
+import { planOfRound, withPlan } from './strong-request.ts';
 
 export interface Confirmation {
   readonly request: StrongRequest;
@@ -40,7 +36,7 @@ export function forwardConfirm(
   if (topology.keyspaceById(keyspaceId) === undefined) return false;
   return forwardToOwner<RegisterConfirm>(dependencies, links, {
     // A read has sorted the owners of its plan by distance.
-    request: { ...request, plan: planOfRound(topology, recordKey) },
+    request: withPlan(request, planOfRound(topology, recordKey)),
     unheard,
     message: () => ({ type: 'register-confirm', partition, key, nowMs: Math.max(0, Math.floor(nowMs)) }),
     make,
@@ -56,15 +52,4 @@ export function confirmReply(...[reason, receipt, value]: Parameters<Proposal['d
   const type = 'register-confirm-reply';
   if (reason !== undefined) return { type, outcome: 'unavailable', reason, receipt };
   return { type, outcome: 'confirmed', value, receipt };
-}
-
-/**
- * Plans a round among the present owners of a key, in the order of the ring.
- * @throws RequestError UNKNOWN_KEYSPACE
- */
-export function planOfRound(topology: PlacedTopology, requested: RecordKey): RequestPlan {
-  const recordKey = partitioningOf(topology.state).renumbered(requested);
-  const keyspace = knownKeyspace(topology, recordKey.keyspaceId);
-  const replicas = topology.owners(keyspace, recordKey.partition);
-  return { keyspace, recordKey, replicas, needed: majority(replicas.length), epoch: topology.epoch };
 }

@@ -24,6 +24,8 @@ import { reassureEveryMs } from './forward-change.ts';
 import { LastRounds } from './last-rounds.ts';
 import { OwnCopy } from './own-copy.ts';
 import { emptyReceipt, type Proposal, Round, type Waiting } from './round.ts';
+import { SpareVoters } from './spare-voters.ts';
+import { withPlan } from './strong-request.ts';
 
 export { emptyReceipt, type Proposal } from './round.ts';
 
@@ -43,11 +45,13 @@ export class ProposalQueue {
   readonly #forming = new Map<string, Waiting[]>();
   readonly #lastRounds = new LastRounds();
   readonly #roundTimer = new RoundTimer();
+  readonly #spareVoters: SpareVoters;
   #waitingBytes = 0;
   #isReassuring = false;
 
   constructor(dependencies: StrongDependencies) {
     this.#dependencies = dependencies;
+    this.#spareVoters = new SpareVoters(dependencies, this.#roundTimer);
   }
 
   /** How long a majority of the owners usually takes to answer, in milliseconds. */
@@ -179,6 +183,7 @@ export class ProposalQueue {
     const { ballot } = request;
     const proposed = request.type === 'accept' ? request.value : undefined;
     if (proposed === undefined && round.askedAt !== undefined) counters.operationsOutbid += 1;
+    const isForMajority = round.isForMajority(proposed);
     const askedAt = clock.monotonicMs();
     round.askedAt = askedAt;
     round.isOutbid = false;
@@ -220,6 +225,7 @@ export class ProposalQueue {
           // A late answer to a finished attempt says nothing about how long rounds take.
           if (agreed === needed && round.receipt === receipt) this.#roundTimer.record(now - askedAt);
           const isPromise = reply.outcome === 'promised';
+          if (!isPromise) this.#spareVoters.record(to, now - askedAt, now);
           const answer = isPromise ? 'held' : 'applied';
           const accepted = isPromise ? (reply.hasKnown === true ? own : reply.accepted) : undefined;
           const value = isPromise ? accepted?.value : proposed;
@@ -234,8 +240,9 @@ export class ProposalQueue {
         },
       });
     };
-    if (ownCopy === undefined) return ask;
-    return (to, answered, failed) => ownCopy.whenRead(() => ask(to, answered, failed));
+    const askWhenRead: AskVoter<RegisterValue> =
+      ownCopy === undefined ? ask : (to, answered, failed) => ownCopy.whenRead(() => ask(to, answered, failed));
+    return isForMajority ? this.#spareVoters.holdBack(askWhenRead, plan, deadline) : askWhenRead;
   }
 
   /** The other voters may still make a majority. But one that is silent must not hold the round up until its deadline. */
@@ -280,7 +287,7 @@ export class ProposalQueue {
       planAgain(this.#dependencies.follower, {
         epoch: request.plan.epoch,
         plan: () => request.planAgain(request.keyspaceId),
-        planned: (plan) => this.run({ ...job, request: { ...request, plan } }),
+        planned: (plan) => this.run({ ...job, request: withPlan(request, plan) }),
         refused: request.refused,
         giveUp: () => job.done(failure, receipt, held),
       });

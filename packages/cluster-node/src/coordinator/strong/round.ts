@@ -1,6 +1,7 @@
 /** A round makes a batch of changes as one operation on the register of a key. proposal-queue.ts runs the rounds. */
 import { type Ballot, type Change, reachableServers, type Receipt, RequestLedger } from '@kv/quorum';
 import type { RegisterValue, Sleeper } from '@kv/wire';
+import { pendingIntentIn } from '../../base/intents.ts';
 import type { RequestPlan } from '../request/request-plan.ts';
 import type { ProposalFailure, StrongRequest } from './dependencies.ts';
 import type { LastRound } from './last-rounds.ts';
@@ -17,6 +18,11 @@ export interface Proposal {
   readonly bytes: number;
   /** True for a deletion, and for a step that ends an atomic change. Both are made even on a full disk. */
   readonly deletes: boolean;
+  /**
+   * The requests of the round that only a majority needs to get: the prepare, or for a `hold` also the accept, which its release
+   * replaces. Default: none, because repair must learn what each owner has.
+   */
+  readonly forMajority?: 'prepare' | 'hold' | undefined;
   /**
    * Called once, by the deadline at the latest, unless the request's `refused` is called.
    * @param failure undefined if a majority has accepted the result of the round
@@ -74,6 +80,13 @@ export class Round {
     const plans = this.batch.map(({ job }) => job.request.plan);
     this.plan = plans.reduce((latest, plan) => (plan.epoch > latest.epoch ? plan : latest));
     this.startedAt = startedAt;
+  }
+
+  /** True if the next request may leave out the spare voters. @param proposed undefined for a prepare */
+  isForMajority(proposed: RegisterValue | undefined): boolean {
+    // A later attempt must learn the highest promise.
+    if (proposed === undefined) return this.askedAt === undefined && this.batch.every(({ job }) => job.forMajority);
+    return pendingIntentIn(proposed) !== undefined && this.batch.every(({ job }) => job.forMajority === 'hold');
   }
 
   change(current: RegisterValue | undefined): Change<RegisterValue, undefined> {

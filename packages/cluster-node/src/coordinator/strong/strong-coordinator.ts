@@ -32,12 +32,13 @@ import type {
   Withdraw,
 } from './dependencies.ts';
 import { forward, type Forwardable, forwardToOwner, type LinkTimes } from './forward-change.ts';
-import { type Confirmation, confirmReply, forwardConfirm, planOfRound } from './forward-confirm.ts';
+import { type Confirmation, confirmReply, forwardConfirm } from './forward-confirm.ts';
 import type { PlannedChange } from './plan-change.ts';
 import { emptyReceipt, type Proposal, ProposalQueue } from './proposal-queue.ts';
 import { type Operation, Proposer } from './proposer.ts';
 import { type ChangeOutcome, type ConflictOutcome, conflictWith, withoutExpired } from './register-change.ts';
 import { StrongRead } from './strong-read.ts';
+import { planOfRound, withPlan } from './strong-request.ts';
 
 type Made = Exclude<ChangeOutcome, { outcome: 'blocked' }>;
 
@@ -156,7 +157,7 @@ export class StrongCoordinator {
       if (result.outcome === 'done' && withoutExpired(value, nowMs) === value) return answer(undefined, receipt, value);
       this.#dependencies.counters.readsConfirmed += 1;
       const unheard = receipt.replicas.filter((each) => each.answer === 'pending').map(({ replica }) => replica);
-      this.#confirm({ request: { ...request, plan: read.plan }, nowMs, unheard, done: answer });
+      this.#confirm({ request: withPlan(request, read.plan), nowMs, unheard, done: answer });
     });
     read.start();
   }
@@ -173,7 +174,8 @@ export class StrongCoordinator {
   /** Deletes the value of the key if it has expired. This member proposes the round, which a full disk does not refuse. */
   expire(request: StrongRequest, done: Proposal['done']): void {
     const nowMs = this.#dependencies.clocks.certainMs();
-    this.#queue.run({ request, change: (current) => withoutExpired(current, nowMs), bytes: 0, deletes: true, done });
+    const change: Proposal['change'] = (current) => withoutExpired(current, nowMs);
+    this.#queue.run({ request, change, bytes: 0, deletes: true, forMajority: undefined, done });
   }
 
   /** Runs a round that another member has forwarded to this one, the first owner of the key. */
@@ -183,9 +185,9 @@ export class StrongCoordinator {
     const planAgain = (): RequestPlan => planOfRound(topology(), { partition, keyspaceId, key });
     const startedAt = clock.monotonicMs();
     const deadline = Math.min(inbound.deadline, startedAt + maxTimeoutMs);
-    const request = { keyspaceId, plan: planAgain(), planAgain, startedAt, deadline, nowMs, origin };
+    const request = { keyspaceId, planAgain, startedAt, deadline, nowMs, origin, forwardedBy };
     this.#confirmHere({
-      request: { forwardedBy, ...request },
+      request: withPlan(request, planAgain()),
       nowMs,
       done: (...result) => reply(confirmReply(...result)),
     });
@@ -204,7 +206,7 @@ export class StrongCoordinator {
       isEnded = true;
       done(...result);
     };
-    this.#queue.run({ request, change, bytes: 0, deletes: false, done: end });
+    this.#queue.run({ request, change, bytes: 0, deletes: false, forMajority: undefined, done: end });
     return () => {
       if (isEnded) return false;
       isEnded = true;

@@ -12,7 +12,7 @@ import { isVacant } from '../../cluster/topology/places.ts';
 import { kindIn, ownersIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { RequestPlan } from '../../coordinator/request/request-plan.ts';
-import { planOfRound } from '../../coordinator/strong/forward-confirm.ts';
+import { planOfRound, withPlan } from '../../coordinator/strong/strong-request.ts';
 import type { StrongCoordinator } from '../../coordinator/strong/strong-coordinator.ts';
 import type { AcceptorStore } from '../../replica/acceptor-store.ts';
 
@@ -133,7 +133,7 @@ export class RecordCopy {
     const planAgain = (): RequestPlan => planOfRound(topology(), recordKey);
     const startedAt = clock.monotonicMs();
     const times = { startedAt, deadline: startedAt + options.requestTimeoutMs, nowMs: deadlineClock() };
-    const request = { keyspaceId, plan: planAgain(), planAgain, ...times };
+    const request = withPlan({ keyspaceId, planAgain, ...times }, planAgain());
     return new Promise((done) => strong[kind](request, (failure) => done(failure === undefined)));
   }
 

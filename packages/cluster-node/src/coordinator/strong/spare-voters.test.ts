@@ -1,0 +1,111 @@
+/** Prepares and holds go to a majority, and to the third owner only if that majority does not answer. */
+import { decodeFrame, type Message } from '@kv/wire';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import type { ChangeResult } from '../../base/requests.ts';
+import {
+  begin,
+  bytes,
+  change,
+  cluster,
+  hooks,
+  keyspace,
+  read,
+  resultOf,
+  set,
+  start,
+  until,
+} from '../../testing/atomic-cluster.ts';
+import type { TestMember } from '../../testing/test-member.ts';
+
+let owners: [TestMember, TestMember, TestMember];
+/** Keys that have no register yet, and the same first owner. */
+let keys: string[];
+
+beforeEach(async () => {
+  await start();
+  hooks.hopMs = 1;
+  owners = cluster.placesOf('a').owners as typeof owners;
+  const all = Array.from({ length: 600 }, (_, index) => `key ${index}`);
+  keys = all.filter((key) => cluster.placesOf(key).owners[0] === owners[0]);
+  await insert();
+  await pass(30);
+});
+afterEach(() => cluster.close());
+
+/** In steps of one hop. After a longer step every voter would be late. */
+function pass(ms: number): Promise<void> {
+  const end = cluster.time.monotonicMs() + ms;
+  return until(() => cluster.time.monotonicMs() >= end);
+}
+
+/** Returns how long an atomic change of two new keys took. */
+async function insert(): Promise<number> {
+  const startedAt = cluster.time.monotonicMs();
+  const parts = keys.splice(0, 2).map((key) => set(key, 'value'));
+  expect(await change(owners[0], parts)).toMatchObject({ outcome: 'applied' });
+  return cluster.time.monotonicMs() - startedAt;
+}
+
+/** Lists the prepares and accepts that the member receives from now on. */
+function requestsAt(member: TestMember): Message['type'][] {
+  const types: Message['type'][] = [];
+  member.intercept = (frame, from) => {
+    const { type } = decodeFrame(frame).message;
+    if (type === 'prepare' || type === 'accept') types.push(type);
+    member.node?.receive(from, frame);
+  };
+  return types;
+}
+
+it('the third owner gets only the decision and the releases, and has the values afterwards', async () => {
+  const written = keys.slice(0, 2);
+  const [near, far] = [requestsAt(owners[1]), requestsAt(owners[2])];
+  await insert();
+  await pass(30);
+  expect([...near, ...far].filter((type) => type === 'prepare')).toHaveLength(2);
+  expect([...near, ...far].filter((type) => type === 'accept')).toHaveLength(7);
+  await cluster.kill(owners[0]);
+  expect(await read(owners[2], ...written)).toEqual(['value', 'value']);
+  expect(owners[2].node?.counters.readsConfirmed).toBe(0);
+});
+
+it('a change of one key is accepted by all owners', async () => {
+  const [near, far] = [requestsAt(owners[1]), requestsAt(owners[2])];
+  const request = { keyspace, key: bytes(keys[0] as string), to: { type: 'delete' } } as const;
+  await resultOf(begin<ChangeResult>((...ends) => owners[0].node?.change(request, ...ends)));
+  await pass(30);
+  expect([...near, ...far].sort()).toEqual(['accept', 'accept', 'prepare']);
+});
+
+it.each([1, 2] as const)('owner %i is far away, so it gets no prepares', async (index) => {
+  const far = owners[index];
+  const types: Message['type'][] = [];
+  far.intercept = (frame, from) => {
+    types.push(decodeFrame(frame).message.type);
+    cluster.time.set(8, () => far.node?.receive(from, frame));
+  };
+  for (let count = 0; count < 15; count += 1) await insert();
+  types.length = 0;
+  await insert();
+  expect(types).toContain('accept');
+  expect(types).not.toContain('prepare');
+});
+
+const faults = {
+  'is frozen': (member: TestMember) => void (member.intercept = () => undefined),
+  'has a disk that hangs': (member: TestMember) => member.stalls.hang('sync'),
+};
+
+it.each(Object.keys(faults).flatMap((fault) => [1, 2].map((index) => [index, fault as keyof typeof faults] as const)))(
+  'owner %i %s, and few changes wait for it',
+  async (index, fault) => {
+    const usualMs = await insert();
+    const sick = owners[index] as TestMember;
+    faults[fault](sick);
+    const times: number[] = [];
+    for (let count = 0; count < 20; count += 1) times.push(await insert());
+    sick.stalls.resume();
+    expect(Math.max(...times)).toBeLessThan(usualMs + 25);
+    expect(times.filter((ms) => ms >= usualMs + 10).length).toBeLessThanOrEqual(2);
+  },
+);

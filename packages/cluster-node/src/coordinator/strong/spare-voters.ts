@@ -1,0 +1,98 @@
+/**
+ * Asks only the nearest majority for a prepare or a hold. The accept that follows either goes to all owners and carries the whole
+ * register, so the spare voters miss nothing. They are asked as soon as one of the others fails or is late. To the protocol this is
+ * only a delay of their messages ("thrifty" in Moraru, Andersen and Kaminsky 2013).
+ */
+import { type AcceptorReply, LatencyTracker, majority } from '@kv/quorum';
+import type { RegisterValue, Sleeper } from '@kv/wire';
+import type { AskVoter } from '../../cluster/consensus/register-driver.ts';
+import { nearestFirst, type RequestPlan } from '../request/request-plan.ts';
+import type { StrongDependencies } from './dependencies.ts';
+
+/** A shorter delay is as likely a pause of this process as a slow voter. */
+const minWaitMs = 10;
+/** A voter is late after this multiple of the usual time of a round. */
+const lateFactor = 4;
+/** After a voter was late, this many requests go to all voters. So few rounds wait for a slow disk that still ranks first. */
+const cautiousRequests = 16;
+
+type Parts = Pick<StrongDependencies, 'alarm' | 'clock' | 'membership' | 'processor' | 'responsiveness' | 'self'>;
+
+export class SpareVoters {
+  readonly #parts: Parts;
+  readonly #rounds: { readonly roundMs: number };
+  /** It has the latencies of accepts, which wait for a disk. Those of reads do not. */
+  readonly #ranking: Parameters<typeof nearestFirst>[1];
+  #cautionLeft = 0;
+
+  constructor(parts: Parts, rounds: { readonly roundMs: number }) {
+    const { self, clock, membership } = parts;
+    this.#parts = parts;
+    this.#rounds = rounds;
+    this.#ranking = { self, clock, membership, latencies: new LatencyTracker() };
+  }
+
+  /** Records how long a voter took to accept, or has been waited for. */
+  record(voter: string, tookMs: number, now: number): void {
+    this.#ranking.latencies.record(voter, tookMs, now);
+  }
+
+  /**
+   * Wraps the function that sends one request to each voter, so that it holds back those to the spare voters.
+   * @param deadline of the round, in monotonic milliseconds
+   */
+  holdBack(ask: AskVoter<RegisterValue>, plan: RequestPlan, deadline: number): AskVoter<RegisterValue> {
+    const { alarm, clock, processor, responsiveness, self } = this.#parts;
+    const needed = majority(plan.replicas.length);
+    if (needed === plan.replicas.length) return ask;
+    if (this.#cautionLeft > 0) {
+      this.#cautionLeft -= 1;
+      return ask;
+    }
+    const now = clock.monotonicMs();
+    const waitMs = Math.max(minWaitMs, lateFactor * (this.#rounds.roundMs + processor.delayMs));
+    // The wait must leave enough time for the rounds that follow.
+    if (lateFactor * waitMs > deadline - now) return ask;
+    const order = { replicas: plan.replicas, receiver: plan.receiver };
+    nearestFirst(order, this.#ranking);
+    const nearest = order.replicas.slice(0, needed);
+    if (nearest.some((voter) => voter !== self && responsiveness.isOverdue(voter, waitMs))) return ask;
+
+    /** The requests to the spare voters. Undefined once they are sent, or no longer needed. */
+    let held: (() => void)[] | undefined = [];
+    let awaited = nearest;
+    const end = (): (() => void)[] => {
+      if (held === undefined) return [];
+      const asks = held;
+      held = undefined;
+      alarm.delete(late);
+      return asks;
+    };
+    let areSparesAsked = false;
+    const askSpares = (): void => {
+      areSparesAsked ||= held !== undefined;
+      for (const each of end()) each();
+    };
+    const wake = (at: number): void => {
+      this.#cautionLeft = cautiousRequests;
+      for (const voter of awaited) this.record(voter, at - now, at);
+      askSpares();
+    };
+    const late: Sleeper = { operationId: 0, wakesAt: now + waitMs, wake };
+    alarm.add(late);
+    return (to, answered, failed) => {
+      if (areSparesAsked) return ask(to, answered, failed);
+      if (!nearest.includes(to)) return void held?.push(() => ask(to, answered, failed));
+      const replied = (reply: AcceptorReply<RegisterValue>): void => {
+        awaited = awaited.filter((voter) => voter !== to);
+        // One refusal of the ballot ends the attempt.
+        if (awaited.length === 0 || reply.type === 'outbid') end();
+        answered(reply);
+      };
+      ask(to, replied, () => {
+        askSpares();
+        failed();
+      });
+    };
+  }
+}
