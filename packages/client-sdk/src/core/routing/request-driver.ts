@@ -68,7 +68,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
   /** The attempt that waits until its link is open and has room. There is at most one. */
   #unsent: PendingRequest | undefined;
   #forgetSignal: (() => void) | undefined;
-  /** The time up to this moment has been judged by `#countBusyTime`. */
+  /** When `#countBusyTime` last ran. */
   #busySince = 0;
   /** The backoff before the next attempt. */
   #pause: Timer | undefined;
@@ -177,7 +177,8 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
   #hedgeIfSilent(now: number): void {
     const session = (this.#unsent ?? this.#sent?.at(-1))?.session;
     const { sessions } = this.#dependencies;
-    if (session === undefined || !this.#silence.isSilent(session, now, sessions.heardAt, this.#hedges)) return;
+    if (session === undefined || this.#silence.checkAt > now) return;
+    if (!this.#silence.isSilent(session, now, sessions.heardAt, this.#hedges)) return;
     sessions.foundSilent(session.address);
     this.#countBusyTime(false);
     this.#tryNext();

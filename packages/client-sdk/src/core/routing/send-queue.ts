@@ -18,7 +18,7 @@ const maxWaitingBytes = 256 * 1024 * 1024;
 const overheadBytes = 2048;
 /** The share of its timeout that a request needs to run. It is refused if it cannot start with this much left. */
 export const runTimeShare = 0.5;
-/** A caller that repeats a refused call at once would otherwise keep the event loop from turning. */
+/** A refusal comes late, because its caller may repeat the call at once. Higher: such callers cost less. Lower: others learn sooner. */
 const maxRefusalDelayMs = 250;
 
 type Kind = Request<unknown>['kind'];
