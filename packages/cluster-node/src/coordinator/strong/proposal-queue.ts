@@ -242,7 +242,7 @@ export class ProposalQueue {
     };
     const askWhenRead: AskVoter<RegisterValue> =
       ownCopy === undefined ? ask : (to, answered, failed) => ownCopy.whenRead(() => ask(to, answered, failed));
-    return isForMajority ? this.#spareVoters.holdBack(askWhenRead, plan, deadline) : askWhenRead;
+    return isForMajority ? this.#spareVoters.deferSpares(askWhenRead, plan, deadline) : askWhenRead;
   }
 
   /** The other voters may still make a majority. But one that is silent must not hold the round up until its deadline. */

@@ -19,8 +19,8 @@ export interface Proposal {
   /** True for a deletion, and for a step that ends an atomic change. Both are made even on a full disk. */
   readonly deletes: boolean;
   /**
-   * The requests of the round that only a majority needs to get: the prepare, or for a `hold` also the accept, which its release
-   * replaces. Default: none, because repair must learn what each owner has.
+   * `prepare`: only a majority needs to get the prepare. `hold`: the same is true of the accept, because a release replaces it soon.
+   * Absent: all owners get both, as repair needs.
    */
   readonly forMajority?: 'prepare' | 'hold' | undefined;
   /**

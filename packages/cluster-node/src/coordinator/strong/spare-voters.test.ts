@@ -91,6 +91,13 @@ it.each([1, 2] as const)('owner %i is far away, so it gets no prepares', async (
   expect(types).not.toContain('prepare');
 });
 
+it('the proposer has a slow disk, so the other owners accept its holds', async () => {
+  const usualMs = await insert();
+  owners[0].stalls.delayMs.sync = 8;
+  for (let count = 0; count < 15; count += 1) await insert();
+  expect(await insert()).toBeLessThan(usualMs + 4);
+});
+
 const faults = {
   'is frozen': (member: TestMember) => void (member.intercept = () => undefined),
   'has a disk that hangs': (member: TestMember) => member.stalls.hang('sync'),

@@ -11,9 +11,9 @@ import type { StrongDependencies } from './dependencies.ts';
 
 /** A shorter delay is as likely a pause of this process as a slow voter. */
 const minWaitMs = 10;
-/** A voter is late after this multiple of the usual time of a round. */
-const lateFactor = 4;
-/** After a voter was late, this many requests go to all voters. So few rounds wait for a slow disk that still ranks first. */
+/** A voter is late after this multiple of the usual time of a round. It is below the one after which a round counts as stalled. */
+const lateFactor = 3;
+/** After a voter was late, this many requests go to all voters, because it may still rank first. */
 const cautiousRequests = 16;
 
 type Parts = Pick<StrongDependencies, 'alarm' | 'clock' | 'membership' | 'processor' | 'responsiveness' | 'self'>;
@@ -38,10 +38,10 @@ export class SpareVoters {
   }
 
   /**
-   * Wraps the function that sends one request to each voter, so that it holds back those to the spare voters.
+   * Wraps the function that sends one request to each voter, so that it defers those to the spare voters.
    * @param deadline of the round, in monotonic milliseconds
    */
-  holdBack(ask: AskVoter<RegisterValue>, plan: RequestPlan, deadline: number): AskVoter<RegisterValue> {
+  deferSpares(ask: AskVoter<RegisterValue>, plan: RequestPlan, deadline: number): AskVoter<RegisterValue> {
     const { alarm, clock, processor, responsiveness, self } = this.#parts;
     const needed = majority(plan.replicas.length);
     if (needed === plan.replicas.length) return ask;
@@ -56,21 +56,22 @@ export class SpareVoters {
     const order = { replicas: plan.replicas, receiver: plan.receiver };
     nearestFirst(order, this.#ranking);
     const nearest = order.replicas.slice(0, needed);
+    if (nearest.includes(self) && this.#isSlowerThan(order.replicas[needed] as string, now)) return ask;
     if (nearest.some((voter) => voter !== self && responsiveness.isOverdue(voter, waitMs))) return ask;
 
     /** The requests to the spare voters. Undefined once they are sent, or no longer needed. */
-    let held: (() => void)[] | undefined = [];
+    let deferred: (() => void)[] | undefined = [];
     let awaited = nearest;
     const end = (): (() => void)[] => {
-      if (held === undefined) return [];
-      const asks = held;
-      held = undefined;
+      if (deferred === undefined) return [];
+      const asks = deferred;
+      deferred = undefined;
       alarm.delete(late);
       return asks;
     };
     let areSparesAsked = false;
     const askSpares = (): void => {
-      areSparesAsked ||= held !== undefined;
+      areSparesAsked ||= deferred !== undefined;
       for (const each of end()) each();
     };
     const wake = (at: number): void => {
@@ -82,7 +83,7 @@ export class SpareVoters {
     alarm.add(late);
     return (to, answered, failed) => {
       if (areSparesAsked) return ask(to, answered, failed);
-      if (!nearest.includes(to)) return void held?.push(() => ask(to, answered, failed));
+      if (!nearest.includes(to)) return void deferred?.push(() => ask(to, answered, failed));
       const replied = (reply: AcceptorReply<RegisterValue>): void => {
         awaited = awaited.filter((voter) => voter !== to);
         // One refusal of the ballot ends the attempt.
@@ -94,5 +95,11 @@ export class SpareVoters {
         failed();
       });
     };
+  }
+
+  /** This member ranks first whatever its disk takes. */
+  #isSlowerThan(spare: string, now: number): boolean {
+    const { latencies, self } = this.#ranking;
+    return latencies.usualMs(self, now) > 2 * latencies.usualMs(spare, now) + 1;
   }
 }
