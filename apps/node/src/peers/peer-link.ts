@@ -2,7 +2,7 @@
  * The one outgoing connection to a peer. It opens with the first frame, and reopens after it broke. It only carries
  * frames to the peer: the peer's frames arrive on the connection that the peer opened.
  *
- * idle ──send──▶ connecting ──hello──▶ open ──lost──▶ backoff ──send──▶ connecting …
+ * idle ──send──▶ connecting ──hello──▶ open ──lost──▶ backoff ──send, or a reply waits──▶ connecting …
  */
 import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';

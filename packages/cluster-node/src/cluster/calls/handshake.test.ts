@@ -48,10 +48,11 @@ describe('beside members of earlier releases', () => {
   it('a server that does not name its release may join only beside a member of release 0.4.0', () => {
     const handshake = handshakeOf(1);
     const check = () => handshake.checkOlderServer(first);
-    expect(check).toThrow(expect.objectContaining({ code: 'MEMBERS_TOO_OLD' }));
+    expect(check).toThrow(expect.objectContaining({ code: 'NOT_READY' }));
     handshake.check(helloWithout(features.release5), new RingTopology(first));
     expect(check).not.toThrow();
     handshake.check(helloWithout(0), new RingTopology(first));
+    handshake.check(handshakeOf(3).hello('node'), new RingTopology(first));
     expect(check).toThrow('install the release that the members run');
   });
 

@@ -151,10 +151,18 @@ export class Handshake {
   /**
    * Servers before 0.5.0 do not name their release when they ask to join, so one of 0.4.0 looks like an older one. Such a server may
    * join only while a member is known to run 0.4.0.
-   * @throws RequestError MEMBERS_TOO_OLD
+   * @throws RequestError MEMBERS_TOO_OLD; NOT_READY while the release of a member is unknown
    */
   checkOlderServer({ members }: TopologyState): void {
-    if (this.membersWithout(members, features.release5).some(({ id }) => this.hasGreeted(id))) return;
+    const mayBeOlder = this.membersWithout(members, features.release5);
+    if (mayBeOlder.some(({ id }) => this.hasGreeted(id))) return;
+    if (mayBeOlder.length > 0) {
+      const unheard = `${mayBeOlder.map(({ name }) => name).join(', ')} did not say yet which release they run`;
+      throw new RequestError(
+        'NOT_READY',
+        `this server runs a release before 0.5.0, and ${unheard}: try again, or upgrade it`,
+      );
+    }
     const found = 'this server runs a release before 0.5.0, and the cluster has been upgraded';
     throw new RequestError('MEMBERS_TOO_OLD', `${found}: install the release that the members run, and start it again`);
   }
