@@ -11,18 +11,22 @@ export interface ServingNode {
   readonly status: HealthStatus;
 }
 
+/** The time for a node that is known to run. An operator needs the status most when the nodes are overloaded. */
+const slowNodeMs = 15_000;
+
 /**
  * Returns the first node that reports the cluster's status.
+ * @param timeoutMs for each node. The default is short, so that dead nodes cost little time
  * @throws CommandError with the most specific reason why none does
  */
-export async function findNode(endpoint: Endpoint, kv: string): Promise<ServingNode> {
+export async function findNode(endpoint: Endpoint, kv: string, timeoutMs?: number): Promise<ServingNode> {
   const { addresses, tls, token } = endpoint;
   const credentials = credentialsOf(endpoint);
   let refusal: string | undefined;
   let refusalCode: string | undefined;
   let starting: string | undefined;
   for (const address of addresses) {
-    const answer = await requestNode(address, '/v1/cluster/status', { credentials });
+    const answer = await requestNode(address, '/v1/cluster/status', { credentials, timeoutMs });
     const members = parseStatus(answer?.body);
     if (members !== undefined) return { address, credentials, members, status: answer?.body as HealthStatus };
     const { code, detail } = (answer?.body ?? {}) as { readonly code?: string; readonly detail?: string };
@@ -36,12 +40,17 @@ export async function findNode(endpoint: Endpoint, kv: string): Promise<ServingN
     (client) => client.close().then(() => refusal),
     ({ message }: Error) => message,
   );
-  if (failure?.includes('write kvs://')) {
+  if (failure === undefined) {
+    if (timeoutMs === undefined) return await findNode(endpoint, kv, slowNodeMs);
+    const slow = `a node runs at ${addresses.join(', ')}, but gave no status within ${timeoutMs / 1000} s`;
+    throw new CommandError(`${slow}: it may be overloaded`, 'UNREACHABLE');
+  }
+  if (failure.includes('write kvs://')) {
     const remedy = `paste the export command that ${kv} init printed, then try again`;
     throw new CommandError(`${addresses.join(', ')} may speak TLS: ${remedy}`, 'TLS_REQUIRED');
   }
   // `kv start` cannot start a cluster that speaks TLS, so it is no remedy for one.
-  if (failure !== undefined && (tls !== undefined || !failure.endsWith('is it running?')))
+  if (tls !== undefined || !failure.endsWith('is it running?'))
     throw new CommandError(failure, refusalCode ?? 'UNREACHABLE');
   throw new CommandError(`no node answers at ${addresses.join(', ')}: is it running? ${kv} start`, 'UNREACHABLE');
 }

@@ -94,6 +94,15 @@ describe('kv status', () => {
     await expect(kv('status')).rejects.toThrow(detail);
   });
 
+  it('asks a slow node again, and does not say that it is not running', async () => {
+    let unanswered = 2;
+    nodesThat(() => (unanswered-- > 0 ? undefined : { body: { members: [], canLose: { data: 2, availability: 1 } } }));
+    vi.doMock('@kv/client-sdk', () => ({ connect: async () => ({ close: async () => undefined }) }));
+    expect(await kv('status')).toContain('any node can fail');
+    unanswered = 4;
+    await expect(kv('status')).rejects.toThrow('gave no status within 15 s: it may be overloaded');
+  });
+
   it('tells below the members how many more can be lost, where the node says it', { tags: 'thorough' }, async () => {
     nodesThat(() => ({ body: { members: [], canLose: { data: 2, availability: 1 } } }));
     expect(await kv('status')).toContain('any node can fail, and requests still succeed');
