@@ -321,7 +321,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     return isPinned !== true || to.replicas.includes(address) || topology().ownersNow(to).replicas.includes(address);
   }
 
-  /** Time in which nodes refuse this client as busy counts as time in a queue, also for a write in doubt: only a result ends that doubt. */
+  /** While nodes refuse this client as busy, the call's time counts as time in a queue. So a write in doubt can still learn its result. */
   #countBusyTime(isBusy: boolean): void {
     const [now, { queue }] = [this.#now(), this.#dependencies];
     if (isBusy) queue.busyAt = now;

@@ -1,5 +1,5 @@
 /**
- * Asks only the nearest majority for a prepare or a hold. The accept that follows either goes to all owners and carries the whole
+ * Asks only the nearest majority for a prepare or a hold. The last accept of a change goes to all owners and carries the whole
  * register, so the spare voters miss nothing. They are asked as soon as one of the others fails or is late. To the protocol this is
  * only a delay of their messages ("thrifty" in Moraru, Andersen and Kaminsky 2013).
  */
