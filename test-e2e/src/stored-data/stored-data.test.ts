@@ -36,7 +36,7 @@ async function expectSampleOpens(commit: string): Promise<void> {
   for (const node of cluster.nodes) {
     const keyspaces = `http://${node.address}/v1/keyspaces`;
     for (const answer of kept) {
-      // What a member missed comes to it as a hint, soon.
+      // Hints soon bring a member the writes that it missed.
       await expect
         .poll(async () => comparable(await readAnswer(keyspaces, answer.path, ownCopy(answer.path))), {
           timeout: 30_000,

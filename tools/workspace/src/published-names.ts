@@ -43,7 +43,7 @@ export class PublishedPackages {
     return this.#describeExports(describe);
   }
 
-  /** Of each entry, the members that a program must supply if it builds an object of an exported type. */
+  /** The required members of the exported types, by entry point. */
   requiredMembers(): Readonly<Record<string, Names>> {
     return this.#describeExports(describeRequired);
   }
