@@ -160,3 +160,14 @@ it.each(['GET large', `ECHO ${'x'.repeat(5000)}`])(
     expect(session.stall?.reason).toBe('unread');
   },
 );
+
+it('answers a transaction that arrives whole with one write, and each part of another one at once', async () => {
+  const { send, writes } = open();
+  send('MULTI', 'INCR a', 'INCR b', 'EXEC');
+  await vi.waitUntil(() => writes.length > 0);
+  expect(writes.splice(0)).toEqual(['+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:1\r\n']);
+
+  send('MULTI', 'INCR a');
+  await vi.waitUntil(() => writes.length > 0);
+  expect(writes).toEqual(['+OK\r\n+QUEUED\r\n']);
+});

@@ -11,14 +11,18 @@ import { dispatch, type Dispatched, refuseSkipped } from '../commands/dispatch.t
 import { takeEvents } from '../commands/sentinel-events.ts';
 import { smallBytes } from '../execution/transact.ts';
 import { CommandTooLarge, Parser, parserLimits, type ParserLimits, ProtocolError } from '../protocol/parser.ts';
-import { asReply, bytesOf, encodeReply, type Reply, ReplyError } from '../protocol/reply.ts';
+import { asReply, bytesOf, encodeReply, Fixed, type Reply, ReplyError } from '../protocol/reply.ts';
 import type { Host, Reservation } from '../store/host.ts';
+import type { Store } from '../store/store.ts';
+import { Backlog, type BacklogEntry } from './backlog.ts';
 import { KeyOrder } from './key-order.ts';
 import { Outbox } from './outbox.ts';
 import { paceRefusal } from './refusal-pace.ts';
 
 /** A command whose reply has not reached the outbox. */
 interface Slot {
+  /** The replies that go before its own. See `Session.#queuedReplies`. */
+  readonly prefix: string;
   encoded: string | undefined;
 }
 
@@ -32,6 +36,10 @@ const maxUnsentBytes = 16 * 1024 * 1024;
 /** Buffers up to this size are not reported to the budget. */
 const freeBytes = 128 * 1024;
 const strangerLimits: ParserLimits = { commandBytes: 16 * 1024, arguments: 10, lineBytes: 16 * 1024 };
+const overloaded = encodeReply(
+  new ReplyError('this server has more work than it can do; nothing was changed: try again later', 'TRYAGAIN'),
+  2,
+);
 const unlimited: Reservation = { grow: () => undefined, release: () => undefined };
 
 export class Session {
@@ -47,6 +55,8 @@ export class Session {
   /** In the order of the commands. */
   readonly #slots: Slot[] = [];
   #slotBytes = 0;
+  /** The replies to `MULTI` and its queued commands. If `EXEC` has arrived with them, all share one write. */
+  #queuedReplies = '';
   #runningKeys = 0;
   /** The next job, if it must wait for earlier commands. */
   #waiting: Job | undefined;
@@ -169,15 +179,16 @@ export class Session {
     this.#needsInput = false;
     while (this.#mayStart()) {
       const next = this.#waiting ?? this.#nextCommand();
-      if (next === undefined) return;
+      if (next === undefined) break;
       this.#waiting = undefined;
       if ('reply' in next) this.#answer(next.reply);
       else if (!this.#start(next)) {
         this.#waiting = next;
-        return;
+        break;
       }
       this.#isStopped ||= this.#client.hasQuit;
     }
+    if (this.#queuedReplies !== '') this.#complete(this.#newSlot(), '');
   }
 
   #mayStart(): boolean {
@@ -228,18 +239,23 @@ export class Session {
       this.#answer(refusal);
       return true;
     }
-    void this.#run(job, reservation);
+    // A pipeline waits however long it is, and its own limits keep it from filling the store.
+    const isAlone = !hasEarlier && !this.#parser.hasInput && !isBarrier && job.isLocal !== true;
+    const backlog = isAlone ? Backlog.of(store, demand, reservation.tenant?.owner) : undefined;
+    if (backlog !== undefined && this.#host.isOverloaded?.() === true && backlog.isTooLong) {
+      reservation.release();
+      void this.#refuse(this.#newSlot(), store, overloaded);
+    } else void this.#run(job, reservation, backlog?.enter());
     return true;
   }
 
   /** Rejects only for a bug, in the store or here. */
-  async #run(job: Job, reservation: Reservation): Promise<void> {
+  async #run(job: Job, reservation: Reservation, entry: BacklogEntry | undefined): Promise<void> {
     const { store, demand, isBarrier } = job;
     const keys = Math.max(1, demand.keys);
     this.#runningKeys += keys;
     const { protocol } = this.#client;
-    const slot: Slot = { encoded: undefined };
-    this.#slots.push(slot);
+    const slot = this.#newSlot();
     const opening = job.isLocal ? undefined : store.open?.(demand.kind);
     const blocks = isBarrier || opening !== undefined;
     this.#isBehindBarrier = blocks;
@@ -257,7 +273,18 @@ export class Session {
     if (demand.kind !== 'write' && encoded.length > smallBytes && !this.#reportBuffers(encoded.length)) {
       encoded = encodeReply(new ReplyError('the server has no memory left for this reply', 'TRYAGAIN'), protocol);
     }
-    if (encoded.startsWith('-TRYAGAIN') && this.#isLastCommand) await this.#pause(paceRefusal(store));
+    const isRefused = encoded.startsWith('-TRYAGAIN');
+    entry?.backlog.leave(entry, !isRefused);
+    if (isRefused) void this.#refuse(slot, store, encoded);
+    else this.#reply(slot, encoded);
+  }
+
+  async #refuse(slot: Slot, store: Store, encoded: string): Promise<void> {
+    await this.#pause(this.#isLastCommand ? paceRefusal(store) : 0);
+    this.#reply(slot, encoded);
+  }
+
+  #reply(slot: Slot, encoded: string): void {
     this.#complete(slot, encoded);
     if (this.#slots.length === 0) this.#advance();
     else this.#advanceSoon();
@@ -287,9 +314,16 @@ export class Session {
   }
 
   #answer(reply: Reply): void {
-    const slot: Slot = { encoded: undefined };
+    const encoded = encodeReply(reply, this.#client.protocol);
+    if (this.#client.transaction !== undefined && reply instanceof Fixed) this.#queuedReplies += encoded;
+    else this.#complete(this.#newSlot(), encoded);
+  }
+
+  #newSlot(): Slot {
+    const slot: Slot = { prefix: this.#queuedReplies, encoded: undefined };
+    this.#queuedReplies = '';
     this.#slots.push(slot);
-    this.#complete(slot, encodeReply(reply, this.#client.protocol));
+    return slot;
   }
 
   #fail(error: ReplyError): void {
@@ -299,8 +333,8 @@ export class Session {
   }
 
   #complete(slot: Slot, encoded: string): void {
-    slot.encoded = encoded;
-    this.#slotBytes += encoded.length;
+    slot.encoded = slot.prefix + encoded;
+    this.#slotBytes += slot.encoded.length;
     for (let first = this.#slots[0]; first?.encoded !== undefined; first = this.#slots[0]) {
       this.#slots.shift();
       this.#slotBytes -= first.encoded.length;

@@ -13,6 +13,8 @@ export interface Host {
   readonly scripts?: ScriptRunner | undefined;
   /** Returns why the server cannot serve keys now, or undefined if it can. `PING` then fails, so that health checks notice. */
   whyDown?(): string | undefined;
+  /** True while the server lacks processor time. It then refuses at once the commands that would wait too long. Default: false. */
+  isOverloaded?(): boolean;
   /** Returns where this client can reach this server. Clients of Sentinel ask for it. Default: `SENTINEL` is refused. */
   announce?(): Address;
   /** The name by which clients of Sentinel can ask for this server. */

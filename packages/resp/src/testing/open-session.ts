@@ -11,10 +11,12 @@ export function open(
   { reads = true, ...host }: { reads?: boolean } & Partial<Host> = {},
 ) {
   let output = '';
+  const writes: string[] = [];
   const socket = new Duplex({
     read: () => undefined,
     write: (chunk: Buffer, _, done) => {
       output += chunk.toString('latin1');
+      writes.push(chunk.toString('latin1'));
       if (reads) done();
     },
   });
@@ -28,7 +30,7 @@ export function open(
     output = '';
     return lines;
   };
-  return { socket, session, send, run };
+  return { socket, session, send, run, writes };
 }
 
 /** Returns a command for `send` and `run` whose words may be too long for an inline command. */

@@ -1,0 +1,61 @@
+/**
+ * The commands of one owner and kind that run or wait in a store. In a lasting overload most new ones would wait only to be refused.
+ * They would take memory and processor time meanwhile, so an overloaded server refuses them before they start.
+ */
+import type { Demand } from '../store/host.ts';
+import type { Store } from '../store/store.ts';
+
+/** Higher: a burst is served more often. Lower: the latency is as before sooner after an overload. */
+const maxExpectedMs = 1500;
+const kinds: readonly Demand['kind'][] = ['read', 'write', 'scan'];
+const ofStores = new WeakMap<Store, Map<number, Backlog>>();
+
+export interface BacklogEntry {
+  readonly backlog: Backlog;
+  /** When it started, on the clock of `performance.now()`. */
+  readonly since: number;
+  /** The number of commands that were served before that. */
+  readonly servedBefore: number;
+}
+
+export class Backlog {
+  /** The oldest first. */
+  readonly #entries = new Set<BacklogEntry>();
+  readonly #forget: () => void;
+  #served = 0;
+
+  private constructor(forget: () => void) {
+    this.#forget = forget;
+  }
+
+  /** A command for several keys costs far more than one for a single key, so it has another backlog. */
+  static of(store: Store, { kind, keys }: Demand, owner = 0): Backlog {
+    let backlogs = ofStores.get(store);
+    if (backlogs === undefined) ofStores.set(store, (backlogs = new Map<number, Backlog>()));
+    const id = 2 * (owner * kinds.length + kinds.indexOf(kind)) + (keys > 1 ? 1 : 0);
+    let backlog = backlogs.get(id);
+    if (backlog === undefined) backlogs.set(id, (backlog = new Backlog(() => backlogs.delete(id))));
+    return backlog;
+  }
+
+  /** True if a new command would take too long, at the rate that was served since the oldest one started. */
+  get isTooLong(): boolean {
+    const [oldest] = this.#entries;
+    if (oldest === undefined) return false;
+    const waitedMs = performance.now() - oldest.since;
+    const served = this.#served - oldest.servedBefore;
+    return waitedMs > maxExpectedMs / 2 && this.#entries.size * waitedMs > maxExpectedMs * served;
+  }
+
+  enter(): BacklogEntry {
+    const entry = { backlog: this, since: performance.now(), servedBefore: this.#served };
+    this.#entries.add(entry);
+    return entry;
+  }
+
+  leave(entry: BacklogEntry, wasServed: boolean): void {
+    this.#entries.delete(entry);
+    if (wasServed) this.#served += 1;
+    if (this.#entries.size === 0) this.#forget();
+  }
+}
