@@ -61,8 +61,6 @@ const refreshEveryMs = 1000;
 const hedgedShare = 0.05;
 /** Enough for the requests that a busy client has at a node that falls silent. */
 const maxHedgeBurst = 100;
-/** Two tries of an atomic change compete for all its keys, and a node that has just got a burst of them seems silent. */
-const maxAtomicHedgeBurst = 8;
 
 export class Cluster implements ClusterView {
   readonly observers: Observers = new Observers();
@@ -166,7 +164,6 @@ export class Cluster implements ClusterView {
     this.#requests = {
       ...{ ports, alarm: new Alarm(ports), queue: this.#queue, sessions: this.#sessions, clock: this.#clock },
       hedges: new HedgeBudget(hedgedShare, maxHedgeBurst),
-      atomicHedges: new HedgeBudget(hedgedShare, maxAtomicHedgeBurst),
       topology: this.#callDependencies.topology,
       seeds: target.nodes,
       replaced: (tried) => this.#replaced(tried),

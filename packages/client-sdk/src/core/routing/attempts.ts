@@ -38,9 +38,11 @@ export function hedgeDelayMs(quickestMs: number, silentNodes: number): number {
   return Math.min(maxHedgeDelayMs, (minHedgeDelayMs + distanceMs) * 2 ** silentNodes);
 }
 
+export const maxStarvedMs: number = 2 * maxHedgeDelayMs;
+
 /** The further time that a node gets whose pings wait this long. Its requests take many rounds, each of which waits too. */
 export function starvedForMs(pingDelayMs: number): number {
-  return Math.min(2 * maxHedgeDelayMs, 10 * pingDelayMs);
+  return Math.min(maxStarvedMs, 10 * pingDelayMs);
 }
 
 /** Added to the attempt count of a last resort. No request makes this many attempts. */
@@ -82,7 +84,7 @@ export class Attempts {
 
   /** Returns the node to send to now, or undefined while every node has an attempt in flight. */
   next(): string | undefined {
-    const to = this.#best();
+    const to = this.best();
     if (to === undefined) return undefined;
     const tried = this.#triedAt(to);
     if (tried !== undefined) {
@@ -123,7 +125,8 @@ export class Attempts {
     return this.#only === undefined ? this.#known.candidates() : [this.#only];
   }
 
-  #best(): string | undefined {
+  /** The node that {@link next} would return. */
+  best(): string | undefined {
     let best: string | undefined;
     let fewest = Number.POSITIVE_INFINITY;
     for (const candidate of this.#candidates) {
@@ -143,7 +146,7 @@ export class Attempts {
 
   /** The first pass over the nodes has no backoff. Each attempt at a busy node counts as a round. */
   #waitMs(isBusy: boolean): number {
-    const round = isBusy ? this.#busy : (this.#triedAt(this.#best())?.times ?? 0);
+    const round = isBusy ? this.#busy : (this.#triedAt(this.best())?.times ?? 0);
     return round === 0 ? 0 : backoffMs(round, this.#random);
   }
 }

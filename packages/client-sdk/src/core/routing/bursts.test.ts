@@ -98,6 +98,21 @@ describe('many calls at once', () => {
     expect(await outcomes(burst)).toEqual({ done: 32 });
   });
 
+  it('are all served again soon after a stall, if their callers are few enough', async () => {
+    for (const node of cluster.nodes) node.worksForMs = 300;
+    const [startedAt, refusedAt] = [cluster.time.now, [] as number[]];
+    const keepCalling = async (key: string) => {
+      while (cluster.time.now < startedAt + 12_000)
+        await values.set(key, 1, { timeoutMs: 1400 }).catch(() => refusedAt.push(cluster.time.now - startedAt));
+    };
+    const callers = Promise.all(Array.from({ length: 40 }, (_, n) => keepCalling(`${n}`)));
+    await cluster.time.pass(3000);
+    cluster.time.stall(800);
+    await cluster.settle(callers);
+    expect(refusedAt.length).toBeGreaterThan(0);
+    expect(Math.max(...refusedAt)).toBeLessThan(9500);
+  });
+
   it('let the event loop turn although their callers repeat each refusal at once', async () => {
     for (const node of cluster.nodes) node.worksForMs = 300;
     let tries = 0;
@@ -161,7 +176,7 @@ describe('many calls at once', () => {
     expect(cluster.time.now - startedAt).toBeLessThan(300);
   });
 
-  it('of atomic changes are seldom sent twice to nodes that need a moment for their first answer', async () => {
+  it('of atomic changes are not sent twice to nodes that need a moment for their first answer', async () => {
     cluster.further.push({ ...cluster.topology().keyspaces[0]!, id: 2, name: 'strong', mode: 'strong', sloppy: false });
     for (const node of cluster.nodes) node.features = 2 ** 31 - 1;
     const strong = (await cluster.connect()).keyspace('strong');
@@ -169,7 +184,20 @@ describe('many calls at once', () => {
     cluster.everywhere(refuse('FORBIDDEN'));
     const changes = Array.from({ length: 60 }, (_, n) => strong.atomic().set(`a${n}`, 1).set(`b${n}`, 1).commit());
     expect(await outcomes(changes)).toEqual({ FORBIDDEN: 60 });
-    expect(cluster.nodes.flatMap((node) => node.got('atomic-change')).length).toBeLessThanOrEqual(70);
+    expect(cluster.nodes.flatMap((node) => node.got('atomic-change'))).toHaveLength(60);
+  });
+
+  it('of atomic changes leave a frozen node once the next one has answered a ping', async () => {
+    cluster.further.push({ ...cluster.topology().keyspaces[0]!, id: 2, name: 'strong', mode: 'strong', sloppy: false });
+    for (const node of cluster.nodes) node.features = 2 ** 31 - 1;
+    const strong = (await cluster.connect()).keyspace('strong');
+    cluster.everywhere(refuse('FORBIDDEN'));
+    const change = () => strong.atomic().set('a', 1).set('b', 1).commit();
+    await outcomes([change()]);
+    cluster.nodes.find((node) => node.got('atomic-change').length > 0)!.worksForMs = 60_000;
+    change().catch(() => undefined);
+    await cluster.time.pass(250);
+    expect(cluster.nodes.filter((node) => node.got('atomic-change').length > 0)).toHaveLength(2);
   });
 
   it('outlast their default timeout to learn their outcome, while the nodes refuse other calls as busy', async () => {
@@ -182,6 +210,17 @@ describe('many calls at once', () => {
         : writeReply(cluster, 'unknown')(message, node);
     });
     expect(await outcomes([values.set('a', 1), values.set('other', 1)])).toEqual({ done: 2 });
+  });
+
+  it('are not repeated at other nodes for two seconds of silence, while the nodes refuse other calls as busy', async () => {
+    const [written, busy] = [writeReply(cluster, 'applied'), refuse('BUSY')];
+    cluster.everywhere(busy);
+    await outcomes([values.set('a', 1, { timeoutMs: 100 })]);
+    cluster.everywhere(written);
+    for (const node of cluster.nodes) node.worksForMs = 2000;
+    const before = putVersions(cluster).length;
+    expect(await outcomes([values.set('b', 1)])).toEqual({ done: 1 });
+    expect(putVersions(cluster)).toHaveLength(before + 1);
   });
 
   it('stay at a node that answers even its pings late', async () => {

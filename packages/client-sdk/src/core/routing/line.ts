@@ -5,8 +5,17 @@
 import type { CallContext } from './call-context.ts';
 import type { QueueWait } from './queue-wait.ts';
 
-/** The wait that a short line aims at, as a share of a call's timeout. Higher: it absorbs longer stalls. Lower: calls end sooner. */
-export const shortShare: number = 1 / 8;
+/** The share of its timeout that a request needs to run. It is refused if it cannot start with this much left. */
+export const runTimeShare = 0.5;
+/**
+ * The wait that a short line aims at, as a share of a call's timeout. Higher: it absorbs longer stalls. Lower: fewer calls live long
+ * enough for the garbage collector to copy them.
+ */
+const shortShare = 1 / 32;
+/** Then the line may grow again. A fixed number of callers may all be served in time, and would otherwise be refused for ever. */
+const shortForMs = 5000;
+/** Answers come in batches, so fewer sent calls say little about the rate. */
+const minSample = 64;
 /**
  * An option for `@kv/collections`, in milliseconds: the call is refused if others have waited this long in the send queue.
  * So a lasting overload leaves no long backlog, and a burst is still served whole.
@@ -28,6 +37,8 @@ export class Line {
   #sent = 0;
   /** Calls with a longer timeout have had time enough so far. */
   #expiredTimeoutMs = 0;
+  /** Until then new calls are refused if the line is too long. Each refusal extends it. */
+  #refusesUntil = Number.NEGATIVE_INFINITY;
   #isShortUntil = Number.NEGATIVE_INFINITY;
 
   get first(): QueueWait | undefined {
@@ -50,8 +61,8 @@ export class Line {
   /** Records that a call has timed out in this line. */
   expired({ hasOwnTimeout, timeoutMs }: CallContext, now: number): void {
     if (!hasOwnTimeout) return;
-    this.#expiredTimeoutMs = Math.max(timeoutMs, now < this.#isShortUntil ? this.#expiredTimeoutMs : 0);
-    this.#isShortUntil = Math.max(this.#isShortUntil, now + timeoutMs);
+    this.#expiredTimeoutMs = Math.max(timeoutMs, now < this.#refusesUntil ? this.#expiredTimeoutMs : 0);
+    this.#refused(timeoutMs, now);
   }
 
   /** True if the call must not join the line. */
@@ -61,11 +72,18 @@ export class Line {
     const waitedMs = now - first.since;
     if (maxBacklogMs !== undefined && waitedMs > maxBacklogMs) return true;
     const isAffected = timeoutMs !== undefined && timeoutMs > 0 && timeoutMs <= this.#expiredTimeoutMs;
-    if (!isAffected || now >= this.#isShortUntil) return false;
+    if (!isAffected || now >= this.#refusesUntil) return false;
     // The line is expected to advance as it has since its first call arrived.
-    const expectedMs = (this.#waits.size * waitedMs) / Math.max(1, this.#sent - (this.#waits.get(first) ?? 0));
-    if (expectedMs <= shortShare * timeoutMs) return false;
-    this.#isShortUntil = Math.max(this.#isShortUntil, now + timeoutMs);
-    return true;
+    const sent = this.#sent - (this.#waits.get(first) ?? 0);
+    const expectedShare = (this.#waits.size * waitedMs) / Math.max(1, sent) / timeoutMs;
+    const isTooLong =
+      now < this.#isShortUntil ? expectedShare > shortShare : sent >= minSample && expectedShare > 1 - runTimeShare;
+    if (isTooLong) this.#refused(timeoutMs, now);
+    return isTooLong;
+  }
+
+  #refused(timeoutMs: number, now: number): void {
+    this.#refusesUntil = Math.max(this.#refusesUntil, now + timeoutMs);
+    if (now >= this.#isShortUntil) this.#isShortUntil = now + shortForMs;
   }
 }

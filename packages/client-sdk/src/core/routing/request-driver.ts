@@ -6,14 +6,15 @@
 import type { HedgeBudget } from '@kv/quorum';
 import type { Alarm, Frame, Message, Sleeper } from '@kv/wire';
 import type { ClientPorts, Timer } from '../transport/ports.ts';
-import type { LossCause, PendingRequest, RequestHeader, Waiter } from '../transport/session.ts';
+import type { LossCause, PendingRequest, RequestHeader, Session, Waiter } from '../transport/session.ts';
 import type { Sessions } from '../transport/sessions.ts';
 import { closedError, KvError, messageOf, shedError } from '../values/errors.ts';
 import { Attempts, type Candidates, maxHedgeDelayMs } from './attempts.ts';
 import { abortError, type CallContext } from './call-context.ts';
 import { goneOr } from './keyspace-gone.ts';
+import { runTimeShare } from './line.ts';
 import { lostLinkError, type Request, type RequestHistory, timeoutError, type Verdict, writeError } from './request.ts';
-import { type Queued, runTimeShare, type SendQueue } from './send-queue.ts';
+import type { Queued, SendQueue } from './send-queue.ts';
 import { onAbort } from './signals.ts';
 import { SilenceWatch } from './silence-watch.ts';
 import type { TopologyView } from './topology-view.ts';
@@ -24,9 +25,8 @@ export interface RequestDriverDependencies {
   readonly ports: ClientPorts;
   readonly alarm: Alarm;
   readonly queue: SendQueue;
-  /** These limit how many requests may hedge early. */
+  /** Limits how many requests may hedge early. */
   readonly hedges: HedgeBudget;
-  readonly atomicHedges: HedgeBudget;
   readonly sessions: Pick<Sessions, 'with' | 'bestFirst' | 'foundSilent' | 'heardAt' | 'isUnreached' | 'areOutOfReach'>;
   /** The addresses that the client was given. They may be the only ones that it can reach. */
   readonly seeds: readonly string[];
@@ -125,7 +125,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     } catch (error) {
       return this.#finish(() => this.refuse(error));
     }
-    this.#hedges.earn();
+    this.#dependencies.hedges.earn();
     const abort = (): void => this.#fail(abortError(this.call));
     if (signal?.aborted === true) return abort();
     if (this.#timeMs < 1) {
@@ -176,9 +176,12 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
 
   #hedgeIfSilent(now: number): void {
     const session = (this.#unsent ?? this.#sent?.at(-1))?.session;
-    const { sessions } = this.#dependencies;
-    if (session === undefined || this.#silence.checkAt > now) return;
-    if (!this.#silence.isSilent(session, now, sessions.heardAt, this.#hedges)) return;
+    const { sessions, queue } = this.#dependencies;
+    // Two tries of an atomic change compete for all its keys.
+    const hedges = this.#message?.type === 'atomic-change' ? undefined : this.#dependencies.hedges;
+    const next = (to = this.#attempts.best()): Session | undefined => (to === undefined ? to : sessions.with(to));
+    const around = { anyHeardAt: sessions.heardAt, isOverloaded: queue.areNodesOverloaded(now), hedges, next };
+    if (session === undefined || !this.#silence.isSilent(session, now, around)) return;
     sessions.foundSilent(session.address);
     this.#countBusyTime(false);
     this.#tryNext();
@@ -345,10 +348,6 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     this.#finish(() => this.refuse(keyspaceId === 0 ? reported : goneOr(reported, keyspaceId)));
   }
 
-  get #hedges(): HedgeBudget {
-    return this.#dependencies[this.#message?.type === 'atomic-change' ? 'atomicHedges' : 'hedges'];
-  }
-
   get #history(): RequestHistory {
     return { isInDoubt: this.#uncertain !== 0, last: this.#lastError, isWaitingToSend: this.#isWaitingToSend };
   }
@@ -377,9 +376,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     return this.#uncertain === 0 && this.#unsent !== undefined && this.#unsent.session.isOpen === true;
   }
 
-  /**
-   * A little less than the call has left, so that the node's timeout, with its receipt, arrives before the client's.
-   */
+  /** A little less than the call has left, so that the node's timeout, with its receipt, arrives before the client's. */
   #deadlineForNode(): number {
     const remaining = this.#remainingMs;
     return Math.max(1, Math.floor(remaining - Math.min(maxHeadStartMs, remaining / 10)));

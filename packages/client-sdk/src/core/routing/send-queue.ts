@@ -6,7 +6,7 @@
 import { closedError, KvError, shedError } from '../values/errors.ts';
 import type { CallContext } from './call-context.ts';
 import { type QueuePorts, QueueWait } from './queue-wait.ts';
-import { Line, shortShare, type WaitTerms } from './line.ts';
+import { Line, runTimeShare, type WaitTerms } from './line.ts';
 import type { Request } from './request.ts';
 import { SendLimit } from './send-limit.ts';
 
@@ -16,10 +16,10 @@ const maxBytesInFlight = 7 * 1024 * 1024;
 const maxWaitingBytes = 256 * 1024 * 1024;
 /** The memory charged for a queued request, beside its key and value. */
 const overheadBytes = 2048;
-/** The share of its timeout that a request needs to run. It is refused if it cannot start with this much left. */
-export const runTimeShare = 0.5;
 /** A refusal comes late, because its caller may repeat the call at once. Higher: such callers cost less. Lower: others learn sooner. */
-const maxRefusalDelayMs = 250;
+const refusalDelay = { maxMs: 250, shareOfTimeout: 1 / 8 } as const;
+/** The nodes count as overloaded for this long after one has refused a request as busy. */
+const overloadedForMs = 3000;
 
 type Kind = Request<unknown>['kind'];
 
@@ -61,7 +61,10 @@ export class SendQueue {
     const { clock, timers } = this.#ports;
     const now = clock.monotonicMs();
     if (!this.#waiting[kind].isTooLongFor(terms, now)) return undefined;
-    const ms = Math.min(maxRefusalDelayMs, shortShare * (terms.timeoutMs ?? Number.POSITIVE_INFINITY));
+    const ms = Math.min(
+      refusalDelay.maxMs,
+      refusalDelay.shareOfTimeout * (terms.timeoutMs ?? Number.POSITIVE_INFINITY),
+    );
     if (this.#refusals !== undefined && this.#refusals.at <= now + ms) return this.#refusals.due;
     const due = new Promise<void>((resolve) =>
       timers.set(ms, () => {
@@ -71,6 +74,11 @@ export class SendQueue {
     );
     this.#refusals = { at: now + ms, due };
     return due;
+  }
+
+  /** True if a node has lately refused a request as busy. */
+  areNodesOverloaded(now: number): boolean {
+    return now - this.busyAt < overloadedForMs;
   }
 
   enter(queued: Queued): void {

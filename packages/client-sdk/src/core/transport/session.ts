@@ -166,7 +166,7 @@ export class Session {
 
   /** How long even a ping has lately waited at the node, because the node lacks processor time. */
   get delayMs(): number {
-    return Math.max(0, this.#lagMs - this.#quickestMs);
+    return Math.max(0, this.#lagMs - (Number.isFinite(this.#quickestMs) ? this.#quickestMs : 0));
   }
 
   /**

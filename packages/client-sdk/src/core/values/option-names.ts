@@ -69,7 +69,8 @@ export function checkOptions(options: unknown, names: readonly string[] = option
   if (typeof options !== 'object' || options === null) {
     throw new KvError('INVALID_OPTION', `options are an object such as { timeoutMs: 1000 }, got ${kindOf(options)}`);
   }
-  for (const [name, value] of Object.entries(options)) {
+  for (const name of Object.keys(options)) {
+    const value = (options as Record<string, unknown>)[name];
     if (value !== undefined && name === 'signal') checkSignal(value);
     if (value === undefined || names.includes(name)) continue;
     const plain = name.toLowerCase().replace(/[^a-z]/g, '');
