@@ -226,9 +226,11 @@ export class ClusterNode {
   linkLost(member: string): void {
     if (!this.#takesFrames()) return;
     this.counters.linksLost += 1;
-    this.#parts.membership.unreachable(member);
-    this.#parts.peers.linkLost(member);
-    this.#parts.strong.linkLost(member);
+    const { handshake, membership, peers, strong } = this.#parts;
+    const wasUp = handshake.hasGreeted(member) && membership.stateOf(member) === 'alive';
+    membership.unreachable(member);
+    peers.linkLost(member);
+    strong.linkLost(member, wasUp);
   }
 
   /**

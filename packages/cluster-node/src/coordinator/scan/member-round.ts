@@ -51,6 +51,7 @@ type Effect = MemberRequest | RoundEnd;
 
 export class MemberRound extends ReadDriver<Effect, RoundEnd, StretchReaderParts, ReplicaPlan> {
   protected readonly machine: RoundState;
+  /** The requests since the start or the last timer. */
   #requests = 0;
 
   /** @param requestContext only the epoch of its plans counts */
@@ -67,6 +68,12 @@ export class MemberRound extends ReadDriver<Effect, RoundEnd, StretchReaderParts
 
   protected begin(): readonly Effect[] {
     return this.attempt === 0 ? this.machine.askMore() : this.machine.end('stale');
+  }
+
+  /** A hedge must send a request at once, or it would not be charged to the budget. */
+  protected override onTimer(now: number): void {
+    this.#requests = 0;
+    super.onTimer(now);
   }
 
   protected execute(effect: Effect): void {

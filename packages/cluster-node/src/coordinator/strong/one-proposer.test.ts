@@ -104,6 +104,20 @@ it('a change is not taken over from an owner whose rounds are slow', async () =>
   expect(proposers().size).toBe(1);
 });
 
+it('an owner gets changes as soon as it is up, although dials to it failed while it was down', async () => {
+  drop(first, () => true);
+  for (const member of [second, third, ...others]) {
+    member.intercept = (frame, from) => from !== first.id && member.node?.receive(from, frame);
+  }
+  await cluster.elapse(15_000);
+  others[0]!.node!.linkLost(first.id);
+  for (const member of cluster.members) member.intercept = undefined;
+  await cluster.elapse(4000);
+  sent.length = 0;
+  for (const member of [first, others[0]!]) expect(await put(member, 'new')).toMatchObject({ outcome: 'applied' });
+  expect(proposers().size).toBe(1);
+});
+
 it('a change is taken over from an owner that gets no answers from the other owners', async () => {
   drop(first, ({ type }) => type === 'accept-reply' || type === 'prepare-reply');
   const before = cluster.time.monotonicMs();

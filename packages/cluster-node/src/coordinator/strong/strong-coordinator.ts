@@ -98,8 +98,9 @@ export class StrongCoordinator {
     this.#links.silentAt.delete(owner);
   }
 
-  linkLost(member: string): void {
-    this.#links.lostAt.set(member, this.#dependencies.clock.monotonicMs());
+  /** @param wasUp false for a failed dial to a member that is down. It must get changes as soon as it is back, when it proposes too */
+  linkLost(member: string, wasUp: boolean): void {
+    if (wasUp) this.#links.lostAt.set(member, this.#dependencies.clock.monotonicMs());
     this.#queue.linkLost();
   }
 
