@@ -34,7 +34,7 @@ interface OverloadArguments {
   readonly data: string;
 }
 
-/** Node.js compiles for half a minute under load, and a shorter step may fall between two flushes of the memtable. */
+/** Node.js compiles for half a minute under load. */
 const usual = { warmUpSeconds: 30, stepSeconds: 6, recoverySeconds: 6.5 };
 const small = { warmUpSeconds: 0.5, stepSeconds: 0.5, recoverySeconds: 2 };
 

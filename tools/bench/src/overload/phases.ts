@@ -63,7 +63,8 @@ export async function findCapacity({ clients, effort, say }: Subject): Promise<n
     return outcome === undefined ? 0 : describe(outcome).successesPerSecond;
   };
   await rateOf(64, effort.warmUpSeconds);
-  const capacity = Math.max(await rateOf(32, effort.stepSeconds), await rateOf(256, effort.stepSeconds));
+  // A step may fall between two flushes of the memtable, which an overload cannot. So the higher rate is measured for as long.
+  const capacity = Math.max(await rateOf(32, effort.stepSeconds), await rateOf(256, effort.overloadSeconds));
   if (capacity === 0) throw new Error('no call succeeded, even without overload');
   return capacity;
 }

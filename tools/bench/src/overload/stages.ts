@@ -40,9 +40,10 @@ async function runClosedLoop(work: Work, { callers, seconds }: CallersStage): Pr
 async function runOpenLoop(work: Work, stage: RateStage, startsAt: number): Promise<Outcome<Recorded>> {
   const tally = new Tally(work, startsAt + 1000 * stage.seconds);
   let leftOut = 0;
-  await runAtRate({ ...stage, startsAt, mostUnderWay: Infinity }, { record: () => undefined }, async (dueAt) => {
-    if (performance.now() - dueAt > maxLatenessMs) leftOut += 1;
-    else await tally.call(dueAt, stage.timeoutMs);
+  await runAtRate({ ...stage, startsAt, mostUnderWay: Infinity }, { record: () => undefined }, (dueAt) => {
+    if (performance.now() - dueAt <= maxLatenessMs) return tally.call(dueAt, stage.timeoutMs);
+    leftOut += 1;
+    return Promise.resolve();
   });
   return tally.outcome(stage.seconds, leftOut);
 }

@@ -30,14 +30,18 @@ export async function runAtRate(
   latency: Pick<Histogram, 'record'>,
   operate: (dueAt: number) => Promise<unknown>,
 ): Promise<RateOutcome> {
-  const underWay = new Set<Promise<void>>();
+  let underWay = 0;
+  let allEnded: (() => void) | undefined;
+  const end = (): void => {
+    underWay -= 1;
+    if (underWay === 0) allEnded?.();
+  };
   const begin = (dueAt: number): void => {
-    const ended = operate(dueAt).then(
-      () => latency.record((performance.now() - dueAt) * 1e6),
-      () => undefined,
-    );
-    underWay.add(ended);
-    void ended.then(() => underWay.delete(ended));
+    underWay += 1;
+    operate(dueAt).then(() => {
+      latency.record((performance.now() - dueAt) * 1e6);
+      end();
+    }, end);
   };
   let [elapsed, next, leftOut] = [0, 0, 0];
   while (elapsed < seconds) {
@@ -45,10 +49,10 @@ export async function runAtRate(
     signal?.throwIfAborted();
     elapsed = (performance.now() - startsAt) / 1000;
     for (const due = Math.min(elapsed, seconds) * perSecond; next < due; next++) {
-      if (underWay.size < mostUnderWay) begin(startsAt + (next / perSecond) * 1000);
+      if (underWay < mostUnderWay) begin(startsAt + (next / perSecond) * 1000);
       else leftOut += 1;
     }
   }
-  await Promise.all(underWay);
+  if (underWay > 0) await new Promise<void>((resolve) => (allEnded = resolve));
   return { begun: next - leftOut, leftOut };
 }
