@@ -49,6 +49,19 @@ it('does not get its deadline from that clock in a client of an earlier release 
   expect([await clockAt(a), await clockAt(b)]).toEqual([expect.any(Number), undefined]);
 });
 
+it('does not wait behind a burst of writes', async () => {
+  const ended: string[] = [];
+  const change = (key: string, contentType: string) => {
+    const request = { keyspace: 'strong', key: Buffer.from(key), to: { ...to, contentType } };
+    const end = () => void ended.push(key);
+    a.node!.entrance.change(undefined, request, end, end);
+  };
+  for (let index = 0; index < 200; index++) change(`key ${index}`, 'application/json');
+  change('lock', lockContentType);
+  await cluster.elapseUntil(() => ended.length === 201);
+  expect(ended.indexOf('lock')).toBeLessThan(100);
+});
+
 it('is not given out by a member that has heard no other clock', async () => {
   for (const member of [a, b, c]) await cluster.stop(member);
   await cluster.restart(b);

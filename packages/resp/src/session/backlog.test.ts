@@ -12,8 +12,8 @@ const ofOwner = (owner: number): Host['budget'] => ({
   reserve: () => ({ tenant: { owner, connection: 1 }, grow: () => undefined, release: () => undefined }),
 });
 
-/** Returns a store at which 100 reads have waited for a second, in which it has served this many others. */
-async function withBacklog(served: number) {
+/** Returns a store at which some reads have waited for a second, in which it has served this many others. */
+async function withBacklog(served: number, waiting = 100) {
   const store = new MemoryStore();
   const read = store.read.bind(store);
   const held: (() => void)[] = [];
@@ -21,7 +21,7 @@ async function withBacklog(served: number) {
     if (String(request[0][0]).startsWith('held')) await new Promise<void>((resolve) => held.push(resolve));
     return read(...request);
   };
-  for (let index = 0; index < 100; index++) open(store).send(`GET held:${index}`);
+  for (let index = 0; index < waiting; index++) open(store).send(`GET held:${index}`);
   for (let index = 0; index < served; index++) open(store).send(`GET quick:${index}`);
   await turn();
   vi.advanceTimersByTime(1000);
@@ -33,7 +33,7 @@ async function withBacklog(served: number) {
     await turn();
     return writes.join('');
   };
-  return { ask, release: () => held.forEach((resolve) => resolve()) };
+  return { ask, store, release: () => held.forEach((resolve) => resolve()) };
 }
 
 describe('an overloaded server', () => {
@@ -48,6 +48,22 @@ describe('an overloaded server', () => {
   it('runs it if the backlog advances fast enough', async () => {
     const { ask } = await withBacklog(100);
     expect(await ask(['GET a'])).toBe('$-1\r\n');
+  });
+
+  it('runs it beside a few slow commands', async () => {
+    const { ask } = await withBacklog(0, 10);
+    expect(await ask(['GET a'])).toBe('$-1\r\n');
+  });
+
+  it('runs the commands that follow a WATCH', async () => {
+    const { store } = await withBacklog(10);
+    const { send, writes } = open(store, { isOverloaded: () => true });
+    for (const commands of [['WATCH a'], ['GET a'], ['MULTI', 'GET a', 'EXEC']]) {
+      send(...commands);
+      await turn();
+      await turn();
+    }
+    expect(writes).toEqual(['+OK\r\n', '$-1\r\n', '+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n']);
   });
 
   it('runs pipelines, other kinds of commands, and the commands of other owners', async () => {

@@ -2,11 +2,14 @@
  * The commands of one owner and kind that run or wait in a store. In a lasting overload most new ones would wait only to be refused.
  * They would take memory and processor time meanwhile, so an overloaded server refuses them before they start.
  */
+import { maxAtomicKeys } from '../commands/jobs.ts';
 import type { Demand } from '../store/host.ts';
 import type { Store } from '../store/store.ts';
 
 /** Higher: a burst is served more often. Lower: the latency is as before sooner after an overload. */
 const maxExpectedMs = 1500;
+/** A few commands may be slow by nature, and say nothing about the next one. */
+const minLength = 32;
 const kinds: readonly Demand['kind'][] = ['read', 'write', 'scan'];
 const ofStores = new WeakMap<Store, Map<number, Backlog>>();
 
@@ -28,11 +31,12 @@ export class Backlog {
     this.#forget = forget;
   }
 
-  /** A command for several keys costs far more than one for a single key, so it has another backlog. */
+  /** Commands for one key, for several and for very many differ much in cost, so each have their own backlog. */
   static of(store: Store, { kind, keys }: Demand, owner = 0): Backlog {
     let backlogs = ofStores.get(store);
     if (backlogs === undefined) ofStores.set(store, (backlogs = new Map<number, Backlog>()));
-    const id = 2 * (owner * kinds.length + kinds.indexOf(kind)) + (keys > 1 ? 1 : 0);
+    const size = keys >= maxAtomicKeys ? 2 : keys > 1 ? 1 : 0;
+    const id = 3 * (owner * kinds.length + kinds.indexOf(kind)) + size;
     let backlog = backlogs.get(id);
     if (backlog === undefined) backlogs.set(id, (backlog = new Backlog(() => backlogs.delete(id))));
     return backlog;
@@ -41,7 +45,7 @@ export class Backlog {
   /** True if a new command would take too long, at the rate that was served since the oldest one started. */
   get isTooLong(): boolean {
     const [oldest] = this.#entries;
-    if (oldest === undefined) return false;
+    if (oldest === undefined || this.#entries.size < minLength) return false;
     const waitedMs = performance.now() - oldest.since;
     const served = this.#served - oldest.servedBefore;
     return waitedMs > maxExpectedMs / 2 && this.#entries.size * waitedMs > maxExpectedMs * served;

@@ -61,6 +61,8 @@ export class Session {
   /** The next job, if it must wait for earlier commands. */
   #waiting: Job | undefined;
   #isBehindBarrier = false;
+  /** True if the next job belongs to the last one: it arrived with it, or keys are watched. */
+  #isContinued = false;
   /** For each key. Follows a larger reply at once, and smaller ones slowly. It starts high, so that a connection starts gently. */
   #replyBytes = maxExpectedBytes / 16;
   #heldBytes = 0;
@@ -239,14 +241,22 @@ export class Session {
       this.#answer(refusal);
       return true;
     }
-    // A pipeline waits however long it is, and its own limits keep it from filling the store.
-    const isAlone = !hasEarlier && !this.#parser.hasInput && !isBarrier && job.isLocal !== true;
-    const backlog = isAlone ? Backlog.of(store, demand, reservation.tenant?.owner) : undefined;
+    const backlog = this.#backlogOf(job, reservation);
     if (backlog !== undefined && this.#host.isOverloaded?.() === true && backlog.isTooLong) {
       reservation.release();
       void this.#refuse(this.#newSlot(), store, overloaded);
     } else void this.#run(job, reservation, backlog?.enter());
     return true;
+  }
+
+  /** Returns undefined within a pipeline or after `WATCH`: a refusal would waste the work for the earlier commands. */
+  #backlogOf({ store, demand, isBarrier, isLocal }: Job, { tenant }: Reservation): Backlog | undefined {
+    const isContinued = this.#isContinued || this.#slots.length > 0;
+    const { watched, hasFailedWatch } = this.#client;
+    // `hasFailedWatch` is also true while a `WATCH` runs.
+    this.#isContinued = this.#parser.hasInput || watched.size > 0 || hasFailedWatch;
+    const isAlone = !isContinued && !this.#isContinued && !isBarrier && isLocal !== true;
+    return isAlone ? Backlog.of(store, demand, tenant?.owner) : undefined;
   }
 
   /** Rejects only for a bug, in the store or here. */

@@ -194,7 +194,7 @@ describe('many calls at once', () => {
     cluster.everywhere(refuse('FORBIDDEN'));
     const change = () => strong.atomic().set('a', 1).set('b', 1).commit();
     await outcomes([change()]);
-    cluster.nodes.find((node) => node.got('atomic-change').length > 0)!.worksForMs = 60_000;
+    cluster.nodes.find((node) => node.got('atomic-change').length > 0)!.isDumb = true;
     change().catch(() => undefined);
     await cluster.time.pass(250);
     expect(cluster.nodes.filter((node) => node.got('atomic-change').length > 0)).toHaveLength(2);
@@ -219,8 +219,23 @@ describe('many calls at once', () => {
     cluster.everywhere(written);
     for (const node of cluster.nodes) node.worksForMs = 2000;
     const before = putVersions(cluster).length;
-    expect(await outcomes([values.set('b', 1)])).toEqual({ done: 1 });
+    const call = values.set('b', 1);
+    await cluster.time.pass(10);
+    for (const node of cluster.nodes) node.isDumb = true;
+    expect(await outcomes([call])).toEqual({ done: 1 });
     expect(putVersions(cluster)).toHaveLength(before + 1);
+  });
+
+  it.each([0, 160])('leave a frozen node within a second after BUSY, if the others take %i ms', async (ms) => {
+    const written = writeReply(cluster, 'applied');
+    await outcomes([values.set('a', 1)]);
+    const owner = cluster.nodes.find((node) => node.got('put').length > 0)!;
+    cluster.everywhere(refuse('BUSY'));
+    await outcomes([values.set('a', 1, { timeoutMs: 200 })]);
+    cluster.everywhere(written);
+    for (const node of cluster.nodes) node.worksForMs = ms;
+    owner.isDumb = true;
+    expect(await outcomes([values.set('a', 2, { timeoutMs: 1000 + ms })])).toEqual({ done: 1 });
   });
 
   it('stay at a node that answers even its pings late', async () => {

@@ -27,7 +27,7 @@ export interface RequestDriverDependencies {
   readonly queue: SendQueue;
   /** Limits how many requests may hedge early. */
   readonly hedges: HedgeBudget;
-  readonly sessions: Pick<Sessions, 'with' | 'bestFirst' | 'foundSilent' | 'heardAt' | 'isUnreached' | 'areOutOfReach'>;
+  readonly sessions: Sessions;
   /** The addresses that the client was given. They may be the only ones that it can reach. */
   readonly seeds: readonly string[];
   /** The error for a client whose cluster is gone, if these addresses have all failed and another cluster answers at a seed. */
@@ -75,9 +75,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
   readonly #silence = new SilenceWatch();
   /** A write fails if it is still unsent at this moment. */
   #sendBy = never;
-  /**
-   * Shared by all attempts. Replaced only while no node can have applied it, so that a write never has two versions.
-   */
+  /** Shared by all attempts. Replaced only while no node can have applied it, so that a write never has two versions. */
   #message: Message | undefined;
   #lastError: KvError | undefined;
   /** Set once further attempts are useless. The request then only waits for those in flight. */
@@ -176,12 +174,15 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
 
   #hedgeIfSilent(now: number): void {
     const session = (this.#unsent ?? this.#sent?.at(-1))?.session;
+    if (session === undefined || this.#silence.checkAt > now) return;
     const { sessions, queue } = this.#dependencies;
     // Two tries of an atomic change compete for all its keys.
     const hedges = this.#message?.type === 'atomic-change' ? undefined : this.#dependencies.hedges;
     const next = (to = this.#attempts.best()): Session | undefined => (to === undefined ? to : sessions.with(to));
-    const around = { anyHeardAt: sessions.heardAt, isOverloaded: queue.areNodesOverloaded(now), hedges, next };
-    if (session === undefined || !this.#silence.isSilent(session, now, around)) return;
+    const context = { anyHeardAt: sessions.heardAt, isOverloaded: queue.areNodesOverloaded(now), hedges, next };
+    const found = this.#silence.check(session, now, context);
+    if (found === 'suspect') sessions.checkLink(session.address);
+    if (found !== 'silent') return;
     sessions.foundSilent(session.address);
     this.#countBusyTime(false);
     this.#tryNext();

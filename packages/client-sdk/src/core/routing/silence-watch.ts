@@ -4,12 +4,10 @@
  * hedges. Without it, the request pings its node and the next one, and hedges early only if the next one answers far sooner.
  */
 import type { HedgeBudget } from '@kv/quorum';
-import type { PendingRequest } from '../transport/session.ts';
+import type { Session } from '../transport/session.ts';
 import { hedgeDelayMs, maxHedgeDelayMs, maxStarvedMs, starvedForMs } from './attempts.ts';
 
-type Session = PendingRequest['session'];
-
-export interface Surroundings {
+export interface SilenceContext {
   /** The last answer of any node. */
   readonly anyHeardAt: number;
   /** True if a node has lately refused a request as busy. */
@@ -20,13 +18,15 @@ export interface Surroundings {
   readonly next: () => Session | undefined;
 }
 
-/** A ping must be answered within this many hedge delays. */
-const pingWaits = 2;
+/** A node that alone ignores a ping is silent after this many hedge delays. */
+const delaysIfAlone = 3;
+/** It also gets this multiple of the next node's delay. Where all nodes are starved, one of them happens to answer first. */
+const witnessFactor = 4;
 const never = Number.POSITIVE_INFINITY;
 
 /** All moments are in monotonic milliseconds. */
 export class SilenceWatch {
-  /** When to call {@link isSilent} next. */
+  /** When to call {@link check} next. */
   checkAt: number = never;
   #askedAt = 0;
   #delayMs = 0;
@@ -47,31 +47,41 @@ export class SilenceWatch {
     this.checkAt = never;
   }
 
-  isSilent(session: Session, now: number, { anyHeardAt, isOverloaded, hedges, next }: Surroundings): boolean {
-    if (this.checkAt > now) return false;
-    if (this.#pingedAt !== never && !this.#isAloneSilent(session, anyHeardAt)) this.#delayMs = maxHedgeDelayMs;
-    const isEarly = this.#delayMs < maxHedgeDelayMs;
-    const lagMs = Math.max(session.delayMs, this.#witness?.delayMs ?? 0);
-    const extraMs = isOverloaded && !isEarly ? maxStarvedMs : starvedForMs(lagMs);
-    const leftMs = Math.max(this.#askedAt, session.heardAt) + this.#delayMs + extraMs - now;
-    if (leftMs > 0) this.checkAt = now + Math.max(1, leftMs);
-    else if (isEarly && this.#pingedAt === never && (isOverloaded || hedges?.take() !== true)) {
-      this.#witness = next();
+  /** Returns `suspect` when it pings the node, and `silent` when the request must hedge. */
+  check(session: Session, now: number, context: SilenceContext): 'suspect' | 'silent' | undefined {
+    const isEarly = this.#pingedAt === never && this.#delayMs < maxHedgeDelayMs;
+    const limitMs = isEarly ? this.#delayMs + starvedForMs(session.delayMs) : this.#limitMs(session, context);
+    const leftMs = Math.max(this.#askedAt, session.heardAt) + limitMs - now;
+    if (leftMs > 0) {
+      // The answer of another node may lower the limit.
+      this.checkAt = now + Math.max(1, this.#ignoresPing(session) ? Math.min(leftMs, this.#delayMs) : leftMs);
+      return undefined;
+    }
+    if (isEarly && (context.isOverloaded || context.hedges?.take() !== true)) {
+      this.#witness = context.next();
       this.#witness?.ping();
       session.ping();
       this.#pingedAt = now;
-      this.checkAt = now + pingWaits * this.#delayMs;
-    } else {
-      this.stop();
-      this.#silentNodes += 1;
-      return true;
+      this.checkAt = now + (delaysIfAlone - 1) * this.#delayMs;
+      return 'suspect';
     }
-    return false;
+    this.stop();
+    this.#silentNodes += 1;
+    return 'silent';
   }
 
-  #isAloneSilent({ heardAt }: Session, anyHeardAt: number): boolean {
-    if (heardAt > this.#pingedAt) return false;
-    if (this.#witness?.isOpen !== true) return anyHeardAt >= heardAt + this.#delayMs;
-    return this.#witness.heardAt >= this.#pingedAt;
+  #ignoresPing({ heardAt }: Session): boolean {
+    return this.#pingedAt !== never && heardAt <= this.#pingedAt;
+  }
+
+  /** How long the node may be silent, once it has had its ping. */
+  #limitMs(session: Session, { anyHeardAt, isOverloaded }: SilenceContext): number {
+    const witness = this.#witness?.isOpen === true ? this.#witness : undefined;
+    const starvedMs = Math.max(starvedForMs(session.delayMs), witnessFactor * (witness?.delayMs ?? 0));
+    const isAlone = this.#ignoresPing(session) && Math.max(anyHeardAt, witness?.heardAt ?? 0) >= this.#pingedAt;
+    const isWitnessSilent = witness !== undefined && witness.heardAt < this.#pingedAt;
+    const usualMs = isAlone && !isWitnessSilent ? delaysIfAlone * this.#delayMs : maxHedgeDelayMs;
+    const extraMs = isOverloaded && !isAlone ? maxStarvedMs : starvedMs;
+    return Math.min(maxHedgeDelayMs, usualMs) + Math.min(maxStarvedMs, extraMs);
   }
 }

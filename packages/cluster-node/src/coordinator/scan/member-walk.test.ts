@@ -248,6 +248,15 @@ describe('an ordered page goes on', () => {
     }
   });
 
+  it('and counts the hedge of a round that has sent many requests', async () => {
+    await start({ members: 20, partitions: 256 });
+    await writeAll('default', keys);
+    isLost = (message, to) => message.type === 'group-scan' && to === b;
+    expect((await page({})).keys).toEqual(keys);
+    expect(new Set(ofType('group-scan').map(({ to }) => to)).size).toBeGreaterThan(16);
+    expect(a.node!.counters.standIns).toBeGreaterThan(0);
+  });
+
   it('without a member that is down, and fails if a partition has too few owners', async () => {
     await start();
     await writeAll('default', keys);
