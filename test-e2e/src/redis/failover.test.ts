@@ -64,8 +64,9 @@ async function listener(name: string, ports: readonly number[]): Promise<Client>
   return { write };
 }
 
+// In CI, sentinel.test.ts of the node moves real clients, and that of resp checks the events.
 it('clients leave a killed node and a frozen one, and those of a healthy node stay', {
-  tags: 'thorough',
+  tags: 'soak',
   timeout: 240_000,
 }, async () => {
   // These hooks run in reverse order, so the clients end before their cluster.

@@ -33,8 +33,10 @@ it.skipIf(!hasLimits)('serves though more clients come than it may have files op
   expect(cluster.nodes.filter(({ running }) => !running)).toEqual([]);
 });
 
+// In CI, disk-full.test.ts of lsm-storage frees a real disk by deletions, and that of cluster-node frees a cluster.
 it.skipIf(whyNoSmallDisk !== undefined)(
   `has room again once values are deleted from disks that it filled itself${whyNoSmallDisk ? ` (${whyNoSmallDisk})` : ''}`,
+  { tags: 'soak' },
   async () => {
     await using folder = await makeTemporaryFolder();
     const disks: SmallDisk[] = [];

@@ -154,7 +154,6 @@ async function soak(argv, progress) {
     soakTests('test-e2e', 1, ['src/network-hosts', 'src/packages/packages.test.ts'], limit),
   );
   await follow('Next.js', soakTests('test-e2e', 1, ['src/embedded/installed'], limit));
-  await follow('transfers', soakTests('test-e2e', 1, ['src/transfers'], limit));
   await follow('upgrades', soakTests('test-e2e', 1, ['src/upgrade'], limit));
   await follow('Redis parser', soakTests('packages/resp', 1, ['src/protocol'], limit));
   await follow('Redis replies', soakTests('apps/node', 1, ['src/fronts/redis/differential'], limit));
