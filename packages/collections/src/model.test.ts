@@ -131,7 +131,8 @@ class Program {
   }
 }
 
-const seeds = Array.from({ length: process.env['KV_THOROUGH'] === '1' ? 20 : 2 }, (_, n) => n + 1);
+const usualSeeds = process.env['KV_THOROUGH'] === '1' ? 6 : 2;
+const seeds = Array.from({ length: process.env['KV_SOAK'] === undefined ? usualSeeds : 20 }, (_, n) => n + 1);
 
 it.each(seeds)('the database behaves like a Map, with seed %i', async (seed) => {
   const programs = [new Program(), new Program(), new Program()];

@@ -160,6 +160,8 @@ async function soak(argv, progress) {
   await follow('Redis applications', soakTests('test-e2e', 1, ['src/redis/applications'], limit));
   await follow('backups', soakTests('apps/cli', 1, ['src/backup/model'], limit));
   await follow('imports', soakTests('apps/cli', 1, ['src/transfer/every-line'], limit));
+  await follow('crashes in a split', soakTests('packages/cluster-node', 1, ['src/services/split/crashes'], limit));
+  await follow('collections', soakTests('packages/collections', 1, ['src/model'], limit));
   for (const { folder, file } of listSoakFiles()) {
     await follow(`${folder}/${file}`, soakTests(folder, 1, [file, '--tagsFilter=soak'], limit));
   }

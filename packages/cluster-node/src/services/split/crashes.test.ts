@@ -11,7 +11,11 @@ const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 const keys = Array.from({ length: 24 }, (_, n) => `key-${n}`);
 /** A step is one exchange of messages between members. The last one is behind the end of a run without a kill. */
 const steps = 48;
-const cases = Array.from({ length: steps }, (_, step) => ({ step, victim: step % 4 }));
+/** The soak takes every step. Every third one from the last still has each of the four victims. */
+const every = process.env['KV_SOAK'] === undefined ? 3 : 1;
+const cases = Array.from({ length: steps }, (_, step) => ({ step, victim: step % 4 })).filter(
+  ({ step }) => (steps - 1 - step) % every === 0,
+);
 
 it.each(cases)('nothing is lost or returns if member $victim dies at step $step', async ({ step, victim }) => {
   const keyspaces = [{ name: 'strong', mode: 'strong', replicas: 3 }] as const;

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem, seededRandom } from '../../contract/index.ts';
 import { HeldReads } from '../../testing/held-reads.ts';
 import { ManualClock } from '../../testing/manual-clock.ts';
+import { soak } from '../../testing/soak.ts';
 import { bytes, isSettled, openOn, type StoreOverrides } from '../../testing/store.ts';
 import type { CompactionProgress } from '../options/compaction-progress.ts';
 import type { StorageOptions } from '../options/options.ts';
@@ -13,6 +14,8 @@ const COUNT = 2000;
 /** The size of a compressed document. */
 const VALUE_BYTES = 2000;
 const LIVE_BYTES = COUNT * VALUE_BYTES;
+/** The soak opens the disk after every power loss. */
+const EVERY = soak.on ? 1 : 3;
 const OPTIONS: StorageOptions = { memtableBytes: 128 * 1024, separateBytes: 512, durability: 'none' };
 
 /** Consecutive numbers lie far apart in key order. */
@@ -72,7 +75,7 @@ async function cutPowerDuring({ disk, isWhole }: Awaited<ReturnType<typeof loade
   await work();
   disk.observe(undefined);
   expect(images.length).toBeGreaterThan(10);
-  for (const image of images) {
+  for (const image of images.filter((_, index) => index % EVERY === 0)) {
     const engine = await openOn(image, OPTIONS);
     expect(isWhole(engine)).toBe(true);
     await engine.close();
