@@ -55,3 +55,18 @@ it('counts a fallback for a frozen owner after hintAfterMs', async () => {
   });
   expect(cluster.time.monotonicMs() - begunAt).toBeLessThanOrEqual(600);
 });
+
+it.each([
+  { slowMs: 1200, mode: 'strict' },
+  { slowMs: 4000, mode: 'sloppy' },
+])('beside a frozen owner, one that takes $slowMs ms makes the quorum $mode', async ({ slowMs, mode }) => {
+  await cluster.close();
+  cluster = await TestCluster.start({ turn: setImmediate, members: 4 });
+  await cluster.elapse(100);
+  const [at, slow, frozen] = cluster.placesOf('key').owners as [TestMember, TestMember, TestMember];
+  frozen.intercept = () => undefined;
+  slow.intercept = (frame, from) =>
+    void cluster.time.set(isAboutKey(frame) ? slowMs : 0, () => slow.node?.receive(from, frame));
+  expect(await cluster.put(at, 'key', 'value', { sloppy: true })).toMatchObject({ receipt: { mode } });
+  expect(await cluster.get(at, 'key', { sloppy: true })).toMatchObject({ outcome: 'found', receipt: { mode } });
+});

@@ -8,6 +8,7 @@ import { lookAgainMs } from '../../cluster/calls/responsiveness.ts';
 import { ReadDriver, type StoredReadResult } from '../request/read-driver.ts';
 import type { Answer, ReplicaCall } from '../request/request-driver.ts';
 import type { OwnRead } from './own-read.ts';
+import { replaceableOwners } from './replaceable-owners.ts';
 
 type Effect = ReadEffect<StoredRecord>;
 
@@ -48,11 +49,9 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
     return this.machine.start();
   }
 
-  /** A fallback replaces only a silent owner: a slow one may hold a write that no fallback has. */
   protected override onLate(now: number): readonly Effect[] {
-    const { options, responsiveness } = this.dependencies;
     const asked = new Set([...this.awaited, ...(this.#repairing ?? [])]);
-    const silent = [...asked].filter((owner) => responsiveness.isSilent(owner, options.hintAfterMs));
+    const silent = replaceableOwners(this.dependencies, this.requestContext, [...asked], now);
     if (this.plan.sloppy === true) this.lateAt = now + lookAgainMs;
     return silent.length === 0 ? [] : this.machine.late(silent.length);
   }

@@ -17,6 +17,7 @@ import { belowWatermark } from '../../replica/ranges/watermarks.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import { type Answer, ReplicaCall, type RequestContext, RequestDriver } from '../request/request-driver.ts';
 import type { RequestPlan } from '../request/request-plan.ts';
+import { replaceableOwners, slowOwnerWaits } from './replaceable-owners.ts';
 
 /** The version and the encoded record. All owners get the same ones. */
 export interface WrittenRecord {
@@ -59,19 +60,18 @@ export class PlainWrite extends RequestDriver<WriteEffect, PutResult> {
   }
 
   /**
-   * A fallback replaces only a silent owner: reads still ask a slow one, and would miss the write. A hint also adds one more write to
-   * the owner's load. So once the client has its answer, hints are stored only after four times `hintAfterMs`, and for an owner that
-   * lacks processor time only at the deadline.
+   * A hint adds one more write to the owner's load. So once the client has its answer, hints are stored only after
+   * {@link slowOwnerWaits}, and for an owner that lacks processor time only at the deadline.
    */
   protected override onTimer(now: number): void {
     if (now < this.lateAt) return;
     const { options, responsiveness } = this.dependencies;
     const { answered, awaited } = this.machine;
-    const silent = awaited.filter((owner) => responsiveness.isSilent(owner, options.hintAfterMs));
-    const hintAt = this.#begunAt + 4 * options.hintAfterMs;
+    const hintAt = this.#begunAt + slowOwnerWaits * options.hintAfterMs;
     this.lateAt = now + (answered ? options.hintAfterMs : lookAgainMs);
-    const isBusy = (owner: string): boolean => !silent.includes(owner) && responsiveness.delayOf(owner) > targetDelayMs;
-    if (!answered) this.run(this.machine.late(silent));
+    const isBusy = (owner: string): boolean =>
+      !responsiveness.isSilent(owner, options.hintAfterMs) && responsiveness.delayOf(owner) > targetDelayMs;
+    if (!answered) this.run(this.machine.late(replaceableOwners(this.dependencies, this.requestContext, awaited, now)));
     else if (now < hintAt) this.lateAt = hintAt;
     else if (!awaited.some(isBusy)) this.run(this.machine.expire());
   }

@@ -1,0 +1,21 @@
+import type { ReplicaPlan } from '@kv/quorum';
+import type { CoordinatorDependencies } from '../request/dependencies.ts';
+import type { RequestContext } from '../request/request-driver.ts';
+
+/** A request waits for a slow owner for this multiple of `hintAfterMs`, before it does without. */
+export const slowOwnerWaits = 4;
+
+/**
+ * Returns the awaited owners that a fallback may replace: the silent ones. A slow owner is never replaced, because R + W > N would no
+ * longer hold. It may also complete a strict quorum, so the fallbacks wait for it a while.
+ */
+export function replaceableOwners(
+  { options, responsiveness }: Pick<CoordinatorDependencies, 'options' | 'responsiveness'>,
+  { startedAt, deadline }: RequestContext<ReplicaPlan>,
+  awaited: readonly string[],
+  now: number,
+): readonly string[] {
+  const silent = awaited.filter((owner) => responsiveness.isSilent(owner, options.hintAfterMs));
+  const waitMs = Math.min(slowOwnerWaits * options.hintAfterMs, (deadline - startedAt) / 2);
+  return silent.length === awaited.length || now >= startedAt + waitMs ? silent : [];
+}
