@@ -7,10 +7,10 @@ import { open } from '../testing/open-session.ts';
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] }));
 afterEach(() => void vi.useRealTimers());
 
-it('delays only a crowd of refusals, by three seconds at most, and none beyond a stop', async () => {
+it('delays only a crowd of refusals, by 4.5 s at most, and none beyond a stop', async () => {
   const store = new MemoryStore();
   store.read = () => Promise.reject(new ReplyError('busy', 'TRYAGAIN'));
-  const clients = Array.from({ length: 1000 }, () => open(store));
+  const clients = Array.from({ length: 1300 }, () => open(store));
   const waiting = async (afterMs: number) => {
     vi.advanceTimersByTime(afterMs);
     await turn();
@@ -18,11 +18,11 @@ it('delays only a crowd of refusals, by three seconds at most, and none beyond a
     return clients.filter(({ session }) => session.running > 0).length;
   };
   clients.forEach(({ send }, index) => send(`GET key:${index}`));
-  expect(await waiting(0)).toBe(800);
-  expect(await waiting(1000)).toBe(600);
+  expect(await waiting(0)).toBe(1100);
+  expect(await waiting(1000)).toBe(900);
   clients.at(-1)?.session.stop();
-  expect(await waiting(0)).toBe(599);
-  expect(await waiting(2000)).toBe(0);
+  expect(await waiting(0)).toBe(899);
+  expect(await waiting(3500)).toBe(0);
 
   await waiting(1000);
   clients.slice(0, 100).forEach(({ send }) => send('GET key'));

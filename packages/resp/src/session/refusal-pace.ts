@@ -7,16 +7,17 @@ import type { Store } from '../store/store.ts';
 /** So many refusals at once are not delayed. */
 const burst = 200;
 const gapMs = 5;
-const maxDelayMs = 3000;
+/** Counted from the start of the command. Many clients give up after five seconds, and then do not know the outcome. */
+const answerWithinMs = 4500;
 
 /** When the last refusal of each store is due, on the clock of `performance.now()`. */
 const lastDueAt = new WeakMap<Store, number>();
 
-/** Records a refusal, and returns the milliseconds by which to delay it. */
-export function paceRefusal(store: Store): number {
+/** Records a refusal of a command that has waited this long, and returns the milliseconds by which to delay it. */
+export function paceRefusal(store: Store, waitedMs: number): number {
   const now = performance.now();
   const earliest = Math.max(now - burst * gapMs, lastDueAt.get(store) ?? Number.NEGATIVE_INFINITY);
-  const dueAt = Math.min(now + maxDelayMs, earliest + gapMs);
+  const dueAt = Math.min(now + answerWithinMs, earliest + gapMs);
   lastDueAt.set(store, dueAt);
-  return Math.max(0, dueAt - now);
+  return Math.max(0, Math.min(dueAt - now, answerWithinMs - waitedMs));
 }

@@ -244,7 +244,7 @@ export class Session {
     const backlog = this.#backlogOf(job, reservation);
     if (backlog !== undefined && this.#host.isOverloaded?.() === true && backlog.isTooLong) {
       reservation.release();
-      void this.#refuse(this.#newSlot(), store, overloaded);
+      void this.#refuse(this.#newSlot(), store, overloaded, 0);
     } else void this.#run(job, reservation, backlog?.enter());
     return true;
   }
@@ -265,7 +265,7 @@ export class Session {
     const keys = Math.max(1, demand.keys);
     this.#runningKeys += keys;
     const { protocol } = this.#client;
-    const slot = this.#newSlot();
+    const [slot, startedAt] = [this.#newSlot(), performance.now()];
     const opening = job.isLocal ? undefined : store.open?.(demand.kind);
     const blocks = isBarrier || opening !== undefined;
     this.#isBehindBarrier = blocks;
@@ -285,12 +285,12 @@ export class Session {
     }
     const isRefused = encoded.startsWith('-TRYAGAIN');
     entry?.backlog.leave(entry, !isRefused);
-    if (isRefused) void this.#refuse(slot, store, encoded);
+    if (isRefused) void this.#refuse(slot, store, encoded, performance.now() - startedAt);
     else this.#reply(slot, encoded);
   }
 
-  async #refuse(slot: Slot, store: Store, encoded: string): Promise<void> {
-    await this.#pause(this.#isLastCommand ? paceRefusal(store) : 0);
+  async #refuse(slot: Slot, store: Store, encoded: string, waitedMs: number): Promise<void> {
+    await this.#pause(this.#isLastCommand ? paceRefusal(store, waitedMs) : 0);
     this.#reply(slot, encoded);
   }
 
