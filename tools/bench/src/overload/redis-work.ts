@@ -1,52 +1,68 @@
-/** `MULTI` on our nodes, through a pool of ioredis connections: Redis runs the commands of one connection in order. */
-import { Redis } from 'ioredis';
+/**
+ * `MULTI` on our nodes, through a pool of connections: Redis runs the commands of one connection in order. Like `redis-benchmark`, it
+ * writes to the sockets itself. ioredis would need more processor time for a refused call than the node does.
+ */
+import { once } from 'node:events';
+import { connect } from 'node:net';
 import { anyKey, type Target, type Work } from './workloads.ts';
 
 /** The most connections of one client process. A call that finds them all in use fails, as in a pool that does not wait. */
 const maxConnections = 2048;
 const openedAtOnce = 64;
 
-/** A command that is sent again could count twice, and would hide an unknown outcome. */
-const options = {
-  autoResendUnfulfilledCommands: false,
-  retryStrategy: null,
-  enableReadyCheck: false,
-  disableClientInfo: true,
-};
+const encode = (...words: string[]): string =>
+  `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
+
+/** The replies to `MULTI` and two commands, and then that to `EXEC`: an error, or an array of two. */
+const allReplies = /^(?:.*\r\n){3}(?:-.*\r\n|\*2\r\n.*\r\n.*\r\n)$/;
+const firstError = /^-(.*)/m;
+
+/** Sends one transaction, and resolves to its replies. */
+type Connection = (commands: string) => Promise<string>;
+
+async function open(address: string): Promise<Connection> {
+  const { hostname: host, port } = new URL(`redis://${address}`);
+  const socket = connect({ host, port: Number(port), noDelay: true }).setEncoding('latin1');
+  socket.write(encode('PING'));
+  await once(socket, 'data');
+  let replies = '';
+  let answer: ((replies: string) => void) | undefined;
+  socket.on('data', (text: string) => {
+    replies += text;
+    if (allReplies.test(replies)) answer?.(replies);
+  });
+  socket.on('error', () => undefined).on('close', () => answer?.('-CLOSED'));
+  return (commands) =>
+    new Promise((resolve) => {
+      [replies, answer] = ['', resolve];
+      if (socket.destroyed) resolve('-CLOSED');
+      else socket.write(commands, 'latin1');
+    });
+}
 
 /** The Redis protocol has no deadline, so calls have no timeout: they end when the node answers. */
 export async function openRedisWork({ redisAddresses }: Target): Promise<Work> {
-  const idle: Redis[] = [];
-  let [opened, inUse] = [0, 0];
-  const open = (): Redis =>
-    // The call that uses the connection gets its error too.
-    new Redis(`redis://${redisAddresses[opened++ % redisAddresses.length]}`, options).on('error', () => undefined);
+  const idle: Connection[] = [];
   // Opening a connection costs more than several calls, and would take the processors from the nodes just when the load rises.
   while (idle.length < maxConnections) {
-    const connections = Array.from({ length: openedAtOnce }, open);
-    await Promise.all(connections.map((connection) => connection.ping()));
-    idle.push(...connections);
+    const addressOf = (index: number): string => redisAddresses[(idle.length + index) % redisAddresses.length] ?? '';
+    idle.push(...(await Promise.all(Array.from({ length: openedAtOnce }, (_, index) => open(addressOf(index))))));
   }
+  const poolFull = new Error('POOL_FULL');
   return {
     async call() {
-      if (inUse >= maxConnections) throw new Error('POOL_FULL');
-      const connection = idle.pop() ?? open();
-      inUse += 1;
-      try {
-        const replies = await connection.multi().incr(anyKey('a')).decr(anyKey('b')).exec();
-        if (replies === null) throw new Error('EXEC returned null without a WATCH');
-        for (const [error] of replies) if (error !== null) throw error;
-      } finally {
-        inUse -= 1;
-        if (connection.status === 'ready') idle.push(connection);
-      }
+      const send = idle.pop();
+      if (send === undefined) throw poolFull;
+      const replies = await send(
+        encode('MULTI') + encode('INCR', anyKey('a')) + encode('DECR', anyKey('b')) + encode('EXEC'),
+      );
+      const [, error] = firstError.exec(replies) ?? [];
+      if (error !== 'CLOSED') idle.push(send);
+      if (error !== undefined) throw new Error(error);
     },
     explain(error) {
-      // ioredis wraps the error of EXEC if a queued command failed.
-      const { message } = (error as { previousErrors?: Error[] }).previousErrors?.[0] ?? (error as Error);
-      const code = /^(?:TRYAGAIN|UNKNOWN|MASTERDOWN|LOADING|POOL_FULL)\b/.exec(message)?.[0];
-      if (code !== undefined) return { code, isUnknown: code === 'UNKNOWN' };
-      return message === 'Connection is closed.' ? { code: 'CLOSED', isUnknown: true } : undefined;
+      const code = /^(?:TRYAGAIN|UNKNOWN|MASTERDOWN|LOADING|POOL_FULL|CLOSED)\b/.exec((error as Error).message)?.[0];
+      return code === undefined ? undefined : { code, isUnknown: code === 'UNKNOWN' || code === 'CLOSED' };
     },
   };
 }
