@@ -13,6 +13,9 @@ export interface Rate {
   readonly signal?: AbortSignal;
 }
 
+/** At high rates the generator wakes less often than each millisecond, because each wake takes a processor from the nodes. */
+const tickMsPerRate = 1 / 2500;
+
 export interface RateOutcome {
   readonly begun: number;
   readonly leftOut: number;
@@ -45,7 +48,7 @@ export async function runAtRate(
   };
   let [elapsed, next, leftOut] = [0, 0, 0];
   while (elapsed < seconds) {
-    await setTimeout(Math.max(1, startsAt - performance.now()));
+    await setTimeout(Math.max(1, perSecond * tickMsPerRate, startsAt - performance.now()));
     signal?.throwIfAborted();
     elapsed = (performance.now() - startsAt) / 1000;
     for (const due = Math.min(elapsed, seconds) * perSecond; next < due; next++) {

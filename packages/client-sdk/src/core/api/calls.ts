@@ -71,6 +71,7 @@ const undefinedCondition =
 export class PreparedCalls {
   readonly #cluster: ClusterView;
   readonly #keyspace: string;
+  readonly #refusals: Partial<Record<'read' | 'write', RefusedCalls>> = {};
 
   constructor(cluster: ClusterView, keyspace: string) {
     this.#cluster = cluster;
@@ -117,7 +118,7 @@ export class PreparedCalls {
         operation === 'atomic' ||
         operation === 'getAtomic';
       checkOptions(options, optionNames[hasOwnOptions ? operation : 'call']);
-      const refusal = cluster.refusalFor(writes.has(operation) ? 'write' : 'read', options);
+      const refusal = cluster.refusalFor(kindOf(operation), options);
       if (refusal !== undefined) return this.#refused(operation, refusal);
       const call = cluster.calls.prepare(() => new PreparedCall(cluster, this.#keyspace, operation, options, take()));
       return () => call.run();
@@ -134,12 +135,34 @@ export class PreparedCalls {
     );
     return () => {
       calls.begin(call);
-      return due.then(() => {
-        const error = errorForCaller(operation, shedError) as KvError;
-        calls.ended(call, error);
-        throw error;
-      });
+      const kind = kindOf(operation);
+      let group = this.#refusals[kind];
+      if (group?.due !== due || group.hasFailed) this.#refusals[kind] = group = new RefusedCalls(due, operation, calls);
+      return group.add(call);
     };
+  }
+}
+
+/** Reads or writes that are refused at the same moment. They share one promise and one error, which has no stack trace. */
+class RefusedCalls {
+  readonly due: Promise<void>;
+  hasFailed = false;
+  readonly #calls: TrackedCall[] = [];
+  readonly #failed: Promise<never>;
+
+  constructor(due: Promise<void>, operation: Operation, tracker: CallTracker) {
+    this.due = due;
+    this.#failed = due.then(() => {
+      this.hasFailed = true;
+      const error = errorForCaller(operation, shedError) as KvError;
+      for (const call of this.#calls.splice(0)) tracker.ended(call, error);
+      throw error;
+    });
+  }
+
+  add(call: TrackedCall): Promise<never> {
+    this.#calls.push(call);
+    return this.#failed;
   }
 }
 
@@ -196,6 +219,7 @@ class PreparedCall<Result> implements TrackedCall {
 
 /** Operations whose errors say `rejected` if nothing more is known. */
 const writes: ReadonlySet<Operation> = new Set(['set', 'delete', 'touch', 'increment', 'atomic']);
+const kindOf = (operation: Operation): 'read' | 'write' => (writes.has(operation) ? 'write' : 'read');
 
 /** The error that the caller gets. An update makes it itself, because an error of the caller's function must stay the same object. */
 function errorForCaller(operation: Operation, error: unknown): unknown {
