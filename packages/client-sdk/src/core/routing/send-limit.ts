@@ -10,12 +10,19 @@ const minLimit = 16;
 const maxLimit = 1024;
 /** A request is late after this share of its timeout. Higher: more requests in flight if nodes are distant or busy. */
 const lateShare = 0.2;
+/** This many keep near nodes busy. More must raise the rate too, or they would only wait at the nodes instead of here. */
+const ampleLimit = 256;
+/** A smaller change of the limit is lost in the noise of the latency. */
+const testedFrom = 1.5 * ampleLimit;
 
 export class SendLimit {
   #requests = initialLimit;
   /** Counts since the limit was last adjusted. */
   #ended = 0;
   #late = 0;
+  #totalMs = 0;
+  /** The mean latency when the limit was last at most `ampleLimit`. */
+  #ampleMs = Number.POSITIVE_INFINITY;
   readonly #bounds = new Set<{ readonly ms: number }>();
   /** The lowest of the bounds. It rises only when the limit is adjusted. */
   #boundMs = Number.POSITIVE_INFINITY;
@@ -41,9 +48,7 @@ export class SendLimit {
     if (sentAt <= this.#cutAt) return;
     this.#cutAt = now;
     this.#cutTo = Math.max(minLimit, this.#requests / 2);
-    this.#requests = this.#cutTo;
-    this.#ended = 0;
-    this.#late = 0;
+    this.#set(this.#cutTo);
   }
 
   /**
@@ -52,14 +57,24 @@ export class SendLimit {
    */
   ended(afterMs: number, timeoutMs: number): void {
     this.#ended += 1;
+    this.#totalMs += afterMs;
     if (afterMs > Math.min(timeoutMs * lateShare, this.#boundMs)) this.#late += 1;
     if (this.#ended < this.#requests) return;
-    const isTooMuch = this.#late > this.#ended / 2;
-    const factor = isTooMuch ? 0.5 : this.#requests < this.#cutTo ? 2 : 1.125;
-    this.#requests = Math.min(maxLimit, Math.max(minLimit, factor * this.#requests));
-    this.#ended = 0;
-    this.#late = 0;
+    const [requests, meanMs] = [this.#requests, this.#totalMs / this.#ended];
+    if (requests <= ampleLimit) this.#ampleMs = meanMs;
+    // Half-way between an unchanged latency and an unchanged rate.
+    const onlyWaitLonger = requests >= testedFrom && meanMs > (this.#ampleMs * (1 + requests / ampleLimit)) / 2;
+    if (this.#late > this.#ended / 2) this.#set(requests / 2);
+    else if (onlyWaitLonger) this.#set((this.#cutTo = ampleLimit));
+    else this.#set(requests * (requests < this.#cutTo ? 2 : 1.125));
     this.#boundMs = Number.POSITIVE_INFINITY;
     for (const { ms } of this.#bounds) this.#boundMs = Math.min(this.#boundMs, ms);
+  }
+
+  #set(requests: number): void {
+    this.#requests = Math.min(maxLimit, Math.max(minLimit, requests));
+    this.#ended = 0;
+    this.#late = 0;
+    this.#totalMs = 0;
   }
 }

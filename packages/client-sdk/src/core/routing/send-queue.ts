@@ -7,6 +7,7 @@ import { closedError, KvError, shedError } from '../values/errors.ts';
 import type { CallContext } from './call-context.ts';
 import { type QueuePorts, QueueWait } from './queue-wait.ts';
 import { Line, runTimeShare, type WaitTerms } from './line.ts';
+import { RefusalTimer } from './refusal-timer.ts';
 import type { Request } from './request.ts';
 import { SendLimit } from './send-limit.ts';
 
@@ -16,8 +17,6 @@ const maxBytesInFlight = 7 * 1024 * 1024;
 const maxWaitingBytes = 256 * 1024 * 1024;
 /** The memory charged for a queued request, beside its key and value. */
 const overheadBytes = 2048;
-/** A refusal comes late, because its caller may repeat the call at once. Higher: such callers cost less. Lower: others learn sooner. */
-const refusalDelay = { maxMs: 250, shareOfTimeout: 1 / 8 } as const;
 /** The nodes count as overloaded for this long after one has refused a request as busy. */
 const overloadedForMs = 3000;
 
@@ -46,34 +45,20 @@ export class SendQueue {
   readonly #limit = new SendLimit();
   #inFlight = 0;
   #bytesInFlight = 0;
-  /** One timer ends all calls that were refused since it was set. */
-  #refusals: { readonly at: number; readonly due: Promise<void> } | undefined;
+  readonly #refusals: RefusalTimer;
   /** Guards against recursion: an admitted request may end synchronously. */
   #isLettingIn = false;
 
   constructor(ports: QueuePorts) {
     this.#ports = ports;
+    this.#refusals = new RefusalTimer(ports.timers);
   }
 
   /** Returns undefined if a new call may {@link enter}. Otherwise the promise resolves when the call must fail. */
   refusalFor(kind: Kind, terms: WaitTerms): Promise<void> | undefined {
     if (this.#hasRoom || terms.signal?.aborted === true) return undefined;
-    const { clock, timers } = this.#ports;
-    const now = clock.monotonicMs();
-    if (!this.#waiting[kind].isTooLongFor(terms, now)) return undefined;
-    const ms = Math.min(
-      refusalDelay.maxMs,
-      refusalDelay.shareOfTimeout * (terms.timeoutMs ?? Number.POSITIVE_INFINITY),
-    );
-    if (this.#refusals !== undefined && this.#refusals.at <= now + ms) return this.#refusals.due;
-    const due = new Promise<void>((resolve) =>
-      timers.set(ms, () => {
-        if (this.#refusals?.due === due) this.#refusals = undefined;
-        resolve();
-      }),
-    );
-    this.#refusals = { at: now + ms, due };
-    return due;
+    const now = this.#ports.clock.monotonicMs();
+    return this.#waiting[kind].isTooLongFor(terms, now) ? this.#refusals.due(now, terms.timeoutMs) : undefined;
   }
 
   /** True if a node has lately refused a request as busy. */

@@ -1,0 +1,36 @@
+/** Decides when refused calls fail. One timer ends all calls that were refused since it was set. */
+import type { Timers } from '../transport/ports.ts';
+
+/** Short, because the garbage collector copies the calls that wait for longer. */
+const usualMs = 20;
+/** For a caller that repeats a refused call at once. Higher: such callers cost less. Lower: they get their turn sooner. */
+const repeatedMs = 250;
+const maxShareOfTimeout = 1 / 8;
+
+export class RefusalTimer {
+  readonly #timers: Timers;
+  #next: { readonly at: number; readonly due: Promise<void> } | undefined;
+  /** True while the callers of refused calls react to their errors. */
+  #isFailing = false;
+
+  constructor(timers: Timers) {
+    this.#timers = timers;
+  }
+
+  /** Resolves when a call that is refused now must fail. @param now in monotonic milliseconds */
+  due(now: number, timeoutMs: number = Number.POSITIVE_INFINITY): Promise<void> {
+    const ms = Math.min(this.#isFailing ? repeatedMs : usualMs, maxShareOfTimeout * timeoutMs);
+    if (this.#next !== undefined && this.#next.at <= now + ms) return this.#next.due;
+    const due = new Promise<void>((resolve) => {
+      this.#timers.set(ms, () => {
+        if (this.#next?.due === due) this.#next = undefined;
+        this.#isFailing = true;
+        resolve();
+      });
+      // This one runs after all promise jobs of the first.
+      this.#timers.set(ms, () => (this.#isFailing = false));
+    });
+    this.#next = { at: now + ms, due };
+    return due;
+  }
+}
