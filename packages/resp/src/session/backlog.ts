@@ -31,7 +31,7 @@ export class Backlog {
     this.#forget = forget;
   }
 
-  /** Commands for one key, for several and for very many differ much in cost, so each have their own backlog. */
+  /** Commands for one key, for several and for very many differ much in cost, so they have separate backlogs. */
   static of(store: Store, { kind, keys }: Demand, owner = 0): Backlog {
     let backlogs = ofStores.get(store);
     if (backlogs === undefined) ofStores.set(store, (backlogs = new Map<number, Backlog>()));

@@ -12,9 +12,9 @@ export const runTimeShare = 0.5;
  * enough for the garbage collector to copy them.
  */
 const shortShare = 1 / 32;
-/** Then the line may grow again. A fixed number of callers may all be served in time, and would otherwise be refused for ever. */
+/** A line stays short for this long. Without an end, it would go on refusing callers that a longer line could serve in time. */
 const shortForMs = 5000;
-/** Answers come in batches, so fewer sent calls say little about the rate. */
+/** The number of sent calls that an estimate of the rate needs, because answers come in batches. */
 const minSample = 64;
 /**
  * An option for `@kv/collections`, in milliseconds: the call is refused if others have waited this long in the send queue.

@@ -10,9 +10,9 @@ const minLimit = 16;
 const maxLimit = 1024;
 /** A request is late after this share of its timeout. Higher: more requests in flight if nodes are distant or busy. */
 const lateShare = 0.2;
-/** This many keep near nodes busy. More must raise the rate too, or they would only wait at the nodes instead of here. */
+/** This many requests keep nearby nodes busy. The limit stays above it only while that raises the rate. */
 const ampleLimit = 256;
-/** A smaller change of the limit is lost in the noise of the latency. */
+/** The rate is compared only from this limit on, because noise in the latency would hide a smaller difference. */
 const testedFrom = 1.5 * ampleLimit;
 
 export class SendLimit {

@@ -20,7 +20,7 @@ export interface SilenceContext {
 
 /** A node that alone ignores a ping is silent after this many hedge delays. */
 const delaysIfAlone = 3;
-/** It also gets this multiple of the next node's delay. Where all nodes are starved, one of them happens to answer first. */
+/** The node also gets this multiple of the next node's delay: if all nodes are starved, the next one may answer first by chance. */
 const witnessFactor = 4;
 const never = Number.POSITIVE_INFINITY;
 

@@ -2,7 +2,7 @@ import type { ReplicaPlan } from '@kv/quorum';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import type { RequestContext } from '../request/request-driver.ts';
 
-/** A request waits for a slow owner for this multiple of `hintAfterMs`, before it does without. */
+/** The longest wait for a slow owner, as a multiple of `hintAfterMs`. */
 export const slowOwnerWaits = 4;
 
 /**

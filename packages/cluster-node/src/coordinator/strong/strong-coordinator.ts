@@ -98,7 +98,7 @@ export class StrongCoordinator {
     this.#links.silentAt.delete(owner);
   }
 
-  /** @param wasUp false for a failed dial to a member that is down. It must get changes as soon as it is back, when it proposes too */
+  /** @param wasUp false for a failed dial to a member that is down. Such a dial must not delay forwarding once the member is back */
   linkLost(member: string, wasUp: boolean): void {
     if (wasUp) this.#links.lostAt.set(member, this.#dependencies.clock.monotonicMs());
     this.#queue.linkLost();
