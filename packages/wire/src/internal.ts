@@ -27,6 +27,7 @@ export {
   type TreeSummary,
 } from './messages/tree.ts';
 export type { HotSpot } from './messages/scaling.ts';
+export { webFeatures } from './connection/negotiate.ts';
 export { lockContentType } from './messages/lock.ts';
 export { needsStrongKeyspace } from './messages/not-strong.ts';
 export { hasBounds, type SumBounds } from './messages/bounds.ts';

@@ -154,7 +154,10 @@ async function writeCode(name, target, bundled) {
   const variants = variantsOf(name);
   if (Object.keys(variants).length > 0) {
     const plugins = [withoutMemberMessages, withoutStraightCodecs];
-    await (await rolldown({ ...shared, transform: oldestNode, plugins, input: variants })).write({ dir: target });
+    // Otherwise a spread in a layout that only members use counts as a side effect, and keeps the fields that it copies.
+    const treeshake = { propertyReadSideEffects: /** @type {const} */ (false) };
+    const forWeb = await rolldown({ ...shared, transform: oldestNode, plugins, treeshake, input: variants });
+    await forWeb.write({ dir: target });
   }
 
   const tsconfig = join(root, 'packages', name, 'tsconfig.lib.json');

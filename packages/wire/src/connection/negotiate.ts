@@ -9,6 +9,36 @@ import type { Hello } from '../messages/hello.ts';
 export const lowestProtocol = 1;
 export const highestProtocol = 1;
 
+/** The {@link features} that the client for the web checks. They stand apart, so that a page does not load the others. */
+export const webFeatures = {
+  deadlines: 1,
+  mortalSiblings: 2,
+  traces: 1024,
+  traceStates: 262_144,
+  release4: 8_388_608,
+  release5: 16_777_216,
+} as const;
+
+const otherFeatures = {
+  lives: 4,
+  increments: 8,
+  sparseScans: 16,
+  activity: 32,
+  watches: 128,
+  intents: 64,
+  elastic: 256,
+  shortRegisters: 512,
+  sums: 65_536,
+  spreads: 131_072,
+  siblingRetries: 524_288,
+  centres: 2048,
+  allSparseScans: 4096,
+  backgroundRequests: 8192,
+  orderedScans: 2_097_152,
+  founding: 1_048_576,
+  integers: 4_194_304,
+} as const;
+
 /**
  * Bits of a hello's `features`. Frozen: never change or reuse one. A node with the feature:
  * - `deadlines` accepts the deadline of a value in a put or a change, and sends clients its clock (`clockIn`).
@@ -36,31 +66,11 @@ export const highestProtocol = 1;
  * - `release4` knows all messages, fields and parts of the topology that release 0.4.0 added.
  * - `release5` knows all that release 0.5.0 added.
  */
-export const features = {
-  deadlines: 1,
-  mortalSiblings: 2,
-  lives: 4,
-  increments: 8,
-  sparseScans: 16,
-  activity: 32,
-  watches: 128,
-  intents: 64,
-  elastic: 256,
-  shortRegisters: 512,
-  sums: 65_536,
-  spreads: 131_072,
-  traceStates: 262_144,
-  siblingRetries: 524_288,
-  traces: 1024,
-  centres: 2048,
-  allSparseScans: 4096,
-  backgroundRequests: 8192,
-  orderedScans: 2_097_152,
-  founding: 1_048_576,
-  integers: 4_194_304,
-  release4: 8_388_608,
-  release5: 16_777_216,
-} as const;
+export const features: typeof webFeatures & typeof otherFeatures = /* @__PURE__ */ Object.assign(
+  {},
+  webFeatures,
+  otherFeatures,
+);
 
 /** The negotiated fields of a hello. */
 export type Offer = Pick<Hello, 'lowestProtocol' | 'highestProtocol' | 'features' | 'codecs'>;

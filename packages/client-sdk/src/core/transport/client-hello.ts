@@ -1,5 +1,6 @@
 /** The hello that a client sends on every connection. */
-import { anyClusterId, features, type Hello, highestProtocol, lowestProtocol } from '@kv/wire';
+import { anyClusterId, type Hello, highestProtocol, lowestProtocol } from '@kv/wire';
+import { webFeatures } from '@kv/wire/internal';
 
 /** @param nodeId a UUID that is unique to this client */
 export function helloOf(nodeId: string): Hello {
@@ -7,7 +8,7 @@ export function helloOf(nodeId: string): Hello {
     type: 'hello',
     lowestProtocol,
     highestProtocol,
-    features: features.deadlines | features.mortalSiblings,
+    features: webFeatures.deadlines | webFeatures.mortalSiblings,
     codecs: [],
     clusterId: anyClusterId,
     nodeId,

@@ -1,6 +1,6 @@
 /** Messages for older nodes. A node refuses a message that has a field it does not know, so that field is left out. */
 import { features, type Message, type PutSibling, splitTrace, unpackQuorum } from '@kv/wire';
-import { hasBounds, lockContentType } from '@kv/wire/internal';
+import { hasBounds, lockContentType, webFeatures } from '@kv/wire/internal';
 import { KvError } from '../values/errors.ts';
 
 /**
@@ -55,14 +55,14 @@ export function understoodWith(known: number, message: Message): Message {
 
 /** Adapts a message to a node of release 0.4.0. Both builds use it. */
 export function withoutRelease5(known: number, message: Message): Message {
-  if ((known & features.release5) !== 0 || message.type !== 'changes') return message;
+  if ((known & webFeatures.release5) !== 0 || message.type !== 'changes') return message;
   const { wantsUnreadable: _, ...poll } = message;
   return poll;
 }
 
 /** Adapts a message to a node of release 0.3.0. Both builds use it. @throws KvError MEMBERS_TOO_OLD */
 export function withoutRelease4(known: number, message: Message): Message {
-  if ((known & features.release4) !== 0) return message;
+  if ((known & webFeatures.release4) !== 0) return message;
   const writes = message.type === 'atomic-change' ? message.parts : message.type === 'change' ? [message] : [];
   if (writes.some(({ to }) => hasBounds(to))) throw new KvError('MEMBERS_TOO_OLD', 'min and max need release 0.4.0');
   if (message.type !== 'change') return message;
@@ -72,8 +72,8 @@ export function withoutRelease4(known: number, message: Message): Message {
 
 /** Returns the part of a trace that a node with these features accepts, or undefined if it accepts none. */
 export function traceWith(known: number, trace: string): string | undefined {
-  if ((known & features.traceStates) !== 0) return trace;
-  return (known & features.traces) === 0 ? undefined : splitTrace(trace).traceparent;
+  if ((known & webFeatures.traceStates) !== 0) return trace;
+  return (known & webFeatures.traces) === 0 ? undefined : splitTrace(trace).traceparent;
 }
 
 /** The node cannot make this addition. The client must read the number and write the sum. */

@@ -7,7 +7,6 @@ import {
   clockIn,
   encodeFrame,
   encodeTraced,
-  features,
   type Frame,
   FrameDecoder,
   type FrameHeader,
@@ -15,6 +14,7 @@ import {
   type Message,
   OpenRequests,
 } from '@kv/wire';
+import { webFeatures } from '@kv/wire/internal';
 import { messageOf } from '../values/errors.ts';
 import { traceWith, type understoodWith, withoutRelease4, withoutRelease5 } from './older-nodes.ts';
 import { graceMs, OwedAnswers } from './owed-answers.ts';
@@ -250,7 +250,7 @@ export class Session {
   }
 
   #clockIn(header: FrameHeader, ageMs: number): NodeClock | undefined {
-    if ((this.#features & features.deadlines) === 0) return { ms: header.stamp.ms, isTime: false, ageMs };
+    if ((this.#features & webFeatures.deadlines) === 0) return { ms: header.stamp.ms, isTime: false, ageMs };
     const ms = clockIn(header);
     return ms === undefined ? undefined : { ms, isTime: true, ageMs };
   }
