@@ -61,7 +61,17 @@ export class Maintenance {
       this.switchMemtable();
       this.flusher.keepUp();
     };
-    this.#reclaimer = new Reclaimer({ store, clock, flusher, compactor, reserve, reader, switchMemtable });
+    const { memtableBytes } = options;
+    this.#reclaimer = new Reclaimer({
+      store,
+      clock,
+      flusher,
+      compactor,
+      reserve,
+      reader,
+      memtableBytes,
+      switchMemtable,
+    });
   }
 
   /** Starts the work that a newly opened store needs. */

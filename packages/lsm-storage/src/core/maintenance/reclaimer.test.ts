@@ -184,6 +184,36 @@ describe('deleted data', () => {
     await store.engine.close();
   });
 
+  it('stays in a memtable that is far from full while deletions go on, as in a queue', async () => {
+    const clock = new ManualClock();
+    const options = { memtableBytes: 32 * 1024 * 1024, durability: 'none' } as const;
+    const engine = await openOn(new CrashableFileSystem(), options, { clock });
+    const flushedAt: number[] = [];
+    for (let half = 0; half < 70; half++) {
+      for (let i = 0; i < 5 && half < 60; i++) {
+        await clock.until(engine.put(key(5 * half + i), VALUE));
+        await clock.until(engine.delete(key(5 * half + i)));
+      }
+      clock.advance(500);
+      await isSettled(new Promise(() => undefined));
+      if (engine.stats().flushes > flushedAt.length) flushedAt.push((half + 1) / 2);
+    }
+    expect(flushedAt).toEqual([31]);
+    await engine.close();
+  });
+
+  it('stays for another second if the process was frozen, because further deletions may wait', async () => {
+    const store = await FullStore.open();
+    const { flushes } = store.engine.stats();
+    await store.engine.deleteRange(key(0), key(COUNT / 2));
+    store.clock.advance(15_000);
+    await isSettled(new Promise(() => undefined));
+    expect(store.engine.stats().flushes).toBe(flushes);
+    await store.wait(2);
+    expect(store.engine.stats().flushes).toBe(flushes + 1);
+    await store.engine.close();
+  });
+
   it('of little worth waits for the memtable to fill', async () => {
     const store = await FullStore.open();
     const { flushes } = store.engine.stats();

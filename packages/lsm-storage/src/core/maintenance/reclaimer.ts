@@ -19,6 +19,8 @@ export interface ReclaimerDependencies {
   readonly flusher: Flusher;
   readonly compactor: Compactor;
   readonly reserve: Reserve;
+  /** The size at which a memtable is full. */
+  readonly memtableBytes: number;
   /** Makes the active memtable immutable, so that it is flushed. */
   readonly switchMemtable: () => void;
 }
@@ -36,6 +38,11 @@ const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** Deletions that free less do not trigger a flush. */
 const MIN_FREED_BYTES = 1024 * 1024;
+/**
+ * While deletions continue, they must also free this share of a full memtable. A queue deletes all the time, and would
+ * otherwise cause a small flush every ten seconds.
+ */
+const BUSY_SHARE = 1 / 4;
 /** Deletions that free this share of the store trigger a flush, whatever else the memtable holds. */
 const LARGE_SHARE = 1 / 8;
 
@@ -85,18 +92,21 @@ export class Reclaimer {
   #scheduleCheck(pause: number): void {
     if (pause >= this.#pause || this.#stopped) return;
     this.#pause = pause;
-    void this.#use.clock.pause(pause, true).then(() => {
+    const { clock } = this.#use;
+    const dueAt = clock.now() + pause;
+    void clock.pause(pause, true).then(() => {
       // An earlier check has replaced this one.
       if (this.#pause !== pause || this.#stopped) return;
       this.#pause = Infinity;
+      // A process that was frozen has not seen that deletions stopped, and its next seconds are its busiest.
+      if (pause === DELETIONS_MS && clock.now() - dueAt > DELETIONS_MS) this.#deletedAt = clock.now();
       this.#check(pause);
     });
   }
 
   #check(pause: number): void {
-    const { store, clock, reserve, reader } = this.#use;
-    const isDeleting = clock.now() - this.#deletedAt < DELETIONS_MS && !reserve.isReleased;
-    if (isDeleting && this.#delays < MAX_DELAYS) {
+    const { store, reader } = this.#use;
+    if (this.#isDeleting() && this.#delays < MAX_DELAYS) {
       this.#delays++;
       return this.#scheduleCheck(DELETIONS_MS);
     }
@@ -115,6 +125,12 @@ export class Reclaimer {
     this.#estimating = Promise.all([this.#estimating, reclaimed]).then(() => undefined);
   }
 
+  /** False on a full disk, where deletions must not wait for further ones. */
+  #isDeleting(): boolean {
+    const { clock, reserve } = this.#use;
+    return clock.now() - this.#deletedAt < DELETIONS_MS && !reserve.isReleased;
+  }
+
   /** `rangeBytes` estimates the bytes that the memtable's range deletions free in runs. */
   #reclaim(pause: number, rangeBytes: number): void {
     const { store, flusher, compactor, reserve, switchMemtable } = this.#use;
@@ -125,7 +141,7 @@ export class Reclaimer {
     compactor.keepUp(activity);
     if (!flusher.isRunning && compactor.running === undefined) void reserve.keepUp();
     // Check again for work deferred while the store was busy. After that, only a change can create work.
-    if (reserve.isReleased) this.#scheduleCheck(DELETIONS_MS);
+    if (reserve.isReleased || this.#isDeleting()) this.#scheduleCheck(DELETIONS_MS);
     else if (this.#changed && activity !== 'quiet') this.#scheduleCheck(IDLE_MS);
     else this.#sleep();
   }
@@ -165,6 +181,7 @@ export class Reclaimer {
     }
     // Assume that each deletion frees one average entry. This upper bound needs no lookups.
     if (entries > 0) freed += Math.min(1, memtable.deletions / entries) * stored;
+    if (this.#isDeleting() && freed < BUSY_SHARE * this.#use.memtableBytes) return false;
     return freed >= MIN_FREED_BYTES && freed >= Math.min(memtable.bytes, LARGE_SHARE * (stored + memtable.bytes));
   }
 }
