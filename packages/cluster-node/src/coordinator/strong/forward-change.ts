@@ -19,8 +19,8 @@ import type { StampedChange, StrongDependencies, StrongRequest, Withdraw } from 
 import type { PlannedChange } from './plan-change.ts';
 
 /**
- * A member gets no forwarded changes for this long after its link was lost: the outcome of a change that is lost on the
- * way is unknown.
+ * A member whose link was lost gets no forwarded changes until it answers on a new link, or for this long: the outcome of
+ * a change that is lost on the way is unknown.
  */
 const linkDistrustMs = 10_000;
 
@@ -131,16 +131,21 @@ export function forwardToOwner(
   const { self, membership, handshake, clock, alarm, hedges, peers, processor, responsiveness } = dependencies;
   const { keyspaceId, plan, deadline, origin } = job.request;
   const now = clock.monotonicMs();
-  const isRecent = (at: number | undefined): boolean => at !== undefined && now - at < linkDistrustMs;
+  const isRecent = (at: number): boolean => now - at < linkDistrustMs;
   // Until a dead owner is believed down, all members would take its changes over and outbid each other. So they turn to the next owner.
   const isSilent = (owner: string): boolean => {
     const at = silentAt.get(owner);
     if (at === undefined || !isRecent(at)) return false;
     return job.avoidsSilent === true || (membership.viewOf(owner)?.lastHeardAt ?? at) <= at;
   };
+  // An owner that answers also makes its own clients' changes, so making changes beside it would outbid those.
+  const isCutOff = (owner: string): boolean => {
+    const at = lostAt.get(owner);
+    return at !== undefined && isRecent(at) && !responsiveness.hasRead(owner, at);
+  };
   const isUp = (owner: string): boolean =>
     membership.stateOf(owner) === 'alive' &&
-    !isRecent(lostAt.get(owner)) &&
+    !isCutOff(owner) &&
     !isSilent(owner) &&
     !responsiveness.isStarved(owner) &&
     handshake.hasGreeted(owner);

@@ -118,6 +118,17 @@ it('an owner gets changes as soon as it is up, although dials to it failed while
   expect(proposers().size).toBe(1);
 });
 
+it('an owner whose link was lost gets changes again as soon as it has answered', async () => {
+  const forwarded = () => sent.filter(({ type }) => type === 'change').length;
+  second.node!.linkLost(first.id);
+  await cluster.elapse(1);
+  await put(second, 'beside the owner');
+  expect(forwarded()).toBe(0);
+  await cluster.elapse(50);
+  await put(second, 'through the owner');
+  expect(forwarded()).toBe(1);
+});
+
 it('a change is taken over from an owner that gets no answers from the other owners', async () => {
   drop(first, ({ type }) => type === 'accept-reply' || type === 'prepare-reply');
   const before = cluster.time.monotonicMs();
