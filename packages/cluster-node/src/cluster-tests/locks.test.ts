@@ -51,14 +51,16 @@ it('does not get its deadline from that clock in a client of an earlier release 
 
 it('does not wait behind a burst of writes', async () => {
   const ended: string[] = [];
-  const change = (key: string, contentType: string) => {
-    const request = { keyspace: 'strong', key: Buffer.from(key), to: { ...to, contentType } };
+  const change = (key: string, contentType: string, condition?: { type: 'absent' }) => {
+    const request = { keyspace: 'strong', key: Buffer.from(key), to: { ...to, contentType }, condition };
     const end = () => void ended.push(key);
     a.node!.entrance.change(undefined, request, end, end);
   };
   for (let index = 0; index < 200; index++) change(`key ${index}`, 'application/json');
-  change('lock', lockContentType);
-  await cluster.elapseUntil(() => ended.length === 201);
+  change('imported lock', lockContentType);
+  change('lock', lockContentType, { type: 'absent' });
+  await cluster.elapseUntil(() => ended.length === 202);
+  expect(ended.indexOf('imported lock')).toBeGreaterThan(150);
   expect(ended.indexOf('lock')).toBeLessThan(100);
 });
 

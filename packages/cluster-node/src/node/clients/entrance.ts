@@ -338,7 +338,7 @@ export class Entrance {
     const { queue, requestTimeoutMs, hasExpired } = this.#pacing;
     const { keyspace, timeoutMs = requestTimeoutMs, maxWaitMs, tenant, transaction } = request;
     if (transaction !== 'continues' && hasExpired(timeoutMs)) return refuse(expired);
-    const slot = transaction === 'continues' ? queue.resume(work) : queue.enter(work);
+    const slot = transaction === 'continues' || work.isUrgent === true ? queue.resume(work) : queue.enter(work);
     if (slot !== undefined) return beginIn(slot, request, done, refuse, begin);
     queue.wait(work, {
       flow: flowOf(tenant, this.#idOf(keyspace)),

@@ -102,7 +102,9 @@ export class WatchEntrance {
     }
     this.#waiting.set(client, waiting() + 1);
     const memory = memoryOf(this.#entrance.admission.watchesOf(client));
-    steps.begin({ from: client, keyspaceId, memory }, (reply) => {
+    const scan: WatchClient['scan'] = (request) =>
+      new Promise((done, refuse) => this.#entrance.scan(caller, { ...request, tenant: client.tenant }, done, refuse));
+    steps.begin({ from: client, keyspaceId, memory, scan }, (reply) => {
       this.#waiting.set(client, waiting() - 1);
       const late = reply instanceof RequestError ? reply : refusalIn(() => check(reply));
       if (late === undefined) steps.done(reply as Reply);

@@ -25,6 +25,8 @@ export interface Work {
   readonly cost: number;
   /** The keys that an atomic change holds. See `CrowdedKeys`. */
   readonly keys?: readonly string[] | undefined;
+  /** True if it counts against the limit, but never waits. */
+  readonly isUrgent?: boolean;
 }
 
 export interface WaitTerms {

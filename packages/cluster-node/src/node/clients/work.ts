@@ -1,5 +1,5 @@
 /** The work that each kind of request causes, as `WorkQueue` counts it. */
-import { type AtomicPart, maxAtomicKeys } from '@kv/wire';
+import { type AtomicPart, type Change, maxAtomicKeys } from '@kv/wire';
 import { lockContentType } from '@kv/wire/internal';
 import { nameOfKey } from '../../base/range.ts';
 import type { ChangeRequest } from '../../base/requests.ts';
@@ -7,6 +7,8 @@ import type { Work } from './work-queue.ts';
 
 export const readWork: Work = { lane: 'read', cost: 1 };
 export const writeWork: Work = { lane: 'write', cost: 1 };
+/** A late renewal would end the work of the lock's holder. A call that takes a lock has waited already, to read its key. */
+const lockWork: Work = { lane: 'write', cost: 1, isUrgent: true };
 /** A page asks several owners, and may take some rounds. */
 export const scanWork: Work = { lane: 'scan', cost: 8 };
 
@@ -25,7 +27,8 @@ export function workOfParts(parts: readonly AtomicPart[], keyspaceId: number): W
   );
 }
 
-/** Returns undefined for a put of a lock, which never waits: a late renewal would end the work of its holder. */
-export function workOfChange({ to }: { readonly to: Pick<ChangeRequest['to'], 'type'> }): Work | undefined {
-  return 'contentType' in to && to.contentType === lockContentType ? undefined : writeWork;
+/** A put without a condition only copies a lock, as an import does. */
+export function workOfChange({ to, condition }: Change | ChangeRequest): Work {
+  const isLock = to.type === 'put' && to.contentType === lockContentType && (condition?.type ?? 'none') !== 'none';
+  return isLock ? lockWork : writeWork;
 }

@@ -27,8 +27,7 @@ import { type LongPoll, LongPolls, type PollOrigin, unknownWatcher } from '../..
 import type { TopologyFollower } from '../../cluster/consensus/topology-follower.ts';
 import { journalOf } from '../../cluster/topology/journal-settings.ts';
 import { knownKeyspace } from '../../coordinator/request/request-plan.ts';
-import type { Scanner } from '../../coordinator/scan/page-scan.ts';
-import type { ScanEntry, ScanResult } from '../../coordinator/scan/scan-request.ts';
+import type { ScanEntry, ScanRequest, ScanResult } from '../../coordinator/scan/scan-request.ts';
 import { askAgainMs, askJournal } from './ask-member.ts';
 import { journalStart } from './brief-places.ts';
 import { ChangeFeed, type ChangeFeedParts } from './change-feed.ts';
@@ -39,12 +38,13 @@ import type { WatchMemory } from './state-reader.ts';
 
 export interface ChangePollsParts extends ChangeFeedParts, Uses<'options' | 'random'> {
   readonly follower: TopologyFollower;
-  readonly scanner: Scanner;
 }
 
 /** The client of a poll. */
 export interface WatchClient extends PollOrigin {
   readonly memory: WatchMemory;
+  /** Reads a page like any scan of this client, so it waits while the member is overloaded. Rejects with a RequestError. */
+  readonly scan: (request: ScanRequest) => Promise<ScanResult>;
 }
 
 type Step = Partial<Omit<ChangesReply, 'type' | 'cursor'>> & { readonly cursor: ChangesCursor | undefined };
@@ -165,11 +165,11 @@ export class ChangePolls {
 
   /** Resolves to undefined if the listing began in another founding of the cluster. */
   async #list(
-    { keyspaceId, memory }: WatchClient,
+    { keyspaceId, memory, scan }: WatchClient,
     prefix: Uint8Array,
     cursor: ChangesCursor,
   ): Promise<Step | undefined> {
-    const { options, scanner, topology } = this.#parts;
+    const { options, topology } = this.#parts;
     const { listing, ...following } = cursor;
     const { name: keyspace, mode } = knownKeyspace(topology(), keyspaceId);
     const request = {
@@ -179,15 +179,14 @@ export class ChangePolls {
     };
     // A page must fit into a small budget too.
     const bytes = Math.min(options.scanPageBytes, Math.floor(options.requestBytes / 16));
-    const read = await this.#listings.during(async () => {
+    const page = await this.#listings.during(async () => {
       if (!memory.take(bytes)) return undefined;
-      const scanning = new Promise<ScanResult>((done) => scanner.scan(request, done));
-      return { page: await scanning.catch(unlessInvalidCursor).finally(() => memory.give(bytes)) };
+      return await scan(request)
+        .catch(asOutcome)
+        .finally(() => memory.give(bytes));
     });
-    if (read === undefined) return this.#stall(cursor);
-    const { page } = read;
-    if (page === undefined) return undefined;
-    if (page.outcome !== 'page') return this.#stall(cursor);
+    if (page?.outcome === 'INVALID_CURSOR') return undefined;
+    if (page?.outcome !== 'page') return this.#stall(cursor);
     const states = page.entries.map(listedState);
     if (page.cursor === undefined) return { states, event: 'synced', cursor: following };
     return { states, cursor: { ...following, listing: page.cursor } };
@@ -227,8 +226,10 @@ function readCursor(bytes: Uint8Array, prefix: Uint8Array): ChangesCursor {
   throw new RequestError('INVALID_CURSOR', 'the cursor belongs to another prefix: pass the same one');
 }
 
-function unlessInvalidCursor(error: unknown): undefined {
-  if (error instanceof RequestError && error.code === 'INVALID_CURSOR') return undefined;
+/** Returns the refusals that a listing survives, and throws the others. */
+function asOutcome(error: unknown): { readonly outcome: 'BUSY' | 'INVALID_CURSOR' } {
+  const code = error instanceof RequestError ? error.code : undefined;
+  if (code === 'BUSY' || code === 'INVALID_CURSOR') return { outcome: code };
   throw error;
 }
 

@@ -1,6 +1,8 @@
 import { setImmediate } from 'node:timers/promises';
 import { decodeFrame, type Message } from '@kv/wire';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { RequestError } from '../../base/errors.ts';
+import { WorkQueue } from '../../node/clients/work-queue.ts';
 import { defaultStrategies } from '../../node/strategies.ts';
 import { TestCluster, type TestClusterSettings } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
@@ -50,10 +52,18 @@ function planted(replace: (parts: WatchesParts) => object): Partial<TestClusterS
   return { strategies: { ...defaultStrategies, watches } };
 }
 
-const listsWithoutRepair = planted(({ scanner }) => {
-  const scan: typeof scanner.scan = (request, done) => scanner.scan({ ...request, settled: false }, done);
-  return { scanner: { scan } };
-});
+const listsWithoutRepair: Partial<TestClusterSettings> = {
+  strategies: {
+    ...defaultStrategies,
+    watches(parts) {
+      const watches = defaultStrategies.watches(parts);
+      const pollChanges = watches.pollChanges.bind(watches);
+      watches.pollChanges = (client, poll) =>
+        pollChanges({ ...client, scan: (request) => client.scan({ ...request, settled: false }) }, poll);
+      return watches;
+    },
+  },
+};
 
 /** The entries of journals lose their versions, so no read seems to be behind one. */
 const stopsAtOldValue = planted(({ peers }) => {
@@ -71,6 +81,21 @@ async function restart(member: TestMember, restored = false) {
   await cluster.restart(member, { restored });
   await cluster.elapseUntil(() => member.node?.ready === true);
 }
+
+it('a listing waits for its turn in an overloaded member, and stalls if it gets none', async () => {
+  await start();
+  await cluster.put(a, 'key', 'value');
+  const mirror = new TestMirror(cluster);
+  await mirror.poll(a);
+  const full = vi.spyOn(WorkQueue.prototype, 'enter').mockReturnValue(undefined);
+  const wait = vi
+    .spyOn(WorkQueue.prototype, 'wait')
+    .mockImplementation((_, { refuse }) => refuse(new RequestError('BUSY', 'overloaded')));
+  expect(await mirror.poll(a)).toMatchObject({ stalled: true, states: [] });
+  expect(wait.mock.calls[0]![0].lane).toBe('scan');
+  for (const spy of [full, wait]) spy.mockRestore();
+  expect((await mirror.catchUp(a)).contents).toEqual(['key=value']);
+});
 
 describe('the changes of a prefix', () => {
   it.each(['default', 'strong', 'siblings'])('are a listing, and then each change once, in %s', async (keyspace) => {

@@ -41,12 +41,12 @@ export class Watches implements Service {
 
   constructor(parts: WatchesParts) {
     const { clock, deadlineClock, follower, handshake, options, peers, random, ready } = parts;
-    const { exactMembers, scanner, stateOf, timers, topology } = parts;
+    const { exactMembers, stateOf, timers, topology } = parts;
     this.#parts = parts;
     this.#reads = new SharedReads(parts);
     this.#watcherParts = { clock, deadlineClock, topology, reads: this.#reads };
     this.#changes = new ChangePolls({
-      ...{ clock, follower, handshake, options, peers, random, ready, scanner, stateOf, timers, topology },
+      ...{ clock, follower, handshake, options, peers, random, ready, stateOf, timers, topology },
       exactMembers,
       quiet: new QuietFeeds(parts, () => this.#changes.feeds.size),
       reads: new BatchedReads(parts, this.#reads),
