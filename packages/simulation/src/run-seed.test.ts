@@ -104,7 +104,8 @@ describe('runSeed', () => {
   it.for([
     { seed: 8, cause: 'burst' },
     { seed: 12, cause: 'slow-processor' },
-    { seed: 71, cause: 'pause' },
+    { seed: 31, cause: 'pause' },
+    { seed: 71, cause: 'partition' },
     { seed: 1, cause: 'distance' },
     ...inSoak({ seed: 63, cause: 'slow-processor' }),
   ])('finds no collapse under overload by $cause, seed $seed', { tags: 'thorough' }, async ({ seed, cause }) => {

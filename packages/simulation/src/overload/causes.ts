@@ -25,6 +25,8 @@ export function beginCause(
     case 'pause':
       victim.machine.incarnation?.pause();
       return () => void victim.machine.incarnation?.resume();
+    case 'partition':
+      return cutOff(world, nodes, victim);
     case 'distance':
       spread(world, nodes, cause.oneWayMs);
       return () => spread(world, nodes, 0);
@@ -34,6 +36,16 @@ export function beginCause(
       return () => nodes.forEach(({ machine }) => machine.disk.stalls.end(stall));
     }
   }
+}
+
+/** Clients still reach the victim. */
+function cutOff({ network }: World, nodes: readonly SimulatedNode[], victim: SimulatedNode): () => void {
+  const block = { kind: 'partition', holds: false } as const;
+  for (const { config } of nodes.filter((node) => node !== victim)) {
+    network.block(block, config.address, victim.config.address);
+    network.block(block, victim.config.address, config.address);
+  }
+  return () => network.lift(block);
 }
 
 function spread({ network }: World, nodes: readonly SimulatedNode[], oneWayMs: number): void {

@@ -1,7 +1,7 @@
 /** The promises of a cluster under overload, checked in virtual time. */
 import type { Violation } from '../history/history.ts';
 import type { Call, PhaseFigures, PhaseName } from './calls.ts';
-import type { Load } from './draw.ts';
+import { type Load, silencesVictim } from './draw.ts';
 
 export type Phases = Readonly<Record<PhaseName, PhaseFigures>>;
 
@@ -16,12 +16,14 @@ const quiet = { maxMedianMs: 1000, realMedianMs: 15, maxFailedShare: 0.05 } as c
 type Finding = Pick<Violation, 'check' | 'message'> | false;
 
 export function checkOverload(load: Load, phases: Phases, calls: readonly Call[]): Violation[] {
+  // The calls that reach a node which is cut off may fail, with an unknown outcome.
+  const canServeAll = load.cause.kind !== 'partition';
   const findings = [
-    keepsRate(load, phases),
-    knowsOutcomes(calls),
+    canServeAll && keepsRate(load, phases),
+    canServeAll && knowsOutcomes(calls),
     staysStrict(load, phases, calls),
     recovers(phases, calls),
-    servesQuietClient(load, phases, calls),
+    canServeAll && servesQuietClient(load, phases, calls),
   ];
   return findings.flatMap((finding) => (finding === false ? [] : { ...finding, operations: [] }));
 }
@@ -29,7 +31,7 @@ export function checkOverload(load: Load, phases: Phases, calls: readonly Call[]
 /** The share of the best rate that the cluster can still serve. Distance and slow disks cost no processor time. */
 export function capacityShare({ cause, nodes }: Load): number {
   if (cause.kind === 'slow-processor') return 1 / cause.factor;
-  return cause.kind === 'pause' ? (nodes - 1) / nodes : 1;
+  return silencesVictim(cause) ? (nodes - 1) / nodes : 1;
 }
 
 function keepsRate(load: Load, { best, cause }: Phases): Finding {
@@ -48,7 +50,7 @@ function knowsOutcomes(calls: readonly Call[]): Finding {
 
 function staysStrict({ cause }: Load, phases: Phases, calls: readonly Call[]): Finding {
   const isExcused = ({ startedAt, endedAt }: Call): boolean =>
-    cause.kind === 'pause' && endedAt >= phases.cause.from && startedAt < phases.recovery.to;
+    silencesVictim(cause) && endedAt >= phases.cause.from && startedAt < phases.recovery.to;
   const { length } = calls.filter((call) => call.isSloppy === true && !isExcused(call));
   return length > 0 && { check: 'stays-strict', message: `${length} receipts were sloppy while all owners answered` };
 }

@@ -13,6 +13,7 @@ export type Cause =
   | { readonly kind: 'burst' }
   | { readonly kind: 'slow-processor'; readonly nodes: 'one' | 'all'; readonly factor: number }
   | { readonly kind: 'pause' }
+  | { readonly kind: 'partition' }
   | { readonly kind: 'distance'; readonly oneWayMs: number }
   | { readonly kind: 'disk-slow'; readonly syncMs: number };
 
@@ -48,7 +49,7 @@ export function drawLoad(seed: number): Load {
 
 function drawCause(random: SeededRandom): Cause {
   const factor = random.integer(2, 4);
-  return random.pick<Cause>([
+  const cause = random.pick<Cause>([
     { kind: 'burst' },
     { kind: 'burst' },
     { kind: 'slow-processor', nodes: 'one', factor },
@@ -57,6 +58,12 @@ function drawCause(random: SeededRandom): Cause {
     { kind: 'distance', oneWayMs: random.integer(20, 80) },
     { kind: 'disk-slow', syncMs: random.integer(20, 80) },
   ]);
+  return cause.kind === 'pause' && random.chance(0.5) ? { kind: 'partition' } : cause;
+}
+
+/** True if the other members rightly take the victim for down. */
+export function silencesVictim({ kind }: Cause): boolean {
+  return kind === 'pause' || kind === 'partition';
 }
 
 /** The nodes have the product's default timers and budgets, on a healthy network and healthy disks. */
@@ -70,7 +77,7 @@ export function optionsOf(seed: number, { nodes }: Load): ScenarioOptions {
     leaps: [],
     cluster: { ...drawn.cluster, ...timers, ...storage, nodes, partitions: 16, hintMaxAgeMs: 3_600_000, purge },
     keyspaces: drawn.keyspaces.map((each) => ({ ...each, replicas: 3, sloppy: each.mode === 'eventual' })),
-    network: defaultNetworkOptions,
+    network: { ...defaultNetworkOptions, cutToleranceMs: 3000 },
     disk: { ...defaultDiskOptions, stallChance: 0 },
   };
 }

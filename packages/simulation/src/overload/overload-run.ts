@@ -19,7 +19,7 @@ import { Callers } from './callers.ts';
 import { figuresOf, type PhaseFigures, type PhaseName, type Span } from './calls.ts';
 import { beginCause } from './causes.ts';
 import { capacityShare, checkOverload, type Phases, steadyShare } from './check-overload.ts';
-import { drawLoad, type Load, optionsOf, type WorkKind } from './draw.ts';
+import { drawLoad, type Load, optionsOf, silencesVictim, type WorkKind } from './draw.ts';
 
 export interface LoadFigures extends Load {
   readonly phases: readonly PhaseFigures[];
@@ -144,7 +144,9 @@ export class OverloadRun {
   }
 
   #declaredDown(by: SimulatedNode, member: string): void {
-    if (this.#load.cause.kind === 'pause' && member === this.#victim.machine.name) return;
+    const { cause } = this.#load;
+    if (silencesVictim(cause) && member === this.#victim.machine.name) return;
+    if (cause.kind === 'partition' && by === this.#victim) return;
     const message = `${by.machine.name} declared ${member} down (at ${this.world.now.toFixed(1)})`;
     this.#violated('stays-alive', message);
   }
