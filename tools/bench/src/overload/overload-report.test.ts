@@ -54,6 +54,11 @@ describe('the recovery', () => {
     expect(findRecovery([slow, calm, calm], 1000)).toBeUndefined();
   });
 
+  it('is not shortened by a flush that made the earlier step slow', () => {
+    const backlog = { ...calm, p50Us: 100_000 };
+    expect(findRecovery([backlog, backlog, calm, calm, calm], 400_000)).toBe(1);
+  });
+
   it.each([{ succeeded: 80 }, { leftOutShare: 0.2 }])('goes on while calls are quick but %j', (change) => {
     expect(findRecovery([{ ...calm, ...change }, calm, calm, calm], 1000)).toBe(0.5);
   });
