@@ -104,7 +104,7 @@ describe('runSeed', () => {
   it.for([
     { seed: 8, cause: 'burst' },
     { seed: 12, cause: 'slow-processor' },
-    { seed: 31, cause: 'pause' },
+    { seed: 79, cause: 'pause' },
     { seed: 71, cause: 'partition' },
     { seed: 1, cause: 'distance' },
     ...inSoak({ seed: 63, cause: 'slow-processor' }),
