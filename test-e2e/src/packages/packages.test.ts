@@ -126,11 +126,11 @@ let folder: TemporaryFolder;
 let libraries: string[];
 let packed: PackedPackages;
 let running: RunningCluster;
-/** From git it takes longest of all, so it begins before the other tests. */
+/** From git it takes minutes, so it begins before the other tests. */
 let installedKv: Promise<string>;
 
 beforeAll(async () => {
-  [folder, running] = await Promise.all([makeTemporaryFolder(), startCluster()]);
+  [folder, running] = await Promise.all([makeTemporaryFolder(), startCluster(1)]);
   // These two ship only inside the command.
   libraries = (await readdir(join(workspace, 'packages'))).filter(
     (name) => !['admin-client', 'local-cluster'].includes(name),
@@ -140,8 +140,8 @@ beforeAll(async () => {
     small.includes(name) ? 'dist/small' : bundled.includes(name) ? 'dist' : 'packages';
   const folders = libraries.map((name) => `./${parentOf(name)}/${name}`);
   packed = await PackedPackages.pack(folder.path, folders);
-  // npm installs all development tools in a clone, and then packs the tarball that a release has.
-  installedKv = packed.install('kv', [`git+${pathToFileURL(workspace).href}`]);
+  // From git, npm installs all development tools in a clone, bundles there, and then packs the same tarball.
+  installedKv = packed.install('kv', [isSoak ? `git+${pathToFileURL(workspace).href}` : packed.tarballOf('kv')]);
   installedKv.catch(() => undefined);
 }, 900_000);
 
@@ -239,7 +239,7 @@ describe('the libraries', () => {
   });
 });
 
-it('kv from git runs the first program of the README as it is printed', { timeout: 900_000 }, async () => {
+it('the installed kv runs the first program of the README as it is printed', { timeout: 900_000 }, async () => {
   const home = await installedKv;
   const [, program = ''] = /^```js\n([\s\S]*?)^```$/m.exec(await readFile(join(workspace, 'README.md'), 'utf8')) ?? [];
   await writeFile(join(home, 'app.mjs'), program);
@@ -247,14 +247,14 @@ it('kv from git runs the first program of the README as it is printed', { timeou
   expect(stdout).toBe("{ name: 'Ada', age: 36 }\n");
 });
 
-it('kv from git has no file that fails when a command loads it', { timeout: 900_000 }, async () => {
+it('the installed kv has no file that fails when a command loads it', { timeout: 900_000 }, async () => {
   const home = await installedKv;
   await writeFile(join(home, 'parse.mjs'), parsingProgram);
   const { stdout } = await run(process.execPath, ['--experimental-vm-modules', 'parse.mjs'], { cwd: home });
   expect(stdout).toBe('');
 });
 
-it('kv from git starts a cluster and has the client', { timeout: 900_000 }, async () => {
+it('the installed kv starts a cluster and has the client', { timeout: 900_000 }, async () => {
   const home = await installedKv;
   await writeFile(join(home, 'application.js'), application('kv'));
   const [port = 0, , , redisPort = 0] = await findFreePorts(6);
