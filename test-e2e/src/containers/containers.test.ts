@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { chmod, chown, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parse } from 'yaml';
 import { bundleCommand, workspace } from '../bundled-command.ts';
 import { NetworkHosts, whyNoNetworkHosts } from '../network-hosts/network-hosts.ts';
@@ -58,9 +58,6 @@ describe.skipIf(whyNot !== undefined)(`containers${whyNot ? ` (${whyNot})` : ''}
     image = readImage(await readFile(join(workspace, 'deploy/Dockerfile'), 'utf8'));
   });
 
-  // Also after a failure: the next test needs the same ports.
-  afterEach(() => Promise.all([...running].map(stop)));
-
   afterAll(async () => {
     await hosts[Symbol.asyncDispose]();
     await folder[Symbol.asyncDispose]();
@@ -109,8 +106,14 @@ describe.skipIf(whyNot !== undefined)(`containers${whyNot ? ` (${whyNot})` : ''}
     await once(node, 'close');
   }
 
+  /** Call it also after a failure: the next cluster needs the same ports. */
+  async function stopAll(): Promise<void> {
+    await Promise.all([...running].map(stop));
+  }
+
   /** All nodes serve, and one that is started again does too. */
   async function expectCluster(containers: readonly Container[]): Promise<void> {
+    onTestFinished(stopAll);
     const nodes = await Promise.all(containers.map(start));
     const [container, node] = [containers[0]!, nodes[0]!];
     expect((await run(container, status)).match(/ alive /g)).toHaveLength(3);
@@ -183,34 +186,39 @@ describe.skipIf(whyNot !== undefined)(`containers${whyNot ? ` (${whyNot})` : ''}
     // In CI, the containers of compose.yaml take these steps, and the next two tests start these pods.
     it('are a cluster', { tags: 'soak' }, () => expectCluster(founders));
 
-    it('are backed up and restored by the pod of deploy/kubernetes/backup', async () => {
-      await Promise.all(founders.map(start));
-      await run({ ...own, command: ['kv', 'certificate', 'backup'] });
-      const file = await readFile(join(workspace, 'deploy/kubernetes/backup/deployment.yaml'), 'utf8');
-      const { args, env } = (parse(file) as Deployment).spec.template.spec.containers[0]!;
-      const kv = ['env', ...env.map(({ name, value }) => `${name}=${value}`), ...image.entrypoint];
-      const certificates = { from: join(folder.path, 'own/kv-cluster'), to: '/certificates' };
-      const data = { from: await volume('backups'), to: '/data', isWritable: true };
-      const pod = { address: addresses[3]!, mounts: [hostsFile, certificates, data], command: [...kv, ...args] };
-      const following = await start({ ...pod, told: 'until you stop this command' });
-      const restored = await run(pod, [...kv, 'restore', '--from', 'backups', '--keyspace', 'default']);
-      expect(restored).toContain('keyspace default is restored: 0 values');
-      await stop(following);
-      expect(following.exitCode).toBe(0);
-    });
+    describe('that run', () => {
+      beforeAll(async () => {
+        await Promise.all(founders.map(start));
+      });
+      afterAll(stopAll);
 
-    it('share an invitation, and one that has left joins only with an empty volume', async () => {
-      await Promise.all(founders.map(start));
-      await run({ ...own, command: ['kv', 'invite', '--new', `*.${domain}`] });
-      const [more = ''] = pods.slice(founders.length);
-      const newcomer = await podWith('any', more);
-      const node = await start(newcomer);
-      const left = once(node, 'close');
-      await run(founders[0]!, ['kv', 'leave', more]);
-      expect(await left).toEqual([0, null]);
-      expect(await run(newcomer).catch(({ message }: Error) => message)).toContain('has left the cluster');
-      await start(await podWith('any', more, 'empty'));
-      expect((await run(founders[0]!, status)).match(/ alive /g)).toHaveLength(4);
+      it('are backed up and restored by the pod of deploy/kubernetes/backup', async () => {
+        await run({ ...own, command: ['kv', 'certificate', 'backup'] });
+        const file = await readFile(join(workspace, 'deploy/kubernetes/backup/deployment.yaml'), 'utf8');
+        const { args, env } = (parse(file) as Deployment).spec.template.spec.containers[0]!;
+        const kv = ['env', ...env.map(({ name, value }) => `${name}=${value}`), ...image.entrypoint];
+        const certificates = { from: join(folder.path, 'own/kv-cluster'), to: '/certificates' };
+        const data = { from: await volume('backups'), to: '/data', isWritable: true };
+        const pod = { address: addresses[3]!, mounts: [hostsFile, certificates, data], command: [...kv, ...args] };
+        const following = await start({ ...pod, told: 'until you stop this command' });
+        const restored = await run(pod, [...kv, 'restore', '--from', 'backups', '--keyspace', 'default']);
+        expect(restored).toContain('keyspace default is restored: 0 values');
+        await stop(following);
+        expect(following.exitCode).toBe(0);
+      });
+
+      it('share an invitation, and one that has left joins only with an empty volume', async () => {
+        await run({ ...own, command: ['kv', 'invite', '--new', `*.${domain}`] });
+        const [more = ''] = pods.slice(founders.length);
+        const newcomer = await podWith('any', more);
+        const node = await start(newcomer);
+        const left = once(node, 'close');
+        await run(founders[0]!, ['kv', 'leave', more]);
+        expect(await left).toEqual([0, null]);
+        expect(await run(newcomer).catch(({ message }: Error) => message)).toContain('has left the cluster');
+        await start(await podWith('any', more, 'empty'));
+        expect((await run(founders[0]!, status)).match(/ alive /g)).toHaveLength(4);
+      });
     });
   });
 });

@@ -1,44 +1,56 @@
 /** Backups that earlier releases made restore whole: `testdata/backups/<commit>`. */
+// @module-tag thorough
 import { execFile } from 'node:child_process';
 import { cp, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { beforeAll, expect, it } from 'vitest';
+import { connect } from '@kv/client-sdk';
+import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import { bundleCommand, workspace } from '../bundled-command.ts';
-import { startCluster } from '../running-cluster.ts';
+import { type RunningCluster, startCluster } from '../running-cluster.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { type KeptAnswer, readAnswers, sampleFile } from './kept-answers.ts';
 import { type BackupAnswers, backupsFolder } from './write-backup-sample.ts';
 
 const samples = join(workspace, 'test-e2e/testdata/backups');
 
-beforeAll(bundleCommand, 120_000);
+let running: RunningCluster;
 
-it.each(await readdir(samples))(
-  'restores the backups that %s made',
-  { tags: 'thorough', timeout: 120_000 },
-  async (release) => {
-    await using folder = await makeTemporaryFolder();
-    await using running = await startCluster();
-    await cp(join(samples, release, backupsFolder), folder.path, { recursive: true });
-    const kept = JSON.parse(await readFile(join(samples, release, sampleFile), 'utf8')) as BackupAnswers;
-    const kv = async (...args: string[]): Promise<string> => {
-      const env = { ...process.env, KV_URL: running.connection };
-      return (await promisify(execFile)(process.execPath, [join(workspace, 'dist/cli/kv.js'), ...args], { env }))
-        .stdout;
-    };
-    expect((await kv('backup', '--to', folder.path, '--verify')).match(/ is good: /g)).toHaveLength(2);
-    const all = ['default', 'strong', 'siblings', 'mortal'].flatMap((name) => ['--keyspace', name]);
-    for (const [name, answers] of Object.entries(kept)) {
-      const said = await kv('restore', '--from', folder.path, '--name', name, ...all);
-      expect(said).not.toContain('damaged');
-      expect(said.includes('did not list its segments')).toBe(release === '7e47b67' && name !== 'plain');
-      const restored = await readAnswers(`${running.url(1)}/v1/keyspaces`);
-      expect(restored.map(contentOf)).toEqual(answers.map(contentOf));
-      expect(restored.map(deadlineOf)).toEqual(answers.map(deadlineOf));
-    }
-  },
-);
+beforeAll(bundleCommand, 120_000);
+beforeAll(async () => {
+  running = await startCluster();
+});
+afterAll(() => running[Symbol.asyncDispose]());
+
+// The samples have the same keys, so each restore must not find those of the sample before.
+afterEach(async () => {
+  await using client = await connect(`${running.connection}?timeout=60s`);
+  for (const { name } of await client.keyspaces.list()) {
+    if (name !== 'default') await client.keyspaces.drop(name, { confirm: name });
+  }
+  await client.keyspaces.create('empty');
+  await client.keyspaces.rename('empty', 'default', { replace: true });
+});
+
+it.each(await readdir(samples))('restores the backups that %s made', { timeout: 120_000 }, async (release) => {
+  await using folder = await makeTemporaryFolder();
+  await cp(join(samples, release, backupsFolder), folder.path, { recursive: true });
+  const kept = JSON.parse(await readFile(join(samples, release, sampleFile), 'utf8')) as BackupAnswers;
+  const kv = async (...args: string[]): Promise<string> => {
+    const env = { ...process.env, KV_URL: running.connection };
+    return (await promisify(execFile)(process.execPath, [join(workspace, 'dist/cli/kv.js'), ...args], { env })).stdout;
+  };
+  expect((await kv('backup', '--to', folder.path, '--verify')).match(/ is good: /g)).toHaveLength(2);
+  const all = ['default', 'strong', 'siblings', 'mortal'].flatMap((name) => ['--keyspace', name]);
+  for (const [name, answers] of Object.entries(kept)) {
+    const said = await kv('restore', '--from', folder.path, '--name', name, ...all);
+    expect(said).not.toContain('damaged');
+    expect(said.includes('did not list its segments')).toBe(release === '7e47b67' && name !== 'plain');
+    const restored = await readAnswers(`${running.url(1)}/v1/keyspaces`);
+    expect(restored.map(contentOf)).toEqual(answers.map(contentOf));
+    expect(restored.map(deadlineOf)).toEqual(answers.map(deadlineOf));
+  }
+});
 
 function deadlineOf(answer: KeptAnswer | undefined): number {
   return new Date(answer?.headers['kv-deadline'] ?? 0).getTime();
