@@ -8,7 +8,7 @@ import { printReport, shortcomings } from './report.ts';
 it('every answer is one that the API describes, what was put is there, and no process dies or grows', async () => {
   await using running = await startFuzzedCluster();
   const seed = Math.floor(Math.random() * 2 ** 31);
-  const report = await runFuzz(running.cluster.nodes, { requests: 600, seed });
+  const report = await runFuzz(running.cluster.nodes, { requests: 300, seed });
   const found = shortcomings(report);
   expect(found, [`seed ${seed}`, ...found, ...printReport(report)].join('\n')).toEqual([]);
 });

@@ -1,6 +1,7 @@
 /** Clients that write, delete, count, read and list in every kind of keyspace, and check each answer. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KvClient, KvError } from '@kv/client-sdk';
+import { isSoak } from '../soak.ts';
 import { KeyHistory, momentMs, type Step, type Written } from './key-history.ts';
 
 /** The names of the keyspaces. */
@@ -12,10 +13,10 @@ const forPlainValues: readonly Step[] = ['set', 'set-for-an-hour', 'set', 'set-f
 const steps = { plain: forPlainValues, strong: forPlainValues, siblings: ['set', 'set', 'delete'] } as const;
 
 /** For each client in each kind of keyspace. */
-const writers = 4;
+const writers = isSoak ? 4 : 2;
 const keysOfEach = 5;
 /** The mean pause between two turns of a worker. Without it, the load takes all the processor time that it can get. */
-const pauseMs = process.env['KV_SOAK'] === undefined ? 300 : 0;
+const pauseMs = isSoak ? 0 : 300;
 const hourMs = 3_600_000;
 /** Keys that are written once, before all: each scan must find them all. */
 const lasting = Array.from({ length: 200 }, (_, number) => `lasting-${number}`);

@@ -8,6 +8,7 @@ import { expect, it } from 'vitest';
 import { kvScript } from '../bundled-command.ts';
 import { kinds, Load, type LoadClient } from '../load/load.ts';
 import { startCluster } from '../running-cluster.ts';
+import { isSoak } from '../soak.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { unpackRelease } from './release.ts';
 
@@ -27,7 +28,7 @@ it('serves the clients of 0.1.0 to 0.3.0, and restores what their commands back 
     }
     await using load = new Load(clients);
     await load.start();
-    await expect.poll(() => load.calls, { timeout: 120_000 }).toBeGreaterThan(600);
+    await expect.poll(() => load.calls, { timeout: 120_000 }).toBeGreaterThan(isSoak ? 600 : 350);
     await load.stop();
     await load.readBack();
     for (const command of commands) {

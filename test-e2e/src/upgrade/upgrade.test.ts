@@ -56,10 +56,8 @@ async function follow(command: string, url: string, target: string) {
   const restore = async (): Promise<void> => {
     await follower.copiedUntil(new Date());
     await follower.stop();
-    for (const keyspace of kinds) {
-      const args = [kvScript, 'restore', '--from', target, '--keyspace', keyspace];
-      await promisify(execFile)(process.execPath, args, { env });
-    }
+    const args = [kvScript, 'restore', '--from', target, ...kinds.flatMap((name) => ['--keyspace', name])];
+    await promisify(execFile)(process.execPath, args, { env });
   };
   return { ...follower, restore };
 }
