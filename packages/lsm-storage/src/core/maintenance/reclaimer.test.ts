@@ -214,6 +214,19 @@ describe('deleted data', () => {
     await store.engine.close();
   });
 
+  it('causes only a few checks if the clock stands still', async () => {
+    let pauses = 0;
+    const clock = {
+      now: () => 0,
+      pause: () => (++pauses < 100 ? Promise.resolve() : new Promise<void>(() => undefined)),
+    };
+    const engine = await openOn(new CrashableFileSystem(), {}, { clock });
+    await engine.delete(key(1));
+    await turns();
+    expect(pauses).toBeLessThan(20);
+    await engine.close();
+  });
+
   it('of little worth waits for the memtable to fill', async () => {
     const store = await FullStore.open();
     const { flushes } = store.engine.stats();

@@ -54,8 +54,9 @@ export class Reclaimer {
   /** True if the store changed since the last check. */
   #changed = false;
   #sleptAt = -1;
-  /** The number of deletions in the active memtable, and when it last changed. */
+  /** The number of deletions in the active memtable. */
   #deletions = 0;
+  /** When that number last changed. Each check resets it, so a clock that stands still cannot keep the checks going. */
   #deletedAt = -Infinity;
   /** How often the reclaimer has waited for further deletions. */
   #delays = 0;
@@ -105,43 +106,41 @@ export class Reclaimer {
   }
 
   #check(pause: number): void {
-    const { store, reader } = this.#use;
-    if (this.#isDeleting() && this.#delays < MAX_DELAYS) {
+    const { store, clock, reserve, reader } = this.#use;
+    const isDeleting = clock.now() - this.#deletedAt < DELETIONS_MS && !reserve.isReleased;
+    this.#deletedAt = -Infinity;
+    if (isDeleting && this.#delays < MAX_DELAYS) {
       this.#delays++;
       return this.#scheduleCheck(DELETIONS_MS);
     }
     this.#delays = 0;
     const version = store.current;
     const ranges = version.active.ranges.fragments();
-    if (ranges.length === 0) return this.#reclaim(pause, 0);
+    if (ranges.length === 0) return this.#reclaim(pause, isDeleting, 0);
     const estimates = version.heldDuring(Promise.all(version.runs.map((run) => bytesWithin(run, ranges, reader))));
     const reclaimed = estimates.then((bytes) => {
       if (!this.#stopped)
         this.#reclaim(
           pause,
+          isDeleting,
           bytes.reduce((sum, each) => sum + each, 0),
         );
     });
     this.#estimating = Promise.all([this.#estimating, reclaimed]).then(() => undefined);
   }
 
-  /** False on a full disk, where deletions must not wait for further ones. */
-  #isDeleting(): boolean {
-    const { clock, reserve } = this.#use;
-    return clock.now() - this.#deletedAt < DELETIONS_MS && !reserve.isReleased;
-  }
-
   /** `rangeBytes` estimates the bytes that the memtable's range deletions free in runs. */
-  #reclaim(pause: number, rangeBytes: number): void {
-    const { store, flusher, compactor, reserve, switchMemtable } = this.#use;
-    if (this.#freesMuch(store.current.active, rangeBytes)) switchMemtable();
+  #reclaim(pause: number, isDeleting: boolean, rangeBytes: number): void {
+    const { store, flusher, compactor, reserve, memtableBytes, switchMemtable } = this.#use;
+    const minBytes = Math.max(MIN_FREED_BYTES, isDeleting ? BUSY_SHARE * memtableBytes : 0);
+    if (this.#freesMuch(store.current.active, rangeBytes, minBytes)) switchMemtable();
     const activity = this.#activityDuring(pause);
     this.#flushes = flusher.counts.flushes;
     this.#memtableBytes = store.current.active.bytes;
     compactor.keepUp(activity);
     if (!flusher.isRunning && compactor.running === undefined) void reserve.keepUp();
     // Check again for work deferred while the store was busy. After that, only a change can create work.
-    if (reserve.isReleased || this.#isDeleting()) this.#scheduleCheck(DELETIONS_MS);
+    if (reserve.isReleased || isDeleting) this.#scheduleCheck(DELETIONS_MS);
     else if (this.#changed && activity !== 'quiet') this.#scheduleCheck(IDLE_MS);
     else this.#sleep();
   }
@@ -168,7 +167,7 @@ export class Reclaimer {
   }
 
   /** True if a flush pays off, by the dead bytes in the log and the bytes that its deletions free in runs. */
-  #freesMuch(memtable: Memtable, rangeBytes: number): boolean {
+  #freesMuch(memtable: Memtable, rangeBytes: number, minBytes: number): boolean {
     const now = this.#use.clock.now();
     if (memtable.deletions === 0 && memtable.earliestDeadline > now) return false;
     const { runs } = this.#use.store.current;
@@ -181,7 +180,6 @@ export class Reclaimer {
     }
     // Assume that each deletion frees one average entry. This upper bound needs no lookups.
     if (entries > 0) freed += Math.min(1, memtable.deletions / entries) * stored;
-    if (this.#isDeleting() && freed < BUSY_SHARE * this.#use.memtableBytes) return false;
-    return freed >= MIN_FREED_BYTES && freed >= Math.min(memtable.bytes, LARGE_SHARE * (stored + memtable.bytes));
+    return freed >= minBytes && freed >= Math.min(memtable.bytes, LARGE_SHARE * (stored + memtable.bytes));
   }
 }
