@@ -14,5 +14,5 @@ it('makes 20,000 inserts of one Promise.all with the default options', { tags: '
   const inserted = await Promise.all(
     Array.from({ length: 20_000 }, (_, at) => db.users.insert({ email: `${at}@example.com`, team: `${at % 1000}` })),
   );
-  expect(new Set(inserted.map(({ id }) => id)).size).toBe(20_000);
+  expect(new Set(inserted).size).toBe(20_000);
 });

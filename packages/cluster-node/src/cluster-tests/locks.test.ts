@@ -2,7 +2,8 @@
 import { setImmediate } from 'node:timers/promises';
 import { clockIn } from '@kv/wire';
 import { lockContentType } from '@kv/wire/internal';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { WorkQueue } from '../node/clients/work-queue.ts';
 import { askAsClient } from '../testing/test-client.ts';
 import { TestCluster } from '../testing/test-cluster.ts';
 import type { TestMember } from '../testing/test-member.ts';
@@ -58,7 +59,9 @@ it('does not wait behind a burst of writes', async () => {
   };
   for (let index = 0; index < 200; index++) change(`key ${index}`, 'application/json');
   change('imported lock', lockContentType);
+  const resume = vi.spyOn(WorkQueue.prototype, 'resume');
   change('lock', lockContentType, { type: 'absent' });
+  expect(resume).toHaveBeenCalledOnce();
   await cluster.elapseUntil(() => ended.length === 202);
   expect(ended.indexOf('imported lock')).toBeGreaterThan(150);
   expect(ended.indexOf('lock')).toBeLessThan(100);
