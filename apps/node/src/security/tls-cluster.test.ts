@@ -131,6 +131,15 @@ describe('the hello of a member', () => {
     expect(await answerTo(memberOfTwo, recorded)).toBe('MALFORMED');
   });
 
+  it('that has left gets that answer, although its certificate names only its host', async () => {
+    const former = helloOf('node', memberId(7));
+    const ofHost = certificates.shownBy(await certify(certificates.authority, undefined, ['gone.example.com']));
+    expect(await answerTo(ofHost, former)).toBe('NOT_A_MEMBER');
+    for (const tls of [{ ca }, stranger.shownBy(await stranger.member(memberId(7)))]) {
+      expect(await answerTo({ ...tls, ca }, former)).toBe('UNAUTHENTICATED');
+    }
+  });
+
   it('counts only with a certificate of its cluster', async () => {
     const foreign = await certify(certificates.authority, { type: 'member', clusterId: memberId(9), id: memberId(1) });
     expect(await answerTo(certificates.shownBy(foreign), helloOf('node', memberId(1)))).toBe('UNAUTHENTICATED');

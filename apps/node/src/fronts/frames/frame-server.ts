@@ -4,6 +4,7 @@
  */
 import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { TLSSocket } from 'node:tls';
 import type { Caller, ClusterNode, RecurringFaults } from '@kv/cluster-node';
 import type { Hello } from '@kv/wire';
 import { Problem } from '../../base/problem-details.ts';
@@ -194,7 +195,7 @@ export class FrameServer {
     const handlers: ConnectionHandlers = {
       check: (hello) => {
         arrival.check?.(hello);
-        caller = this.#dependencies.admit?.(socket, hello);
+        caller = this.#admit(member, socket, hello);
         this.#dependencies.met?.(hello);
         member.checkHello(hello);
       },
@@ -213,6 +214,20 @@ export class FrameServer {
     const hello = helloFrame(member.hello('node'));
     const connection = new Connection(arrival.accept(), hello, handlers, this.#dependencies.helloTimeoutMs);
     this.#connections.add(connection);
+  }
+
+  /** @throws the refusal that the other end gets */
+  #admit(member: ServedMember, socket: Duplex, hello: Hello): Caller | undefined {
+    const { admit, isMember } = this.#dependencies;
+    try {
+      return admit?.(socket, hello);
+    } catch (error) {
+      // A certificate may name only a host, and the cluster forgets the host of a member that has left or was removed.
+      // That member needs the refusal which says so, or it would try for ever.
+      const isTrusted = socket instanceof TLSSocket && socket.authorized;
+      if (isTrusted && hello.role === 'node' && isMember?.(hello.nodeId) === false) member.checkHello(hello);
+      throw error;
+    }
   }
 
   /** Logs each member separately, but all clients together: they are many, and their ids change. */
