@@ -61,7 +61,7 @@ function drawCause(random: SeededRandom): Cause {
   return cause.kind === 'pause' && random.chance(0.5) ? { kind: 'partition' } : cause;
 }
 
-/** True if the other members rightly take the victim for down. */
+/** True if the victim stops answering the other members, so that they may declare it down. */
 export function silencesVictim({ kind }: Cause): boolean {
   return kind === 'pause' || kind === 'partition';
 }

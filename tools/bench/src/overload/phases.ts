@@ -1,4 +1,5 @@
 /** The phases that one system goes through with one workload, and their figures. */
+import { median } from '../measurement/median.ts';
 import { sumProcessorTimeUs } from '../measurement/process-io.ts';
 import type { Clients } from './clients.ts';
 import type { Outcome, RateStage, Stage } from './outcome.ts';
@@ -109,8 +110,8 @@ export async function measureOverload(subject: Subject): Promise<Measured> {
 /** Returns the seconds until the calm windows begin. In a calm window nine of ten calls succeed, with at most twice the median of before. */
 export function findRecovery(windows: readonly Phase[], p50BeforeUs: number): number | undefined {
   // A flush during the earlier step can raise its median fiftyfold, and then every window would count as calm.
-  const medians = windows.map(({ p50Us = Infinity }) => p50Us).sort((a, b) => a - b);
-  const usualUs = Math.min(p50BeforeUs, 2 * (medians[windows.length >> 1] ?? Infinity));
+  const afterUs = median(windows.map(({ p50Us = Infinity }) => p50Us)) ?? Infinity;
+  const usualUs = Math.min(p50BeforeUs, 2 * afterUs);
   const isCalm = ({ succeeded, offeredPerSecond, leftOutShare, p50Us = Infinity }: Phase): boolean =>
     (1 - leftOutShare) * succeeded >= 0.9 * offeredPerSecond * windowSeconds && p50Us <= 2 * usualUs;
   const first = windows.findIndex((_, at) => windows.slice(at, at + calmWindows).filter(isCalm).length === calmWindows);

@@ -2,7 +2,7 @@
  * The rules for a write that takes or renews a lock. Its holder trusts the lock for a time that it measures itself, so nobody else may get
  * the lock before this time is over.
  */
-import type { TopologyKeyspace } from '@kv/wire';
+import type { Change, TopologyKeyspace } from '@kv/wire';
 import { lockContentType } from '@kv/wire/internal';
 import { RequestError } from '../../base/errors.ts';
 import type { ChangeRequest } from '../../base/requests.ts';
@@ -15,18 +15,22 @@ export interface LockRulesParts {
   readonly topology: () => PlacedTopology;
 }
 
+/** True if the change takes or renews a lock. A put without a condition only copies a lock, as an import does. */
+export function writesLock({ to, condition }: Change | ChangeRequest): boolean {
+  return to.type === 'put' && to.contentType === lockContentType && (condition?.type ?? 'none') !== 'none';
+}
+
 /**
  * Returns the time from which the time to live of a lock counts, in milliseconds since 1970. Returns undefined for any other change.
  * @throws RequestError NOT_READY, LOCK_DELAYED
  */
 export function lockStartMs(
   { clocks, topology }: LockRulesParts,
-  { to, condition }: ChangeRequest,
+  change: ChangeRequest,
   keyspace: TopologyKeyspace,
 ): number | undefined {
-  // A write without a condition only copies a lock, as an import does.
-  if (to.type !== 'put' || to.contentType !== lockContentType || (condition?.type ?? 'none') === 'none')
-    return undefined;
+  const { to } = change;
+  if (to.type !== 'put' || !writesLock(change)) return undefined;
   const { state } = topology();
   const startMs = clocks.offsets.latestMs();
   if (startMs === undefined) {

@@ -138,7 +138,7 @@ export function forwardToOwner(
     if (at === undefined || !isRecent(at)) return false;
     return job.avoidsSilent === true || (membership.viewOf(owner)?.lastHeardAt ?? at) <= at;
   };
-  // An owner that answers also makes its own clients' changes, so making changes beside it would outbid those.
+  // The distrust ends with the owner's first answer. Otherwise this member and the owner would outbid each other for ten seconds.
   const isCutOff = (owner: string): boolean => {
     const at = lostAt.get(owner);
     return at !== undefined && isRecent(at) && !responsiveness.hasRead(owner, at);

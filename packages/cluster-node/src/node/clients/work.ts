@@ -1,8 +1,8 @@
 /** The work that each kind of request causes, as `WorkQueue` counts it. */
 import { type AtomicPart, type Change, maxAtomicKeys } from '@kv/wire';
-import { lockContentType } from '@kv/wire/internal';
 import { nameOfKey } from '../../base/range.ts';
 import type { ChangeRequest } from '../../base/requests.ts';
+import { writesLock } from '../../coordinator/request/lock-rules.ts';
 import type { Work } from './work-queue.ts';
 
 export const readWork: Work = { lane: 'read', cost: 1 };
@@ -27,8 +27,6 @@ export function workOfParts(parts: readonly AtomicPart[], keyspaceId: number): W
   );
 }
 
-/** A put without a condition only copies a lock, as an import does. */
-export function workOfChange({ to, condition }: Change | ChangeRequest): Work {
-  const isLock = to.type === 'put' && to.contentType === lockContentType && (condition?.type ?? 'none') !== 'none';
-  return isLock ? lockWork : writeWork;
+export function workOfChange(change: Change | ChangeRequest): Work {
+  return writesLock(change) ? lockWork : writeWork;
 }

@@ -99,7 +99,7 @@ export class Reclaimer {
       // An earlier check has replaced this one.
       if (this.#pause !== pause || this.#stopped) return;
       this.#pause = Infinity;
-      // A process that was frozen has not seen that deletions stopped, and its next seconds are its busiest.
+      // After a freeze, further deletions may wait in the sockets. A flush now would slow the process down while it catches up.
       if (pause === DELETIONS_MS && clock.now() - dueAt > DELETIONS_MS) this.#deletedAt = clock.now();
       this.#check(pause);
     });
