@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { judgeOverload, plotOverload, type Row } from './overload-report.ts';
-import { findRecovery, type Overload } from './phases.ts';
+import { findRecovery, type Overload, type Round } from './phases.ts';
 
 const steady: Overload = {
   offeredPerSecond: 4000,
@@ -14,10 +14,15 @@ const steady: Overload = {
   recoverySeconds: 1,
   processors: { nodes: 1.5, clients: 0.5 },
 };
-const row: Row = { workload: 'put', engine: 'ours', capacity: 1000, steps: [], fourTimes: steady, crowd: steady };
+const round: Round = { rates: [800, 1000], baselineRates: [], steps: [], fourTimes: steady, crowd: steady };
+const rowOf = (...changes: Partial<Round>[]): Row => ({
+  workload: 'put',
+  engine: 'ours',
+  rounds: changes.map((change) => ({ ...round, ...change })),
+});
 
-const belowAim = (change: Partial<Row>) =>
-  judgeOverload([{ ...row, ...change }])
+const belowAim = (row: Row) =>
+  judgeOverload([row])
     .filter(({ reached }) => reached !== 'aim')
     .map(({ load, figure, reached }) => `${load} ${figure} ${reached}`);
 
@@ -31,17 +36,32 @@ describe('the targets', () => {
     [{ recoverySeconds: 5 }, ['crowd recovery must']],
     [{ recoverySeconds: undefined }, ['crowd recovery missed']],
   ])('judge a crowd with %j', (change, expected) => {
-    expect(belowAim({ crowd: { ...steady, ...change } })).toEqual(expected);
+    expect(belowAim(rowOf({ crowd: { ...steady, ...change } }))).toEqual(expected);
   });
 
   it('ask transactions for half of the best rate', () => {
     const crowd = { ...steady, successesPerSecond: 500 };
-    expect(belowAim({ workload: 'transaction', crowd })).toEqual(['crowd successes must']);
+    expect(belowAim({ ...rowOf({ crowd }), workload: 'transaction' })).toEqual(['crowd successes must']);
   });
 
   it('take the best rate from the baseline only if it is faster', () => {
-    expect(belowAim({ baseline: 2000 })).toEqual(['fourTimes successes missed', 'crowd successes missed']);
-    expect(judgeOverload([{ ...row, baseline: 500 }])[0]?.measured).toBe(0.95);
+    expect(belowAim(rowOf({ baselineRates: [2000] }))).toEqual([
+      'fourTimes successes missed',
+      'crowd successes missed',
+    ]);
+    expect(judgeOverload([rowOf({ baselineRates: [500] })])[0]?.measured).toBe(0.95);
+  });
+
+  it('compare the phases of one round, so that a change of speed between rounds does not count', () => {
+    const slow = { ...steady, successesPerSecond: 475 };
+    const slowRound = { rates: [400, 500], fourTimes: slow, crowd: slow };
+    expect(belowAim(rowOf({}, slowRound, { fourTimes: slow }))).toEqual([]);
+  });
+
+  it('are missed if most rounds miss them, and count the unknown outcomes of all rounds', () => {
+    const bad = { crowd: { ...steady, successesPerSecond: 600, recoverySeconds: undefined } };
+    expect(belowAim(rowOf(bad, {}, bad))).toEqual(['crowd successes missed', 'crowd recovery missed']);
+    expect(belowAim(rowOf({}, { crowd: { ...steady, unknown: 241 } }, {}))).toEqual(['crowd unknown missed']);
   });
 });
 
@@ -66,11 +86,10 @@ describe('the recovery', () => {
 
 it('the plot has a line for each system, from the origin to the load that was offered', () => {
   const etcd: Row = {
-    ...row,
+    ...rowOf({ fourTimes: { ...steady, offeredPerSecond: 2000, successesPerSecond: 500 } }),
     engine: 'etcd',
-    fourTimes: { ...steady, offeredPerSecond: 2000, successesPerSecond: 500 },
   };
-  const svg = plotOverload([row, etcd]);
+  const svg = plotOverload([rowOf({}), etcd]);
   expect(svg).toContain('<polyline class="ours" points="70,220 270,97"/>');
   expect(svg).toContain('<polyline class="etcd" points="70,220 170,155"/>');
 });

@@ -1,21 +1,21 @@
 /** The report of the bench `overload`: its targets, its tables and its plot. */
 import type { Missing } from '../cluster/installed.ts';
+import { median } from '../measurement/median.ts';
 import { describeMachine, type Findings, type Run } from '../report/describe.ts';
 import { alignColumns, formatDuration, formatNumber, markdownTable } from '../report/formatting.ts';
 import { drawChart } from '../report/line-chart.ts';
 import { describeTargets, judge, type Target, type TargetResult } from '../report/targets.ts';
-import type { Effort, Measured, Overload, Phase } from './phases.ts';
+import type { Effort, Phase, Round } from './phases.ts';
 import type { WorkloadName } from './workloads.ts';
 
-export interface Row extends Measured {
+export interface Row {
   readonly workload: WorkloadName;
   readonly engine: 'ours' | 'etcd';
-  /** The capacity of the checkout that `--baseline` names. */
-  readonly baseline?: number | undefined;
+  readonly rounds: readonly Round[];
 }
 
 interface OverloadTarget extends Target {
-  readonly load: (typeof loads)[number];
+  readonly load: Load;
   readonly figure: keyof typeof figures;
 }
 
@@ -30,6 +30,7 @@ export interface OverloadReport extends Run {
 }
 
 const loads = ['fourTimes', 'crowd'] as const;
+type Load = (typeof loads)[number];
 
 const figures = {
   successes: 'successes ÷ best rate',
@@ -37,16 +38,34 @@ const figures = {
   recovery: 'until the latency is as before',
 };
 
-/** The highest rate of any phase, or that of the baseline. */
-export function bestRate({ capacity, baseline = 0, steps, fourTimes, crowd }: Row): number {
-  return Math.max(capacity, baseline, ...[...steps, fourTimes, crowd].map((phase) => phase.successesPerSecond));
+const phasesOf = ({ steps, fourTimes, crowd }: Round): Phase[] => [...steps, fourTimes, crowd];
+
+const ratesOf = (round: Round): number[] => [
+  ...round.rates,
+  ...round.baselineRates,
+  ...phasesOf(round).map((phase) => phase.successesPerSecond),
+];
+
+/** For each position in the lists that the rounds give, returns the median. */
+function medians({ rounds }: Row, listOf: (round: Round) => readonly number[]): number[] {
+  const lists = rounds.map(listOf);
+  return lists[0]?.map((_, at) => median(lists.flatMap((list) => list[at] ?? [])) ?? 0) ?? [];
 }
 
-function figuresOf(row: Row, overload: Overload): Record<keyof typeof figures, number> {
+/** The highest rate of any phase, or of the baseline. */
+const bestRate = (row: Row): number => Math.max(...medians(row, ratesOf));
+
+function figuresOf(row: Row, load: Load): Record<keyof typeof figures, number> {
+  const overloads = row.rounds.map((round) => round[load]);
+  const sum = (count: 'unknown' | 'succeeded'): number => overloads.reduce((all, one) => all + one[count], 0);
+  // The medians come first: the highest of a round's noisy rates would overstate the best rate.
+  const shares = medians(row, (round) =>
+    ratesOf(round).map((rate) => round[load].successesPerSecond && round[load].successesPerSecond / rate),
+  );
   return {
-    successes: overload.successesPerSecond / bestRate(row),
-    unknown: overload.unknown && (100 * overload.unknown) / overload.succeeded,
-    recovery: overload.recoverySeconds ?? Infinity,
+    successes: Math.min(...shares),
+    unknown: sum('unknown') && (100 * sum('unknown')) / sum('succeeded'),
+    recovery: median(overloads.map(({ recoverySeconds = Infinity }) => recoverySeconds)) ?? Infinity,
   };
 }
 
@@ -60,18 +79,28 @@ export function judgeOverload(rows: readonly Row[]): TargetResult<OverloadTarget
         { workload, load, figure: 'unknown', must: 1, aim: 0, unit: '%' },
         { workload, load, figure: 'recovery', must: 5, aim: 2, unit: 's' },
       ]);
-      return judge(targets, ({ load, figure }) => figuresOf(row, row[load])[figure]);
+      return judge(targets, ({ load, figure }) => figuresOf(row, load)[figure]);
     });
 }
 
 /** True if the client processes could not offer the load, so that the figures are too kind. */
-export const fellShort = ({ leftOutShare }: Phase): boolean => leftOutShare > 0.1;
+export const fellShort = ({ rounds }: Row): boolean =>
+  (median(rounds.map(({ fourTimes }) => fourTimes.leftOutShare)) ?? 0) > 0.1;
 
-const nameOf = (load: (typeof loads)[number], { callers }: Effort): string =>
+const nameOf = (load: Load, { callers }: Effort): string =>
   load === 'crowd' ? `${callers.toLocaleString('en-US')} callers` : '4 × capacity';
 
 export function describeRow(row: Row, effort: Effort): string[] {
-  const { workload, engine, capacity, baseline, steps } = row;
+  const { workload, engine, rounds } = row;
+  const shares = loads.map((load) => `${nameOf(load, effort)} ${figuresOf(row, load).successes.toFixed(2)}`);
+  return [
+    `\n${workload}, ${engine}: best rate ${formatNumber(bestRate(row))} a second; ${figures.successes}: ${shares.join(', ')}`,
+    ...rounds.flatMap((round, at) => describeRound(round, at + 1, effort)),
+  ];
+}
+
+function describeRound(round: Round, number: number, effort: Effort): string[] {
+  const { rates, baselineRates, steps } = round;
   const cells = (phase: Phase): string[] => [
     formatNumber(phase.offeredPerSecond),
     formatNumber(phase.successesPerSecond),
@@ -79,15 +108,9 @@ export function describeRow(row: Row, effort: Effort): string[] {
     String(phase.unknown),
   ];
   const overloads = loads.map((load) => {
-    const { successes, recovery } = figuresOf(row, row[load]);
-    const processors = Object.values(row[load].processors).map((busy) => busy?.toFixed(1) ?? '?');
-    return [
-      nameOf(load, effort),
-      ...cells(row[load]),
-      successes.toFixed(2),
-      `${formatNumber(recovery)} s`,
-      processors.join(' + '),
-    ];
+    const { processors, recoverySeconds } = round[load];
+    const busy = Object.values(processors).map((count) => count?.toFixed(1) ?? '?');
+    return [nameOf(load, effort), ...cells(round[load]), formatRecovery(recoverySeconds), busy.join(' + ')];
   });
   const head = [
     'load',
@@ -96,20 +119,19 @@ export function describeRow(row: Row, effort: Effort): string[] {
     'p50',
     'p99',
     'unknown',
-    '÷ best',
     'recovery',
     'processors of nodes + clients',
   ];
   const notes = loads.flatMap((load) => {
-    const { failed, leftOutShare } = row[load];
+    const { failed, leftOutShare } = round[load];
     const counts = Object.entries(failed).map(([code, count]) => `${count} ${code}`);
     if (leftOutShare > 0)
       counts.push(`the clients were too busy to begin ${Math.ceil(100 * leftOutShare)} % of the calls`);
     return counts.length === 0 ? [] : [`${nameOf(load, effort)}: ${counts.join(', ')}`];
   });
-  const ofBaseline = baseline === undefined ? '' : `, baseline ${formatNumber(baseline)}`;
+  const ofBaseline = baselineRates.length === 0 ? '' : `, baseline ${formatNumber(Math.max(...baselineRates))}`;
   return [
-    `\n${workload}, ${engine}: capacity ${formatNumber(capacity)} a second${ofBaseline}, best rate ${formatNumber(bestRate(row))}`,
+    `\nround ${number}: capacity ${formatNumber(Math.max(...rates))} a second${ofBaseline}`,
     ...alignColumns(
       [head, ...steps.map((step, at) => [`${2 ** (at - 1)} × capacity`, ...cells(step)]), ...overloads],
       1,
@@ -117,6 +139,8 @@ export function describeRow(row: Row, effort: Effort): string[] {
     ...notes,
   ];
 }
+
+const formatRecovery = (seconds = Infinity): string => (Number.isFinite(seconds) ? `${seconds} s` : 'longer');
 
 export function describeConclusion(report: Findings<OverloadReport>): string[] {
   const { targets, effort, rows, missing, failures, plot } = report;
@@ -126,7 +150,7 @@ export function describeConclusion(report: Findings<OverloadReport>): string[] {
       ? []
       : describeTargets(targets, ({ load, figure }) => `${nameOf(load, effort)}: ${figures[figure]}`)),
     ...rows
-      .filter(({ fourTimes }) => fellShort(fourTimes))
+      .filter(fellShort)
       .map(({ workload, engine }) => `${workload}, ${engine}: the clients could not offer four times the capacity`),
     ...missing.map(({ engine, install }) => `missing: ${engine}; this installs it: ${install}`),
     ...failures.map((failure) => `failed: ${failure}`),
@@ -138,14 +162,14 @@ export function describeConclusion(report: Findings<OverloadReport>): string[] {
 export function makeOverloadTable({ rows, effort, platform, startedAt }: OverloadReport): string {
   const lines = rows.map((row) => {
     const both = (figure: keyof typeof figures, format: (value: number) => string): string =>
-      loads.map((load) => format(figuresOf(row, row[load])[figure])).join(' / ');
+      loads.map((load) => format(figuresOf(row, load)[figure])).join(' / ');
     return [
       `\`${row.workload}\``,
       row.engine,
       formatNumber(bestRate(row)),
       both('successes', (share) => share.toFixed(2)),
       both('unknown', (percent) => `${percent === 0 ? 0 : formatNumber(percent)} %`),
-      both('recovery', (seconds) => (Number.isFinite(seconds) ? `${seconds} s` : 'longer')),
+      both('recovery', formatRecovery),
     ];
   });
   return [
@@ -170,15 +194,16 @@ export function plotOverload(rows: readonly Row[]): string {
       label,
       lines: rows
         .filter(({ workload }) => workload === label)
-        .map(({ engine, steps, fourTimes }) => ({
-          engine,
-          points: [
-            [0, 0] as const,
-            ...[...steps, fourTimes].map((phase) => [phase.offeredPerSecond, phase.successesPerSecond] as const),
-          ],
-        })),
+        .map((row) => ({ engine: row.engine, points: pointsOf(row) })),
     })),
     formatX: format,
     formatY: format,
   });
+}
+
+function pointsOf(row: Row): (readonly [number, number])[] {
+  const atRates = (figure: 'offeredPerSecond' | 'successesPerSecond'): number[] =>
+    medians(row, ({ steps, fourTimes }) => [0, ...[...steps, fourTimes].map((phase) => phase[figure])]);
+  const successes = atRates('successesPerSecond');
+  return atRates('offeredPerSecond').map((offered, at) => [offered, successes[at] ?? 0]);
 }

@@ -18,7 +18,7 @@ import {
   plotOverload,
   type Row,
 } from './overload-report.ts';
-import { type Effort, findCapacity, type Measured, measureOverload, type Subject } from './phases.ts';
+import { type Effort, measureRounds, type Round, type Subject } from './phases.ts';
 import { etcdCounterpart, type Target, type WorkloadName, workloadNames } from './workloads.ts';
 
 const engineNames = ['ours', 'etcd'] as const;
@@ -35,7 +35,7 @@ interface OverloadArguments {
 }
 
 /** Node.js compiles for half a minute under load. */
-const usual = { warmUpSeconds: 30, stepSeconds: 6, recoverySeconds: 6.5 };
+const usual = { warmUpSeconds: 30, stepSeconds: 3, recoverySeconds: 6.5 };
 const small = { warmUpSeconds: 0.5, stepSeconds: 0.5, recoverySeconds: 2 };
 
 const nodeProgram = (checkout: string): string => join(checkout, 'apps/node/dist/main.js');
@@ -48,7 +48,8 @@ function builtCheckout(text: string, flag: string): string {
 const options = {
   namedEngines: choice('--engine', engineNames),
   workloads: choice('--workload', workloadNames),
-  overloadSeconds: option('--seconds N', 'how long each overload lasts', integer(3600), 16, 1),
+  overloadSeconds: option('--seconds N', 'how long each overload lasts', integer(3600), 8, 1),
+  rounds: option('--rounds N', 'how often all phases run; the figures are medians', integer(100), 3, 1),
   callers: option('--callers N', 'the size of the crowd', integer(100_000), 4096, 16),
   timeoutMs: option('--timeout-ms N', 'of each call at a fixed rate', integer(600_000), 2000),
   baseline: optional(
@@ -62,10 +63,10 @@ const options = {
 export const overloadSuite: Suite<OverloadArguments, Findings<OverloadReport>> = {
   name: 'overload',
   summary: 'three nodes that get more work than they can do, beside etcd',
-  commandLine: commandLine(options, ({ workloads, overloadSeconds, callers, timeoutMs, ...values }) => ({
+  commandLine: commandLine(options, ({ workloads, rounds, overloadSeconds, callers, timeoutMs, ...values }) => ({
     ...values,
     workloads: workloads ?? workloadNames,
-    effort: { ...(values.quick ? small : usual), overloadSeconds, callers, timeoutMs },
+    effort: { ...(values.quick ? small : usual), rounds, overloadSeconds, callers, timeoutMs },
   })),
   versions: ({ namedEngines }) => findInstalled(namedEngines ?? engineNames, []).versions,
   measure,
@@ -73,7 +74,7 @@ export const overloadSuite: Suite<OverloadArguments, Findings<OverloadReport>> =
   isWhole: ({ rows, missing, failures }) =>
     failures.length === 0 &&
     !missing.some(({ wanted }) => wanted) &&
-    !rows.some(({ engine, fourTimes }) => engine === 'ours' && fellShort(fourTimes)),
+    !rows.some((row) => row.engine === 'ours' && fellShort(row)),
 };
 
 async function measure(args: OverloadArguments, { progress, signal }: Context): Promise<Findings<OverloadReport>> {
@@ -94,15 +95,22 @@ async function measure(args: OverloadArguments, { progress, signal }: Context): 
       return await run({ clients, pids, effort, say });
     });
   };
-  const ofEtcd: Partial<Record<WorkloadName, Measured>> = {};
+  const ofEtcd: Partial<Record<WorkloadName, Round[]>> = {};
   const measureRow = async (workload: WorkloadName, engine: Row['engine']): Promise<Row> => {
     if (engine === 'etcd') {
       const same = etcdCounterpart(workload);
-      return { workload, engine, ...(ofEtcd[same] ??= await withSubject({ engine, workload: same }, measureOverload)) };
+      return {
+        workload,
+        engine,
+        rounds: (ofEtcd[same] ??= await withSubject({ engine, workload: same }, measureRounds)),
+      };
     }
-    const capacity =
-      baseline === undefined ? undefined : await withSubject({ engine, workload, checkout: baseline }, findCapacity);
-    return { workload, engine, baseline: capacity, ...(await withSubject({ engine, workload }, measureOverload)) };
+    const rounds = await withSubject({ engine, workload }, (ours) =>
+      baseline === undefined
+        ? measureRounds(ours)
+        : withSubject({ engine, workload, checkout: baseline }, (other) => measureRounds(ours, other)),
+    );
+    return { workload, engine, rounds };
   };
 
   const [rows, failures]: [Row[], string[]] = [[], []];

@@ -5,8 +5,9 @@ import type { Clients } from './clients.ts';
 import type { Outcome, RateStage, Stage } from './outcome.ts';
 
 export interface Effort {
+  readonly rounds: number;
   readonly warmUpSeconds: number;
-  /** The length of each phase before the overloads. */
+  /** The length of each phase that is no overload. */
   readonly stepSeconds: number;
   readonly overloadSeconds: number;
   readonly recoverySeconds: number;
@@ -36,9 +37,12 @@ export interface Overload extends Phase {
   readonly processors: { readonly nodes: number | undefined; readonly clients: number | undefined };
 }
 
-export interface Measured {
-  /** Successes per second of 32 or of 256 callers, whichever do more. */
-  readonly capacity: number;
+/** A machine's speed can change twofold within a minute. So a round is short, and its phases are compared only with each other. */
+export interface Round {
+  /** Successes per second of 32 and of 256 callers. The higher one is the capacity. */
+  readonly rates: readonly number[];
+  /** The same for the checkout that `--baseline` names. Empty without one. */
+  readonly baselineRates: readonly number[];
   /** At half, once and twice the capacity. */
   readonly steps: readonly Phase[];
   readonly fourTimes: Overload;
@@ -57,32 +61,28 @@ const windowSeconds = 0.5;
 /** The latency is as before when so many windows in a row are calm. */
 const calmWindows = 3;
 
-export async function findCapacity({ clients, effort, say }: Subject): Promise<number> {
-  const rateOf = async (callers: number, seconds: number): Promise<number> => {
-    say(`${callers} callers`);
-    const [outcome] = await clients.run([{ callers: Math.min(callers, effort.callers), seconds }]);
-    return outcome === undefined ? 0 : describe(outcome).successesPerSecond;
-  };
-  await rateOf(64, effort.warmUpSeconds);
-  // A step may fall between two flushes of the memtable, which an overload cannot. So the higher rate is measured for as long.
-  const capacity = Math.max(await rateOf(32, effort.stepSeconds), await rateOf(256, effort.overloadSeconds));
-  if (capacity === 0) throw new Error('no call succeeded, even without overload');
-  return capacity;
+export async function measureRounds(subject: Subject, baseline?: Subject): Promise<Round[]> {
+  const { rounds, warmUpSeconds } = subject.effort;
+  if (baseline !== undefined) await rateOf(baseline, 64, warmUpSeconds);
+  await rateOf(subject, 64, warmUpSeconds);
+  const measured: Round[] = [];
+  while (measured.length < rounds) measured.push(await measureRound(subject, baseline));
+  return measured;
 }
 
-export async function measureOverload(subject: Subject): Promise<Measured> {
+async function measureRound(subject: Subject, baseline: Subject | undefined): Promise<Round> {
   const { clients, effort, say } = subject;
-  const capacity = await findCapacity(subject);
+  const rates = await measureRates(subject);
   const atRate = (times: number, seconds: number): RateStage => ({
-    perSecond: times * capacity,
+    perSecond: times * Math.max(...rates),
     seconds,
     timeoutMs: effort.timeoutMs,
   });
-  const steps: Phase[] = [];
-  for (const times of [0.5, 1, 2]) {
+  const step = async (times: number): Promise<Phase[]> => {
     say(`${times} times the capacity`);
-    steps.push(...(await clients.run([atRate(times, effort.stepSeconds)])).map(describe));
-  }
+    return (await clients.run([atRate(times, effort.stepSeconds)])).map(describe);
+  };
+  const before = await step(0.5);
 
   const recovery = Array.from({ length: effort.recoverySeconds / windowSeconds }, () => atRate(0.5, windowSeconds));
   const overload = async (stage: Stage): Promise<Overload> => {
@@ -96,15 +96,31 @@ export async function measureOverload(subject: Subject): Promise<Measured> {
     if (outcome === undefined) throw new Error('the clients reported no outcome');
     return {
       ...describe(outcome),
-      recoverySeconds: findRecovery(windows.map(describe), steps[0]?.p50Us ?? 0),
+      recoverySeconds: findRecovery(windows.map(describe), before[0]?.p50Us ?? 0),
       processors: { nodes: nodes(), clients: ofClients() },
     };
   };
   say('4 times the capacity');
   const fourTimes = await overload(atRate(4, effort.overloadSeconds));
+  // Here the baseline is close to both overloads, and its background work cannot lower our capacity.
+  const baselineRates = baseline === undefined ? [] : await measureRates(baseline);
   say(`${effort.callers} callers`);
   const crowd = await overload({ callers: effort.callers, seconds: effort.overloadSeconds });
-  return { capacity, steps, fourTimes, crowd };
+  return { rates, baselineRates, steps: [...before, ...(await step(1)), ...(await step(2))], fourTimes, crowd };
+}
+
+async function measureRates(subject: Subject): Promise<number[]> {
+  const { stepSeconds, overloadSeconds } = subject.effort;
+  // The 256 callers run as long as an overload, so that both are equally likely to meet a flush of the memtable.
+  const rates = [await rateOf(subject, 32, stepSeconds), await rateOf(subject, 256, overloadSeconds)];
+  if (Math.max(...rates) === 0) throw new Error('no call succeeded, even without overload');
+  return rates;
+}
+
+async function rateOf({ clients, effort, say }: Subject, callers: number, seconds: number): Promise<number> {
+  say(`${callers} callers`);
+  const [outcome] = await clients.run([{ callers: Math.min(callers, effort.callers), seconds }]);
+  return outcome === undefined ? 0 : describe(outcome).successesPerSecond;
 }
 
 /** Returns the seconds until the calm windows begin. In a calm window nine of ten calls succeed, with at most twice the median of before. */
