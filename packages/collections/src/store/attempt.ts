@@ -45,7 +45,8 @@ export class Attempt {
   readonly counters: Set<string> = new Set();
   readonly #store: Store;
   readonly #conflicts: ReadonlySet<string>;
-  readonly #callOptions: { readonly timeoutMs?: never; readonly [maxBacklog]?: number };
+  /** Empty after the first answer: a transaction that has started is not refused. */
+  #callOptions: { readonly timeoutMs?: never; readonly [maxBacklog]?: number };
   readonly #reads = new Map<string, Promise<Found | undefined>>();
   /** The versions that the function has seen. Undefined stands for a key without a value. */
   readonly #seen = new Map<string, string | undefined>();
@@ -62,7 +63,7 @@ export class Attempt {
 
   /**
    * @param conflicts the keys at which earlier attempts of the transaction have failed
-   * @param timeoutMs the caller's own. Without it, calls join a queue of any length
+   * @param timeoutMs the caller's own, in a first attempt. Without it, calls join a queue of any length
    */
   constructor(store: Store, conflicts: ReadonlySet<string>, timeoutMs?: number) {
     this.#callOptions = timeoutMs === undefined ? {} : { [maxBacklog]: Math.max(minBacklogMs, timeoutMs / 2) };
@@ -172,6 +173,7 @@ export class Attempt {
     // One key is left for the guard.
     checkKeyCount(this.#reads.size + 2);
     const entry = await this.#store.keyspace.getEntry(key, this.#callOptions);
+    this.#callOptions = {};
     this.#seen.set(key, versionOf(entry));
     if (!entry.found) return undefined;
     return { value: entry.value, expiry: entry.expiresAt === undefined ? forEver : { expiresAt: entry.expiresAt } };

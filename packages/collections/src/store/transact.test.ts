@@ -27,6 +27,28 @@ describe('a transaction', () => {
     expect(timeouts).toEqual([{}, { [maxBacklog]: 1000 }, { [maxBacklog]: 15_000 }]);
   });
 
+  it('is refused only before its first answer, and then sends nothing more', async () => {
+    const calls: unknown[] = [];
+    let failure: KvError | undefined;
+    const client = hooked(store.kv, (method, run, ...args) => {
+      const [error, isRefusable] = [failure, Object.getOwnPropertySymbols(args.at(-1) ?? {}).length > 0];
+      failure = undefined;
+      calls.push([method, isRefusable]);
+      return error === undefined ? run() : Promise.reject(error);
+    });
+    const db = await store.open(declaration, {}, client);
+    const callsOf = async (run: (tx: Tx) => unknown, error?: KvError) => {
+      [calls.length, failure] = [0, error];
+      return [await outcomeOf(db.transaction(run, { timeoutMs: 60_000 })), ...calls.map(String)];
+    };
+    const patch = async (tx: Tx) => tx.accounts.put('a', { cents: await tx.stock.get('a') });
+    expect(await callsOf(patch)).toEqual(['ok', 'getEntry,true', 'getEntry,false', 'commit,false']);
+    const replace = (tx: Tx) => tx.accounts.put('a', { cents: 1 });
+    expect(await callsOf(replace, new KvError('BUSY', ''))).toEqual(['BUSY', 'getEntry,true']);
+    const conflict = new KvError('CONFLICT', '', { keys: [] });
+    expect(await callsOf((tx) => tx.stock.add('a', 1), conflict)).toEqual(['ok', 'commit,true', 'commit,false']);
+  });
+
   it('sees its own writes in their order, and makes none if it throws', async () => {
     const db = await store.open(declaration);
     const run = async (tx: Tx) => {

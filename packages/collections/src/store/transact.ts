@@ -1,5 +1,5 @@
 /** Runs a transaction's function until its attempt commits. */
-import { CollectionError } from '../base/errors.ts';
+import { CollectionError, isKvError } from '../base/errors.ts';
 import { waitFor } from '../base/ports.ts';
 import { subjectOf } from '../format/keys.ts';
 import { Attempt } from './attempt.ts';
@@ -13,7 +13,7 @@ const maxPauseMs = 200;
 /**
  * After a conflict, the transactions of this program take turns at the key, so a thousand of them need about two
  * thousand attempts. Random pauses separate those of different programs.
- * @param givenMs the caller's own timeout. With it, a lasting overload refuses the transaction
+ * @param givenMs the caller's own timeout. With it, a lasting overload refuses the transaction before it starts
  * @throws CollectionError CONTENDED, and what the work or the commit throws
  */
 export async function transact<Result>(store: Store, work: Work<Result>, givenMs?: number): Promise<Result> {
@@ -29,7 +29,7 @@ export async function transact<Result>(store: Store, work: Work<Result>, givenMs
   const retry = async (before: Promise<unknown> | undefined): Promise<Result> => {
     if (before !== undefined) await waitFor(ports, before, leftMs());
     for (let pauseMs = 4; leftMs() > 0; pauseMs = Math.min(2 * pauseMs, maxPauseMs)) {
-      const outcome = await attemptOnce(store, work, conflicts.add(key), givenMs);
+      const outcome = await attemptOnce(store, work, conflicts.add(key));
       if ('result' in outcome) return outcome.result;
       key = outcome.conflict;
       await new Promise<void>((resume) => void ports.timers.set(ports.random.next() * pauseMs, resume));
@@ -50,7 +50,7 @@ async function attemptOnce<Result>(
   store: Store,
   work: Work<Result>,
   conflicts: ReadonlySet<string>,
-  givenMs: number | undefined,
+  givenMs?: number,
 ): Promise<Outcome<Result>> {
   const attempt = new Attempt(store, conflicts, givenMs);
   let result: Result;
@@ -59,6 +59,8 @@ async function attemptOnce<Result>(
     await attempt.end();
   } catch (error) {
     await attempt.end().catch(() => undefined);
+    // Overloaded nodes get no check for a transaction that was refused.
+    if (isKvError(error, 'BUSY')) throw error;
     // The function may have thrown only because it saw values of different moments.
     const conflict = await attempt.checkReads();
     if (conflict === undefined) throw error;

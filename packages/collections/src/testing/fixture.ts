@@ -71,13 +71,13 @@ export function outcomeOf(call: Promise<unknown>): Promise<string> {
   return call.then(() => 'ok').catch((error: Error & { code?: string }) => error.code ?? error.message);
 }
 
-export type Hook = (method: string, run: () => Promise<unknown>, argument: unknown) => Promise<unknown>;
+export type Hook = (method: string, run: () => Promise<unknown>, ...args: unknown[]) => Promise<unknown>;
 
 /** Returns a client whose single reads, writes, pages and commits go through the hook. */
 export function hooked(kv: KvClient, hook: Hook): KvClient {
   const patch = <Target extends object>(target: Target, method: string): void => {
     const original = Reflect.get(target, method) as (...args: unknown[]) => Promise<unknown>;
-    Reflect.set(target, method, (...args: unknown[]) => hook(method, () => original.apply(target, args), args[0]));
+    Reflect.set(target, method, (...args: unknown[]) => hook(method, () => original.apply(target, args), ...args));
   };
   const keyspace = (name: string): Keyspace => {
     const opened = kv.keyspace(name);

@@ -68,6 +68,23 @@ describe('many calls at once', () => {
     expect(await outcomes([...burst, values.set('patient', 1)])).toEqual({ done: 13 });
   });
 
+  it('leave a short backlog if they are transactions in a lasting overload', async () => {
+    for (const node of cluster.nodes) node.worksForMs = 300;
+    const options = { [Symbol.for('kv.maxBacklogMs')]: 1000 };
+    const latencies: number[] = [];
+    const calls = [];
+    for (let n = 0; n < 1500; n++) {
+      const at = cluster.time.now;
+      const record = () => n > 500 && latencies.push(cluster.time.now - at);
+      calls.push(values.set(`${n}`, large, options).then(record));
+      calls.at(-1)!.catch(() => undefined);
+      await cluster.time.pass(10);
+    }
+    await outcomes(calls);
+    expect(latencies.length).toBeGreaterThan(80);
+    expect(Math.max(...latencies)).toBeLessThan(1500);
+  });
+
   it('are refused early while an overload lasts, unless they may wait longer, and are served again after it', async () => {
     for (const node of cluster.nodes) node.worksForMs = 300;
     const ends: { code: string; ms: number }[] = [];

@@ -18,7 +18,7 @@ const shortForMs = 5000;
 const minSample = 64;
 /**
  * An option for `@kv/collections`, in milliseconds: the call is refused if others have waited this long in the send queue.
- * So a lasting overload leaves no long backlog, and a burst is still served whole.
+ * While refusals go on, the line holds half as much. So a lasting overload leaves no long backlog, and a burst is still served whole.
  */
 const maxBacklog: unique symbol = Symbol.for('kv.maxBacklogMs');
 
@@ -66,16 +66,21 @@ export class Line {
   }
 
   /** True if the call must not join the line. */
-  isTooLongFor({ timeoutMs, [maxBacklog]: maxBacklogMs }: WaitTerms, now: number): boolean {
+  isTooLongFor({ timeoutMs = 0, [maxBacklog]: maxBacklogMs = Infinity }: WaitTerms, now: number): boolean {
     const { first } = this;
     if (first === undefined) return false;
     const waitedMs = now - first.since;
-    if (maxBacklogMs !== undefined && waitedMs > maxBacklogMs) return true;
-    const isAffected = timeoutMs !== undefined && timeoutMs > 0 && timeoutMs <= this.#expiredTimeoutMs;
-    if (!isAffected || now >= this.#refusesUntil) return false;
     // The line is expected to advance as it has since its first call arrived.
     const sent = this.#sent - (this.#waits.get(first) ?? 0);
-    const expectedShare = (this.#waits.size * waitedMs) / Math.max(1, sent) / timeoutMs;
+    const expectedMs = (this.#waits.size * waitedMs) / Math.max(1, sent);
+    const isRefusing = now < this.#refusesUntil;
+    // The wait of the first call alone would let the line grow to several times the bound whenever it has drained.
+    if (isRefusing ? 2 * expectedMs > maxBacklogMs : waitedMs > maxBacklogMs) {
+      this.#refusesUntil = Math.max(this.#refusesUntil, now + maxBacklogMs);
+      return true;
+    }
+    if (!isRefusing || timeoutMs <= 0 || timeoutMs > this.#expiredTimeoutMs) return false;
+    const expectedShare = expectedMs / timeoutMs;
     const isTooLong =
       now < this.#isShortUntil ? expectedShare > shortShare : sent >= minSample && expectedShare > 1 - runTimeShare;
     if (isTooLong) this.#refused(timeoutMs, now);
