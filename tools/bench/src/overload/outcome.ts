@@ -18,7 +18,7 @@ export type Stage = CallersStage | RateStage;
 
 /** Between processes, the latency is `Recorded`. */
 export interface Outcome<Latency = Histogram> {
-  /** A closed loop lasts until its last call has ended. An open loop lasts as long as calls are due. */
+  /** A closed loop lasts until its last success. An open loop lasts as long as calls are due. */
   readonly seconds: number;
   readonly begun: number;
   /** Calls that were due, but that the client process was too busy to begin. */

@@ -42,15 +42,18 @@ async function open(address: string): Promise<Connection> {
 
 /** The Redis protocol has no deadline, so calls have no timeout: they end when the node answers. */
 export async function openRedisWork({ redisAddresses }: Target): Promise<Work> {
-  const idle: Connection[] = [];
+  const pools = redisAddresses.map((address) => ({ address, idle: [] as Connection[] }));
   // Opening a connection costs more than several calls, and would take the processors from the nodes just when the load rises.
-  while (idle.length < maxConnections) {
-    const addressOf = (index: number): string => redisAddresses[(idle.length + index) % redisAddresses.length] ?? '';
-    idle.push(...(await Promise.all(Array.from({ length: openedAtOnce }, (_, index) => open(addressOf(index))))));
+  for (const { address, idle } of pools) {
+    for (let left = Math.ceil(maxConnections / pools.length); left > 0; left -= openedAtOnce) {
+      idle.push(...(await Promise.all(Array.from({ length: Math.min(left, openedAtOnce) }, () => open(address)))));
+    }
   }
   const poolFull = new Error('POOL_FULL');
   return {
     async call() {
+      // The node with the fewest running calls. One pool for all nodes would keep using the node that answered last.
+      const { idle } = pools.reduce((a, b) => (b.idle.length > a.idle.length ? b : a));
       const send = idle.pop();
       if (send === undefined) throw poolFull;
       const replies = await send(

@@ -34,7 +34,8 @@ async function runClosedLoop(work: Work, { callers, seconds }: CallersStage): Pr
     }
   };
   await Promise.all(Array.from({ length: callers }, caller));
-  return tally.outcome((performance.now() - startsAt) / 1000, 0);
+  // Refusals may come seconds after the last success. No caller offers work then, so that time does not count.
+  return tally.outcome(Math.max(seconds, (tally.lastSuccessAt - startsAt) / 1000), 0);
 }
 
 async function runOpenLoop(work: Work, stage: RateStage, startsAt: number): Promise<Outcome<Recorded>> {
@@ -49,6 +50,7 @@ async function runOpenLoop(work: Work, stage: RateStage, startsAt: number): Prom
 }
 
 class Tally {
+  lastSuccessAt = 0;
   readonly #work: Work;
   readonly #endsAt: number;
   readonly #counts = { begun: 0, succeeded: 0, succeededInTime: 0, unknown: 0 };
@@ -75,6 +77,7 @@ class Tally {
     }
     const now = performance.now();
     this.#latency.record((now - dueAt) * 1e6);
+    this.lastSuccessAt = now;
     this.#counts.succeeded += 1;
     if (now <= this.#endsAt) this.#counts.succeededInTime += 1;
     return true;
