@@ -11,7 +11,7 @@ import { type RunningNode, startNode } from './compose.ts';
 import { type Config, helpText, readConfig } from './config/config.ts';
 import type { ProcessLog } from './system/log.ts';
 import { withoutEcho } from './system/signals.ts';
-import { spaceOutCollections } from './system/space-out-collections.ts';
+import { tuneGarbageCollector } from './system/tune-garbage-collector.ts';
 
 /** The messages to the parent process, over IPC. */
 export type ProcessMessage =
@@ -109,7 +109,7 @@ class Lifecycle {
       if (rejoinAt === undefined) throw error;
       return this.#rejoin(config, rejoinAt);
     }
-    spaceOutCollections();
+    tuneGarbageCollector();
     const { threads, readsInFlight } = threadPool(this.#host.env);
     const advice = `start the node with UV_THREADPOOL_SIZE=${advisedThreads}; with --import, kv cannot set it in time`;
     if (threads < advisedThreads) this.#node.log.warn('few-disk-reads', { threads, readsInFlight, advice });
