@@ -48,7 +48,7 @@ function builtCheckout(text: string, flag: string): string {
 const options = {
   namedEngines: choice('--engine', engineNames),
   workloads: choice('--workload', workloadNames),
-  overloadSeconds: option('--seconds N', 'how long each overload lasts', integer(3600), 8, 1),
+  overloadSeconds: option('--seconds N', 'how long each overload lasts', integer(3600), 10, 1),
   rounds: option('--rounds N', 'how often all phases run; the figures are medians', integer(100), 3, 1),
   callers: option('--callers N', 'the size of the crowd', integer(100_000), 4096, 16),
   timeoutMs: option('--timeout-ms N', 'of each call at a fixed rate', integer(600_000), 2000),

@@ -1,4 +1,5 @@
 /** The phases that one system goes through with one workload, and their figures. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { median } from '../measurement/median.ts';
 import { sumProcessorTimeUs } from '../measurement/process-io.ts';
 import type { Clients } from './clients.ts';
@@ -102,11 +103,27 @@ async function measureRound(subject: Subject, baseline: Subject | undefined): Pr
   };
   say('4 times the capacity');
   const fourTimes = await overload(atRate(4, effort.overloadSeconds));
-  // Here the baseline is close to both overloads, and its background work cannot lower our capacity.
-  const baselineRates = baseline === undefined ? [] : await measureRates(baseline);
+  const baselineRates = baseline === undefined ? [] : await measureBaseline(baseline, subject);
   say(`${effort.callers} callers`);
   const crowd = await overload({ callers: effort.callers, seconds: effort.overloadSeconds });
   return { rates, baselineRates, steps: [...before, ...(await step(1)), ...(await step(2))], fourTimes, crowd };
+}
+
+/** The two clusters share the processors, and each flushes its memtables when its load ends. */
+async function measureBaseline(baseline: Subject, subject: Subject): Promise<number[]> {
+  await untilIdle(subject);
+  const rates = await measureRates(baseline);
+  await untilIdle(baseline);
+  return rates;
+}
+
+/** Resolves once the nodes have used less than a fifth of a processor for 1.5 s, or after 15 s. */
+async function untilIdle({ pids }: Subject): Promise<void> {
+  for (let tries = 0; tries < 10; tries++) {
+    const processors = watchProcessors(pids, 1.5);
+    await sleep(1500);
+    if ((processors() ?? 0) < 0.2) return;
+  }
 }
 
 async function measureRates(subject: Subject): Promise<number[]> {
