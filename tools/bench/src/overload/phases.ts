@@ -73,6 +73,7 @@ export async function measureRounds(subject: Subject, baseline?: Subject): Promi
 
 async function measureRound(subject: Subject, baseline: Subject | undefined): Promise<Round> {
   const { clients, effort, say } = subject;
+  await untilIdle(subject);
   const rates = await measureRates(subject);
   const atRate = (times: number, seconds: number): RateStage => ({
     perSecond: times * Math.max(...rates),
@@ -103,21 +104,17 @@ async function measureRound(subject: Subject, baseline: Subject | undefined): Pr
   };
   say('4 times the capacity');
   const fourTimes = await overload(atRate(4, effort.overloadSeconds));
-  const baselineRates = baseline === undefined ? [] : await measureBaseline(baseline, subject);
+  await untilIdle(subject);
+  const baselineRates = baseline === undefined ? [] : await measureRates(baseline);
   say(`${effort.callers} callers`);
   const crowd = await overload({ callers: effort.callers, seconds: effort.overloadSeconds });
   return { rates, baselineRates, steps: [...before, ...(await step(1)), ...(await step(2))], fourTimes, crowd };
 }
 
-/** The two clusters share the processors, and each flushes its memtables when its load ends. */
-async function measureBaseline(baseline: Subject, subject: Subject): Promise<number[]> {
-  await untilIdle(subject);
-  const rates = await measureRates(baseline);
-  await untilIdle(baseline);
-  return rates;
-}
-
-/** Resolves once the nodes have used less than a fifth of a processor for 1.5 s, or after 15 s. */
+/**
+ * Nodes may flush their memtables when a load ends. Waiting for that gives the phases that are compared the same start.
+ * Resolves once the nodes have used less than a fifth of a processor for 1.5 s, or after 15 s.
+ */
 async function untilIdle({ pids }: Subject): Promise<void> {
   for (let tries = 0; tries < 10; tries++) {
     const processors = watchProcessors(pids, 1.5);
@@ -126,11 +123,13 @@ async function untilIdle({ pids }: Subject): Promise<void> {
   }
 }
 
+/** Leaves the nodes idle. */
 async function measureRates(subject: Subject): Promise<number[]> {
   const { stepSeconds, overloadSeconds } = subject.effort;
   // The 256 callers run as long as an overload, so that both are equally likely to meet a flush of the memtable.
   const rates = [await rateOf(subject, 32, stepSeconds), await rateOf(subject, 256, overloadSeconds)];
   if (Math.max(...rates) === 0) throw new Error('no call succeeded, even without overload');
+  await untilIdle(subject);
   return rates;
 }
 
