@@ -26,7 +26,7 @@ export interface DatabaseOptions {
 export interface TransactionOptions {
   /** For a day after a transaction with this key has committed, later ones return its result, and do not run. */
   readonly idempotencyKey?: string | undefined;
-  /** Default: that of the database. If given, the transaction fails with `BUSY` if earlier calls have queued for half this time (at least 1 s). */
+  /** Default: that of the database. If given, the transaction can fail with `BUSY` once earlier calls have queued for half this time (at least 1 s). */
   readonly timeoutMs?: number | undefined;
 }
 

@@ -13,7 +13,7 @@ const maxPauseMs = 200;
 /**
  * After a conflict, the transactions of this program take turns at the key, so a thousand of them need about two
  * thousand attempts. Random pauses separate those of different programs.
- * @param givenMs the caller's own timeout. With it, a lasting overload refuses the transaction before it starts
+ * @param givenMs the caller's own timeout. With it, a lasting overload refuses the transaction's first request
  * @throws CollectionError CONTENDED, and what the work or the commit throws
  */
 export async function transact<Result>(store: Store, work: Work<Result>, givenMs?: number): Promise<Result> {

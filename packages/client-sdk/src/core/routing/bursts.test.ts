@@ -83,6 +83,7 @@ describe('many calls at once', () => {
     await outcomes(calls);
     expect(latencies.length).toBeGreaterThan(80);
     expect(Math.max(...latencies)).toBeLessThan(1500);
+    expect(await outcomes(Array.from({ length: 30 }, () => values.set('burst', large, options)))).toEqual({ done: 30 });
   });
 
   it('are refused early while an overload lasts, unless they may wait longer, and are served again after it', async () => {

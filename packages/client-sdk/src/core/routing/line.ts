@@ -39,6 +39,8 @@ export class Line {
   #expiredTimeoutMs = 0;
   /** Until then new calls are refused if the line is too long. Each refusal extends it. */
   #refusesUntil = Number.NEGATIVE_INFINITY;
+  /** The same for calls with a `maxBacklog`. */
+  #backlogUntil = Number.NEGATIVE_INFINITY;
   #isShortUntil = Number.NEGATIVE_INFINITY;
 
   get first(): QueueWait | undefined {
@@ -73,13 +75,13 @@ export class Line {
     // The line is expected to advance as it has since its first call arrived.
     const sent = this.#sent - (this.#waits.get(first) ?? 0);
     const expectedMs = (this.#waits.size * waitedMs) / Math.max(1, sent);
-    const isRefusing = now < this.#refusesUntil;
     // The wait of the first call alone would let the line grow to several times the bound whenever it has drained.
-    if (isRefusing ? 2 * expectedMs > maxBacklogMs : waitedMs > maxBacklogMs) {
-      this.#refusesUntil = Math.max(this.#refusesUntil, now + maxBacklogMs);
+    const wasTooLong = sent > 0 && now < this.#backlogUntil;
+    if (waitedMs > maxBacklogMs || (wasTooLong && 2 * expectedMs > maxBacklogMs)) {
+      this.#backlogUntil = now + maxBacklogMs;
       return true;
     }
-    if (!isRefusing || timeoutMs <= 0 || timeoutMs > this.#expiredTimeoutMs) return false;
+    if (now >= this.#refusesUntil || timeoutMs <= 0 || timeoutMs > this.#expiredTimeoutMs) return false;
     const expectedShare = expectedMs / timeoutMs;
     const isTooLong =
       now < this.#isShortUntil ? expectedShare > shortShare : sent >= minSample && expectedShare > 1 - runTimeShare;
