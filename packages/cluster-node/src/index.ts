@@ -71,7 +71,8 @@ export { BudgetShare, ByteBudget, type ByteBudgetLimits, ClientBudget } from './
 export type { KeyspaceRef } from './node/clients/client-call.ts';
 export type { Operation, RequestKind } from './node/clients/client-requests.ts';
 export type { Reply } from './node/clients/client-server.ts';
-export { type DataMember, Entrance, type KeyWrite, type KeyWriteResult } from './node/clients/entrance.ts';
+export type { DataMember } from './node/clients/data-member.ts';
+export { Entrance, type KeyWrite, type KeyWriteResult } from './node/clients/entrance.ts';
 export { guardedMember } from './node/clients/guarded-member.ts';
 export type { Poller, WatchEntrance } from './node/clients/watch-entrance.ts';
 export { ClusterNode } from './node/cluster-node.ts';

@@ -2,7 +2,13 @@
 import { ProcessorWatch } from '../base/processor-watch.ts';
 
 export class BusyProcess {
-  readonly clock = { monotonicMs: (): number => this.#now, wallMs: (): number => this.#now };
+  /** The share of all time so far in which its thread was busy. */
+  busyShare = 0;
+  readonly clock = {
+    monotonicMs: (): number => this.#now,
+    wallMs: (): number => this.#now,
+    busyMs: (): number => this.busyShare * this.#now,
+  };
   readonly processor: ProcessorWatch = new ProcessorWatch({
     clock: this.clock,
     timers: {

@@ -50,6 +50,16 @@ describe('an overloaded server', () => {
     expect(await ask(['GET a'])).toBe('$-1\r\n');
   });
 
+  it('keeps the backlog shorter while it refuses more commands than it serves', async () => {
+    const { ask, store } = await withBacklog(100);
+    vi.advanceTimersByTime(600);
+    for (let index = 0; index < 180; index++) await ask(['GET a']);
+    // These bring the expected wait down to 1.3 s.
+    for (let index = 0; index < 25; index++) open(store).send(`GET quick:${index}`);
+    await turn();
+    expect(await ask(['GET a'])).toMatch(/^-TRYAGAIN/);
+  });
+
   it('runs it beside a few slow commands', async () => {
     const { ask } = await withBacklog(0, 10);
     expect(await ask(['GET a'])).toBe('$-1\r\n');

@@ -8,6 +8,8 @@ import type { Store } from '../store/store.ts';
 
 /** Higher: a burst is served more often. Lower: the latency is as before sooner after an overload. */
 const maxExpectedMs = 1500;
+/** The same while most commands are refused. A longer backlog would then serve no more of them, and only fill the heap. */
+const floodedMs = 500;
 /** A few commands may be slow by nature, and say nothing about the next one. */
 const minLength = 32;
 const kinds: readonly Demand['kind'][] = ['read', 'write', 'scan'];
@@ -17,8 +19,9 @@ export interface BacklogEntry {
   readonly backlog: Backlog;
   /** When it started, on the clock of `performance.now()`. */
   readonly since: number;
-  /** The number of commands that were served before that. */
+  /** The numbers of commands that were served and refused before that. */
   readonly servedBefore: number;
+  readonly refusedBefore: number;
 }
 
 export class Backlog {
@@ -26,6 +29,7 @@ export class Backlog {
   readonly #entries = new Set<BacklogEntry>();
   readonly #forget: () => void;
   #served = 0;
+  #refused = 0;
 
   private constructor(forget: () => void) {
     this.#forget = forget;
@@ -42,17 +46,20 @@ export class Backlog {
     return backlog;
   }
 
-  /** True if a new command would take too long, at the rate that was served since the oldest one started. */
-  get isTooLong(): boolean {
+  /** Refuses a new command that would take too long, at the rate that was served since the oldest one started. */
+  refuses(): boolean {
     const [oldest] = this.#entries;
     if (oldest === undefined || this.#entries.size < minLength) return false;
     const waitedMs = performance.now() - oldest.since;
     const served = this.#served - oldest.servedBefore;
-    return waitedMs > maxExpectedMs / 2 && this.#entries.size * waitedMs > maxExpectedMs * served;
+    const maxMs = this.#refused - oldest.refusedBefore > served + minLength ? floodedMs : maxExpectedMs;
+    const isTooLong = waitedMs > maxMs / 2 && this.#entries.size * waitedMs > maxMs * served;
+    if (isTooLong) this.#refused += 1;
+    return isTooLong;
   }
 
   enter(): BacklogEntry {
-    const entry = { backlog: this, since: performance.now(), servedBefore: this.#served };
+    const entry = { backlog: this, since: performance.now(), servedBefore: this.#served, refusedBefore: this.#refused };
     this.#entries.add(entry);
     return entry;
   }

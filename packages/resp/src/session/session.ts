@@ -242,7 +242,7 @@ export class Session {
       return true;
     }
     const backlog = this.#backlogOf(job, reservation);
-    if (backlog !== undefined && this.#host.isOverloaded?.() === true && backlog.isTooLong) {
+    if (backlog !== undefined && this.#host.isOverloaded?.() === true && backlog.refuses()) {
       reservation.release();
       void this.#refuse(this.#newSlot(), store, overloaded, 0);
     } else void this.#run(job, reservation, backlog?.enter());

@@ -139,7 +139,7 @@ export class RedisServer {
       scripts: this.#scripts,
       onBusy,
       whyDown: () => whyDown(member),
-      isOverloaded: () => member.health.overloaded === true,
+      isOverloaded: () => member.entrance.lacksProcessor,
       announce,
       name,
       peers: () => this.#viewPeers(member).peers,

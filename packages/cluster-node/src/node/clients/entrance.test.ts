@@ -5,7 +5,8 @@ import { RequestError } from '../../base/errors.ts';
 import { defaultOptions } from '../../base/options.ts';
 import { maxReplicas } from '../../cluster/topology/keyspace-settings.ts';
 import { Admission, overheadBytes } from './admission.ts';
-import { type DataMember, Entrance, type KeyWrite } from './entrance.ts';
+import type { DataMember } from './data-member.ts';
+import { Entrance, type KeyWrite } from './entrance.ts';
 
 const keyspaces = [
   { id: 1, name: 'eventual', mode: 'eventual', replicas: 3 },

@@ -44,25 +44,9 @@ import type { Admission } from './admission.ts';
 import { BudgetShare, type ClientBudget } from './byte-budget.ts';
 import type { ClientCall, KeyspaceRef } from './client-call.ts';
 import { clientRequest, type Operation, type RequestKind } from './client-requests.ts';
+import type { DataMember } from './data-member.ts';
 import type { Slot, Work, WorkQueue } from './work-queue.ts';
 import { readWork, scanWork, workOfChange, workOfKeys, workOfParts, writeWork } from './work.ts';
-
-/** The part of a member that works on keys and keyspaces. `ClusterNode` documents the methods. */
-export interface DataMember {
-  readonly topology: PlacedTopology;
-  readonly admission: Admission;
-  readonly refusal?: string | undefined;
-  refreshTopology(done: Refreshed): void;
-  get(request: GetRequest, done: (result: GetResult) => void, refused?: Refused): void;
-  put(request: PutRequest, done: (result: PutResult) => void, refused: Refused): void;
-  delete(request: DeleteRequest, done: (result: PutResult) => void, refused: Refused): void;
-  change(request: ChangeRequest, done: (result: ChangeResult) => void, refused: Refused): void;
-  /** Optional, like `atomicRead`, because programs for release 0.2.0 implement this interface without them. */
-  atomicChange?(request: AtomicChangeRequest, done: (result: AtomicChangeResult) => void, refused: Refused): void;
-  atomicRead?(request: AtomicReadRequest, done: (result: AtomicReadResult) => void, refused: Refused): void;
-  scan(request: ScanRequest, done: (result: ScanResult) => void): void;
-  changeKeyspace(request: KeyspaceChangeRequest, done: (result: TopologyChangeResult) => void): void;
-}
 
 /** A write of one key, in a keyspace of any mode. */
 export interface KeyWrite {
@@ -135,6 +119,11 @@ export class Entrance {
 
   get topology(): PlacedTopology {
     return this.#member.topology;
+  }
+
+  /** True if work has waited for this member's processor in the last seconds. Its health says so only when that lasts. */
+  get lacksProcessor(): boolean {
+    return this.#pacing?.queue.lacksProcessor === true;
   }
 
   /** If false, call {@link refresh} before you answer that there is no such keyspace: the member may have been cut off. */

@@ -1,5 +1,6 @@
 import type { AccessControl, Caller } from '../../services/access/access-control.ts';
-import { type DataMember, Entrance } from './entrance.ts';
+import type { DataMember } from './data-member.ts';
+import { Entrance } from './entrance.ts';
 
 /** Returns the member as one caller may use it. Its methods also throw RequestError UNAUTHENTICATED and FORBIDDEN. */
 export function guardedMember(member: DataMember, access: Pick<AccessControl, 'check'>, caller: Caller): DataMember {

@@ -16,7 +16,7 @@ import { askAsClient } from '../../testing/test-client.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 import { clientRequests } from './client-requests.ts';
-import type { DataMember } from './entrance.ts';
+import type { DataMember } from './data-member.ts';
 import { guardedMember } from './guarded-member.ts';
 
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);

@@ -57,16 +57,24 @@ describe('the limit', () => {
     expect([queue.limit, queue.isOverloaded]).toEqual([32, false]);
   });
 
+  it('grows slowly once it is ample, if the thread is busy though no delay shows yet', () => {
+    process.busyShare = 0.9;
+    const crowd = calls(4000, writeWork);
+    process.run(500);
+    expect(started(crowd)).toBeGreaterThan(128);
+    expect(started(crowd)).toBeLessThan(300);
+  });
+
   it('shrinks while this member lacks processor time, which counts as overload until some time after', () => {
     calls(4000, writeWork);
     process.run(1000, 30);
-    expect([queue.limit, queue.isOverloaded]).toEqual([32, false]);
+    expect([queue.limit, queue.isOverloaded, queue.lacksProcessor]).toEqual([32, false, true]);
     process.run(2000, 30);
     expect(queue.isOverloaded).toBe(true);
     process.run(1000);
     expect(queue.isOverloaded).toBe(true);
     process.run(2000);
-    expect(queue.isOverloaded).toBe(false);
+    expect([queue.isOverloaded, queue.lacksProcessor]).toEqual([false, false]);
   });
 
   it.each([

@@ -72,6 +72,12 @@ interface WorkQueueParts extends Uses<'clock' | 'counters' | 'processor'> {
 const minLimit = 32;
 /** The lowest limit of a member whose delay is far above `starvedFromMs`. */
 const starvedLimit = 4;
+/**
+ * From this limit on, a thread that is busy for more than `busyShare` of the time grows its limit slowly. The work that it starts
+ * causes a delay only some rounds later, and by then a quick growth would have started many times too much.
+ */
+const ampleLimit = 128;
+const busyShare = 0.7;
 /** Each lane may use this share of the limit even while the others use all of it. */
 const reservedShare = 0.25;
 /** The factors for the limit after a sample: far below the target delay, near it, and above it. */
@@ -101,6 +107,8 @@ export class WorkQueue implements Service {
   /** When a sample was last late by `starvedFromMs`, in monotonic milliseconds. */
   #starvedAt = Number.NEGATIVE_INFINITY;
   #isDelayed = false;
+  /** The clock's `monotonicMs` and `busyMs` at the last sample. */
+  #sampled = { at: 0, busyMs: 0 };
   /** When the present shortage of processor time began, and when it was last seen, in monotonic milliseconds. */
   #shortSince = 0;
   #shortAt = Number.NEGATIVE_INFINITY;
@@ -116,6 +124,11 @@ export class WorkQueue implements Service {
   /** The number of requests that wait. */
   get waiting(): number {
     return this.#waiters.size;
+  }
+
+  /** Like `isOverloaded`, but true from the first moment of the shortage. */
+  get lacksProcessor(): boolean {
+    return this.#parts.clock.monotonicMs() - this.#shortAt <= overloadAfterMs;
   }
 
   /** Returns undefined if the request must {@link wait}. */
@@ -258,8 +271,12 @@ export class WorkQueue implements Service {
     const now = clock.monotonicMs();
     const wanted = Object.values(this.#lanes).filter(({ waiting }) => waiting.size > 0);
     if (processor.lastLateMs >= starvedFromMs) this.#starvedAt = now;
+    const before = this.#sampled;
+    this.#sampled = { at: now, busyMs: clock.busyMs?.() ?? 0 };
+    const isSaturated =
+      this.limit >= ampleLimit && this.#sampled.busyMs - before.busyMs > busyShare * (now - before.at);
     // A slow processor is idle now and then, while the work that it has started is at other members.
-    const hasTime = delayMs < targetDelayMs / 2 && now - this.#starvedAt > overloadAfterMs;
+    const hasTime = delayMs < targetDelayMs / 2 && now - this.#starvedAt > overloadAfterMs && !isSaturated;
     // The delay that lowered the limit this far had another cause, such as a flood of arrivals.
     const isTooLow = this.limit < minLimit && wanted.every(({ lastMs }) => lastMs < quickRequestMs);
     this.#isDelayed = responsiveness.areMostDelayed() || delayMs > targetDelayMs;
