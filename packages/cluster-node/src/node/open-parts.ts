@@ -17,12 +17,7 @@ import { readDotActor } from '../replica/dot-actor.ts';
 import { loadTrees } from '../replica/trees/saved-trees.ts';
 import type { SavedTree } from '../replica/trees/trees-file.ts';
 import { type OpenedFolder, openRemovedFolder } from '../services/hand-back/removed-store.ts';
-
-/**
- * Members store values compressed, and a JSON document of 10 kB then has 1 to 3 kB. With the engine's default such values
- * would stay in the sorted runs, and every compaction would rewrite them.
- */
-const separateBytes = 512;
+import { engineOptions } from './engine-options.ts';
 
 export interface ClusterNodeConfig {
   /** The founding configuration of the cluster. A member that joined later passes the topology that admitted it. */
@@ -81,7 +76,8 @@ export async function openParts<Member>(
   const { topology: origin, nodeId, founding, create = false, restored = false, options: given } = config;
   if (!('epoch' in origin)) checkTopologyConfig(origin);
   const { clusterId } = origin;
-  const self = origin.members.find(({ id }) => id === nodeId);
+  const position = origin.members.findIndex(({ id }) => id === nodeId);
+  const self = origin.members[position];
   if (self === undefined) {
     throw new ClusterNodeError('NOT_A_MEMBER', `${nodeId} is not a member of cluster ${clusterId}`);
   }
@@ -99,7 +95,7 @@ export async function openParts<Member>(
   const clock = storageClock(ports, options);
   const engine = await StorageEngine.open(
     { fileSystem, manifest: await openManifest(), jobs, codec, clock, freeBytes },
-    { separateBytes, ...options.storage },
+    engineOptions(options.storage, position),
   );
   const removedFolders: OpenedFolder[] = [];
   try {

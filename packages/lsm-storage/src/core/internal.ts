@@ -1,2 +1,3 @@
 /** Names that only the packages of this workspace use. They may change in any release. */
 export { FairQueue, type Flow } from './io/fair-queue.ts';
+export { resolveOptions } from './options/options.ts';
