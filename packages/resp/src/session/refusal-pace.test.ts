@@ -18,10 +18,13 @@ it('delays only a crowd of refusals, by 4.5 s at most, and none beyond a stop', 
     return clients.filter(({ session }) => session.running > 0).length;
   };
   clients.forEach(({ send }, index) => send(`GET key:${index}`));
-  expect(await waiting(0)).toBe(1100);
-  expect(await waiting(1000)).toBe(900);
+  // The burst of 200 leaves at once, and so do the 19 that are due in the first tenth of a second.
+  expect(await waiting(0)).toBe(1081);
+  expect(await waiting(99)).toBe(1081);
+  expect(await waiting(1)).toBe(1061);
+  expect(await waiting(900)).toBe(881);
   clients.at(-1)?.session.stop();
-  expect(await waiting(0)).toBe(899);
+  expect(await waiting(0)).toBe(880);
   expect(await waiting(3500)).toBe(0);
 
   await waiting(1000);

@@ -7,6 +7,8 @@ import type { Store } from '../store/store.ts';
 /** So many refusals at once are not delayed. */
 const burst = 200;
 const gapMs = 5;
+/** Refusals that are due within this time leave together, so that the server and its clients wake once for all of them. */
+const groupMs = 100;
 /** Counted from the start of the command. Many clients give up after five seconds, and then do not know the outcome. */
 const answerWithinMs = 4500;
 
@@ -19,5 +21,6 @@ export function paceRefusal(store: Store, waitedMs: number): number {
   const earliest = Math.max(now - burst * gapMs, lastDueAt.get(store) ?? Number.NEGATIVE_INFINITY);
   const dueAt = Math.min(now + answerWithinMs, earliest + gapMs);
   lastDueAt.set(store, dueAt);
-  return Math.max(0, Math.min(dueAt - now, answerWithinMs - waitedMs));
+  const latest = Math.min(dueAt, now - waitedMs + answerWithinMs);
+  return Math.max(0, latest - (latest % groupMs) - now);
 }

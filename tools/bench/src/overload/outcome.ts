@@ -12,6 +12,8 @@ export interface RateStage {
   readonly perSecond: number;
   readonly seconds: number;
   readonly timeoutMs: number;
+  /** The calls that are due within this time begin together. */
+  readonly tickMs?: number;
 }
 
 export type Stage = CallersStage | RateStage;

@@ -58,6 +58,8 @@ export interface Subject {
   readonly say: (phase: string) => void;
 }
 
+/** A generator that wakes every millisecond takes a sixth of their speed from nodes that share two busy processors with it. */
+const overloadTickMs = 10;
 const windowSeconds = 0.5;
 /** The latency is as before when so many windows in a row are calm. */
 const calmWindows = 3;
@@ -79,6 +81,7 @@ async function measureRound(subject: Subject, baseline: Subject | undefined): Pr
     perSecond: times * Math.max(...rates),
     seconds,
     timeoutMs: effort.timeoutMs,
+    ...(times > 1 && { tickMs: overloadTickMs }),
   });
   const step = async (times: number): Promise<Phase[]> => {
     say(`${times} times the capacity`);

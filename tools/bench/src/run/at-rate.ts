@@ -9,6 +9,8 @@ export interface Rate {
   readonly mostUnderWay: number;
   /** When the first operation is due, by `performance.now()`. Default: now. */
   readonly startsAt?: number;
+  /** The least time between two wakes of the generator. Default 1. */
+  readonly tickMs?: number;
   /** Makes the run reject. */
   readonly signal?: AbortSignal;
 }
@@ -29,7 +31,7 @@ export interface RateOutcome {
  * @returns when all have ended
  */
 export async function runAtRate(
-  { perSecond, seconds, mostUnderWay, startsAt = performance.now(), signal }: Rate,
+  { perSecond, seconds, mostUnderWay, startsAt = performance.now(), tickMs = 1, signal }: Rate,
   latency: Pick<Histogram, 'record'>,
   operate: (dueAt: number) => Promise<unknown>,
 ): Promise<RateOutcome> {
@@ -48,7 +50,7 @@ export async function runAtRate(
   };
   let [elapsed, next, leftOut] = [0, 0, 0];
   while (elapsed < seconds) {
-    await setTimeout(Math.max(1, perSecond * tickMsPerRate, startsAt - performance.now()));
+    await setTimeout(Math.max(tickMs, perSecond * tickMsPerRate, startsAt - performance.now()));
     signal?.throwIfAborted();
     elapsed = (performance.now() - startsAt) / 1000;
     for (const due = Math.min(elapsed, seconds) * perSecond; next < due; next++) {
