@@ -184,9 +184,9 @@ describe('deleted data', () => {
     await store.engine.close();
   });
 
-  it('stays in a memtable that is far from full while deletions go on, as in a queue', async () => {
+  it('stays in a memtable that is not full while deletions go on, as in a queue', async () => {
     const clock = new ManualClock();
-    const options = { memtableBytes: 32 * 1024 * 1024, durability: 'none' } as const;
+    const options = { memtableBytes: 400 * VALUE.length, durability: 'none' } as const;
     const engine = await openOn(new CrashableFileSystem(), options, { clock });
     const flushedAt: number[] = [];
     for (let half = 0; half < 70; half++) {

@@ -39,8 +39,8 @@ const MAX_TIMER_MS = 2 ** 31 - 1;
 /** Deletions that free less do not trigger a flush. */
 const MIN_FREED_BYTES = 1024 * 1024;
 /**
- * While deletions continue, they must also free this share of a full memtable. A queue deletes all the time, and would
- * otherwise cause a small flush every ten seconds.
+ * While deletions continue, they must also free this share of a full memtable in runs. A queue deletes all the time, and
+ * would otherwise cause a small flush every ten seconds.
  */
 const BUSY_SHARE = 1 / 4;
 /** Deletions that free this share of the store trigger a flush, whatever else the memtable holds. */
@@ -131,9 +131,8 @@ export class Reclaimer {
 
   /** `rangeBytes` estimates the bytes that the memtable's range deletions free in runs. */
   #reclaim(pause: number, isDeleting: boolean, rangeBytes: number): void {
-    const { store, flusher, compactor, reserve, memtableBytes, switchMemtable } = this.#use;
-    const minBytes = Math.max(MIN_FREED_BYTES, isDeleting ? BUSY_SHARE * memtableBytes : 0);
-    if (this.#freesMuch(store.current.active, rangeBytes, minBytes)) switchMemtable();
+    const { store, flusher, compactor, reserve, switchMemtable } = this.#use;
+    if (this.#freesMuch(store.current.active, rangeBytes, isDeleting)) switchMemtable();
     const activity = this.#activityDuring(pause);
     this.#flushes = flusher.counts.flushes;
     this.#memtableBytes = store.current.active.bytes;
@@ -167,19 +166,21 @@ export class Reclaimer {
   }
 
   /** True if a flush pays off, by the dead bytes in the log and the bytes that its deletions free in runs. */
-  #freesMuch(memtable: Memtable, rangeBytes: number, minBytes: number): boolean {
+  #freesMuch(memtable: Memtable, rangeBytes: number, isDeleting: boolean): boolean {
     const now = this.#use.clock.now();
     if (memtable.deletions === 0 && memtable.earliestDeadline > now) return false;
     const { runs } = this.#use.store.current;
     let entries = 0;
     let stored = 0;
-    let freed = memtable.deadShare(now) * memtable.bytes + rangeBytes;
+    // While deletions continue, the memtable fills up, and that flush frees the log.
+    let freed = rangeBytes + (isDeleting ? 0 : memtable.deadShare(now) * memtable.bytes);
     for (const { description } of runs) {
       entries += description.entries;
       stored += description.references.reduce((bytes, reference) => bytes + reference.bytes, description.bytes);
     }
     // Assume that each deletion frees one average entry. This upper bound needs no lookups.
     if (entries > 0) freed += Math.min(1, memtable.deletions / entries) * stored;
+    const minBytes = Math.max(MIN_FREED_BYTES, isDeleting ? BUSY_SHARE * this.#use.memtableBytes : 0);
     return freed >= minBytes && freed >= Math.min(memtable.bytes, LARGE_SHARE * (stored + memtable.bytes));
   }
 }
