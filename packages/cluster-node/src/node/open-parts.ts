@@ -86,6 +86,7 @@ export async function openParts<Member>(
   const atJoin = 'epoch' in origin ? origin.members.map(({ address }) => address) : [];
   const addresses = { own: config.address ?? self.address, configured, seeds: config.seeds ?? [], atJoin };
   const options = completeOptions(given);
+  const storage = engineOptions(options.storage, position);
   const expected = { clusterId, nodeId, create };
   const disk = new DiskWatch(ports);
   const { fileSystem, openManifest } = disk.watch(ports);
@@ -95,7 +96,7 @@ export async function openParts<Member>(
   const clock = storageClock(ports, options);
   const engine = await StorageEngine.open(
     { fileSystem, manifest: await openManifest(), jobs, codec, clock, freeBytes },
-    engineOptions(options.storage, position),
+    storage,
   );
   const removedFolders: OpenedFolder[] = [];
   try {
