@@ -50,7 +50,8 @@ export function readCheck(name, code, output) {
  */
 export function readVitestResults(project, report, code, output) {
   const files = report?.testResults ?? [];
-  const tests = files.flatMap((file) => file.assertionResults).filter(({ meta }) => meta?.isLeftOut !== true);
+  const found = files.flatMap((file) => file.assertionResults);
+  const tests = found.filter(({ meta }) => meta?.isLeftOut !== true);
   const passed = tests.filter(({ status }) => status === 'passed').length;
   const failures = tests
     .filter(({ status }) => status === 'failed')
@@ -65,9 +66,9 @@ export function readVitestResults(project, report, code, output) {
   if (first !== undefined) failures[0] = { ...first, output: explanation(output) };
   const known = new Set(['passed', 'failed']);
   const skipped = tests.filter(({ status }) => !known.has(status)).map(({ fullName }) => `${project}: ${fullName}`);
-  if (failures.length === 0 && (code !== 0 || tests.length === 0)) {
+  if (failures.length === 0 && (code !== 0 || found.length === 0)) {
     // No test file, an error outside every test, a crash: there is no failed test to name.
-    const name = tests.length === 0 ? `${project}: no test ran` : `${project}: ended with code ${code}`;
+    const name = found.length === 0 ? `${project}: no test ran` : `${project}: ended with code ${code}`;
     failures.push({ name, output: lastLines(output) });
   }
   return { passed, failures, skipped };

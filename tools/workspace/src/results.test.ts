@@ -53,6 +53,12 @@ describe('the report of Vitest', () => {
     expect(readVitestResults('quorum', report, 0, '')).toEqual({ passed: 1, failures: [], skipped: [] });
   });
 
+  it('does not fail a part whose tests are all left to CI', () => {
+    const leftOut = { fullName: 'long', status: 'skipped', meta: { isLeftOut: true } };
+    const report = { testResults: [{ ...vitestFile([]), assertionResults: [leftOut] }] };
+    expect(readVitestResults('quorum', report, 0, '')).toEqual({ passed: 0, failures: [], skipped: [] });
+  });
+
   it('has the warnings of tests that passed', () => {
     const warned = { fullName: 'bug', status: 'passed', meta: { warning: 'a seed is stale' } };
     const report = { testResults: [vitestFile(['passed']), { ...vitestFile([]), assertionResults: [warned] }] };
