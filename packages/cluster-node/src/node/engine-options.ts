@@ -8,7 +8,7 @@ import { resolveOptions } from '@kv/lsm-storage/internal';
  */
 const separateBytes = 512;
 
-/** Its multiples have fractional parts that lie far apart, however many are taken. */
+/** Steps of this size spread any number of members evenly over a range. */
 const goldenRatio = (1 + Math.sqrt(5)) / 2;
 
 /**

@@ -58,7 +58,7 @@ export interface Subject {
   readonly say: (phase: string) => void;
 }
 
-/** A generator that wakes every millisecond takes a sixth of their speed from nodes that share two busy processors with it. */
+/** Each wake of the load generator interrupts a node on the same machine, so in an overload it wakes less often. */
 const overloadTickMs = 10;
 const windowSeconds = 0.5;
 /** The latency is as before when so many windows in a row are calm. */

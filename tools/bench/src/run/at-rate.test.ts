@@ -52,4 +52,13 @@ describe('load at a steady rate', () => {
     // The second was due after 10 ms and could begin only after 50.
     expect(latency.percentileNs(0.9)).toBeGreaterThan(35e6);
   });
+
+  it('begins all operations of one tick together', async () => {
+    const begunAt: number[] = [];
+    const startsAt = performance.now();
+    const rate = { perSecond: 1000, seconds: 0.02, mostUnderWay: Infinity, startsAt, tickMs: 50 };
+    await runAtRate(rate, { record: () => undefined }, async () => begunAt.push(performance.now()));
+    expect(begunAt).toHaveLength(20);
+    expect(Math.min(...begunAt) - startsAt).toBeGreaterThan(20);
+  });
 });

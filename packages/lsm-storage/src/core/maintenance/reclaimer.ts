@@ -39,8 +39,8 @@ const MAX_TIMER_MS = 2 ** 31 - 1;
 /** Deletions that free less do not trigger a flush. */
 const MIN_FREED_BYTES = 1024 * 1024;
 /**
- * While deletions continue, they must also free this share of a full memtable in runs. A queue deletes all the time, and
- * would otherwise cause a small flush every ten seconds.
+ * While deletions continue, the data that they delete from runs must also reach this share of a full memtable. A queue
+ * deletes all the time, and would otherwise cause a small flush every ten seconds.
  */
 const BUSY_SHARE = 1 / 4;
 /** Deletions that free this share of the store trigger a flush, whatever else the memtable holds. */
