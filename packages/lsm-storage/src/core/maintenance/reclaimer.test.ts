@@ -202,6 +202,37 @@ describe('deleted data', () => {
     await engine.close();
   });
 
+  it('of keys that were just written causes no flush while deletions go on, however large the stored values are', async () => {
+    const store = await FullStore.open();
+    const { engine, clock } = store;
+    const { flushes } = engine.stats();
+    const small = bytes('small');
+    for (let half = 0; half < 30; half++) {
+      for (let i = 0; i < 10; i++) {
+        const [job, counter] = [bytes(`job${half}-${i}`), bytes(`counter${half}-${i}`)];
+        await clock.until(Promise.all([engine.put(job, small), engine.put(counter, small)]));
+        await clock.until(engine.delete(job));
+        await clock.until(engine.batch([{ type: 'put', key: counter, value: small, makesRoom: true }]));
+      }
+      clock.advance(500);
+      await isSettled(new Promise(() => undefined));
+    }
+    expect(engine.stats().flushes).toBe(flushes);
+    await engine.close();
+  });
+
+  it('leaves the disk after ten seconds while stored keys are deleted one by one', async () => {
+    const store = await FullStore.open();
+    const { flushes } = store.engine.stats();
+    for (let half = 0; half < 24; half++) {
+      for (let i = 0; i < 10; i++) await store.clock.until(store.engine.delete(key(10 * half + i)));
+      store.clock.advance(500);
+      await isSettled(new Promise(() => undefined));
+    }
+    expect(store.engine.stats().flushes).toBe(flushes + 1);
+    await store.engine.close();
+  });
+
   it('stays for another second if the process was frozen, because further deletions may wait', async () => {
     const store = await FullStore.open();
     const { flushes } = store.engine.stats();

@@ -172,14 +172,15 @@ export class Reclaimer {
     const { runs } = this.#use.store.current;
     let entries = 0;
     let stored = 0;
-    // While deletions continue, the memtable fills up, and that flush frees the log.
+    // While deletions continue, the memtable fills up, and that flush frees what was written and deleted in it.
+    const deletions = memtable.deletions - (isDeleting ? memtable.recentKeyDeletions : 0);
     let freed = rangeBytes + (isDeleting ? 0 : memtable.deadShare(now) * memtable.bytes);
     for (const { description } of runs) {
       entries += description.entries;
       stored += description.references.reduce((bytes, reference) => bytes + reference.bytes, description.bytes);
     }
     // Assume that each deletion frees one average entry. This upper bound needs no lookups.
-    if (entries > 0) freed += Math.min(1, memtable.deletions / entries) * stored;
+    if (entries > 0) freed += Math.min(1, deletions / entries) * stored;
     const minBytes = Math.max(MIN_FREED_BYTES, isDeleting ? BUSY_SHARE * this.#use.memtableBytes : 0);
     return freed >= minBytes && freed >= Math.min(memtable.bytes, LARGE_SHARE * (stored + memtable.bytes));
   }

@@ -36,6 +36,8 @@ export class Memtable {
   #firstSequence: number;
   #bytes = 0;
   #deletions = 0;
+  #recentKeyDeletions = 0;
+  #isLastKeyNew = true;
   #earliestDeadline = Infinity;
 
   /** `firstSequence` is the sequence of its first entry. */
@@ -61,6 +63,11 @@ export class Memtable {
     return this.#deletions;
   }
 
+  /** The number of `deletions` whose key already had an entry in this memtable. Those of a replayed log do not count. */
+  get recentKeyDeletions(): number {
+    return this.#recentKeyDeletions;
+  }
+
   /** In milliseconds since 1970, or `Infinity` if no entry has a deadline. */
   get earliestDeadline(): number {
     return this.#earliestDeadline;
@@ -69,6 +76,7 @@ export class Memtable {
   /** Counts the last entry as a deletion, because it replaces something larger. */
   noteDeletion(): void {
     this.#deletions++;
+    if (!this.#isLastKeyNew) this.#recentKeyDeletions++;
   }
 
   get firstSequence(): number {
@@ -89,8 +97,9 @@ export class Memtable {
   add(kind: number, key: Uint8Array, hash: number, meta: Uint8Array, deadline: number, value?: Uint8Array): number {
     const entry = this.entries.append(kind, key, meta, deadline, value);
     this.#bytes += ENTRY_OVERHEAD_BYTES + key.length + meta.length + (value === undefined ? 0 : value.length);
-    if (this.#table.add(entry, hash)) this.#order.add(entry);
-    if (kind === KIND_TOMBSTONE) this.#deletions++;
+    this.#isLastKeyNew = this.#table.add(entry, hash);
+    if (this.#isLastKeyNew) this.#order.add(entry);
+    if (kind === KIND_TOMBSTONE) this.noteDeletion();
     if (deadline !== 0 && deadline < this.#earliestDeadline) this.#earliestDeadline = deadline;
     return this.#firstSequence + entry;
   }
