@@ -1,5 +1,6 @@
 /** Bugs that show when the nodes have more work than they can do. */
 import { type ClusterNode, defaultStrategies } from '@kv/cluster-node';
+import { type Version, type WriteEffect, WriteOperation } from '@kv/quorum';
 import { decodeFrame } from '@kv/wire';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 
@@ -54,6 +55,22 @@ export const staysOverloaded: PlantedBug = {
   }),
 };
 
+export const runsWhatItRefused: PlantedBug = {
+  name: 'runs-what-it-refused',
+  wrong: 'runs a request after it has refused it as `BUSY`',
+  strategies: withQueue((queue) => {
+    const wait = queue.wait.bind(queue);
+    queue.wait = (work, terms) =>
+      wait(work, {
+        ...terms,
+        refuse: (error) => {
+          terms.refuse(error);
+          terms.start(queue.resume(work), terms.timeoutMs);
+        },
+      });
+  }),
+};
+
 const shedsUntil = new WeakMap<ClusterNode, number>();
 
 export const shedsGossip: PlantedBug = {
@@ -76,3 +93,15 @@ export const slowIsSilent: PlantedBug = {
     responsiveness: (processor) => Object.assign(defaultStrategies.responsiveness(processor), { isSilent: () => true }),
   }),
 };
+
+export const replacesSlowerOwners: PlantedBug = {
+  name: 'replaces-slower-owners',
+  wrong: 'lets fallbacks replace the owners that answer a write later than the first one',
+  strategies: (defaults) => ({ ...defaults, writeOperation: (...given) => new ImpatientWrite(...given) }),
+};
+
+class ImpatientWrite extends WriteOperation {
+  override acknowledge(owner: string, held: Version, now: number): WriteEffect[] {
+    return [...super.acknowledge(owner, held, now), ...this.late()];
+  }
+}
