@@ -1,7 +1,7 @@
 /**
  * Limits the work that this member coordinates at once. If all requests began on arrival, each round of each would wait behind all the
  * others, and most would miss their deadline half done. So a request waits here before it starts, or is refused with nothing done.
- * A request that has started never waits here again: steps, releases and the requests of other members are never limited.
+ * A request that has started never waits here again: steps, releases and the requests of other members bypass this limit.
  *
  * The limit follows the wait for the processor, here and at the members that answer (see `ProcessorWatch`). While they keep up, it grows
  * past any requests that wait for a key, a disk or a distant member.
