@@ -6,7 +6,9 @@ import {
   decodeHintKey,
   decodeIncomingRangeRecord,
   hintRange,
+  hintsOfAll,
   hintsOfRange,
+  incomingRangeRecords,
   type KeyRange,
   type TopologyKeyspace,
 } from '@kv/wire';
@@ -84,6 +86,35 @@ export async function* recordsByKey(
     yield { key, records: found.map(([, record]) => record) };
   }
   return undefined;
+}
+
+/**
+ * Returns a view of the store for many calls of {@link recordsByKey}. Each call looks for hints and for moving ranges, which most stores
+ * do not have. The view finds that out once, and so saves three reads of the disk for each bucket.
+ */
+export async function skipAbsentRecords(store: Store): Promise<Store> {
+  const absent: KeyRange[] = [];
+  for (const range of [hintsOfAll, incomingRangeRecords, leftoverKeys()]) {
+    if (await isEmpty(store, range)) absent.push(range);
+  }
+  const isAbsent = (key: Uint8Array): boolean =>
+    absent.some(({ gte, lt }) => compareKeys(gte, key) <= 0 && compareKeys(key, lt) < 0);
+  return {
+    getSync: store.getSync.bind(store),
+    iterator: (options) => store.iterator(options?.gte && isAbsent(options.gte) ? { ...options, limit: 0 } : options),
+  };
+}
+
+async function isEmpty(store: Store, range: KeyRange): Promise<boolean> {
+  try {
+    for await (const _ of store.iterator({ ...range, limit: 1, values: false, tombstones: true, now: anyDeadline })) {
+      return false;
+    }
+    return true;
+  } catch {
+    // The read of the damaged bucket reports it.
+    return false;
+  }
 }
 
 /** If two records have the same version, the one that still has its bytes wins. */

@@ -1,6 +1,6 @@
 import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
 import { decodeFrame } from '@kv/wire';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 import { storedValues } from './stored-values.ts';
@@ -115,4 +115,15 @@ it('stored values exclude those that were deleted and purged while a new member 
   expect(first.node?.counters.deletionsPurged).toBeGreaterThan(10);
   await cluster.close();
   expect(await valuesOf(cluster, 'default')).toEqual([]);
+});
+
+it('a store without hints and moving ranges is searched once for each bucket', async () => {
+  const cluster = await TestCluster.start({ turn, partitions: 64 });
+  await cluster.elapse(1000);
+  await cluster.put(cluster.members[0] as TestMember, 'key', 'value', { w: 3 });
+  await cluster.close();
+  const iterator = vi.spyOn(StorageEngine.prototype, 'iterator');
+  expect(await valuesOf(cluster, 'default')).toEqual(['key=value']);
+  const searches = iterator.mock.calls.filter(([options]) => options?.limit !== 0);
+  expect(searches).toHaveLength(cluster.members.length * (64 + 3));
 });

@@ -28,7 +28,7 @@ import { openRecord, type StoredRecord, type WrittenValue } from '../../base/rec
 import { centresOf, type CopiesByCentre } from '../../cluster/topology/data-centres.ts';
 import { foundIn } from '../../coordinator/siblings/stored-set.ts';
 import { type RangeRecords, registers, versionedRecords } from '../../replica/ranges/range-records.ts';
-import { type KeyspaceStores, newestOf, recordsByKey, type Store } from './stored-records.ts';
+import { type KeyspaceStores, newestOf, recordsByKey, skipAbsentRecords, type Store } from './stored-records.ts';
 
 export interface StoredKeyspace extends KeyspaceStores {
   readonly codec: Codec;
@@ -44,7 +44,8 @@ export interface StoredValue extends WrittenValue {
 
 /** Yields all values. Siblings follow each other under the same key. @throws StorageError for damage */
 export async function* storedValues(given: StoredKeyspace): AsyncGenerator<StoredValue, undefined> {
-  const from = { ...given, partitions: storedBuckets(given.stores) ?? given.partitions };
+  const stores = await Promise.all(given.stores.map(skipAbsentRecords));
+  const from = { ...given, stores, partitions: storedBuckets(stores) ?? given.partitions };
   for (let partition = 0; partition < from.partitions; partition += 1) {
     for await (const { key, records } of recordsByKey(from, partition)) {
       const values = from.keyspace.mode === 'strong' ? await committedValuesIn(records, from) : valuesIn(records, from);
