@@ -31,9 +31,9 @@ const withRealClocks = [
 
 /** The slowest first. No test of these parts may depend on a real clock, or set a short time limit of its own. */
 const inBackground = [
+  'cluster-node',
   'simulation',
   'lsm-storage-core',
-  'cluster-node',
   'hash-ring',
   'figures',
   'gossip',
@@ -44,7 +44,8 @@ const inBackground = [
 ];
 
 /**
- * Folders below `src` that run as parts of their own. The part with the project's name has all other files.
+ * Folders below `src` that run as parts of their own. The part with the project's name has all other files. Split a
+ * project only if it would run alone at the end: each part loads and optimises the same code again.
  *
  * @type {Record<string, Record<string, readonly string[]>>}
  */
@@ -57,9 +58,6 @@ const folderParts = {
   'lsm-storage': { core: ['core'] },
 };
 
-/** @type {Record<string, number>} */
-const shardCounts = { 'cluster-node': 4 };
-
 /**
  * @param {readonly import('./places.mjs').Project[]} projects
  * @returns {Part[]} in the order in which they start
@@ -67,10 +65,7 @@ const shardCounts = { 'cluster-node': 4 };
 export function planParts(projects) {
   const order = [...withRealClocks, ...inBackground];
   const rank = (/** @type {Part} */ { name }) => (order.includes(name) ? order.indexOf(name) : order.length);
-  return projects
-    .flatMap(splitByFolders)
-    .sort((a, b) => rank(a) - rank(b))
-    .flatMap(splitIntoShards);
+  return projects.flatMap(splitByFolders).sort((a, b) => rank(a) - rank(b));
 }
 
 /**
@@ -84,20 +79,6 @@ function splitByFolders({ name: project, folder }) {
   const others = parts.flatMap(([, folders]) => folders.map((each) => `--exclude=src/${each}/**`));
   const only = (/** @type {readonly string[]} */ folders) => folders.map((each) => `src/${each}/`);
   return [part(project, others), ...parts.map(([name, folders]) => part(`${project}-${name}`, only(folders)))];
-}
-
-/**
- * @param {Part} part
- * @returns {Part[]}
- */
-function splitIntoShards(part) {
-  const count = shardCounts[part.name];
-  if (count === undefined) return [part];
-  return Array.from({ length: count }, (_, index) => ({
-    ...part,
-    name: `${part.name}-${index + 1}`,
-    filter: [...part.filter, `--shard=${index + 1}/${count}`],
-  }));
 }
 
 /**

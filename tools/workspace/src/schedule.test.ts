@@ -18,11 +18,6 @@ it('runs a folder that is a part of its own in no other part', () => {
   ]);
 });
 
-it('runs every shard of a project', () => {
-  const filters = parts.flatMap(({ folder, filter }) => (folder === 'packages/cluster-node' ? filter : []));
-  expect(filters).toEqual(['--shard=1/4', '--shard=2/4', '--shard=3/4', '--shard=4/4']);
-});
-
 it('runs each part once: on two processors three with real clocks, beside two in the background', async () => {
   const running = { realClocks: 0, background: 0 };
   const most = { ...running };
