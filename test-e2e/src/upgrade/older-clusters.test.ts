@@ -16,43 +16,47 @@ const run = promisify(execFile);
 
 const refusal = /node-\d runs a release before 0\.4\.0.* upgrade all members to 0\.4\.0 first, or stop all members/;
 
-it.for(['0.1.0', '0.2.0', '0.3.0'])(
-  "a cluster of %s serves today's client, is refused by a node of today, and starts on today's nodes after a stop, after which its servers cannot join",
-  async (version) => {
-    await using folder = await makeTemporaryFolder();
-    const release = await unpackRelease(version, folder.path);
-    const program = join(folder.path, 'node.js');
-    await install(release.program, program);
-    await using cluster = await LocalCluster.start({
-      nodes: 3,
-      port: 'free',
-      data: join(folder.path, 'data'),
-      program,
-    });
-    await cluster.waitReady();
-    await using client = await connect(`kv://${cluster.nodes.map(({ address }) => address).join(',')}?timeout=60000ms`);
-    await using load = new Load([{ name: 'present', client }]);
-    await load.start();
-    await expect.poll(() => load.calls).toBeGreaterThan(150);
-    await load.stop();
-    if (version !== '0.3.0') await expectNewCallsRefused(client);
+const title =
+  "a cluster of %s serves today's client, is refused by a node of today, and starts on today's nodes after a stop, after which its servers cannot join";
 
-    await install(presentProgram, program);
-    await cluster.node(1).stop();
-    await cluster.node(1).start();
-    await expect.poll(() => readFile(join(cluster.data, 'node-1/node.log'), 'utf8')).toMatch(refusal);
+// Only 0.2.0 takes every step. In CI, stored-data.test.ts opens the folders of the other two.
+it.for(['0.2.0'])(title, expectClusterUpgrades);
+it.for(['0.1.0', '0.3.0'])(title, { tags: 'soak' }, expectClusterUpgrades);
 
-    await Promise.all(cluster.nodes.map((node) => node.stop()));
-    await Promise.all(cluster.nodes.map((node) => node.start()));
-    await cluster.waitReady();
-    await load.readBack();
-    expect(load.complaints).toEqual([]);
-    await expectNewCallsWork(client);
-    if (version === '0.1.0') return;
+async function expectClusterUpgrades(version: string): Promise<void> {
+  await using folder = await makeTemporaryFolder();
+  const release = await unpackRelease(version, folder.path);
+  const program = join(folder.path, 'node.js');
+  await install(release.program, program);
+  await using cluster = await LocalCluster.start({
+    nodes: 3,
+    port: 'free',
+    data: join(folder.path, 'data'),
+    program,
+  });
+  await cluster.waitReady();
+  await using client = await connect(`kv://${cluster.nodes.map(({ address }) => address).join(',')}?timeout=60000ms`);
+  await using load = new Load([{ name: 'present', client }]);
+  await load.start();
+  await expect.poll(() => load.calls).toBeGreaterThan(150);
+  await load.stop();
+  if (version !== '0.3.0') await expectNewCallsRefused(client);
 
-    const { address } = cluster.node(1);
-    const joining = run(process.execPath, [release.program, '--join', address, '--data', join(folder.path, 'new')]);
-    await expect(joining).rejects.toThrow('this server runs a release before 0.5.0');
-    expect(await (await fetch(`http://${address}/v1/cluster/status`)).json()).toHaveProperty('members.length', 3);
-  },
-);
+  await install(presentProgram, program);
+  await cluster.node(1).stop();
+  await cluster.node(1).start();
+  await expect.poll(() => readFile(join(cluster.data, 'node-1/node.log'), 'utf8')).toMatch(refusal);
+
+  await Promise.all(cluster.nodes.map((node) => node.stop()));
+  await Promise.all(cluster.nodes.map((node) => node.start()));
+  await cluster.waitReady();
+  await load.readBack();
+  expect(load.complaints).toEqual([]);
+  await expectNewCallsWork(client);
+  if (version === '0.1.0') return;
+
+  const { address } = cluster.node(1);
+  const joining = run(process.execPath, [release.program, '--join', address, '--data', join(folder.path, 'new')]);
+  await expect(joining).rejects.toThrow('this server runs a release before 0.5.0');
+  expect(await (await fetch(`http://${address}/v1/cluster/status`)).json()).toHaveProperty('members.length', 3);
+}
