@@ -44,3 +44,9 @@ export const base: ViteUserConfig = {
 
 /** Options of Node for tests that make much short-lived garbage and measure no memory. They save about 8 % of the processor time. */
 export const fewCollections = ['--min-semi-space-size=32', '--max-semi-space-size=32', '--single-threaded-gc'];
+
+/**
+ * Options of Node for tests that run much code, but little of it often. V8 then optimises later, which saves about a tenth of the processor
+ * time. Newer versions of Node refuse this option.
+ */
+export const lateOptimising = process.versions.node.startsWith('20.') ? ['--interrupt-budget=500000'] : [];
