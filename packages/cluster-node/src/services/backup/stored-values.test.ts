@@ -1,5 +1,6 @@
 import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
 import { decodeFrame } from '@kv/wire';
+import { encodeLeftoverKey } from '@kv/wire/internal';
 import { expect, it, vi } from 'vitest';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
@@ -114,6 +115,23 @@ it('stored values exclude those that were deleted and purged while a new member 
   await cluster.elapse(60_000);
   expect(first.node?.counters.deletionsPurged).toBeGreaterThan(10);
   await cluster.close();
+  expect(await valuesOf(cluster, 'default')).toEqual([]);
+});
+
+it('stored values exclude a range that its member had given up and not erased yet', async () => {
+  const cluster = await TestCluster.start({ turn });
+  await cluster.elapse(1000);
+  await cluster.put(cluster.members[0] as TestMember, 'key', 'old', { w: 3 });
+  await cluster.close();
+  expect(await valuesOf(cluster, 'default')).toEqual(['key=old']);
+  const clock = { now: () => cluster.time.wallMs(), pause: turn };
+  for (const { disk: fileSystem, manifest } of cluster.members) {
+    const engine = await StorageEngine.open({ fileSystem, manifest, jobs: inlineJobs, codec: noCodec, clock });
+    for (let partition = 0; partition < cluster.topology.partitions; partition += 1) {
+      await engine.put(encodeLeftoverKey({ partition, keyspaceId: 1, splits: 0 }), new Uint8Array(0));
+    }
+    await engine.close();
+  }
   expect(await valuesOf(cluster, 'default')).toEqual([]);
 });
 
