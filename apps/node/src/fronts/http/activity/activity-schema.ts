@@ -46,7 +46,7 @@ const missingMember = z.object({
   ...named,
   state: z
     .enum(['down', 'silent', 'too-old'])
-    .meta({ description: 'It is believed down, did not answer in time, or runs a release before 0.3.0.' }),
+    .meta({ description: 'It is believed down, or did not answer in time. This release never gives `too-old`.' }),
 });
 
 const shownKey = {

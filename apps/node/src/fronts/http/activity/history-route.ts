@@ -45,7 +45,7 @@ export const historySchema = z.object({
   missing: z
     .array(z.string())
     .readonly()
-    .meta({ description: 'The members that are down, did not answer in time, or run a release before 0.4.0.' }),
+    .meta({ description: 'The members that are down, or did not answer in time.' }),
 });
 
 export type HistoryView = z.infer<typeof historySchema>;

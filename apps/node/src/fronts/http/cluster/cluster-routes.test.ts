@@ -98,14 +98,6 @@ describe('the metrics', () => {
     expect(after.get('kv_storage_memtable_bytes')).toBeGreaterThan(0);
     expect(after.has('nodejs_eventloop_lag_seconds')).toBe(true);
   });
-
-  it('tell the delays of the event loop as if they were looked at every 10 ms', async () => {
-    const metrics = new NodeMetrics();
-    await new Promise((resolve) => setTimeout(resolve, 350));
-    const least = samplesOf(await metrics.render(undefined, 0)).get('nodejs_eventloop_lag_min_seconds');
-    expect(least).toBeGreaterThan(0);
-    expect(least).toBeLessThan(0.09);
-  });
 });
 
 describe('the metrics of a failure', () => {

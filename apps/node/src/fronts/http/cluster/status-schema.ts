@@ -20,9 +20,7 @@ const memberSchema = z.object({
   name: z.string(),
   address: z.string(),
   state: z.enum(['alive', 'suspect', 'down']).meta({ description: "The answering node's opinion." }),
-  health: healthSchema
-    .optional()
-    .meta({ description: 'Its own judgement. Absent if it is silent, or runs a release before 0.4.0.' }),
+  health: healthSchema.optional().meta({ description: 'Its own judgement. Absent if it is silent.' }),
   share: z.number().meta({ description: 'Its part of all copies of the oldest keyspace, 0 to 1.' }),
   copies: count.meta({ description: 'Copies of partitions that it holds for this keyspace.' }),
   weight: z.number(),
