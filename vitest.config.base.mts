@@ -12,6 +12,11 @@ const isSoak = process.env['KV_SOAK'] !== undefined;
 const isThorough = isSoak || process.env['KV_THOROUGH'] !== undefined;
 /** The mark `isLeftOut` keeps a test out of the count of skipped tests. */
 const leftOut = { skip: true, meta: { isLeftOut: true } };
+/**
+ * Tests run much code, but little of it often. With this option V8 optimises later, which saves up to a tenth of their processor time. Newer
+ * versions of Node refuse it.
+ */
+const lateOptimising = process.versions.node.startsWith('20.') ? ['--interrupt-budget=500000'] : [];
 
 /**
  * Tests import sibling packages from source, except in the mode `built`. A package's README is a test file too. Arrays replace Vite's
@@ -39,14 +44,9 @@ export const base: ViteUserConfig = {
     expect: { poll: { timeout: longestWaitMs } },
     maxWorkers: availableParallelism(),
     isolate: false,
+    execArgv: lateOptimising,
   },
 };
 
 /** Options of Node for tests that make much short-lived garbage and measure no memory. They save about 8 % of the processor time. */
 export const fewCollections = ['--min-semi-space-size=32', '--max-semi-space-size=32', '--single-threaded-gc'];
-
-/**
- * Options of Node for tests that run much code, but little of it often. V8 then optimises later, which saves about a tenth of the processor
- * time. Newer versions of Node refuse this option.
- */
-export const lateOptimising = process.versions.node.startsWith('20.') ? ['--interrupt-budget=500000'] : [];
