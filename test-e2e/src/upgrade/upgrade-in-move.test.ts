@@ -1,5 +1,5 @@
 /** A move that the last release began is finished by nodes of both releases. Then the copies move back. */
-// @module-tag thorough
+// @module-tag soak
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type KvClient } from '@kv/client-sdk';
