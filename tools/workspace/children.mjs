@@ -4,7 +4,7 @@
  */
 import { spawn } from 'node:child_process';
 import { onInterrupt } from './interrupts.mjs';
-import { lowerPriority } from './priority.mjs';
+import { managePriority } from './priority.mjs';
 
 /**
  * @typedef {object} ChildOptions
@@ -12,7 +12,7 @@ import { lowerPriority } from './priority.mjs';
  * @property {NodeJS.ProcessEnv} [env] instead of this process's own
  * @property {number | 'inherit'} output where its output goes: an open file, or our own terminal
  * @property {number} [limitMs] after which it is ended; without it, never
- * @property {boolean} [isBackground] true if it runs at a low priority
+ * @property {boolean} [isBackground] true if it has a low priority while other children run
  */
 
 const patienceMs = 5_000;
@@ -45,11 +45,12 @@ export function runChild(command, argv, options) {
       detached: true,
       stdio: ['ignore', options.output, options.output],
     });
-    if (options.isBackground === true && child.pid !== undefined) lowerPriority(child.pid);
+    const release = child.pid === undefined ? undefined : managePriority(child.pid, options.isBackground === true);
     const limit = options.limitMs === undefined ? undefined : setTimeout(end, options.limitMs);
     const settle = () => {
       clearTimeout(limit);
       clearTimeout(force);
+      release?.();
       ignoreInterrupts();
     };
     child.once('error', (error) => {

@@ -90,16 +90,14 @@ function splitByFolders({ name: project, folder }) {
 export async function runParts(parts, run, processors = availableParallelism()) {
   /** @type {Result[]} */
   const results = [];
-  let hasRealClocks = true;
   /** @type {(isBackground: boolean, lanes: number) => Promise<unknown>} */
   const runQueue = (isBackground, lanes) => {
     const waiting = parts.filter((part) => part.isBackground === isBackground).values();
     const lane = async () => {
-      // Once the tests with real clocks are over, a low priority would only let other programs slow the rest down.
-      for (const part of waiting) results.push(await run({ ...part, isBackground: isBackground && hasRealClocks }));
+      for (const part of waiting) results.push(await run(part));
     };
     return Promise.all(Array.from({ length: Math.min(lanes, 4) }, lane));
   };
-  await Promise.all([runQueue(false, processors + 1).then(() => (hasRealClocks = false)), runQueue(true, processors)]);
+  await Promise.all([runQueue(false, processors + 1), runQueue(true, processors)]);
   return results;
 }

@@ -19,8 +19,11 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
-/** Starts a script that runs a shell, which in turn starts a process that nobody waits for, with `runChild`. */
-function runShell(shell: string, isBackground = false): ChildProcess {
+/**
+ * Starts a script that runs a shell with `runChild`.
+ * @param foreground if given, a second shell runs this, and the first runs in the background
+ */
+function runShell(shell: string, foreground?: string): ChildProcess {
   const children = pathToFileURL(join(root, 'tools/workspace/children.mjs')).href;
   const enter = pathToFileURL(join(root, 'tools/workspace/enter.mjs')).href;
   const script = join(folder, 'script.mjs');
@@ -28,8 +31,10 @@ function runShell(shell: string, isBackground = false): ChildProcess {
     script,
     `import { enter } from '${enter}';
     import { runChild } from '${children}';
-    const options = { cwd: ${JSON.stringify(folder)}, output: 'inherit', isBackground: ${isBackground} };
-    enter(async () => ({ main: () => runChild('sh', ['-c', ${JSON.stringify(shell)}], options) }));`,
+    const options = { cwd: ${JSON.stringify(folder)}, output: 'inherit' };
+    const [shell, foreground] = ${JSON.stringify([shell, foreground])};
+    if (foreground) void runChild('sh', ['-c', foreground], options);
+    enter(async () => ({ main: () => runChild('sh', ['-c', shell], { ...options, isBackground: !!foreground }) }));`,
   );
   return spawn(process.execPath, [script], { stdio: ['ignore', 'pipe', 'pipe'] });
 }
@@ -82,10 +87,13 @@ describe('a program run by a script', () => {
     await vi.waitFor(() => expect(isAlive(pid)).toBe(false));
   });
 
-  it.runIf(process.platform === 'linux')('has a low priority in the background (needs Linux)', async () => {
+  it.runIf(process.platform === 'linux')('has a low priority only beside another one (needs Linux)', async () => {
     // The priority changes only after the start. The file is missing if the kernel does not group processes by session.
-    const isLow = '[ $(nice) -ge 10 ] && { [ ! -e /proc/self/autogroup ] || grep -q "nice 10" /proc/self/autogroup; }';
-    const script = runShell(`until ${isLow}; do sleep 0.1; done`, true);
+    const groupHas = (nice: number) =>
+      `{ [ ! -e /proc/self/autogroup ] || grep -q "nice ${nice}" /proc/self/autogroup; }`;
+    const until = (condition: string) => `until ${condition}; do sleep 0.1; done`;
+    const background = [until(`[ $(nice) -ge 10 ] && ${groupHas(10)}`), 'touch low', until(groupHas(0))];
+    const script = runShell(background.join('; '), until('[ -e low ]'));
     onTestFinished(() => void script.kill());
     expect(await ended(script)).toEqual({ code: 0, signal: null });
   });

@@ -32,15 +32,6 @@ it('runs each part once: on two processors three with real clocks, beside two in
   expect(most).toEqual({ realClocks: 3, background: 2 });
 });
 
-it('gives the normal priority to parts that start after the tests with real clocks have ended', async () => {
-  const few = parts.filter(({ name }) => ['simulation', 'wire', 'resp'].includes(name));
-  const run = async ({ name, isBackground }: { name: string; isBackground: boolean }) => {
-    if (name === 'simulation') await turn();
-    return [name, isBackground] as const;
-  };
-  expect(Object.fromEntries(await runParts(few, run, 1))).toEqual({ resp: false, simulation: true, wire: false });
-});
-
 it('the soak finds the tests that CI leaves to it', () => {
   expect(listSoakFiles()).toContainEqual({ folder: 'test-e2e', file: 'src/redis/kill.test.ts' });
 });
