@@ -155,7 +155,8 @@ function describeSkips(names) {
   /** @type {Map<string, number>} */
   const counts = new Map();
   for (const name of names) {
-    const reason = /\((needs [^()]+)\)/.exec(name)?.[1] ?? name;
+    // What a test needs comes after what its suite needs.
+    const reason = /.*\((needs [^()]+)\)/.exec(name)?.[1] ?? name;
     counts.set(reason, (counts.get(reason) ?? 0) + 1);
   }
   return [...counts].sort((a, b) => b[1] - a[1]).map(([reason, count]) => `skipped ${count}: ${reason}`);

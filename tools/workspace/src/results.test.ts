@@ -116,7 +116,7 @@ describe('the count', () => {
 });
 
 it('the report sums up skips by what is missing, and ends with the failures and the count', () => {
-  const skipped = ['cli: odd', 'node: a (needs root) b', 'e2e: c (needs curl)', 'e2e: d (needs root)'];
+  const skipped = ['cli: odd', 'node: a (needs root) b', 'e2e: c (needs curl)', '(needs curl) d (needs root)'];
   expect(describeResults({ passed: 3, failures: [{ name: 'x', output: 'expected 1' }], skipped })).toEqual([
     'skipped 2: needs root',
     'skipped 1: cli: odd',
