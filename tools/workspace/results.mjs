@@ -155,7 +155,7 @@ function describeSkips(names) {
   /** @type {Map<string, number>} */
   const counts = new Map();
   for (const name of names) {
-    // What a test needs comes after what its suite needs.
+    // A full name may list two needs: the suite's, then the test's. The test's is the more exact one.
     const reason = /.*\((needs [^()]+)\)/.exec(name)?.[1] ?? name;
     counts.set(reason, (counts.get(reason) ?? 0) + 1);
   }

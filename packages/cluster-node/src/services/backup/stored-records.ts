@@ -112,7 +112,7 @@ async function isEmpty(store: Store, range: KeyRange): Promise<boolean> {
     }
     return true;
   } catch {
-    // The read of the damaged bucket reports it.
+    // The later read of the damaged bucket reports this error.
     return false;
   }
 }
