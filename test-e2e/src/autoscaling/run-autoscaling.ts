@@ -1,6 +1,6 @@
 /** `npm start -- --autoscale 3..6` under a load that rises and falls: nodes come and go, while clients read and write. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { ElasticLoad, type Phase, PlanWatch } from '@kv/bench';
+import { DocumentLoad, type Phase, PlanWatch } from '@kv/bench';
 import { connect } from '@kv/client-sdk';
 import { askNode, type Bounds, startCommand, type Terminal } from '@kv/local-cluster';
 
@@ -34,7 +34,7 @@ export interface Autoscaled {
   readonly calm: ScaledPhase;
   readonly growing: ScaledPhase;
   readonly shrinking: ScaledPhase;
-  /** See {@link ElasticLoad}. */
+  /** See {@link DocumentLoad}. */
   readonly staleReads: number;
   readonly sloppyMisses: number;
   /** Keys that have less than was acknowledged at the end. */
@@ -68,7 +68,7 @@ export async function runAutoscaling(options: AutoscalingOptions): Promise<Autos
     await using client = await connect({ nodes: [address] });
     using watched = new PlanWatch(address);
     const keyspace = client.keyspace<Uint8Array>('default');
-    const load = new ElasticLoad(keyspace, { values, valueBytes, perSecond: low });
+    const load = new DocumentLoad(keyspace, { values, valueBytes, perSecond: low });
     /** Until there are so many nodes. */
     const phase = async (perSecond: number, size: number, leastSeconds = 3): Promise<ScaledPhase> => {
       say(`${perSecond} operations a second`);

@@ -20,8 +20,8 @@ export async function elasticCommand(args: readonly string[]): Promise<number> {
   return 0;
 }
 
-function isWhole({ lost, lostValues, addedTwice, staleReads, ...found }: KilledMovers): boolean {
-  return lost + lostValues + addedTwice + staleReads === 0 && found.longestWaitMs <= longestWaitMs;
+function isWhole(found: KilledMovers): boolean {
+  return found.violations.length === 0 && found.lostValues === 0 && found.longestWaitMs <= longestWaitMs;
 }
 
 const quick: Run = { values: 1000, valueBytes: 1000, journeys: [{ role: 'partner', phase: 'handing-over' }] };

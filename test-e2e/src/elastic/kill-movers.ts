@@ -3,11 +3,11 @@
  * longer than a client may have to wait, and comes back.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ElasticLoad, PlanWatch } from '@kv/bench';
+import { DocumentLoad, PlanWatch } from '@kv/bench';
 import { connect } from '@kv/client-sdk';
 import { askNode, LocalCluster, type LocalNode } from '@kv/local-cluster';
 import { fixedBudget } from '../fixed-budget.ts';
-import { type CountedFound, CountingClients } from './counting-clients.ts';
+import { CountingClients } from './counting-clients.ts';
 
 export const phases = ['copying', 'handing-over'] as const;
 export type Phase = (typeof phases)[number];
@@ -41,7 +41,9 @@ export interface Round {
   readonly slowForSeconds: number;
 }
 
-export interface KilledMovers extends CountedFound {
+export interface KilledMovers {
+  /** See {@link CountingClients.findViolations}. */
+  readonly violations: readonly string[];
   readonly rounds: readonly Round[];
   readonly longestWaitMs: number;
   /** Of the values that nobody changed: those that are not there at the end. */
@@ -59,7 +61,7 @@ export async function killMovers(options: KillOptions): Promise<KilledMovers> {
   await using cluster = await LocalCluster.start({ nodes: 3, port: 'free', data, environment: fixedBudget });
   await cluster.waitReady();
   await using client = await connect({ nodes: cluster.nodes.map(({ address }) => address) });
-  const load = new ElasticLoad(client.keyspace<Uint8Array>('default'), { values, valueBytes, perSecond: 1 });
+  const load = new DocumentLoad(client.keyspace<Uint8Array>('default'), { values, valueBytes, perSecond: 1 });
   await load.fill();
   await using clients = await CountingClients.start(client);
   const watched = new PlanWatch(cluster.node(1).address);
@@ -71,11 +73,11 @@ export async function killMovers(options: KillOptions): Promise<KilledMovers> {
     victim.kill();
     await victim.exited;
     await sleep(awayMs);
-    const whileAway = clients.take();
+    const whileAway = clients.takeWaits();
     await startAgain(victim);
     if (move === 'leave') await hasLeft(cluster);
     await watched.until(move === 'join' ? 4 : 3);
-    const longestWaitMs = Math.max(whileAway.longestWaitMs, clients.take().longestWaitMs);
+    const longestWaitMs = Math.max(whileAway.longestWaitMs, clients.takeWaits().longestWaitMs);
     const round: Round = {
       ...{ move, ...journey, killed: victim.name, longestWaitMs },
       seconds: (performance.now() - killedAt) / 1000,
@@ -95,10 +97,10 @@ export async function killMovers(options: KillOptions): Promise<KilledMovers> {
   }
   await clients.stop();
   // Whoever still waited when the last round was over counts too.
-  const waits = [clients.take(), ...rounds].map((noticed) => noticed.longestWaitMs);
+  const waits = [clients.takeWaits(), ...rounds].map((noticed) => noticed.longestWaitMs);
   await handedOver(cluster);
-  const found = await clients.readBack();
-  return { ...found, longestWaitMs: Math.max(...waits), lostValues: await load.countLost(), rounds };
+  const violations = await clients.findViolations();
+  return { violations, longestWaitMs: Math.max(...waits), lostValues: await load.countLost(), rounds };
 }
 
 interface Ring {

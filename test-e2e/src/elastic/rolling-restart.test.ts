@@ -1,4 +1,4 @@
-import { ElasticLoad } from '@kv/bench';
+import { DocumentLoad } from '@kv/bench';
 import { connect } from '@kv/client-sdk';
 import { LocalCluster } from '@kv/local-cluster';
 import { expect, it, vi } from 'vitest';
@@ -13,10 +13,10 @@ it('one node after the other restarts under load: no call fails, and no write is
   await using cluster = await LocalCluster.start({ nodes: 3, port: 'free', data: folder.path });
   await cluster.waitReady();
   await using client = await connect({ nodes: cluster.nodes.map(({ address }) => address) });
-  const users = new ElasticLoad(client.keyspace<Uint8Array>('default'), load);
+  const users = new DocumentLoad(client.keyspace<Uint8Array>('default'), load);
   await users.fill();
   users.start();
-  const phases: ReturnType<ElasticLoad['endPhase']>[] = [];
+  const phases: ReturnType<DocumentLoad['endPhase']>[] = [];
   const countCalls = (): number => {
     phases.push(users.endPhase());
     return phases.reduce((sum, { done }) => sum + done, 0);

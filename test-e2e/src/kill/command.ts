@@ -30,6 +30,6 @@ export async function killCommand(args: readonly string[]): Promise<number> {
   });
   const { lost, ...figures } = report;
   console.log(JSON.stringify({ ...figures, lost: lost.length }));
-  for (const loss of lost.slice(0, 20)) console.error('lost', JSON.stringify(loss));
+  for (const loss of lost.slice(0, 20)) console.error(loss);
   return lost.length === 0 ? 0 : 1;
 }

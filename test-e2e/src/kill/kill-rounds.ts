@@ -2,10 +2,11 @@
  * Rounds of `kill -9` under load: writers write through the SDK, a random node is killed (in each fifth round and the
  * last, all of them), the killed are started again, and everything that was ever acknowledged is read back.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { documentStore, Ledger, Load } from '@kv/bench';
 import { connect } from '@kv/client-sdk';
-import type { LocalCluster, LocalNode } from '@kv/local-cluster';
+import type { LocalCluster } from '@kv/local-cluster';
 import { SeededRandom } from '@kv/simulation';
-import { type LostWrite, Writers } from '../load/writers.ts';
 
 export interface KillOptions {
   readonly rounds: number;
@@ -22,58 +23,47 @@ export interface KillReport {
   /** Writes whose outcome is open: unknown, or refused while too few nodes were up. */
   readonly open: number;
   readonly keysRead: number;
-  readonly lost: readonly LostWrite[];
+  readonly lost: readonly string[];
 }
 
 /** However slow the machine is, a kill has so many acknowledged writes of its round to lose. */
 const writesBeforeKill = 60;
+const writers = 8;
+const keysOfEach = 20;
+const valueBytes = 10_000;
 
 export async function runKillRounds(cluster: LocalCluster, options: KillOptions): Promise<KillReport> {
   const random = new SeededRandom(options.seed);
   const addresses = cluster.nodes.map(({ address }) => address).join(',');
   await using client = await connect(`kv://${addresses}`);
-  const writers = new Writers(client.keyspace<string>('default'));
+  const { rounds, roundMs } = options;
+  const keyspace = client.keyspace<Uint8Array>('default');
+  const store = documentStore(keyspace, valueBytes, { timeoutMs: 2000 });
+  const ledger = new Ledger();
+  await using load = new Load();
   let kills = 0;
-  for (let round = 1; round <= options.rounds; round += 1) {
-    const victims = round % 5 === 0 || round === options.rounds ? cluster.nodes : [random.pick(cluster.nodes)];
+  for (let writer = 0; writer < writers; writer += 1) {
+    // The keys change with each kill, so that no later write can hide a lost one.
+    load.addCaller(0, (turn) => ledger.write(store, `${kills}-${writer}-${turn % keysOfEach}`));
+  }
+  for (let round = 1; round <= rounds; round += 1) {
+    const victims = round % 5 === 0 || round === rounds ? cluster.nodes : [random.pick(cluster.nodes)];
+    const enough = load.done + writesBeforeKill;
+    await sleep(roundMs * (0.2 + 0.4 * random.next()));
+    while (load.done < enough && load.unexpectedErrors.size === 0) await sleep(10);
+    for (const victim of victims) victim.kill('SIGKILL');
     kills += victims.length;
-    await runRound(writers, victims, round, options.roundMs, random);
+    await Promise.all(victims.map(({ exited }) => exited));
+    await sleep(roundMs * 0.3);
+    await Promise.all(victims.map((victim) => victim.restart()));
+    await sleep(roundMs * 0.2);
     await cluster.waitReady();
     const names = victims.map(({ name }) => name).join(', ');
-    options.log?.(`round ${round}/${options.rounds}: killed ${names}; ${writers.acknowledged} acknowledged so far`);
+    options.log?.(`round ${round}/${rounds}: killed ${names}; ${load.done} acknowledged so far`);
   }
-  const lost = await writers.readBack();
-  return {
-    rounds: options.rounds,
-    kills,
-    acknowledged: writers.acknowledged,
-    open: writers.failed,
-    keysRead: writers.keys,
-    lost,
-  };
-}
-
-async function runRound(
-  writers: Writers,
-  victims: readonly LocalNode[],
-  round: number,
-  roundMs: number,
-  random: SeededRandom,
-): Promise<void> {
-  const stop = new AbortController();
-  const writing = writers.run(`round-${round}`, stop.signal);
-  const enough = writers.acknowledged + writesBeforeKill;
-  await elapse(roundMs * (0.2 + 0.4 * random.next()));
-  while (writers.acknowledged < enough) await Promise.race([elapse(10), writing]);
-  for (const victim of victims) victim.kill('SIGKILL');
-  await Promise.all(victims.map(({ exited }) => exited));
-  await elapse(roundMs * 0.3);
-  await Promise.all(victims.map((victim) => victim.restart()));
-  await elapse(roundMs * 0.2);
-  stop.abort();
-  await writing;
-}
-
-function elapse(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
+  await load.stop();
+  if (load.unexpectedErrors.size > 0) throw new Error([...load.unexpectedErrors].join('\n'));
+  const open = Object.values(load.endPhase().failed).reduce((sum, count) => sum + count, 0);
+  const lost = await ledger.findLost(documentStore(keyspace, valueBytes).read);
+  return { rounds, kills, acknowledged: load.done, open, keysRead: ledger.keys.length, lost };
 }

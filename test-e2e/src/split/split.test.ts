@@ -10,7 +10,7 @@ import { parseVersion } from '@kv/quorum';
 import { expect, it } from 'vitest';
 import { followBackup } from '../backup-follower.ts';
 import { kvScript, workspace } from '../bundled-command.ts';
-import { kinds, Load } from '../load/load.ts';
+import { kinds, MixedLoad } from '../load/mixed-load.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { unpackRelease } from '../upgrade/release.ts';
 
@@ -51,7 +51,7 @@ it('a folder of openKv grows to five nodes and splits twice, and its backup rest
     await present.keyspaces.alter(name, { replicas: 3 });
     await untilStill(cluster);
   }
-  await using load = new Load([{ name: 'earlier', client: earlier, givesUpSiblings: true }]);
+  await using load = new MixedLoad([{ name: 'earlier', client: earlier, givesUpSiblings: true }]);
   await load.start(storedIn);
   await using follower = await followBackup(kvScript, backups, env);
   const scans = storedIn.map((name) => new PausedScan(earlier, name));

@@ -3,7 +3,7 @@
  * falls. The run only causes these faults and reads the status. The cluster and `kv scale` do everything else.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { ElasticLoad, type Phase } from '@kv/bench';
+import { DocumentLoad, type Phase } from '@kv/bench';
 import { connect } from '@kv/client-sdk';
 import { askNode } from '@kv/local-cluster';
 import { Servers, type ServersOptions } from './servers.ts';
@@ -11,7 +11,7 @@ import { Servers, type ServersOptions } from './servers.ts';
 export interface Unattended {
   /** The calls of the SDK during each step. */
   readonly phases: Readonly<Record<string, Phase>>;
-  /** See {@link ElasticLoad}. */
+  /** See {@link DocumentLoad}. */
   readonly staleReads: number;
   readonly sloppyMisses: number;
   /** Keys that have less than was acknowledged at the end. */
@@ -84,7 +84,7 @@ export async function runUnattended(
 
   await until('three members serve', isWhole(3));
   await using client = await connect({ nodes, tls: credentials });
-  const load = new ElasticLoad(client.keyspace<Uint8Array>('default'), { ...data, perSecond: low });
+  const load = new DocumentLoad(client.keyspace<Uint8Array>('default'), { ...data, perSecond: low });
   await load.fill();
   const phases: Record<string, Phase> = {};
   const phase = async (name: string, perSecond: number, run: () => Promise<void>): Promise<void> => {

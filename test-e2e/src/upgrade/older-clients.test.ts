@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
 import { kvScript } from '../bundled-command.ts';
-import { kinds, Load, type LoadClient } from '../load/load.ts';
+import { kinds, type LoadClient, MixedLoad } from '../load/mixed-load.ts';
 import { startCluster } from '../running-cluster.ts';
 import { isSoak } from '../soak.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
@@ -26,9 +26,9 @@ it('serves the clients of 0.1.0 to 0.3.0, and restores what their commands back 
       clients.push({ name, client: await connect(`${running.connection}?timeout=60000ms`) });
       if (name !== '0.1.0') commands.push(command);
     }
-    await using load = new Load(clients);
+    await using load = new MixedLoad(clients);
     await load.start();
-    await expect.poll(() => load.calls, { timeout: 120_000 }).toBeGreaterThan(isSoak ? 600 : 350);
+    await expect.poll(() => load.done, { timeout: 120_000 }).toBeGreaterThan(isSoak ? 600 : 350);
     await load.stop();
     await load.readBack();
     for (const command of commands) {

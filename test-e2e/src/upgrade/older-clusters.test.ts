@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import { connect } from '@kv/client-sdk';
 import { LocalCluster } from '@kv/local-cluster';
 import { expect, it } from 'vitest';
-import { Load } from '../load/load.ts';
+import { MixedLoad } from '../load/mixed-load.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { expectNewCallsRefused, expectNewCallsWork } from './new-calls.ts';
 import { install, presentProgram, unpackRelease } from './release.ts';
@@ -36,9 +36,9 @@ async function expectClusterUpgrades(version: string): Promise<void> {
   });
   await cluster.waitReady();
   await using client = await connect(`kv://${cluster.nodes.map(({ address }) => address).join(',')}?timeout=60000ms`);
-  await using load = new Load([{ name: 'present', client }]);
+  await using load = new MixedLoad([{ name: 'present', client }]);
   await load.start();
-  await expect.poll(() => load.calls).toBeGreaterThan(150);
+  await expect.poll(() => load.done).toBeGreaterThan(150);
   await load.stop();
   if (version !== '0.3.0') await expectNewCallsRefused(client);
 

@@ -8,7 +8,7 @@ import { LocalCluster } from '@kv/local-cluster';
 import { expect, it } from 'vitest';
 import { followBackup } from '../backup-follower.ts';
 import { kvScript } from '../bundled-command.ts';
-import { kinds, Load } from '../load/load.ts';
+import { kinds, MixedLoad } from '../load/mixed-load.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { expectNewCallsWork } from './new-calls.ts';
 import { install, presentProgram, unpackRelease } from './release.ts';
@@ -24,7 +24,7 @@ it('upgrades 0.4.0 under load, goes back with one node, and no call fails', { ti
   const url = `kv://${cluster.nodes.map(({ address }) => address).join(',')}?timeout=60000ms`;
   await using before = await release.connect(url);
   await using now = await connect(url);
-  await using load = new Load([
+  await using load = new MixedLoad([
     { name: 'earlier', client: before },
     { name: 'present', client: now },
   ]);
@@ -35,8 +35,8 @@ it('upgrades 0.4.0 under load, goes back with one node, and no call fails', { ti
     await install(wanted, program);
     await cluster.node(number).restart();
     await cluster.waitReady();
-    const { calls } = load;
-    await expect.poll(() => load.calls).toBeGreaterThan(calls + 100);
+    const { done } = load;
+    await expect.poll(() => load.done).toBeGreaterThan(done + 100);
   };
   for (const number of [1, 2, 3]) await restartAs(number, presentProgram);
   await restartAs(1, release.program);

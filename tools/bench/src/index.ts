@@ -1,4 +1,4 @@
-/** What the benches report, for programs that read it; and what tests need as well: a run, processes, TLS and tokens. */
+/** The reports of the suites, and the parts that the end-to-end tests share with them: loads, processes, TLS and tokens. */
 export type { ClusterReport } from './cluster/report/cluster-report.ts';
 export {
   allKeys,
@@ -8,10 +8,12 @@ export {
   makeCertificate,
   type Rights,
 } from './cluster/servers/secured.ts';
-export { ElasticLoad, type LoadOptions, type Phase } from './elastic/elastic-load.ts';
 export type { ElasticReport } from './elastic/elastic-report.ts';
 export { PlanWatch } from './elastic/plan-watch.ts';
 export type { GrowthReport } from './growth/growth-report.ts';
+export { DocumentLoad, documentStore } from './load/document-load.ts';
+export { absent, corrupt, Ledger, type Step, type Store } from './load/ledger.ts';
+export { Load, type Phase, retry } from './load/load.ts';
 export type { OverloadReport } from './overload/overload-report.ts';
 export type { Ratio } from './report/ratios.ts';
 export type { TargetResult } from './report/targets.ts';

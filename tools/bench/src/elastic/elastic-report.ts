@@ -1,7 +1,7 @@
 /** What a run found, as `--json` prints it, and as text. */
+import type { LoadOptions } from '../load/document-load.ts';
 import type { Findings, Run } from '../report/describe.ts';
 import { describeTargets, judge, type Target, type TargetResult } from '../report/targets.ts';
-import type { LoadOptions } from './elastic-load.ts';
 import type { Elastic } from './elastic-run.ts';
 import { describePhases } from './under-load-report.ts';
 

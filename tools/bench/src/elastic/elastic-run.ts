@@ -1,6 +1,6 @@
 /** A fourth node joins three and leaves again, while clients read and write. */
 import { askNode, type LocalNode } from '@kv/local-cluster';
-import type { Phase } from './elastic-load.ts';
+import type { Phase } from '../load/load.ts';
 import { type MovedCopies, PlanWatch } from './plan-watch.ts';
 import { type Checked, type EventOptions, underLoad } from './under-load.ts';
 
@@ -31,6 +31,7 @@ export function runElastic(options: EventOptions): Promise<Elastic> {
     const between = await phase('four nodes');
     say('the fourth node leaves');
     await Promise.all([cluster.leave(fourth.number), watched.until(3)]);
+    await load.stop();
     const leaving = {
       ...load.endPhase(),
       ...watched.take(),

@@ -1,10 +1,10 @@
 /** The suites that load values into three nodes, and then measure one event: a join, a leave or a split. */
 import { type CommonArguments, commandLine, integer, maxValueBytes, option } from '../command-line.ts';
+import type { LoadOptions } from '../load/document-load.ts';
 import { withFolder } from '../measurement/directory.ts';
 import { documentBytes } from '../measurement/documents.ts';
 import type { TargetResult } from '../report/targets.ts';
 import type { AnySuite, Suite } from '../suite.ts';
-import type { LoadOptions } from './elastic-load.ts';
 import { judgeElastic, printElasticReport } from './elastic-report.ts';
 import { runElastic } from './elastic-run.ts';
 import { judgeJoin, printJoinReport } from './join-report.ts';

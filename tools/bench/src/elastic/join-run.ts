@@ -2,8 +2,8 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '@kv/client-sdk';
+import { DocumentLoad } from '../load/document-load.ts';
 import { listFiles } from '../measurement/directory.ts';
-import { ElasticLoad } from './elastic-load.ts';
 import { PlanWatch } from './plan-watch.ts';
 import { processorSeconds, untilQuiet } from './quiet.ts';
 import { type Streamed, streamFiles } from './stream-files.ts';
@@ -49,7 +49,7 @@ async function joinOnce(options: EventOptions): Promise<{ readonly cost: JoinCos
   say(`writing ${values} values`);
   {
     await using client = await connect({ nodes: givers.map(({ address }) => address) });
-    await new ElasticLoad(client.keyspace<Uint8Array>('default'), options).fill();
+    await new DocumentLoad(client.keyspace<Uint8Array>('default'), options).fill();
   }
   say('waiting for compactions');
   await untilQuiet(givers, signal);

@@ -1,6 +1,6 @@
 /** Reports the latency around a split, as JSON and as text. */
+import type { LoadOptions } from '../load/document-load.ts';
 import { describeTargets, judge, type Target, type TargetResult } from '../report/targets.ts';
-import type { LoadOptions } from './elastic-load.ts';
 import type { Split } from './split-run.ts';
 import { describePhases } from './under-load-report.ts';
 

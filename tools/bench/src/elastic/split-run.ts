@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { text } from 'node:stream/consumers';
-import type { Phase } from './elastic-load.ts';
+import type { Phase } from '../load/load.ts';
 import { untilQuiet } from './quiet.ts';
 import { type Checked, type EventOptions, underLoad } from './under-load.ts';
 
@@ -30,7 +30,7 @@ export function runSplit(options: EventOptions): Promise<Split> {
       phase('the partitions split'),
       call('PUT', `${url}/partitions`, signal, doubled),
     ]);
-    return { before, splitting, after: await phase('after the split') };
+    return { before, splitting, after: await phase('after the split', { isLast: true }) };
   });
 }
 

@@ -1,6 +1,7 @@
 /** Reports the phases of an event under load, and the results of the load's checks. */
+import type { LoadOptions } from '../load/document-load.ts';
+import type { Phase } from '../load/load.ts';
 import { alignColumns, formatDuration, formatNumber, formatSize } from '../report/formatting.ts';
-import type { LoadOptions, Phase } from './elastic-load.ts';
 import type { Checked } from './under-load.ts';
 
 /** True if no call failed, no read was stale and no write was lost. */

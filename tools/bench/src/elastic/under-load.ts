@@ -3,7 +3,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { connect } from '@kv/client-sdk';
 import { LocalCluster } from '@kv/local-cluster';
 import { usualMemoryBudgetMib } from '../cluster/servers/servers.ts';
-import { ElasticLoad, type LoadOptions, type Phase } from './elastic-load.ts';
+import { DocumentLoad, type LoadOptions } from '../load/document-load.ts';
+import type { Phase } from '../load/load.ts';
 
 export interface EventOptions extends LoadOptions {
   /** The length of each phase that does not end by itself. */
@@ -15,7 +16,7 @@ export interface EventOptions extends LoadOptions {
 }
 
 export interface Checked {
-  /** See {@link ElasticLoad}. */
+  /** See {@link DocumentLoad}. */
   readonly staleReads: number;
   readonly sloppyMisses: number;
   /** Keys that have less than was acknowledged at the end. */
@@ -25,9 +26,9 @@ export interface Checked {
 export interface Loaded {
   readonly cluster: LocalCluster;
   /** Its values are stored. The event starts it. */
-  readonly load: ElasticLoad;
-  /** Waits for `phaseSeconds`, and ends the phase. */
-  readonly phase: (name: string) => Promise<Phase>;
+  readonly load: DocumentLoad;
+  /** Waits for `phaseSeconds`, and ends the phase. The last phase stops the load first, so that it counts every call. */
+  readonly phase: (name: string, options?: { readonly isLast: boolean }) => Promise<Phase>;
 }
 
 export function startNodes({ data, signal }: EventOptions): Promise<LocalCluster> {
@@ -43,10 +44,11 @@ export async function underLoad<Phases>(
   await using cluster = await startNodes(options);
   await cluster.waitReady();
   await using client = await connect({ nodes: cluster.nodes.map(({ address }) => address) });
-  const load = new ElasticLoad(client.keyspace<Uint8Array>('default'), options);
-  const phase = async (name: string): Promise<Phase> => {
+  const load = new DocumentLoad(client.keyspace<Uint8Array>('default'), options);
+  const phase: Loaded['phase'] = async (name, { isLast } = { isLast: false }) => {
     say(name);
     await delay(phaseSeconds * 1000, undefined, { signal });
+    if (isLast) await load.stop();
     return load.endPhase();
   };
   say(`writing ${values} values`);

@@ -1,6 +1,7 @@
 import type { Keyspace } from '@kv/client-sdk';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { ElasticLoad } from './elastic-load.ts';
+import { DocumentLoad, documentStore } from './document-load.ts';
+import { corrupt } from './ledger.ts';
 
 const strict = { receipt: { mode: 'strict' } };
 
@@ -11,7 +12,7 @@ it('lets writes wait while every key has a write under way', async () => {
   const stalled = new Promise<void>((resolve) => (answer = resolve));
   const set = vi.fn(() => stalled.then(() => strict));
   const keyspace = { set, getEntry: () => Promise.resolve(strict) } as unknown as Keyspace<Uint8Array>;
-  const load = new ElasticLoad(keyspace, { values: 2, valueBytes: 8, perSecond: 8 });
+  const load = new DocumentLoad(keyspace, { values: 2, valueBytes: 8, perSecond: 8 });
   load.start();
   vi.advanceTimersByTime(1000);
   expect(set).toHaveBeenCalledTimes(2);
@@ -31,11 +32,30 @@ it.each([
     set: () => Promise.resolve({ receipt: { mode: write } }),
     getEntry: () => Promise.resolve({ found: false, receipt: { mode: read } }),
   } as unknown as Keyspace<Uint8Array>;
-  const load = new ElasticLoad(keyspace, { values: 1, valueBytes: 8, perSecond: 2 });
+  const load = new DocumentLoad(keyspace, { values: 1, valueBytes: 8, perSecond: 2 });
   await load.fill();
   load.start();
   vi.advanceTimersByTime(900);
   await load.stop();
   expect(load).toMatchObject(counts);
   expect(await load.countLost()).toBe(1);
+});
+
+it('takes a document for corrupt if it belongs to another key, has a changed byte, or is cut short', async () => {
+  let value = Buffer.alloc(0);
+  const keyspace = {
+    set: (_: string, written: typeof value) => {
+      value = written;
+      return Promise.resolve(strict);
+    },
+    getEntry: () => Promise.resolve({ ...strict, found: true, value }),
+  } as unknown as Keyspace<Uint8Array>;
+  const store = documentStore(keyspace, 100);
+  await store.write('a', 7, 'set');
+  expect(await store.read('a')).toHaveProperty('number', 7);
+  expect(await store.read('b')).toHaveProperty('number', corrupt);
+  value.writeUInt8(value.readUInt8(99) ^ 1, 99);
+  expect(await store.read('a')).toHaveProperty('number', corrupt);
+  value = value.subarray(0, 3);
+  expect(await store.read('a')).toHaveProperty('number', corrupt);
 });
