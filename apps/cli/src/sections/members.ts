@@ -78,7 +78,7 @@ export const members: Section = {
       summary: 'double the number of partitions',
       about: [
         'Every key keeps its owners, so no copy moves, and the cluster goes on serving. The cluster also splits by itself, when new members need it or when its ranges grow too large.',
-        'A split cannot be undone. It needs release 0.4.0 on all members, and is refused while copies move.',
+        'A split cannot be undone. It is refused while copies move.',
       ],
       forms: ['[--to N]'],
       options: {

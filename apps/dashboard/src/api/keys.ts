@@ -1,6 +1,6 @@
 /** Lists, reads and writes keys. Keys travel as base64url, so any bytes work, also `.` and `..`. */
 import { type Bytes, fromBase64, toBase64url } from '../base/bytes.ts';
-import { type Connection, hasCode, problemOf, receiptOf } from './connection.ts';
+import { type Connection, problemOf, receiptOf } from './connection.ts';
 import type { Keyspace, Receipt } from './types.ts';
 
 export interface ListedKey {
@@ -14,15 +14,8 @@ export interface ListedKey {
 
 export interface Page {
   readonly keys: readonly ListedKey[];
-  /** Undefined on the last page. */
-  readonly next: Place | undefined;
-  readonly isOrdered: boolean;
-}
-
-/** Where a page begins. A cursor belongs to its order. */
-export interface Place {
-  readonly cursor: string;
-  readonly isOrdered: boolean;
+  /** The cursor of the next page. Undefined on the last page. */
+  readonly next: string | undefined;
 }
 
 interface Item {
@@ -78,24 +71,14 @@ export class Keys {
     this.#keyspace = keyspace;
   }
 
-  /** Lists in order, unless members of an older release cannot do that. */
-  async list(prefix: Bytes, place: Place | undefined, signal: AbortSignal): Promise<Page> {
-    if (place !== undefined) return this.#fill(prefix, place, signal);
-    return this.#fill(prefix, { cursor: '', isOrdered: true }, signal).catch((error: unknown) => {
-      if (!hasCode(error, 'MEMBERS_TOO_OLD')) throw error;
-      return this.#fill(prefix, { cursor: '', isOrdered: false }, signal);
-    });
-  }
-
   /** A node may answer with a short or empty page, so this asks until it has a full one. */
-  async #fill(prefix: Bytes, { cursor: first, isOrdered }: Place, signal: AbortSignal): Promise<Page> {
+  async list(prefix: Bytes, from: string | undefined, signal: AbortSignal): Promise<Page> {
     const keys: ListedKey[] = [];
-    let cursor: string | undefined = first;
+    let cursor: string | undefined = from ?? '';
     while (cursor !== undefined && keys.length < pageSize) {
-      const order = isOrdered ? 'ascending' : '';
       const query = queryOf({
         prefix: toBase64url(prefix),
-        order,
+        order: 'ascending',
         cursor,
         limit: pageSize - keys.length,
         values: 'false',
@@ -106,7 +89,7 @@ export class Keys {
       keys.push(...page.items.map(listedKey));
       cursor = page.cursor;
     }
-    return { keys, isOrdered, next: cursor === undefined ? undefined : { cursor, isOrdered } };
+    return { keys, next: cursor };
   }
 
   async read(key: Bytes, r: number | undefined, signal?: AbortSignal): Promise<Entry> {

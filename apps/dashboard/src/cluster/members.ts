@@ -11,8 +11,6 @@ export interface Member extends Omit<StatusMember, 'state'> {
   readonly figures: MemberFigures | undefined;
   /** How many cores its process kept busy between its last two reports. */
   readonly busyCores: number | undefined;
-  /** It runs a release that reports no figures. */
-  readonly isOld: boolean;
   /** True from its stepping back up to the first look that finds it up, unless it restarts. Gossip may still suspect it for a moment after its return. */
   readonly hasSteppedBack: boolean;
 }
@@ -35,7 +33,6 @@ export function membersOf(
       state: hasSteppedBack ? 'stepped-back' : member.state !== 'alive' ? member.state : isSilent ? 'silent' : 'up',
       figures,
       busyCores: busyCoresSince(earlier, figures),
-      isOld: report?.state === 'too-old',
     };
   });
   return members.sort((a, b) => byName(a.name, b.name));

@@ -1,7 +1,7 @@
 /** One page of keys at a time, so the page is as quick with a million keys as with ten. */
 import type { VNode } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import { type Keys, type Page, type Place, pageSize } from '../../api/keys.ts';
+import { type Keys, type Page, pageSize } from '../../api/keys.ts';
 import { may, prefixesFor } from '../../api/rights.ts';
 import type { Keyspace } from '../../api/types.ts';
 import { bytesOf, showKey, textOf, toBase64url } from '../../base/bytes.ts';
@@ -46,8 +46,8 @@ export function KeyList(props: Props): VNode {
 function Pages({ session, cluster, route, keys, keyspace, writes }: Props): VNode {
   const { prefix = '' } = route;
   /** The beginnings of the pages after the first, up to the one that is shown. They belong to one prefix. */
-  const [turned, setTurned] = useState<{ prefix: string; places: readonly Place[] }>({ prefix, places: [] });
-  const places = turned.prefix === prefix ? turned.places : [];
+  const [turned, setTurned] = useState<{ prefix: string; cursors: readonly string[] }>({ prefix, cursors: [] });
+  const cursors = turned.prefix === prefix ? turned.cursors : [];
   const [loads, setLoads] = useState(0);
   const focusCount = useFocusCount();
   /** A stream of changes begins with all keys of its prefix, so only a prefix that fits on one page gets one. */
@@ -56,20 +56,20 @@ function Pages({ session, cluster, route, keys, keyspace, writes }: Props): VNod
   const live = useLive(session.connection, isFollowed ? keys.changesPath(bytesOf(prefix)) : undefined);
   const { value, error, isLoading } = useLoad(
     async (signal) => {
-      if (prefix !== '' && places.length === 0) await pause(typingMs, signal);
-      const page = await keys.list(bytesOf(prefix), places.at(-1), signal);
-      return { page, prefix, number: places.length };
+      if (prefix !== '' && cursors.length === 0) await pause(typingMs, signal);
+      const page = await keys.list(bytesOf(prefix), cursors.at(-1), signal);
+      return { page, prefix, number: cursors.length };
     },
-    [prefix, places.length, loads, writes],
+    [prefix, cursors.length, loads, writes],
     [live.changes, focusCount, cluster.returns],
   );
   useEffect(
     () => setSmallPrefix(value?.number === 0 && value.page.next === undefined ? value.prefix : undefined),
     [value],
   );
-  const isCurrent = value?.prefix === prefix && value.number === places.length;
+  const isCurrent = value?.prefix === prefix && value.number === cursors.length;
   const next = isCurrent ? value.page.next : undefined;
-  const turn = (to: readonly Place[]): void => setTurned({ prefix, places: to });
+  const turn = (to: readonly string[]): void => setTurned({ prefix, cursors: to });
   return (
     <>
       <div class="listing" aria-busy={isLoading && !isCurrent}>
@@ -97,8 +97,8 @@ function Pages({ session, cluster, route, keys, keyspace, writes }: Props): VNod
         <button
           type="button"
           aria-label="Previous page"
-          aria-disabled={places.length === 0}
-          onClick={() => turn(places.slice(0, -1))}
+          aria-disabled={cursors.length === 0}
+          onClick={() => turn(cursors.slice(0, -1))}
         >
           <Icon name="left" />
         </button>
@@ -106,7 +106,7 @@ function Pages({ session, cluster, route, keys, keyspace, writes }: Props): VNod
           type="button"
           aria-label="Next page"
           aria-disabled={next === undefined}
-          onClick={() => next && turn([...places, next])}
+          onClick={() => next && turn([...cursors, next])}
         >
           <Icon name="right" />
         </button>
@@ -115,12 +115,11 @@ function Pages({ session, cluster, route, keys, keyspace, writes }: Props): VNod
   );
 }
 
-function rangeOf({ keys, next, isOrdered }: Page, number: number): string {
+function rangeOf({ keys, next }: Page, number: number): string {
   const first = number * pageSize;
   const isAll = number === 0 && next === undefined;
-  const range = isAll ? plural(keys.length, 'key') : `${formatCount(first + 1)}–${formatCount(first + keys.length)}`;
   if (keys.length === 0) return '';
-  return isOrdered ? range : `${range}, by partition`;
+  return isAll ? plural(keys.length, 'key') : `${formatCount(first + 1)}–${formatCount(first + keys.length)}`;
 }
 
 interface RowsProps {

@@ -31,7 +31,7 @@ export function MemberView(props: ClusterViewProps): VNode {
 }
 
 function Details({ member, ...props }: ClusterViewProps & { readonly member: Member }): VNode {
-  const { name, address, dataCentre, rack, share, voter, health, figures, busyCores, isOld } = member;
+  const { name, address, dataCentre, rack, share, voter, health, figures, busyCores } = member;
   const [live, setLive] = useState<readonly Sample[]>([]);
   useEffect(() => {
     // A sample without figures keeps the legend from showing the last ones of a member that has stopped.
@@ -43,7 +43,7 @@ function Details({ member, ...props }: ClusterViewProps & { readonly member: Mem
     Address: address,
     ...(dataCentre && { 'Data centre': dataCentre }),
     ...(rack && { Rack: rack }),
-    Release: figures?.version ?? (isOld ? 'older' : '–'),
+    Release: figures?.version ?? '–',
     'Running for': orDash(figures?.uptimeMs, formatDuration),
     Processor: orDash(busyCores, (cores) => `${formatCount(100 * cores)} % of a core`),
     Memory: figures?.process

@@ -57,7 +57,7 @@ function byPlace(members: readonly Member[]): [place: string, members: Member[]]
 }
 
 function Row({ member }: { readonly member: Member }): VNode {
-  const { name, address, share, voter, figures, isOld } = member;
+  const { name, address, share, voter, figures } = member;
   return (
     <tr>
       <th scope="row">
@@ -73,7 +73,7 @@ function Row({ member }: { readonly member: Member }): VNode {
       <td class="number">{orDash(figures?.storedBytes, formatBytes)}</td>
       <td class="number optional">{orDash(figures?.disk?.free, formatBytes)}</td>
       <td class="number optional">{orDash(figures?.hints.count, formatCount)}</td>
-      <td class="number rare muted">{figures?.version ?? (isOld ? 'older' : '–')}</td>
+      <td class="number rare muted">{figures?.version ?? '–'}</td>
     </tr>
   );
 }

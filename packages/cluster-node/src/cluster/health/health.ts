@@ -3,7 +3,7 @@
  * `canLose` only read the result.
  *
  * A member whose disk hangs or fails steps back. It refuses all requests, pauses its services and stops its heartbeat, so that even
- * members of older releases count it as down. It does not exit: all disks of a cluster may stall at once, and a process that waits
+ * members that miss its report count it as down. It does not exit: all disks of a cluster may stall at once, and a process that waits
  * for a disk often cannot be ended. It returns when a probe has passed.
  */
 import type { HealthReport } from '@kv/wire/internal';

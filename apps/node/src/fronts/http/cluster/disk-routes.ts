@@ -39,7 +39,7 @@ export const roomSchema = z.object({
     z.object({
       name: z.string(),
       spareBytes: count.optional().meta({
-        description: 'What moves and restores may add to its disk. Absent if it is silent or runs an earlier release.',
+        description: 'What moves and restores may add to its disk. Absent if it is silent.',
       }),
     }),
   ),
