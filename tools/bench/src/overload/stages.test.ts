@@ -24,8 +24,8 @@ it('every due call is counted once, and the outcomes of processes add up', async
 });
 
 it('the backlog of a stage does not count for its rate, and its wait counts as latency', async () => {
-  const endsAt = performance.now() + 100;
   const call = async (): Promise<void> => {
+    const endsAt = performance.now() + 100;
     while (performance.now() < endsAt) await setImmediate();
   };
   const outcome = addUp(await runStages({ call, explain }, [{ perSecond: 100, seconds: 0.01, timeoutMs: 100 }]));

@@ -46,6 +46,7 @@ describe.skipIf(Number(version?.[1] ?? 0) < 8)('from a real Redis (needs redis-s
 
     expect((await shell(`import ${source(1)} --dry-run`)).out).toBe('would import 303 keys into keyspace redis-1\n');
     expect((await shell('keyspace list')).out).not.toContain('redis-1');
+    const startedAt = Date.now();
     expect(await shell(`import ${source(1)}`)).toMatchObject({
       code: 0,
       out: 'imported 303 keys into keyspace redis-1\n',
@@ -56,7 +57,8 @@ describe.skipIf(Number(version?.[1] ?? 0) < 8)('from a real Redis (needs redis-s
     expect(await ours.hgetall('wide')).toEqual(fields);
     expect(await ours.hmgetBuffer('user', 'name', binary)).toEqual([Buffer.from('Zoë'), binary]);
     for (const key of [binary, 'user', 'wide']) {
-      expect(Math.abs((await ours.pexpiretime(key)) - (await theirs.pexpiretime(key)))).toBeLessThan(10_000);
+      const driftMs = (await ours.pexpiretime(key)) - (await theirs.pexpiretime(key));
+      expect(Math.abs(driftMs)).toBeLessThanOrEqual(Date.now() - startedAt);
     }
   });
 
