@@ -19,9 +19,8 @@ import { type SpreadRule, spreadRule } from './ring/spread-rule.ts';
 export interface AllocateOptions {
   readonly servers: readonly Server[];
   /**
-   * Equal partitions of the ring, a power of two up to 65,536; default 256, or those of `previous`. Fixed for the
-   * lifetime of a cluster. Many per server balance better, but each costs an entry in every table that is kept by
-   * partition.
+   * Equal partitions of the ring, a power of two up to 65,536; default 256. With `previous`, it is the number of that ring.
+   * Many per server balance better, but each costs an entry in every table that is kept by partition.
    */
   readonly partitions?: number;
   /** The number of copies to balance for, default 3. Lists for other counts are available, but less well balanced. */
