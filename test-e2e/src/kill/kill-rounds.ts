@@ -42,9 +42,10 @@ export async function runKillRounds(cluster: LocalCluster, options: KillOptions)
   const ledger = new Ledger();
   await using load = new Load();
   let kills = 0;
+  /** Each stage of a round writes new keys, so that a later stage cannot overwrite a lost write. */
+  let stage = 0;
   for (let writer = 0; writer < writers; writer += 1) {
-    // The keys change with each kill, so that no later write can hide a lost one.
-    load.addCaller(0, (turn) => ledger.write(store, `${kills}-${writer}-${turn % keysOfEach}`));
+    load.addCaller(0, (turn) => ledger.write(store, `${stage}-${writer}-${turn % keysOfEach}`));
   }
   for (let round = 1; round <= rounds; round += 1) {
     const victims = round % 5 === 0 || round === rounds ? cluster.nodes : [random.pick(cluster.nodes)];
@@ -53,10 +54,13 @@ export async function runKillRounds(cluster: LocalCluster, options: KillOptions)
     while (load.done < enough && load.unexpectedErrors.size === 0) await sleep(10);
     for (const victim of victims) victim.kill('SIGKILL');
     kills += victims.length;
+    stage += 1;
     await Promise.all(victims.map(({ exited }) => exited));
     await sleep(roundMs * 0.3);
+    stage += 1;
     await Promise.all(victims.map((victim) => victim.restart()));
     await sleep(roundMs * 0.2);
+    stage += 1;
     await cluster.waitReady();
     const names = victims.map(({ name }) => name).join(', ');
     options.log?.(`round ${round}/${rounds}: killed ${names}; ${load.done} acknowledged so far`);

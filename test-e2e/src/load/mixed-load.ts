@@ -97,7 +97,7 @@ export class MixedLoad extends Load {
     this.#repeat(by.name, kind, async (turn) => {
       await ledger.write(store, `${by.name}-${writer}-${turn % keysOfEach}`);
       const { keys } = ledger;
-      await ledger.read(store, keys[(turn * 7) % keys.length] as string);
+      await ledger.read(store, keys[(turn * 7) % keys.length] as string, by.name);
     });
   }
 

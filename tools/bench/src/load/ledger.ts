@@ -62,13 +62,14 @@ export class Ledger {
     if (answer.isSloppy !== true) history.lastStrict = history.lastAcknowledged;
   }
 
-  async read(store: Store, key: string): Promise<void> {
+  /** @param reader names the client in the description of a wrong read */
+  async read(store: Store, key: string, reader = 'a client'): Promise<void> {
     const history = this.#historyOf(key);
     const { lastAcknowledged, lastStrict } = history;
     const { number, isSloppy = false } = await store.read(key);
     if (this.#allows(history, number, lastAcknowledged)) return;
     if (this.#allows(history, number, isSloppy ? 0 : lastStrict)) this.sloppyMisses += 1;
-    else this.wrongReads.push(describe(key, number, lastAcknowledged));
+    else this.wrongReads.push(`${describe(key, number, lastAcknowledged)}, as read by ${reader}`);
   }
 
   /**
