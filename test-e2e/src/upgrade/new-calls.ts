@@ -1,9 +1,10 @@
 /** The calls that release 0.3.0 added. They need the keyspace `strong`, with at least one key. */
+import { randomUUID } from 'node:crypto';
 import type { KvClient } from '@kv/client-sdk';
 import { expect } from 'vitest';
 
-function transfer(client: KvClient): Promise<unknown> {
-  return client.keyspace('strong').atomic().increment('from', -1).increment('to').commit();
+function transfer(client: KvClient, from = 'from', to = 'to'): Promise<unknown> {
+  return client.keyspace('strong').atomic().increment(from, -1).increment(to).commit();
 }
 
 /** Today's client refuses them for a node of release 0.1.0 or 0.2.0. */
@@ -17,12 +18,22 @@ export async function expectNewCallsRefused(client: KvClient): Promise<void> {
 }
 
 export async function expectNewCallsWork(client: KvClient): Promise<void> {
+  await expectCallsWithoutLocksWork(client);
+  await using lock = await client.keyspace('strong').tryLock(randomUUID());
+  expect(lock).toBeDefined();
+}
+
+/** For a keyspace that was just restored, which delays its locks. */
+export async function expectCallsWithoutLocksWork(client: KvClient): Promise<void> {
   const strong = client.keyspace('strong');
   expect((await strong.scanPage({ order: 'descending', limit: 1 })).entries).toHaveLength(1);
-  for await (const entry of client.keyspace().watch('a')) {
-    expect(entry.found).toBe(false);
-    break;
+  const [from, to] = [randomUUID(), randomUUID()];
+  const watched: unknown[] = [];
+  for await (const entry of strong.watch(to)) {
+    watched.push(entry.found ? entry.value : 'absent');
+    if (entry.found) break;
+    await transfer(client, from, to);
   }
-  await transfer(client);
-  expect(await strong.getMany(['from', 'to'], { atomic: true, values: true })).toEqual([-1, 1]);
+  expect(watched).toEqual(['absent', 1]);
+  expect(await strong.getMany([from, to], { atomic: true, values: true })).toEqual([-1, 1]);
 }

@@ -10,6 +10,7 @@ import { kinds, type LoadClient, MixedLoad } from '../load/mixed-load.ts';
 import { startCluster } from '../running-cluster.ts';
 import { isSoak } from '../soak.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
+import { expectNewCallsWork } from './new-calls.ts';
 import { unpackRelease } from './release.ts';
 
 it('serves the clients of 0.1.0 to 0.3.0, and restores what their commands back up', { timeout: 300_000 }, async () => {
@@ -30,6 +31,7 @@ it('serves the clients of 0.1.0 to 0.3.0, and restores what their commands back 
     await load.start();
     await expect.poll(() => load.done, { timeout: 120_000 }).toBeGreaterThan(isSoak ? 600 : 350);
     await load.stop();
+    for (const { name, client } of clients) if (name === '0.3.0') await expectNewCallsWork(client);
     await load.readBack();
     for (const command of commands) {
       const target = `${command}.backups`;

@@ -19,9 +19,7 @@ const refusal = /node-\d runs a release before 0\.4\.0.* upgrade all members to 
 const title =
   "a cluster of %s serves today's client, is refused by a node of today, and starts on today's nodes after a stop, after which its servers cannot join";
 
-// Only 0.2.0 takes every step. In CI, stored-data.test.ts opens the folders of the other two.
-it.for(['0.2.0'])(title, expectClusterUpgrades);
-it.for(['0.1.0', '0.3.0'])(title, { tags: 'soak' }, expectClusterUpgrades);
+it.for(['0.1.0', '0.2.0', '0.3.0'])(title, expectClusterUpgrades);
 
 async function expectClusterUpgrades(version: string): Promise<void> {
   await using folder = await makeTemporaryFolder();
@@ -40,7 +38,7 @@ async function expectClusterUpgrades(version: string): Promise<void> {
   await load.start();
   await expect.poll(() => load.done).toBeGreaterThan(150);
   await load.stop();
-  if (version !== '0.3.0') await expectNewCallsRefused(client);
+  await (version === '0.3.0' ? expectNewCallsWork(client) : expectNewCallsRefused(client));
 
   await install(presentProgram, program);
   await cluster.node(1).stop();

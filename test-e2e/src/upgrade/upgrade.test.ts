@@ -10,7 +10,7 @@ import { followBackup } from '../backup-follower.ts';
 import { kvScript } from '../bundled-command.ts';
 import { kinds, MixedLoad } from '../load/mixed-load.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
-import { expectNewCallsWork } from './new-calls.ts';
+import { expectCallsWithoutLocksWork, expectNewCallsWork } from './new-calls.ts';
 import { install, presentProgram, unpackRelease } from './release.ts';
 
 it('upgrades 0.4.0 under load, goes back with one node, and no call fails', { timeout: 300_000 }, async () => {
@@ -31,13 +31,18 @@ it('upgrades 0.4.0 under load, goes back with one node, and no call fails', { ti
   await load.start();
   await using followed = await follow(release.command, url, join(folder.path, 'backups'));
 
+  const expectClientsWork = async (): Promise<void> => {
+    const { done } = load;
+    await expect.poll(() => load.done).toBeGreaterThan(done + 100);
+    await Promise.all([before, now].map(expectNewCallsWork));
+  };
   const restartAs = async (number: number, wanted: string): Promise<void> => {
     await install(wanted, program);
     await cluster.node(number).restart();
     await cluster.waitReady();
-    const { done } = load;
-    await expect.poll(() => load.done).toBeGreaterThan(done + 100);
+    await expectClientsWork();
   };
+  await expectClientsWork();
   for (const number of [1, 2, 3]) await restartAs(number, presentProgram);
   await restartAs(1, release.program);
   await restartAs(1, presentProgram);
@@ -46,7 +51,7 @@ it('upgrades 0.4.0 under load, goes back with one node, and no call fails', { ti
   await followed.restore();
   await load.readBack();
   expect(load.complaints).toEqual([]);
-  await expectNewCallsWork(now);
+  await expectCallsWithoutLocksWork(now);
 });
 
 /** Runs `kv backup --follow` until `restore` replaces all keyspaces by what it has copied. */
