@@ -295,7 +295,7 @@ describe('in an eventual keyspace', () => {
       [() => values.set('a', 1, { ifMatch: text }), 'ifMatch'],
       [() => values.set('a', 1, { ifAbsent: true }), 'ifAbsent'],
       [() => values.delete('a', { ifMatch: text }), 'ifMatch'],
-      [() => values.update('a', () => 1), 'update'],
+      [() => values.update('a', () => 1), 'without siblings, update'],
     ] as const) {
       const error = await cluster.failure(call());
       expect([error.code, error.message]).toEqual([

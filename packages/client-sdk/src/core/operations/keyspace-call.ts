@@ -189,7 +189,8 @@ export class KeyspaceCall {
   async update(job: UpdateJob<CurrentValue>): Promise<UpdateResult> {
     const route = this.#route(job.key, { name: 'w' }, job.options);
     if (route.mode !== 'strong') {
-      throw new KvError('NOT_SUPPORTED', needsStrongKeyspace('update', this.keyspace), { outcome: 'rejected' });
+      const message = needsStrongKeyspace('without siblings, update', this.keyspace);
+      throw new KvError('NOT_SUPPORTED', message, { outcome: 'rejected' });
     }
     checkSiblingOptions(this.keyspace, route, job.options);
     const { ports } = this.#dependencies;
