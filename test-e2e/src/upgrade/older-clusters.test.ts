@@ -19,9 +19,7 @@ const refusal = /node-\d runs a release before 0\.4\.0.* upgrade all members to 
 const title =
   "a cluster of %s serves today's client, is refused by a node of today, and starts on today's nodes after a stop, after which its servers cannot join";
 
-it.for(['0.1.0', '0.2.0', '0.3.0'])(title, expectClusterUpgrades);
-
-async function expectClusterUpgrades(version: string): Promise<void> {
+it.for(['0.1.0', '0.2.0', '0.3.0'])(title, async (version) => {
   await using folder = await makeTemporaryFolder();
   const release = await unpackRelease(version, folder.path);
   const program = join(folder.path, 'node.js');
@@ -57,4 +55,4 @@ async function expectClusterUpgrades(version: string): Promise<void> {
   const joining = run(process.execPath, [release.program, '--join', address, '--data', join(folder.path, 'new')]);
   await expect(joining).rejects.toThrow('this server runs a release before 0.5.0');
   expect(await (await fetch(`http://${address}/v1/cluster/status`)).json()).toHaveProperty('members.length', 3);
-}
+});
