@@ -27,6 +27,10 @@ export async function expectNewCallsWork(client: KvClient): Promise<void> {
 export async function expectCallsWithoutLocksWork(client: KvClient): Promise<void> {
   const strong = client.keyspace('strong');
   expect((await strong.scanPage({ order: 'descending', limit: 1 })).entries).toHaveLength(1);
+  for await (const entry of client.keyspace().watch('a')) {
+    expect(entry.found).toBe(false);
+    break;
+  }
   const [from, to] = [randomUUID(), randomUUID()];
   const watched: unknown[] = [];
   for await (const entry of strong.watch(to)) {

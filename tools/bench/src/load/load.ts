@@ -71,7 +71,7 @@ export class Load implements AsyncDisposable {
     return this.stop();
   }
 
-  /** Resolves with true if the call succeeded. A call counts in the phase in which it ends: an earlier one has been reported. */
+  /** Resolves with true if the call succeeded. A call counts in the phase in which it ends, because earlier phases are closed. */
   async #measure(call: Call, turn: number, dueAt: number): Promise<boolean> {
     try {
       await call(turn);
