@@ -17,6 +17,7 @@ export const webFeatures = {
   traceStates: 262_144,
   release4: 8_388_608,
   release5: 16_777_216,
+  release6: 33_554_432,
 } as const;
 
 const otherFeatures = {
@@ -65,6 +66,7 @@ const otherFeatures = {
  * - `founding` puts the founding id of its cluster, if it knows it, in the `authentication` of its hello.
  * - `release4` knows all messages, fields and parts of the topology that release 0.4.0 added.
  * - `release5` knows all that release 0.5.0 added.
+ * - `release6` knows all that release 0.6.0 added.
  */
 export const features: typeof webFeatures & typeof otherFeatures = /* @__PURE__ */ Object.assign(
   {},

@@ -134,6 +134,14 @@ export class Handshake {
   }
 
   /**
+   * True if every member has announced this release since this node started. Until then a node begins no new stored
+   * format, so that it can be rolled back.
+   */
+  isUpgraded({ members }: TopologyState): boolean {
+    return members.every(({ id }) => this.knowsFeature(id, features.release6));
+  }
+
+  /**
    * The handshake refuses members that cannot read the topology. So before the topology gains a part that only later
    * releases read, every remaining member must have announced that it reads this part.
    * @throws RequestError MEMBERS_TOO_OLD
