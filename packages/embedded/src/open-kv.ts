@@ -63,7 +63,8 @@ function warn(code: string, message: string): void {
 
 function clientPorts({ clocks, transport, nodes }: Host): ClientPorts {
   return {
-    clock: clocks.client,
+    clock: clocks.member,
+    writeClock: clocks.client,
     dateOffsetMs: clocks.dateOffsetMs,
     timers: foregroundTimers,
     random: { next: () => Math.random(), bytes: (count) => randomBytes(count) },

@@ -96,3 +96,26 @@ it('completes calls that are under way while the time advances', async () => {
   await Promise.all(calls);
   expect(await counters.get('runs')).toBe(10);
 });
+
+it.each([500, hourMs])('completes concurrent calls while the time advances in steps of %i ms', async (stepMs) => {
+  vi.useFakeTimers();
+  await using kv = await openKv({ nodes: 3, timeoutMs: 60_000 });
+  await kv.keyspaces.create('strong', { mode: 'strong' });
+  const strong = kv.keyspace<number>('strong');
+  const calls = Array.from({ length: 5 }, (_, number) => [
+    strong.update('updated', (count = 0) => count + 1),
+    strong.increment('incremented'),
+    strong.atomic().increment('left').increment('right').commit(),
+    kv.keyspace('default').set('set', number),
+  ]);
+  const settled = Promise.allSettled(calls.flat());
+  // The store notices a step when a call reads its clock.
+  const reads: Promise<unknown>[] = [];
+  setInterval(() => reads.push(kv.keyspace('default').get('other')), stepMs);
+  vi.advanceTimersByTime(130 * stepMs);
+  await vi.advanceTimersByTimeAsync(30 * stepMs);
+  await Promise.all(reads);
+  expect((await settled).filter(({ status }) => status === 'rejected')).toEqual([]);
+  expect(await strong.getMany(['updated', 'incremented', 'left', 'right'], { values: true })).toEqual([5, 5, 5, 5]);
+  expect(await kv.keyspace('default').get('set')).toBe(4);
+});

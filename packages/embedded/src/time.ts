@@ -69,7 +69,9 @@ export class BackgroundTimers implements Timers {
 }
 
 export interface Clocks {
+  /** Its monotonic time is real, so it also measures the timeouts of calls. */
   readonly member: Clock;
+  /** For the client's timestamps and times to live. */
   readonly client: Clock;
   /** Milliseconds by which the store's time is ahead of `Date.now()`, because a test has set that back. */
   readonly dateOffsetMs: () => number;

@@ -109,7 +109,7 @@ export class Cluster implements ClusterView {
     this.#target = target;
     this.#place = place;
     this.calls = new CallTracker(ports, this.observers, target.tracer);
-    this.#clock = new WriteClock(ports.clock, drawId);
+    this.#clock = new WriteClock(ports.writeClock ?? ports.clock, drawId);
     this.#hello = helloOf(uuidFromBytes(ports.random.bytes(16)));
     this.#closed = new AbortController();
     const timeoutMs = target.timeoutMs ?? defaultTimeoutMs;

@@ -72,4 +72,6 @@ export interface ClientPorts {
   readonly fitQuorum?: ((asked: RequestedQuorum) => RequestedQuorum) | undefined;
   /** Milliseconds by which the nodes' time is ahead of a date that a test has faked. `expiresAt` is shifted by it. Default: 0. */
   readonly dateOffsetMs?: (() => number) | undefined;
+  /** The clock for timestamps and times to live, if a test moves it while timeouts stay real. Default: `clock`. */
+  readonly writeClock?: Clock | undefined;
 }
