@@ -2,7 +2,7 @@
 import type { KvClient } from '@kv/client-sdk';
 import { checkInteger, checkName, checkOptions, checkType } from './base/checks.ts';
 import { CollectionError } from './base/errors.ts';
-import { maxDelayMs, type Ports, realPorts } from './base/ports.ts';
+import { maxDelayMs, type Ports } from './base/ports.ts';
 import { resultKey } from './format/keys.ts';
 import { fromJson, toJson } from './format/values.ts';
 import type { Attempt } from './store/attempt.ts';
@@ -81,7 +81,7 @@ export async function openDatabase<Parts extends Declaration>(
   options: DatabaseOptions = {},
 ): Promise<Database<Parts>> {
   checkOptions(options, ['timeoutMs', 'onError', 'ports']);
-  const { timeoutMs = 10_000, onError, ports = realPorts } = options;
+  const { timeoutMs = 10_000, onError, ports } = options;
   checkInteger('timeoutMs', timeoutMs, 1, maxDelayMs);
   if (onError !== undefined) checkType('onError', onError, 'function');
   if (typeof (kv as Partial<KvClient> | undefined)?.keyspace !== 'function') {
@@ -95,7 +95,7 @@ export async function openDatabase<Parts extends Declaration>(
     throw new CollectionError('INVALID_DECLARATION', `declare ${partName} with collection(), counters() or queue()`);
   }
   await kv.keyspaces.ensure(name, { mode: 'strong' });
-  const store = new Store(kv.keyspace(name), { ports, timeoutMs, onError });
+  const store = new Store(kv, name, { ports, timeoutMs, onError });
   await store.catalog.change((stored) => declared(stored, declaration));
 
   const parts = Object.entries(declaration).map(([partName, part]) => ({ partName, ...part.open(store, partName) }));

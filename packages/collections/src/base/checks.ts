@@ -33,8 +33,12 @@ export function checkInteger(name: string, given: number, min: number = -Infinit
   throw new CollectionError('INVALID_ARGUMENT', `${name} is a whole number${range}, got ${found}`);
 }
 
+export function isId(id: unknown): id is string {
+  return typeof id === 'string' && id !== '';
+}
+
 export function checkId(id: unknown, name = 'an id'): asserts id is string {
-  if (typeof id === 'string' && id !== '') return;
+  if (isId(id)) return;
   throw new CollectionError('INVALID_ARGUMENT', `${name} is text, got ${id === '' ? 'an empty one' : typeof id}`);
 }
 

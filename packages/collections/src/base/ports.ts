@@ -1,5 +1,5 @@
 /** Time and randomness. A simulator replaces them. */
-import type { ClientPorts } from '@kv/client-sdk';
+import type { ClientPorts, KvClient } from '@kv/client-sdk';
 
 export type Ports = Pick<ClientPorts, 'clock' | 'timers' | 'random'>;
 
@@ -13,6 +13,11 @@ export const realPorts: Ports = {
   },
   random: { next: () => Math.random(), bytes: randomBytes },
 };
+
+/** Returns the ports of a client, from an internal property. Their timers run even under the fake timers of a test. */
+export function portsOf(client: KvClient): Ports {
+  return (Reflect.get(client, Symbol.for('kv.ports')) as Ports | undefined) ?? realPorts;
+}
 
 /** A call to the system's generator takes as long for a few bytes as for thousands. */
 const drawn = { bytes: new Uint8Array(0), used: 0 };

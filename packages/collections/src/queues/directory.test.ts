@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { z } from 'zod';
+import { newId } from '../base/ids.ts';
 import { queue } from '../index.ts';
 import { fixture, hooked, outcomeOf } from '../testing/fixture.ts';
 import { portsAt, until } from '../testing/time.ts';
@@ -71,4 +72,39 @@ it('cancel frees an id whose job an import has missed', async () => {
   await db.mail.enqueue('lost', { id: 'a' });
   await store.raw.deleteMany(await store.keys('mail.due'));
   expect([await db.mail.cancel('a'), await store.keys('mail/')]).toEqual([false, []]);
+});
+
+it('enqueue adds no second job with a generated id, until the first one is gone', async () => {
+  const db = await open();
+  const id = await db.transaction((tx) => tx.mail.enqueue('ignored', { id: tx.mail.enqueue('first') }));
+  await Promise.all([1, 2, 3].map(() => db.mail.enqueue('ignored', { id })));
+  expect([await db.mail.get(id), await db.mail.stats()]).toMatchObject([{ job: 'first' }, { depth: 1 }]);
+  await db.transaction((tx) => [void tx.mail.cancel(id), tx.mail.enqueue('second', { id })]);
+  expect([await db.mail.get(id), await db.mail.stats()]).toMatchObject([{ job: 'second' }, { depth: 1 }]);
+});
+
+it('a dead letter with a generated id never becomes a second job with that id', async () => {
+  const db = await store.open({ mail: queue(z.string(), { backoffMs: [] }) });
+  const id = await db.mail.enqueue('dead');
+  const worker = db.mail.work(() => Promise.reject(new Error('no')));
+  await until(() => store.errors.length === 1);
+  await worker.stop();
+  await db.mail.enqueue('other', { id });
+  expect(await outcomeOf(db.mail.retry(id))).toBe('DUPLICATE');
+  await db.mail.cancel(id);
+
+  let retried: Promise<void> | undefined;
+  const overtaken = hooked(store.kv, async (method, run) => {
+    if (method === 'commit') await (retried ??= db.mail.retry(id));
+    return await run();
+  });
+  await (await store.open({ mail }, {}, overtaken)).mail.enqueue('ignored', { id });
+  expect([await db.mail.get(id), await db.mail.stats()]).toMatchObject([{ job: 'dead' }, { depth: 1 }]);
+});
+
+it('a job that has the id of a record takes only two keys of a transaction', async () => {
+  const db = await open();
+  const ids = Array.from({ length: 62 }, () => newId(portsAt(now)));
+  await db.transaction((tx) => ids.map((id) => tx.mail.enqueue('job', { id })));
+  expect(await db.mail.stats()).toMatchObject({ depth: 62 });
 });

@@ -1,6 +1,6 @@
 /**
  * Finds a job by its id. A job that is `named` has a reservation, which says where the job is. Any other job is where it
- * was enqueued, and its id has its due time and its shard; if it moves, it gets a pointer, which does not reserve the id.
+ * was enqueued, and its id has its due time and its shard; if it moves, it gets a pointer.
  * Release 0.4.0 follows none of these rules, so only a scan finds the jobs that it has placed.
  */
 import { newId, timeInId } from '../base/ids.ts';
@@ -48,6 +48,23 @@ export class Directory {
 
   async isReserved(attempt: Attempt, id: string): Promise<boolean> {
     return (await attempt.read(keyOf(this.#queue, id))) !== undefined;
+  }
+
+  /**
+   * Returns true if a job with this id waits or runs. A job without a reservation never returns once it is gone, so
+   * the commit need not check its absence. An id that only looks generated, such as that of a record, therefore costs
+   * no scan and none of the transaction's keys.
+   */
+  async isTaken(attempt: Attempt, id: string): Promise<boolean> {
+    if (await this.isReserved(attempt, id)) return true;
+    const first = this.placeIn(id);
+    if (first === undefined) return false;
+    // In this order, the reads cannot miss a job that moves between them.
+    for (const key of [jobKey(this.#queue, first.shard, first.dueAt, id), keyOf(pointersOf(this.#queue), id)]) {
+      const mayExist = attempt.writeTo(key) !== undefined || (await this.#store.keyspace.has(key));
+      if (mayExist) return (await this.find(attempt, id)) !== undefined;
+    }
+    return false;
   }
 
   reserve(attempt: Attempt, id: string, place: Place): void {

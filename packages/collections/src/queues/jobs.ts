@@ -80,7 +80,7 @@ export class Jobs<Job> {
       throw new CollectionError('TOO_LARGE', message, { collection: this.name, id });
     }
     if (replace) await this.cancel(attempt, id);
-    if (named && (await this.#directory.isReserved(attempt, id))) return;
+    else if (named && (await this.#directory.isTaken(attempt, id))) return;
     const place = (named ? undefined : this.#directory.placeIn(id)) ?? this.#placeAfter(attempt, delayMs);
     await this.#put(attempt, { id, job, named, ...unstarted }, place);
   }
@@ -184,12 +184,13 @@ export class Jobs<Job> {
       if (letter === undefined) {
         throw new CollectionError('NOT_FOUND', `${collection} has no dead letter ${quote(id)}`, { collection, id });
       }
-      if (letter.named && (await this.#directory.isReserved(attempt, id))) {
+      if (await this.#directory.isTaken(attempt, id)) {
         const message = `${collection} has another job ${quote(id)}: retry the dead letter later, or discard it`;
         throw new CollectionError('DUPLICATE', message, { collection, id });
       }
       attempt.delete(this.#letterKey(id));
-      await this.#move(attempt, { id, job: letter.job, named: letter.named, ...unstarted }, 0);
+      // A generated id gets a reservation too, so that a concurrent `enqueue` of this id conflicts with the retry.
+      await this.#move(attempt, { id, job: letter.job, named: true, ...unstarted }, 0);
     });
   }
 

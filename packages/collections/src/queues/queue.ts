@@ -10,7 +10,7 @@ import type { Page, PageOptions } from '../store/pages.ts';
 import type { OpenPart, Part } from '../store/part.ts';
 import type { Store } from '../store/store.ts';
 import { transact } from '../store/transact.ts';
-import { type DeadLetter, Jobs, type QueuedJob } from './jobs.ts';
+import { type DeadLetter, Jobs, type NewJob, type QueuedJob } from './jobs.ts';
 import { type QueueStats, statsOf } from './stats.ts';
 import { type Handler, type QueueWorker, Worker, type WorkerSettings, type WorkOptions } from './worker.ts';
 
@@ -93,23 +93,24 @@ function open<Job>(
   const workers = new Set<Worker<Job>>();
   const stopAll = (): Promise<unknown> => Promise.all([...workers].map((worker) => worker.stop()));
   onAbort(store.closed, () => void stopAll());
+  const enqueueWithin = (attempt: Attempt, request: EnqueueRequest): string => {
+    const { id = jobs.newId(attempt, request.delayMs) } = request;
+    void attempt.step(() => jobs.enqueue(attempt, { ...request, id, named: request.id !== undefined }));
+    return id;
+  };
+  const inOrder = <Result>(id: string, write: () => Promise<Result>): Promise<Result> =>
+    store.writeOrder.run(jobs.name, id, write);
   const within = (attempt: Attempt): QueueInTransaction<unknown, Job> => ({
-    enqueue(job, options = {}) {
-      checkOptions(options, ['delayMs', 'id', 'replace']);
-      const { delayMs: given = 0, replace = false } = options;
-      checkInteger('delayMs', given, -Infinity, maxJobDelayMs);
-      checkType('replace', replace, 'boolean');
-      const [input, named, delayMs] = [toJson(job), options.id !== undefined, Math.max(0, given)];
-      if (replace && !named) throw new CollectionError('INVALID_ARGUMENT', 'replace needs the id of the job');
-      const { id = jobs.newId(attempt, delayMs) } = options;
-      void attempt.step(() => jobs.enqueue(attempt, { id, named, input, delayMs, replace }));
-      return id;
-    },
+    enqueue: (job, options) => enqueueWithin(attempt, requestOf(job, options)),
     get: (id) => attempt.lookup(() => jobs.get(attempt, id)),
     cancel: (id) => attempt.step(() => jobs.cancel(attempt, id)),
   });
   const calls: Queue<Job, unknown> = {
-    enqueue: (job, options) => transact(store, (attempt) => within(attempt).enqueue(job, options)),
+    async enqueue(job, options) {
+      const request = requestOf(job, options);
+      const commit = (): Promise<string> => transact(store, (attempt) => enqueueWithin(attempt, request));
+      return await (request.id === undefined ? commit() : inOrder(request.id, commit));
+    },
     work(handler, options = {}) {
       if (typeof handler !== 'function') throw new CollectionError('INVALID_ARGUMENT', 'work takes a function');
       checkOptions(options, ['concurrency']);
@@ -122,11 +123,23 @@ function open<Job>(
       return worker;
     },
     get: (id) => transact(store, (attempt) => within(attempt).get(id)),
-    cancel: (id) => transact(store, (attempt) => within(attempt).cancel(id)),
+    cancel: (id) => inOrder(id, () => transact(store, (attempt) => within(attempt).cancel(id))),
     stats: () => statsOf(store, jobs.name, jobs.floors),
     deadLetters: (options = {}) => jobs.deadLetters(options),
-    retry: (id) => jobs.retry(id),
-    discard: (id) => jobs.discard(id),
+    retry: (id) => inOrder(id, () => jobs.retry(id)),
+    discard: (id) => inOrder(id, () => jobs.discard(id)),
   };
   return { calls, within, ended: stopAll };
+}
+
+/** A copy of the arguments of `enqueue`. Without an id, each attempt generates one. */
+type EnqueueRequest = Omit<NewJob, 'id' | 'named'> & Pick<EnqueueOptions, 'id'>;
+
+function requestOf(job: unknown, options: EnqueueOptions = {}): EnqueueRequest {
+  checkOptions(options, ['delayMs', 'id', 'replace']);
+  const { id, delayMs = 0, replace = false } = options;
+  checkInteger('delayMs', delayMs, -Infinity, maxJobDelayMs);
+  checkType('replace', replace, 'boolean');
+  if (replace && id === undefined) throw new CollectionError('INVALID_ARGUMENT', 'replace needs the id of the job');
+  return { id, input: toJson(job), delayMs: Math.max(0, delayMs), replace };
 }

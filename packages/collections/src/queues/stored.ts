@@ -4,7 +4,7 @@ export interface StoredJob {
   readonly id: string;
   /** As JSON. */
   readonly job: unknown;
-  /** True if the enqueuer chose the id. A second key then prevents another job with this id. */
+  /** True if the enqueuer chose the id, or the job was a dead letter. A second key then reserves the id. */
   readonly named: boolean;
   /** True if the job is not named, and a pointer says where it has moved. */
   readonly moved?: boolean | undefined;

@@ -254,16 +254,20 @@ it('a close that a handler does not await resolves after its job is done', async
   expect(left).toEqual([]);
 });
 
-it('a job without a chosen id does not reserve its id, also after it has failed', async () => {
+it.each([
+  [false, ['a']],
+  [true, ['a', 'b']],
+])('a handler enqueues under its generated id only with replace (%s)', async (replace, expected) => {
   const db = await store.open({ mail: queue(z.string(), { backoffMs: [0] }) });
   await db.mail.enqueue('a');
   const done: string[] = [];
   db.mail.work(async (job, { id, attempt }) => {
     if (job === 'a' && attempt === 1) throw new Error('no');
-    if (job === 'a') await db.mail.enqueue('b', { id });
+    if (job === 'a') await db.mail.enqueue('b', { id, replace });
     done.push(job);
   });
-  await until(() => done.length === 2);
+  await until(() => done.length === expected.length);
   await db.close();
-  expect([done, await store.keys('mail/'), await store.keys('mail.moved')]).toEqual([['a', 'b'], [], []]);
+  expect(done).toEqual(expected);
+  expect((await store.keys('mail')).filter((key) => !/^mail.(signal|floor)/.test(key))).toEqual([]);
 });

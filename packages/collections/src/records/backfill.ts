@@ -41,11 +41,11 @@ export class Backfill {
 
   /** Returns an index once it is complete. @throws CollectionError INDEX_NOT_READY after the database's timeout, OUTDATED */
   async ready(index: string): Promise<CatalogIndex> {
-    const { catalog, ports, timeoutMs } = this.#store;
+    const { catalog, retryPorts, timeoutMs } = this.#store;
     try {
       return this.complete(catalog.state, index);
     } catch {
-      await waitFor(ports, this.ended(), timeoutMs);
+      await waitFor(retryPorts, this.ended(), timeoutMs);
       return this.complete(await catalog.load(), index);
     }
   }

@@ -1,17 +1,17 @@
 /** Declares a collection, and gives it its calls. */
 import type { SchemaInput } from '@kv/client-sdk';
-import { checkInteger, checkOptions, checkOptionsType } from '../base/checks.ts';
+import { checkInteger, checkOptions, checkOptionsType, isId } from '../base/checks.ts';
 import { CollectionError } from '../base/errors.ts';
 import { newId } from '../base/ids.ts';
 import { idIn, keyOf, prefixOf } from '../format/keys.ts';
-import { type Fields, isFields } from '../format/values.ts';
+import { type Fields, fromJson, isFields, toJson } from '../format/values.ts';
 import type { Attempt, Expiry } from '../store/attempt.ts';
 import { allItems, readPage, type Row } from '../store/pages.ts';
 import type { OpenPart, Part } from '../store/part.ts';
 import type { Store } from '../store/store.ts';
 import { transact } from '../store/transact.ts';
 import { declare, type Item, type Options, readDeclaration } from './declaration.ts';
-import { Draft } from './encoding.ts';
+import { accept, Draft } from './encoding.ts';
 import { Backfill } from './backfill.ts';
 import { IndexReader } from './queries.ts';
 import { repair } from './repair.ts';
@@ -80,9 +80,10 @@ function open(store: Store, table: Table): OpenPart {
 function callsOf(store: Store, table: Table): RecordCalls<Item, Fields> {
   const { keyspace } = store;
   const { name } = table;
-  const alone = <Result>(
-    call: (calls: RecordCallsInTransaction<Item, Fields>) => Result | Promise<Result>,
-  ): Promise<Result> => transact(store, (attempt) => call(callsWithin(store, table, attempt)));
+  const commit = <Result>(write: RecordWrite<Result>): Promise<Result> =>
+    transact(store, (attempt) => write(new RecordWriter(table, attempt)));
+  const commitInOrder = <Result>(id: string, write: RecordWrite<Result>): Promise<Result> =>
+    store.writeOrder.run(name, id, () => commit(write));
   const calls: RecordCalls<Item, Fields> = {
     async get(id) {
       const stored = await keyspace.get(keyOf(name, id));
@@ -92,14 +93,23 @@ function callsOf(store: Store, table: Table): RecordCalls<Item, Fields> {
       const [draft, expiry] = [new Draft(table, checkedFields(record)), newExpiryOf(table, options)];
       // The id is drawn before any wait, so calls that are not awaited get their ids in order.
       const fresh = newId(store.ports);
-      await draft.verdict;
+      const insertIfFinal = async (id: string): Promise<boolean> => {
+        await draft.verdict;
+        const isFinal = id === (draft.id ?? fresh);
+        if (isFinal) await commit((writer) => writer.insert(id, draft, expiry));
+        return isFinal;
+      };
+      // The call takes its place in the order at once. It takes another if an asynchronous schema changes the id.
+      const early = isId(draft.id) ? draft.id : fresh;
+      if (await store.writeOrder.run(name, early, () => insertIfFinal(early))) return early;
       const id = draft.id ?? fresh;
-      await transact(store, (attempt) => new RecordWriter(table, attempt).insert(id, draft, expiry));
+      await accept(table, id, draft);
+      await commitInOrder(id, (writer) => writer.insert(id, draft, expiry));
       return id;
     },
-    put: (id, record, options) => alone((within) => within.put(id, record, options)),
-    patch: (id, changes, options) => alone((within) => within.patch(id, changes, options)),
-    delete: (id) => alone((within) => within.delete(id)),
+    put: async (id, record, options) => await commitInOrder(id, preparePut(table, id, record, options)),
+    patch: async (id, changes, options) => await commitInOrder(id, preparePatch(id, changes, options)),
+    delete: (id) => commitInOrder(id, (writer) => writer.delete(id)),
     async page(options = {}) {
       const skipped = new Skipped(store, table);
       const recordsOf = async ({ key, value }: Row): Promise<Item[]> =>
@@ -141,19 +151,39 @@ function callsWithin(store: Store, table: Table, attempt: Attempt): RecordCallsI
       return id;
     },
     put(id, record, options) {
-      const [draft, expiry] = [new Draft(table, checkedFields(record)), newExpiryOf(table, options)];
-      void attempt.step(() => writer.put(id, draft, expiry));
+      const write = preparePut(table, id, record, options);
+      void attempt.step(() => write(writer));
     },
     patch(id, changes, options) {
-      const own =
-        typeof changes === 'function'
-          ? (record: Item) => checkedFields(changes(record))
-          : { ...checkedFields(changes) };
-      const expiry = expiryOf(options);
-      return attempt.step(() => writer.patch(id, own, expiry));
+      const write = preparePatch(id, changes, options);
+      return attempt.step(() => write(writer));
     },
     delete: (id) => void attempt.step(() => writer.delete(id)),
   };
+}
+
+/** A write with its own copy of the caller's arguments. It may run later, and in several attempts. */
+type RecordWrite<Result> = (writer: RecordWriter) => Promise<Result>;
+
+function preparePut(table: Table, id: string, record: Fields, options: WriteOptions | undefined): RecordWrite<void> {
+  const draft = new Draft(table, checkedFields(record));
+  const expiry = newExpiryOf(table, options);
+  return (writer) => writer.put(id, draft, expiry);
+}
+
+function preparePatch(
+  id: string,
+  changes: Fields | ((record: Item) => Fields),
+  options: WriteOptions | undefined,
+): RecordWrite<Item> {
+  const own = typeof changes === 'function' ? (record: Item) => checkedFields(changes(record)) : copyChanges(changes);
+  const expiry = expiryOf(options);
+  return (writer) => writer.patch(id, own, expiry);
+}
+
+/** Makes a deep copy. It keeps undefined fields, because they remove stored ones. */
+function copyChanges(changes: Fields): Fields {
+  return { ...checkedFields(changes), ...(fromJson(toJson(changes)) as Fields) };
 }
 
 function newExpiryOf({ declared }: Table, options: WriteOptions | undefined): Expiry {

@@ -105,7 +105,8 @@ export async function encodePatch(table: Table, id: string, stored: unknown, giv
   return { version, fields: toJson(next), record };
 }
 
-async function accept({ name }: Table, id: string, { input, verdict }: Draft): Promise<Output> {
+/** Returns the schema's output. @throws CollectionError SCHEMA */
+export async function accept({ name }: Table, id: string, { input, verdict }: Draft): Promise<Output> {
   return outputOf(await verdict, fromJson(input), `a record for ${name}`, { collection: name, id });
 }
 

@@ -1,12 +1,13 @@
 /** The keyspace, catalog and settings that all parts of an open database share. */
-import type { Keyspace } from '@kv/client-sdk';
+import type { Keyspace, KvClient } from '@kv/client-sdk';
 import { CollectionError, isKvError } from '../base/errors.ts';
-import { type Ports, randomBelow, sleep } from '../base/ports.ts';
+import { type Ports, portsOf, randomBelow, realPorts, sleep } from '../base/ports.ts';
 import { Catalog, guardCount } from './catalog.ts';
 import { CounterQueues } from './counter-queues.ts';
+import { WriteOrder } from './write-order.ts';
 
 export interface StoreSettings {
-  readonly ports: Ports;
+  readonly ports: Ports | undefined;
   readonly timeoutMs: number;
   /** Default: the console. */
   readonly onError: ((error: unknown) => unknown) | undefined;
@@ -17,22 +18,28 @@ const [firstPauseMs, maxPauseMs] = [100, 10_000];
 export class Store {
   readonly keyspace: Keyspace;
   readonly catalog: Catalog;
+  /** The application's time, for ids, delays and leases. It follows the fake timers of a test. */
   readonly ports: Ports;
+  /** The client's time, for retries and their deadlines. So calls complete while fake timers stand still. */
+  readonly retryPorts: Ports;
   readonly timeoutMs: number;
   /** For each contended key, the end of the last transaction that waits for its turn. */
   readonly turns: Map<string, Promise<unknown>> = new Map();
   readonly counterQueues: CounterQueues = new CounterQueues();
+  readonly writeOrder: WriteOrder;
   readonly #onError: (error: unknown) => unknown;
   readonly #closing = new AbortController();
   #lane: number;
 
-  constructor(keyspace: Keyspace, { ports, timeoutMs, onError = log }: StoreSettings) {
-    this.keyspace = keyspace;
-    this.catalog = new Catalog(keyspace);
-    this.ports = ports;
+  constructor(client: KvClient, name: string, { ports, timeoutMs, onError = log }: StoreSettings) {
+    this.keyspace = client.keyspace(name);
+    this.catalog = new Catalog(this.keyspace);
+    this.ports = ports ?? realPorts;
+    this.retryPorts = ports ?? portsOf(client);
+    this.writeOrder = new WriteOrder(client, name, this.retryPorts.clock, timeoutMs);
     this.timeoutMs = timeoutMs;
     this.#onError = onError;
-    this.#lane = randomBelow(ports, guardCount);
+    this.#lane = randomBelow(this.ports, guardCount);
   }
 
   /** Aborts when the work in the background must end. */
@@ -67,7 +74,7 @@ export class Store {
         return await work();
       } catch (error) {
         this.report(error);
-        if (!(await sleep(this.ports, pauseMs, signal))) return undefined;
+        if (!(await sleep(this.retryPorts, pauseMs, signal))) return undefined;
       }
     }
   }

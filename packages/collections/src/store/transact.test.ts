@@ -79,7 +79,9 @@ describe('a transaction', () => {
     await programs[0]!.accounts.put('a', { cents: 0 });
     let attempts = 0;
     await times(40, (n) =>
-      programs[n % 2]!.accounts.patch('a', ({ cents }) => ((attempts += 1), { cents: cents + 1 })),
+      programs[n % 2]!.transaction((tx) =>
+        tx.accounts.patch('a', ({ cents }) => ((attempts += 1), { cents: cents + 1 })),
+      ),
     );
     expect(await programs[0]!.accounts.get('a')).toMatchObject({ cents: 40 });
     expect(attempts).toBeLessThan(160);

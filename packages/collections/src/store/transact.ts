@@ -18,7 +18,7 @@ const maxPauseMs = 200;
  */
 export async function transact<Result>(store: Store, work: Work<Result>, givenMs?: number): Promise<Result> {
   const timeoutMs = givenMs ?? store.timeoutMs;
-  const { ports, turns } = store;
+  const { retryPorts: ports, turns } = store;
   const conflicts = new Set<string>();
   const first = await attemptOnce(store, work, conflicts, givenMs);
   if ('result' in first) return first.result;

@@ -31,6 +31,8 @@ export class KvClient implements AsyncDisposable {
   /** Programs use `connect` or `createClient`. */
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
+    // Internal: collections time their retries with the client's timers, which tests do not fake.
+    Object.defineProperty(this, Symbol.for('kv.ports'), { value: cluster.locking.ports });
   }
 
   /** @throws KvError NOT_READY before the first connection */

@@ -1,0 +1,117 @@
+import { KvError } from '@kv/client-sdk';
+import { expect, it } from 'vitest';
+import { z } from 'zod';
+import { realPorts } from '../base/ports.ts';
+import { collection, queue } from '../index.ts';
+import { fixture, hooked, outcomeOf } from '../testing/fixture.ts';
+import { gate, until } from '../testing/time.ts';
+
+const store = fixture();
+const Note = z.object({ id: z.string().optional(), tags: z.array(z.string()) });
+const declaration = { notes: collection(Note), saves: queue(Note, { backoffMs: [] }) };
+const tagged = (...tags: string[]) => ({ tags });
+
+/** Opens a database whose schema answers for the tag `slow` only after a write to another record has ended. */
+async function openSlow() {
+  const validation = gate();
+  const Slow = Note.refine(async ({ tags }) => !tags.includes('slow') || (await validation.opened, true));
+  const db = await store.open({ notes: collection(Slow), saves: queue(Slow) });
+  const outcomesOf = async (...calls: Promise<unknown>[]) => {
+    const outcomes = Promise.all(calls.map(outcomeOf));
+    await db.notes.put('other', tagged());
+    validation.open();
+    return await outcomes;
+  };
+  return { db, outcomesOf };
+}
+
+it('the writes to a record apply in call order, although the first has a slow schema and others fail', async () => {
+  const { db, outcomesOf } = await openSlow();
+  const outcomes = await outcomesOf(
+    db.notes.insert({ id: 'a', tags: ['slow'] }),
+    db.notes.insert({ id: 'a', tags: [] }),
+    db.notes.delete('a'),
+    db.notes.patch('a', tagged()),
+    db.notes.put('a', tagged('put')),
+    db.notes.put('a', {} as never),
+    db.notes.patch('a', ({ tags }) => tagged(...tags, 'patch')),
+  );
+  expect(outcomes).toEqual(['ok', 'DUPLICATE', 'ok', 'NOT_FOUND', 'ok', 'SCHEMA', 'ok']);
+  expect(await db.notes.get('a')).toMatchObject(tagged('put', 'patch'));
+});
+
+it.each(['chosen', undefined])('the writes to a job with the id %s apply in call order', async (given) => {
+  const { db, outcomesOf } = await openSlow();
+  const id = await db.saves.enqueue(tagged(), { id: given });
+  await outcomesOf(
+    db.saves.enqueue(tagged('slow'), { id, replace: true }),
+    db.saves.cancel(id),
+    db.saves.enqueue(tagged('kept'), { id }),
+    db.saves.enqueue(tagged('ignored'), { id }),
+  );
+  expect([await db.saves.get(id), await db.saves.stats()]).toMatchObject([{ job: tagged('kept') }, { depth: 1 }]);
+});
+
+it('discard and cancel do not pass the retry of a dead letter', async () => {
+  const { saves } = await store.open(declaration);
+  const id = await saves.enqueue(tagged());
+  const worker = saves.work(() => Promise.reject(new Error('no')));
+  await until(() => store.errors.length === 1);
+  await worker.stop();
+  expect(await Promise.all([saves.retry(id), saves.discard(id), saves.cancel(id)])).toEqual([
+    undefined,
+    undefined,
+    true,
+  ]);
+});
+
+it('a write does not pass one that retries, even through another opening of the database', async () => {
+  let conflicts = 0;
+  const client = hooked(store.kv, (method, run) => {
+    if (method !== 'commit' || conflicts === 0) return run();
+    conflicts -= 1;
+    return Promise.reject(new KvError('CONFLICT', '', { keys: ['notes/a'] }));
+  });
+  const first = await store.open(declaration, {}, client);
+  const second = await store.open(declaration, {}, client);
+  conflicts = 1;
+  await Promise.all([first.notes.put('a', tagged('earlier')), second.notes.put('a', tagged('later'))]);
+  expect(await first.notes.get('a')).toMatchObject(tagged('later'));
+});
+
+it('a write that waits stores its arguments as they were at the call', async () => {
+  const { notes, saves } = await store.open(declaration);
+  const note = tagged('given');
+  const calls = [
+    ...[notes.delete('a'), notes.put('a', note)],
+    ...[notes.put('b', tagged()), notes.patch('b', note)],
+    ...[saves.cancel('c'), saves.enqueue(note, { id: 'c' })],
+  ];
+  note.tags.push('changed');
+  await Promise.all(calls);
+  const stored = [await notes.get('a'), await notes.get('b'), (await saves.get('c'))?.job];
+  expect(stored.map((each) => each?.tags)).toEqual([['given'], ['given'], ['given']]);
+});
+
+it('writes wait as long as earlier ones succeed, and only for the timeout while they fail', async () => {
+  let nowMs = 0;
+  let failure: KvError | undefined;
+  const client = hooked(store.kv, (method, run) => {
+    if (method !== 'commit') return run();
+    nowMs += 5000;
+    return failure === undefined ? run() : Promise.reject(failure);
+  });
+  const ports = { ...realPorts, clock: { ...realPorts.clock, monotonicMs: () => nowMs } };
+  const { notes } = await store.open(declaration, { ports, timeoutMs: 10_000 }, client);
+  const put = () => notes.put('a', tagged()).catch(({ code, outcome }: KvError) => `${code} ${outcome}`);
+  const putFour = () => Promise.all([put(), put(), put(), put()]);
+  failure = new KvError('WRITE_UNKNOWN', 'no answer', { outcome: 'unknown' });
+  expect(await putFour()).toEqual([
+    'WRITE_UNKNOWN unknown',
+    'WRITE_UNKNOWN unknown',
+    'TIMEOUT rejected',
+    'TIMEOUT rejected',
+  ]);
+  failure = undefined;
+  expect(await putFour()).toEqual(Array(4).fill(undefined));
+});
