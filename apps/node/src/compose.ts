@@ -1,4 +1,5 @@
 /** Wires a node together: the member, its connections to peers, and its fronts. */
+import { readdir } from 'node:fs/promises';
 import type { Server } from 'node:net';
 import {
   ClusterNode,
@@ -9,6 +10,7 @@ import {
   RequestError,
 } from '@kv/cluster-node';
 import { accelerateAllocation, allocateValue } from '@kv/lsm-storage';
+import { refuseForeignStore } from '@kv/lsm-storage/internal';
 import { makeFolder, systemClock, systemRandom, systemTimers, threadPool, whenReady } from '@kv/member-host';
 import { serverDiskPorts } from '@kv/member-host/disk';
 import { KeptLog } from './backups/kept-log.ts';
@@ -79,6 +81,7 @@ const flushWithinMs = 250;
 
 /** @throws ConfigError, StartError, FolderError, ClusterNodeError, StorageError: nothing is left running */
 export async function startNode(config: Config, events: NodeEvents): Promise<RunningNode> {
+  refuseForeignStore(config.data, await readdir(config.data).catch(() => []));
   const origin = await originOf(config);
   const { self, clusterId } = origin;
   const { address, redisAddress, credentials } = await checkSafety(config, { ...self, clusterId });

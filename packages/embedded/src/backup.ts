@@ -1,7 +1,7 @@
 /** Copies an open store, as it is at one moment, to a new data folder. */
 import { randomUUID } from 'node:crypto';
-import { constants, copyFile, readdir, rename, rm } from 'node:fs/promises';
-import { dirname, join, relative, resolve, sep } from 'node:path';
+import { constants, copyFile, readdir, realpath, rename, rm } from 'node:fs/promises';
+import { basename, dirname, join, relative, resolve, sep } from 'node:path';
 import type { ClusterNode } from '@kv/cluster-node';
 import { makeFolder } from '@kv/member-host';
 import { syncFile, syncFolder } from '@kv/member-host/internal';
@@ -12,11 +12,12 @@ const checkpointPrefix = 'embedded-backup-';
 
 /**
  * The copy gets its name only when it is complete and on disk.
+ * @param folder the path of the store, without links
  * @param to must not exist, or be an empty folder
  * @throws EmbeddedError BACKUP_FAILED
  */
 export async function backUp(cluster: EmbeddedCluster, folder: string, to: string): Promise<void> {
-  const target = resolve(to);
+  const target = await resolveLinks(resolve(to));
   const partial = `${target}.partial-${randomUUID()}`;
   try {
     if (relative(folder, target).split(sep)[0] !== '..') throw new Error('it is inside the folder of the store');
@@ -29,8 +30,15 @@ export async function backUp(cluster: EmbeddedCluster, folder: string, to: strin
     await syncFolder(dirname(target));
   } catch (cause) {
     await rm(partial, { recursive: true, force: true }).catch(() => undefined);
-    throw new EmbeddedError('BACKUP_FAILED', `cannot back up to ${target}: ${(cause as Error).message}`, { cause });
+    throw new EmbeddedError('BACKUP_FAILED', `cannot back up to ${resolve(to)}: ${(cause as Error).message}`, { cause });
   }
+}
+
+/** Resolves the links in the part of an absolute path that exists. */
+async function resolveLinks(path: string): Promise<string> {
+  const parent = dirname(path);
+  if (parent === path) return path;
+  return realpath(path).catch(async () => join(await resolveLinks(parent), basename(path)));
 }
 
 async function copyStorage({ copies }: ClusterNode, from: string, to: string): Promise<void> {

@@ -1,6 +1,6 @@
 /** Tests `backup` and `serve` while an application has the folder open. */
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -46,6 +46,15 @@ describe('backup', () => {
     expect(a).toBe(b);
     await copy.keyspace().set('before', 'changed');
     expect(await kv.keyspace().get('before')).toBe('kept');
+  });
+
+  it('follows links: it refuses a path into the store, and fills an empty directory', async () => {
+    symlinkSync(data, join(parent, 'to-store'));
+    await expect(kv.backup(join(parent, 'to-store/new/copy'))).rejects.toThrow('inside');
+    mkdirSync(join(parent, 'empty'));
+    symlinkSync('empty', join(parent, 'to-empty'));
+    await kv.backup(join(parent, 'to-empty'));
+    expect(readdirSync(join(parent, 'empty'))).toContain('cluster.json');
   });
 
   it('refuses what it cannot do, and leaves nothing behind', async () => {

@@ -176,6 +176,21 @@ describe('CSV', () => {
   ])('refuses %j', async (input, message) => {
     expect(await read(input)).toEqual([expect.stringContaining(message)]);
   });
+
+  const tar = (name: string, magic: string) => `${(name.padEnd(257, '\0') + magic).padEnd(512, '\0')}\nid\n1\n`;
+
+  it.each([
+    ['tar archive', tar('users.csv', 'ustar  ')],
+    ['tar archive', tar('a', 'ustar')],
+    ['bzip2 -dc', 'BZh91AY&SY\nid\n1'],
+    ['xz -dc', '\xfd7zXZ\0\nid\n1'],
+    ['an archive', '!<arch>\nid\n1'],
+    ['SQLite', 'SQLite format 3\0\nid\n1'],
+    ['RDB', 'REDIS0012\xfa\x09redis-ver\nid\n1'],
+  ])('refuses a binary file before its first record, also inside gzip: %s', async (advice, text) => {
+    const bytes = Buffer.from(text, 'latin1');
+    for (const input of [bytes, gzipSync(bytes)]) expect(await read(input)).toEqual([expect.stringContaining(advice)]);
+  });
 });
 
 describe('JSON', () => {

@@ -1,3 +1,4 @@
 /** Names that only the packages of this workspace use. They may change in any release. */
 export { FairQueue, type Flow } from './io/fair-queue.ts';
+export { refuseForeignStore } from './io/foreign-store.ts';
 export { resolveOptions } from './options/options.ts';

@@ -1,6 +1,7 @@
 /** Opens the engine on a real directory, with Node's file system, SQLite and zstd. */
 
 import { existsSync } from 'node:fs';
+import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import {
   accelerateAllocation,
@@ -13,6 +14,7 @@ import {
   type StoragePorts,
 } from '../core/index.ts';
 import { MANIFEST_FILE } from '../core/io/file-names.ts';
+import { refuseForeignStore } from '../core/io/foreign-store.ts';
 import { codecOf, type Compression } from './compression.ts';
 import { NodeFileSystem } from './node-file-system.ts';
 import { openForReading } from './open-for-reading.ts';
@@ -57,6 +59,8 @@ export const systemClock: StorageClock = {
 export async function openStorage(path: string, options: OpenStorageOptions = {}): Promise<StorageEngine> {
   const directory = resolve(path);
   const { clock = systemClock, ...engineOptions } = options;
+  // The next steps report a directory that is missing or unreadable.
+  refuseForeignStore(directory, await readdir(directory).catch(() => []));
   checkExistence(directory, options);
   accelerateAllocation(allocateValue);
   const ports = { clock, ...compressionOf(directory, options) };

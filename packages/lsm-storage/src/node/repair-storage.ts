@@ -1,7 +1,9 @@
 /** Repairs a store in a directory on disk. */
 
+import { readdir } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { repair, type RepairReport } from '../core/index.ts';
+import { refuseForeignStore } from '../core/io/foreign-store.ts';
 import { codecOf, type Compression } from './compression.ts';
 import { NodeFileSystem } from './node-file-system.ts';
 import { openReplacement } from './sqlite/manifest-file.ts';
@@ -17,6 +19,7 @@ export async function repairStorage(
   { compression = 'zstd' }: RepairStorageOptions = {},
 ): Promise<RepairReport> {
   const directory = resolve(path);
+  refuseForeignStore(directory, await readdir(directory).catch(() => []));
   return repair({
     fileSystem: new NodeFileSystem(directory),
     codec: codecOf(compression),

@@ -5,15 +5,11 @@ import { createGunzip } from 'node:zlib';
 import { encodingOf } from '@kv/node/system';
 import { CommandError } from '../../terminal/command-error.ts';
 import { BadLine } from '../entries/bad-line.ts';
+import { adviceForBinary, signatureBytes } from './binary-formats.ts';
 import { countLineEnds } from './lines.ts';
 
-/** The first bytes of files that people take for tables, and what to do with them. */
-const otherFormats: readonly (readonly [hex: string, advice: string])[] = [
-  ['1f8b', 'it is compressed twice: write gunzip -c FILE | kv import -'],
-  ['28b52ffd', 'it is compressed: write zstd -dc FILE | kv import -'],
-  ['504b0304', 'it is a spreadsheet or a ZIP archive: save the table as CSV'],
-  ['d0cf11e0', 'it is a spreadsheet: save the table as CSV'],
-];
+const lineFeed = 0x0a;
+const longestByteOrderMark = 4;
 
 /**
  * Yields the text without a byte order mark. No chunk ends between a CR and its LF. A file in gzip is decompressed.
@@ -55,22 +51,27 @@ async function* decompressed(chunks: AsyncGenerator<Uint8Array>): AsyncGenerator
   }
 }
 
-/** Makes the first chunk long enough to tell the compression and the encoding. */
+/** Makes the first chunk long enough to tell the format and the encoding. */
 async function* withWholeHead(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   let head: Uint8Array | undefined = new Uint8Array();
   for await (const bytes of source) {
     const chunk: Uint8Array = head === undefined ? bytes : Buffer.concat([head, bytes]);
-    head = head !== undefined && chunk.length < 4 ? chunk : undefined;
+    head = head !== undefined && !isWholeHead(chunk) ? chunk : undefined;
     if (head === undefined) yield chunk;
   }
   if (head !== undefined) yield head;
+}
+
+/** A first line is enough, so that a slow pipe is imported as it arrives. */
+function isWholeHead(bytes: Uint8Array): boolean {
+  return bytes.length >= (bytes.includes(lineFeed) ? longestByteOrderMark : signatureBytes);
 }
 
 function decoderFor(head: Uint8Array, charset: string | undefined): TextDecoder {
   const hex = Buffer.from(head.subarray(0, 4)).toString('hex');
   const found = encodingOf(head);
   const advice =
-    found === 'utf-32' ? 'it is UTF-32: save it as UTF-8' : otherFormats.find(([start]) => hex.startsWith(start))?.[1];
+    adviceForBinary(head) ?? (found === 'utf-32' ? 'it is UTF-32: save it as UTF-8' : undefined);
   if (advice !== undefined) throw new CommandError(`the input cannot be read: ${advice}`, 'UNKNOWN_ENCODING');
   const isCertain = found !== 'utf-8' || hex.startsWith('efbbbf');
   try {

@@ -11,7 +11,8 @@
  * - `POISONED`: an earlier write or sync failed, so the engine refuses writes until it is reopened. Only then is it
  *   known whether the writes in flight are durable. Reads still work.
  * - `CORRUPTION`: bytes on disk differ from those written (always a {@link CorruptionError}).
- * - `UNSUPPORTED_FORMAT`: a file has another format version, or needs a codec that this engine does not have.
+ * - `UNSUPPORTED_FORMAT`: a file has another format version, or needs a codec that this engine does not have, or the
+ *   directory holds another database.
  * - `READ_DROPPED`: a read with a deadline was dropped because the disk is too busy; nothing was done.
  * - `TOO_MANY_FILES`: the process has run out of file descriptors; nothing was done.
  * - `NOT_FOUND`, `ALREADY_EXISTS`, `DISK_FULL`, `IO_ERROR`: a file system call failed for this reason.
