@@ -30,7 +30,9 @@ export async function backUp(cluster: EmbeddedCluster, folder: string, to: strin
     await syncFolder(dirname(target));
   } catch (cause) {
     await rm(partial, { recursive: true, force: true }).catch(() => undefined);
-    throw new EmbeddedError('BACKUP_FAILED', `cannot back up to ${resolve(to)}: ${(cause as Error).message}`, { cause });
+    throw new EmbeddedError('BACKUP_FAILED', `cannot back up to ${resolve(to)}: ${(cause as Error).message}`, {
+      cause,
+    });
   }
 }
 

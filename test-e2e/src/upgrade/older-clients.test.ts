@@ -13,7 +13,7 @@ import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { expectNewCallsWork } from './new-calls.ts';
 import { unpackRelease } from './release.ts';
 
-it('serves the clients of 0.1.0 to 0.3.0, and restores what their commands back up', { timeout: 300_000 }, async () => {
+it('serves the clients of 0.1.0 to 0.4.0, and restores what their commands back up', { timeout: 300_000 }, async () => {
   await using folder = await makeTemporaryFolder();
   await using running = await startCluster();
   const env = { ...process.env, KV_URL: running.connection };
@@ -21,7 +21,7 @@ it('serves the clients of 0.1.0 to 0.3.0, and restores what their commands back 
   const commands: string[] = [];
   const clients: LoadClient[] = [];
   try {
-    for (const name of ['0.1.0', '0.2.0', '0.3.0']) {
+    for (const name of ['0.1.0', '0.2.0', '0.3.0', '0.4.0']) {
       await mkdir(join(folder.path, name));
       const { connect, command } = await unpackRelease(name, join(folder.path, name));
       clients.push({ name, client: await connect(`${running.connection}?timeout=60000ms`) });
@@ -31,7 +31,7 @@ it('serves the clients of 0.1.0 to 0.3.0, and restores what their commands back 
     await load.start();
     await expect.poll(() => load.done, { timeout: 120_000 }).toBeGreaterThan(isSoak ? 600 : 350);
     await load.stop();
-    for (const { name, client } of clients) if (name === '0.3.0') await expectNewCallsWork(client);
+    for (const { name, client } of clients) if (name >= '0.3.0') await expectNewCallsWork(client);
     await load.readBack();
     for (const command of commands) {
       const target = `${command}.backups`;

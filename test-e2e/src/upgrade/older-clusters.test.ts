@@ -1,4 +1,4 @@
-/** Clusters of the releases before the last one serve today's client, and are upgraded by stopping all their nodes. */
+/** Clusters of the releases before 0.4.0 serve today's client, and are upgraded by stopping all their nodes. */
 // @module-tag thorough
 import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';

@@ -13,9 +13,13 @@ import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { expectCallsWithoutLocksWork, expectNewCallsWork } from './new-calls.ts';
 import { install, presentProgram, unpackRelease } from './release.ts';
 
-it('upgrades 0.4.0 under load, goes back with one node, and no call fails', { timeout: 300_000 }, async () => {
+const title = 'upgrades %s under load, rolls a node back before the last one is upgraded, and no call fails';
+it.each(['0.5.0'])(title, { timeout: 300_000 }, upgradeFrom);
+it.each(['0.4.0'])(title, { timeout: 300_000, tags: 'soak' }, upgradeFrom);
+
+async function upgradeFrom(version: string): Promise<void> {
   await using folder = await makeTemporaryFolder();
-  const release = await unpackRelease('0.4.0', folder.path);
+  const release = await unpackRelease(version, folder.path);
   const program = join(folder.path, 'node.js');
   await install(release.program, program);
   await using cluster = await LocalCluster.start({ nodes: 3, port: 'free', data: join(folder.path, 'data'), program });
@@ -43,16 +47,16 @@ it('upgrades 0.4.0 under load, goes back with one node, and no call fails', { ti
     await expectClientsWork();
   };
   await expectClientsWork();
-  for (const number of [1, 2, 3]) await restartAs(number, presentProgram);
+  for (const number of [1, 2]) await restartAs(number, presentProgram);
   await restartAs(1, release.program);
-  await restartAs(1, presentProgram);
+  for (const number of [1, 3]) await restartAs(number, presentProgram);
   await load.stop();
   await load.readBack();
   await followed.restore();
   await load.readBack();
   expect(load.complaints).toEqual([]);
   await expectCallsWithoutLocksWork(now);
-});
+}
 
 /** Runs `kv backup --follow` until `restore` replaces all keyspaces by what it has copied. */
 async function follow(command: string, url: string, target: string) {

@@ -70,8 +70,7 @@ function isWholeHead(bytes: Uint8Array): boolean {
 function decoderFor(head: Uint8Array, charset: string | undefined): TextDecoder {
   const hex = Buffer.from(head.subarray(0, 4)).toString('hex');
   const found = encodingOf(head);
-  const advice =
-    adviceForBinary(head) ?? (found === 'utf-32' ? 'it is UTF-32: save it as UTF-8' : undefined);
+  const advice = adviceForBinary(head) ?? (found === 'utf-32' ? 'it is UTF-32: save it as UTF-8' : undefined);
   if (advice !== undefined) throw new CommandError(`the input cannot be read: ${advice}`, 'UNKNOWN_ENCODING');
   const isCertain = found !== 'utf-8' || hex.startsWith('efbbbf');
   try {

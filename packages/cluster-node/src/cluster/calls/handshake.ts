@@ -25,7 +25,7 @@ const protocol = 1;
 const known = Object.values(features).reduce((bits, feature) => bits | feature, 0);
 
 const tooFarApart =
-  'members may be only one release apart: upgrade all members to 0.4.0 first, or stop all members and start them on 0.5.0';
+  'cannot run beside this one: upgrade all members to 0.4.0 first, or stop all members and start them on this release';
 
 export class Handshake {
   readonly identity: Identity;
@@ -62,8 +62,8 @@ export class Handshake {
   }
 
   /**
-   * @throws WireError UNSUPPORTED_VERSION if the two share no protocol, the peer is a node of a release before the last
-   *   one, or it cannot read the topology
+   * @throws WireError UNSUPPORTED_VERSION if the two share no protocol, the peer is a node of a release before
+   *   0.4.0, or it cannot read the topology
    * @throws ClusterNodeError IDENTITY_MISMATCH if the peer belongs to another cluster or founding; NOT_A_MEMBER if it
    *   is a node that the topology does not list, or REMOVED if that node may join again
    */
@@ -147,7 +147,7 @@ export class Handshake {
    * @throws RequestError MEMBERS_TOO_OLD
    */
   checkReaders(before: TopologyState, after: TopologyState): void {
-    const gained = featuresToRead(after) & ~featuresToRead(before) & features.release5;
+    const gained = featuresToRead(after) & ~featuresToRead(before) & (features.release5 | features.release6);
     if (gained === 0) return;
     const staying = before.members.filter(({ id }) => after.members.some((member) => member.id === id));
     const names = this.membersWithout(staying, gained).map(({ name }) => name);
@@ -189,7 +189,7 @@ export function foundingIn({ features: known, authentication }: Hello): string |
   return (known & features.founding) !== 0 && authentication.length === 16 ? uuidFromBytes(authentication) : undefined;
 }
 
-/** Returns the `features` that this topology asks of a member, beyond those of the last release. */
+/** Returns the `features` that this topology asks of a member, beyond those of release 0.4.0. */
 function featuresToRead(state: TopologyState): number {
   return (state.awaited === undefined ? 0 : features.release5) | (state.required?.features ?? 0);
 }
