@@ -9,7 +9,13 @@ export { clientRequest } from './node/clients/client-requests.ts';
 export type { CollectedHistory } from './services/activity/history-reports.ts';
 export { tagOf } from './services/watch/brief-places.ts';
 export type { RemovedFolder } from './base/ports.ts';
-export { storedKeys, storedValuesOf } from './services/backup/stored-values.ts';
+export {
+  type BucketReader,
+  openBucketReader,
+  type StoredEntry,
+  storedKeys,
+  storedValuesOf,
+} from './services/backup/stored-values.ts';
 export { readResult, unmergedKeys } from './services/hand-back/hand-back-files.ts';
 export { mergeRecord } from './services/hand-back/merge-record.ts';
 export { storedTopology } from './cluster/topology/topology-store.ts';

@@ -124,10 +124,11 @@ export class OpenCopies {
     const damagedIn = new Map<number, Set<number>>();
     return {
       stores: this.stores,
-      unreadable: ({ store, partition, error }) => {
+      unreadable: ({ store, partition, error, isRecovered }) => {
         const copy = open[store];
         if (copy === undefined || !isDamage(error)) throw error;
         copy.damage ??= error;
+        if (isRecovered) return;
         const damaged = damagedIn.get(partition) ?? new Set();
         damagedIn.set(partition, damaged.add(store));
         if (isTooMuch(closed + damaged.size)) throw new CommandError(tooFew, 'BACKUP_DAMAGED');

@@ -116,14 +116,15 @@ it('restores from the other copies if one is damaged', { tags: 'thorough' }, asy
 });
 
 it.for([
-  ['run', 400],
-  ['values', 1000],
+  ['run', 400, 3],
+  // The restore reads the values of the other replicas only where the first one is corrupt.
+  ['values', 1000, 1],
 ] as const)(
   'restores everything if each copy has damage in another part of its .%s file',
   {
     tags: 'thorough',
   },
-  async ([kind, length]) => {
+  async ([kind, length, reported]) => {
     const text = () => randomBytes(length / 2).toString('hex');
     const values = Array.from({ length: 600 }, (_, index) => [`${index}`, text()] as const);
     await kv.keyspace('default').setMany(values);
@@ -136,7 +137,7 @@ it.for([
       writeFileSync(join(ofMember, name), bytes.fill(1, at, at + 20));
     }
     const said = await restoreFrom('--keyspace', 'default');
-    expect(said.match(/the copy of node-\d is damaged/g)).toHaveLength(3);
+    expect(said.match(/the copy of node-\d is damaged/g)).toHaveLength(reported);
     expect(said).toContain('keyspace default is restored: 600 values');
     const found = await kv.keyspace('default').getMany(
       values.map(([key]) => key),

@@ -17,7 +17,7 @@ import type { Range } from '../../base/range.ts';
 import type { StoredRecord } from '../../base/record.ts';
 import { type RangeRecords, recordsIn } from '../../replica/ranges/range-records.ts';
 
-export type Store = Pick<StorageEngine, 'getSync' | 'iterator'>;
+export type Store = Pick<StorageEngine, 'getSync' | 'iterator'> & Partial<Pick<StorageEngine, 'get'>>;
 
 export interface KeyspaceStores {
   /** The stores of all members. */
@@ -26,8 +26,8 @@ export interface KeyspaceStores {
   /** The cluster's number of partitions. If a store knows of splits, that of the founding is used instead. */
   readonly partitions: number;
   /**
-   * Called if a store cannot be read further in a partition. Unless it throws, the rest is skipped. Default: throw the
-   * error.
+   * Called if a store cannot read a value, or the remaining keys of a partition. Unless it throws, they are skipped in
+   * that store. Default: throw the error.
    */
   readonly unreadable?: ((damage: Damage) => void) | undefined;
 }
@@ -38,10 +38,14 @@ interface Damage {
   /** The partition at the founding. */
   readonly partition: number;
   readonly error: unknown;
+  /** True if only one value was unreadable, and another store supplied the same version. */
+  readonly isRecovered?: boolean;
 }
 
 export interface FoundRecord extends StoredRecord {
   readonly storageKey: Uint8Array;
+  /** The index of its store in `stores`. */
+  readonly store: number;
 }
 
 export interface RecordsOfKey {
@@ -101,6 +105,7 @@ export async function skipAbsentRecords(store: Store): Promise<Store> {
     absent.some(({ gte, lt }) => compareKeys(gte, key) <= 0 && compareKeys(key, lt) < 0);
   return {
     getSync: store.getSync.bind(store),
+    ...(store.get && { get: store.get.bind(store) }),
     iterator: (options) => store.iterator(options?.gte && isAbsent(options.gte) ? { ...options, limit: 0 } : options),
   };
 }
@@ -137,8 +142,8 @@ async function* sourcesOf(
       const invalid = await invalidRanges(store, bucket);
       const isValid = (key: Uint8Array): boolean =>
         !invalid.some((each) => equalPartitionOf(tokenOf(key), partitions * 2 ** each.splits) === each.partition);
-      yield recordsFrom(store, recordsIn(keyspace).rangeOf(bucket), selection, failed, isValid);
-      for await (const hints of hintRangesIn(store, bucket)) yield recordsFrom(store, hints, selection, failed);
+      yield recordsFrom(store, index, recordsIn(keyspace).rangeOf(bucket), selection, failed, isValid);
+      for await (const hints of hintRangesIn(store, bucket)) yield recordsFrom(store, index, hints, selection, failed);
     } catch (error) {
       failed(error);
     }
@@ -175,6 +180,7 @@ async function invalidRanges(store: Store, bucket: Range): Promise<SplitRange[]>
 /** Records of one member in the order of their keys, as far as they can be read. */
 async function* recordsFrom(
   store: Store,
+  index: number,
   range: KeyRange,
   { key: only, values = true }: Selection,
   failed: (error: unknown) => void,
@@ -185,7 +191,7 @@ async function* recordsFrom(
     const entries = store.iterator({ ...keys, values, tombstones: true, now: anyDeadline });
     for await (const { key: storageKey, meta, value = noBytes } of entries) {
       const key = storageKey.subarray(range.gte.length);
-      if (isWanted(key)) yield { key, storageKey, meta, value };
+      if (isWanted(key)) yield { key, storageKey, store: index, meta, value };
     }
   } catch (error) {
     failed(error);

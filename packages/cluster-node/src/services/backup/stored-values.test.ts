@@ -1,10 +1,10 @@
 import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
 import { decodeFrame } from '@kv/wire';
 import { encodeLeftoverKey } from '@kv/wire/internal';
-import { expect, it, vi } from 'vitest';
+import { afterEach, expect, it, vi } from 'vitest';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
-import { storedValues } from './stored-values.ts';
+import { type StoredKeyspace, storedValues } from './stored-values.ts';
 
 const turn = () => new Promise<void>((resolve) => setImmediate(resolve));
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
@@ -13,8 +13,15 @@ const keyspaces = [
   { name: 'carts', replicas: 3, conflict: 'siblings' },
 ] as const;
 
+afterEach(() => void vi.restoreAllMocks());
+
 /** The values of the keyspace on the members' disks, at a time from now. */
-async function valuesOf(cluster: TestCluster, name: string, laterMs = 0): Promise<string[]> {
+async function valuesOf(
+  cluster: TestCluster,
+  name: string,
+  laterMs = 0,
+  unreadable?: StoredKeyspace['unreadable'],
+): Promise<string[]> {
   const clock = { now: () => cluster.time.wallMs(), pause: turn };
   const stores = await Promise.all(
     cluster.members.map(({ disk: fileSystem, manifest }) =>
@@ -32,6 +39,7 @@ async function valuesOf(cluster: TestCluster, name: string, laterMs = 0): Promis
     keyspace: { id: keyspace, mode, conflict },
     partitions: cluster.topology.partitions,
     codec: noCodec,
+    unreadable,
   };
   for await (const { key, value } of storedValues({ ...from, nowMs: cluster.time.wallMs() + laterMs })) {
     found.push(`${text(key)}=${text(value)}`);
@@ -145,3 +153,31 @@ it('a store without hints and moving ranges is searched once for each bucket', a
   const searches = iterator.mock.calls.filter(([options]) => options?.limit !== 0);
   expect(searches).toHaveLength(cluster.members.length * (64 + 3));
 });
+
+it.each(['default', 'strong', 'carts'])(
+  'a value of %s is read once, and again only after a failure',
+  async (keyspace) => {
+    const cluster = await TestCluster.start({ turn, keyspaces });
+    await cluster.elapse(1000);
+    const [first] = cluster.members as [TestMember];
+    if (keyspace === 'strong') await cluster.change(first, 'key', 'value');
+    else await cluster.put(first, 'key', 'value', { keyspace });
+    await cluster.elapse(1000);
+    await cluster.close();
+    const iterator = vi.spyOn(StorageEngine.prototype, 'iterator');
+    const get = vi.spyOn(StorageEngine.prototype, 'get');
+    expect(await valuesOf(cluster, keyspace)).toEqual(['key=value']);
+    expect(iterator.mock.calls.filter(([options]) => options?.limit !== 0 && options?.values !== false)).toEqual([]);
+    expect(get).toHaveBeenCalledOnce();
+
+    const recovered: unknown[] = [];
+    const read = () => valuesOf(cluster, keyspace, 0, ({ isRecovered }) => recovered.push(isRecovered));
+    const corrupt = new Error('corrupt');
+    get.mockRejectedValueOnce(corrupt).mockRejectedValueOnce(corrupt);
+    expect(await read()).toEqual(['key=value']);
+    expect(recovered.splice(0)).toEqual([true, true]);
+    get.mockRejectedValue(corrupt);
+    expect(await read()).toEqual([]);
+    expect(recovered).toEqual([false, false, false]);
+  },
+);

@@ -28,7 +28,15 @@ import { openRecord, type StoredRecord, type WrittenValue } from '../../base/rec
 import { centresOf, type CopiesByCentre } from '../../cluster/topology/data-centres.ts';
 import { foundIn } from '../../coordinator/siblings/stored-set.ts';
 import { type RangeRecords, registers, versionedRecords } from '../../replica/ranges/range-records.ts';
-import { type KeyspaceStores, newestOf, recordsByKey, skipAbsentRecords, type Store } from './stored-records.ts';
+import {
+  type KeyspaceStores,
+  newestOf,
+  recordsByKey,
+  type RecordsOfKey,
+  skipAbsentRecords,
+  type Store,
+} from './stored-records.ts';
+import { readWinners } from './winning-records.ts';
 
 export interface StoredKeyspace extends KeyspaceStores {
   readonly codec: Codec;
@@ -42,17 +50,61 @@ export interface StoredValue extends WrittenValue {
   readonly key: Uint8Array;
 }
 
+/** A key with its value, or with all its siblings. */
+export interface StoredEntry {
+  readonly key: Uint8Array;
+  readonly values: readonly WrittenValue[];
+  /** The approximate size of one replica on disk. */
+  readonly storedBytes: number;
+}
+
+export interface BucketReader {
+  /** The number of buckets. */
+  readonly buckets: number;
+  /** Yields the keys that have values, in batches that may be empty. @throws StorageError for corruption */
+  read(bucket: number): AsyncGenerator<StoredEntry[], undefined>;
+}
+
+/** The values of a batch are read concurrently, and are in memory together. */
+const keysPerBatch = 32;
+
 /** Yields all values. Siblings follow each other under the same key. @throws StorageError for damage */
-export async function* storedValues(given: StoredKeyspace): AsyncGenerator<StoredValue, undefined> {
-  const stores = await Promise.all(given.stores.map(skipAbsentRecords));
-  const from = { ...given, stores, partitions: storedBuckets(stores) ?? given.partitions };
-  for (let partition = 0; partition < from.partitions; partition += 1) {
-    for await (const { key, records } of recordsByKey(from, partition)) {
-      const values = from.keyspace.mode === 'strong' ? await committedValuesIn(records, from) : valuesIn(records, from);
-      for (const value of values) yield { ...value, key };
+export async function* storedValues(from: StoredKeyspace): AsyncGenerator<StoredValue, undefined> {
+  const reader = await openBucketReader(from);
+  for (let bucket = 0; bucket < reader.buckets; bucket += 1) {
+    for await (const entries of reader.read(bucket)) {
+      for (const { key, values } of entries) yield* values.map((value) => ({ ...value, key }));
     }
   }
   return undefined;
+}
+
+export async function openBucketReader(given: StoredKeyspace): Promise<BucketReader> {
+  const stores = await Promise.all(given.stores.map(skipAbsentRecords));
+  const from = { ...given, stores, partitions: storedBuckets(stores) ?? given.partitions };
+  return { buckets: from.partitions, read: (bucket) => readBucket(from, bucket) };
+}
+
+async function* readBucket(from: StoredKeyspace, bucket: number): AsyncGenerator<StoredEntry[], undefined> {
+  const batch: RecordsOfKey[] = [];
+  const readBatch = async (): Promise<StoredEntry[]> => {
+    const entries = await Promise.all(batch.splice(0).map((versions) => readEntry(from, bucket, versions)));
+    return entries.filter(({ values }) => values.length > 0);
+  };
+  for await (const versions of recordsByKey(from, bucket, { values: false })) {
+    batch.push(versions);
+    if (batch.length === keysPerBatch) yield readBatch();
+  }
+  if (batch.length > 0) yield readBatch();
+  return undefined;
+}
+
+async function readEntry(from: StoredKeyspace, bucket: number, { key, records }: RecordsOfKey): Promise<StoredEntry> {
+  const winners = await readWinners(from, bucket, records);
+  const [newest] = winners;
+  if (newest === undefined) return { key, values: [], storedBytes: 0 };
+  const values = from.keyspace.mode === 'strong' ? await committedValuesIn(winners, from) : valuesIn(winners, from);
+  return { key, values, storedBytes: key.length + newest.meta.length + newest.value.length };
 }
 
 /**
@@ -106,7 +158,6 @@ function valuesIn(records: readonly StoredRecord[], { keyspace, codec, nowMs }: 
     const set = records.map(decodeSiblings).reduce((a, b) => mergeSiblings(a, b));
     return foundIn(set, codec, nowMs);
   }
-  // Some members may have the same record without its bytes: their clocks were ahead, so they removed the bytes too early.
   return opened(newestOf(records, versionedRecords), codec, nowMs);
 }
 
@@ -129,12 +180,13 @@ function registerIn(records: readonly StoredRecord[]): RegisterValue | undefined
   return registers.versionIn(meta) === undefined ? undefined : decodeRegisterValue(value);
 }
 
-async function recordsOfKey(from: KeyspaceStores, key: Uint8Array): Promise<readonly StoredRecord[] | undefined> {
-  let records: readonly StoredRecord[] | undefined;
-  for await (const found of recordsByKey(from, equalPartitionOf(tokenOf(key), from.partitions), { key })) {
-    ({ records } = found);
+async function recordsOfKey(from: StoredKeyspace, key: Uint8Array): Promise<readonly StoredRecord[] | undefined> {
+  const bucket = equalPartitionOf(tokenOf(key), from.partitions);
+  let winners: readonly StoredRecord[] = [];
+  for await (const { records } of recordsByKey(from, bucket, { key, values: false })) {
+    winners = await readWinners(from, bucket, records);
   }
-  return records;
+  return winners.length === 0 ? undefined : winners;
 }
 
 function opened(record: StoredRecord, codec: Codec, nowMs: number): WrittenValue[] {
