@@ -5,7 +5,8 @@
  * passes through:
  *
  * 1. `api/keyspace.ts` encodes the value.
- * 2. `api/calls.ts` orders the writes to one key, and starts the timeout and the span.
+ * 2. `api/calls.ts` queues the write behind earlier writes to its key (`operations/key-queues.ts`), and
+ *    starts the timeout and the span.
  * 3. `operations/keyspace-call.ts` finds the owners of the key, and builds a `WriteRequest`.
  * 4. `routing/request-driver.ts` waits in the send queue, picks a node, retries and hedges.
  * 5. `transport/session.ts` writes the frame to the link, and hands the answer back to the driver.

@@ -35,6 +35,8 @@ export type Rule = (value: unknown) => void;
 const maxKeys = 128;
 /** An internal option of the client: it refuses the call at once if others have waited this many milliseconds in its queue. */
 const maxBacklog = Symbol.for('kv.maxBacklogMs');
+/** An option of the client. Without it, commits that share a key, such as the signal of a queue, would run one by one. */
+const unordered = { [Symbol.for('kv.unordered')]: true };
 /** Callers give a short `timeoutMs` to get few retries. A short queue should not refuse their transactions. */
 const minBacklogMs = 1000;
 
@@ -181,7 +183,7 @@ export class Attempt {
 
   async #send(change: AtomicChange, rules: ReadonlyMap<string, Rule>): Promise<string | undefined> {
     try {
-      await change.commit(this.#callOptions);
+      await change.commit({ ...this.#callOptions, ...unordered });
       return undefined;
     } catch (error) {
       if (isKvError(error, 'CONFLICT')) return await this.#explain((error.keys ?? []).map(String), rules);

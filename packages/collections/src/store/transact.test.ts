@@ -24,14 +24,15 @@ describe('a transaction', () => {
     timeouts.length = 0;
     for (const timeoutMs of [undefined, 1, 30_000]) await db.transaction((tx) => tx.stock.add('a', 1), { timeoutMs });
     const maxBacklog = Symbol.for('kv.maxBacklogMs');
-    expect(timeouts).toEqual([{}, { [maxBacklog]: 1000 }, { [maxBacklog]: 15_000 }]);
+    const backlogs = timeouts.map((options) => (options as Record<symbol, number>)[maxBacklog]);
+    expect(backlogs).toEqual([undefined, 1000, 15_000]);
   });
 
   it('is refused only before its first answer, and then sends nothing more', async () => {
     const calls: unknown[] = [];
     let failure: KvError | undefined;
     const client = hooked(store.kv, (method, run, ...args) => {
-      const [error, isRefusable] = [failure, Object.getOwnPropertySymbols(args.at(-1) ?? {}).length > 0];
+      const [error, isRefusable] = [failure, Symbol.for('kv.maxBacklogMs') in Object(args.at(-1))];
       failure = undefined;
       calls.push([method, isRefusable]);
       return error === undefined ? run() : Promise.reject(error);

@@ -86,14 +86,14 @@ export class AtomicChange<Input = unknown> {
    *   made, `INVALID_KEYS`, `NOT_SUPPORTED` in an eventual keyspace, and as `set`
    */
   async commit(options: AtomicOptions = {}): Promise<AtomicResult> {
-    return await this.#calls.read<AtomicResult>('atomic', options, () => {
+    return await this.#calls.writeKeys<AtomicResult>('atomic', options, () => {
       const drafts = byKey(this.#operations.map((operation) => operation()));
       checkKeyCount(drafts.length);
       const toRun = (parts: NamedPart[]) => (call: KeyspaceCall) => call.changeAtomically(parts);
-      if (!drafts.some(({ to }) => to instanceof Promise)) return toRun(drafts as NamedPart[]);
-      const checked = Promise.all(drafts.map(async (draft) => ({ ...draft, to: await draft.to }))).then(toRun);
-      checked.catch(() => undefined);
-      return (call) => call.inOrder(undefined, checked);
+      const write = drafts.some(({ to }) => to instanceof Promise)
+        ? Promise.all(drafts.map(async (draft) => ({ ...draft, to: await draft.to }))).then(toRun)
+        : toRun(drafts as NamedPart[]);
+      return { keys: drafts.map(({ key }) => key), write };
     })();
   }
 

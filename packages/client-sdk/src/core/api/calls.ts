@@ -29,7 +29,8 @@ export interface ClusterView {
   beginCall(keyspace: string, options: CallOptions, traceparent: string | undefined, isForLock?: boolean): KeyspaceCall;
   /** If the send queue is too long for a new call, this resolves when the call must fail. */
   refusalFor(kind: 'read' | 'write', options: CallOptions): Promise<void> | undefined;
-  ticketFor(keyspace: string, key: Uint8Array, mayWait: boolean): Ticket | undefined;
+  /** Queues a write behind the earlier writes to its keys. Without a ticket, it is sent at once. */
+  ticketFor(keyspace: string, keys: readonly Uint8Array[]): Ticket | undefined;
   watchesIn(keyspace: string): KeyWatches;
   observed(version: Version): void;
   warn(code: string, message: string): void;
@@ -42,7 +43,8 @@ export function viewForLocks(cluster: ClusterView): ClusterView {
     ...{ calls, watching, locking, dateOffsetMs },
     beginCall: (keyspace, options, traceparent) => cluster.beginCall(keyspace, options, traceparent, true),
     refusalFor: () => undefined,
-    ticketFor: (...write) => cluster.ticketFor(...write),
+    // A renewal must not wait, and the conditions of a lock's writes already order them.
+    ticketFor: () => undefined,
     watchesIn: (keyspace) => cluster.watchesIn(keyspace),
     observed: (version) => cluster.observed(version),
     warn: (code, message) => cluster.warn(code, message),
@@ -59,9 +61,10 @@ interface Taken<Result> {
 export interface KeyWrite {
   readonly key: Key;
   readonly options: CallOptions & Conditions;
-  /** True if the write runs later than it was called, so that other calls could overtake it. */
-  readonly isLater?: boolean | undefined;
 }
+
+/** An option for `@kv/collections`, which orders its calls itself: the write does not wait for earlier ones. */
+const unordered = Symbol.for('kv.unordered');
 
 const undefinedCondition =
   'a write with { ifMatch: undefined } has no condition, and replaces whatever the key has. ' +
@@ -84,27 +87,36 @@ export class PreparedCalls {
   }
 
   /**
-   * @param take returns the function that starts after all earlier writes to the key, or a promise of it if the schema
-   *   is asynchronous
+   * @param take returns the function that runs the write, or a promise of it if the schema is asynchronous
    * @throws as `read`
    */
   write<Result>(
     operation: Operation,
-    { key, options, isLater = false }: KeyWrite,
+    { key, options }: KeyWrite,
     take: (key: Uint8Array) => MaybePromise<Run<Result>>,
   ): () => Promise<Result> {
-    return this.#prepare(operation, options, () => {
+    return this.writeKeys(operation, options, () => {
       const bytes = encodeKey(key);
       if ('ifMatch' in options && options.ifMatch === undefined && options.ifAbsent !== true) {
         this.#cluster.warn('KV_IF_MATCH_UNDEFINED', undefinedCondition);
       }
-      const write = take(bytes);
-      const isHeld = write instanceof Promise;
+      return { keys: [bytes], write: take(bytes) };
+    });
+  }
+
+  /** As {@link write}, for several keys. */
+  writeKeys<Result>(
+    operation: Operation,
+    options: CallOptions,
+    take: () => { readonly keys: readonly Uint8Array[]; readonly write: MaybePromise<Run<Result>> },
+  ): () => Promise<Result> {
+    return this.#prepare(operation, options, () => {
+      const { keys, write } = take();
+      const ticket = unordered in options ? undefined : this.#cluster.ticketFor(this.#keyspace, keys);
+      if (!(write instanceof Promise)) return { run: write, ticket };
       // The call may await it only later, and an unhandled rejection would end the process.
-      if (isHeld) write.catch(() => undefined);
-      const ticket = this.#cluster.ticketFor(this.#keyspace, bytes, isLater || isHeld);
-      if (ticket === undefined && !isHeld) return { run: write };
-      return { run: (call) => call.inOrder(ticket, write), ticket };
+      write.catch(() => undefined);
+      return { run: (call) => call.whenEncoded(write), ticket };
     });
   }
 
@@ -195,23 +207,26 @@ class PreparedCall<Result> implements TrackedCall {
   /** Must be called once. */
   async run(): Promise<Result> {
     const { calls } = this.#cluster;
+    let result: Result | undefined;
     let error: unknown;
     try {
       const call = this.#cluster.beginCall(this.keyspace, this.#options, calls.begin(this));
+      call.ticket = this.#ticket;
       if (!call.isKnown) await call.seek();
       try {
-        return await this.#run(call);
+        result = await this.#run(call);
       } catch (failure) {
         if (!(failure instanceof KeyspaceGone)) throw failure;
         // The keyspace may have been created again under its name. Then the call restarts.
         await call.seek(failure.keyspaceId);
+        result = await this.#run(call);
       }
-      return await this.#run(call);
+      return result;
     } catch (failure) {
       error = errorForCaller(this.operation, failure instanceof KeyspaceGone ? failure.named(this.keyspace) : failure);
       throw error;
     } finally {
-      this.#ticket?.end();
+      this.#ticket?.end(result, error);
       calls.ended(this, error);
     }
   }

@@ -131,6 +131,7 @@ export class Cluster implements ClusterView {
       clock: ports.clock,
       timers: ports.timers,
       heardAt: () => this.#sessions.heardAt,
+      outage: () => this.#sessions.outage(),
       settledAt: () => Math.max(this.#queue.settledAt, this.#lockQueue.settledAt),
     };
     this.#callClock = new CallClock(ports, timeoutMs);
@@ -139,10 +140,10 @@ export class Cluster implements ClusterView {
     this.locking = { ports, timeoutMs, closed: this.#closed.signal, isStrong, boundLatency };
     this.#queue = new SendQueue(queuePorts);
     this.#lockQueue = new SendQueue(queuePorts);
-    this.#writes = new KeyQueues(queuePorts);
+    this.#writes = new KeyQueues(queuePorts, this.#queue);
     this.#callDependencies = {
       ...{ ports, clock: this.#clock, topology: () => this.topology, seeker: this.#seeker },
-      updates: new KeyQueues(queuePorts),
+      updates: new KeyQueues(queuePorts, this.#queue),
       run: (request, call) => runRequest(this.#requests, request, call),
     };
     const { clock, timers, random } = ports;
@@ -220,13 +221,8 @@ export class Cluster implements ClusterView {
     return this.#queue.refusalFor(kind, options);
   }
 
-  /**
-   * Queues a write behind the others to its key. Returns undefined if it is sent at once and no other write is queued.
-   * @param mayWait true if the write may be sent later than it was called
-   */
-  ticketFor(keyspace: string, key: Uint8Array, mayWait: boolean): Ticket | undefined {
-    const isHeld = mayWait || this.#seeker.idOf(keyspace) === undefined;
-    return isHeld || this.#writes.hasTickets ? this.#writes.take(keyspace, key) : undefined;
+  ticketFor(keyspace: string, keys: readonly Uint8Array[]): Ticket | undefined {
+    return this.#writes.take(keyspace, keys);
   }
 
   /**

@@ -204,7 +204,7 @@ export class Keyspace<Value = unknown, Input = Value> {
     return await writeAll(entries, ([given, value]) => {
       const key = ownKey(given);
       const encode = calledNow(() => this.#values.encode(value, options.contentType));
-      return { key, take: () => this.#toSet(key, encode, options, true) };
+      return { key, take: () => this.#toSet(key, encode, options) };
     });
   }
 
@@ -214,7 +214,7 @@ export class Keyspace<Value = unknown, Input = Value> {
     if (typeof keys === 'string') throw new KvError('KEY_INVALID', 'deleteMany takes a list of keys, got text');
     return await writeAll(keys, (given) => {
       const key = ownKey(given);
-      return { key, take: () => this.#toDelete(key, options, true) };
+      return { key, take: () => this.#toDelete(key, options) };
     });
   }
 
@@ -329,9 +329,8 @@ export class Keyspace<Value = unknown, Input = Value> {
     key: Key,
     encode: (contentType: string | undefined) => MaybePromise<EncodedValue>,
     options: SetOptions,
-    isLater?: boolean,
   ): () => Promise<WriteResult> {
-    return this.#calls.write('set', { key, options, isLater }, (bytes) => {
+    return this.#calls.write('set', { key, options }, (bytes) => {
       const taken = encode(options.contentType);
       return taken instanceof Promise
         ? taken.then((encoded) => writing(bytes, encoded, options))
@@ -339,8 +338,8 @@ export class Keyspace<Value = unknown, Input = Value> {
     });
   }
 
-  #toDelete(key: Key, options: DeleteOptions, isLater?: boolean): () => Promise<WriteResult> {
-    return this.#calls.write('delete', { key, options, isLater }, (bytes) => writing(bytes, undefined, options));
+  #toDelete(key: Key, options: DeleteOptions): () => Promise<WriteResult> {
+    return this.#calls.write('delete', { key, options }, (bytes) => writing(bytes, undefined, options));
   }
 
   #toRun(operation: BatchOperation<Input>, shared: CallOptions): () => Promise<BatchResult<Value>> {
@@ -353,8 +352,8 @@ export class Keyspace<Value = unknown, Input = Value> {
     }
     const write =
       type === 'delete'
-        ? this.#toDelete(key, options, true)
-        : this.#toSet(key, (contentType) => this.#values.encode(value, contentType), options, true);
+        ? this.#toDelete(key, options)
+        : this.#toSet(key, (contentType) => this.#values.encode(value, contentType), options);
     return async () => {
       try {
         return { type, ...(await write()) };

@@ -18,18 +18,18 @@ import { hex } from '../transport/client-hello.ts';
 import type { ClientPorts } from '../transport/ports.ts';
 import { conditionOf, refuseCondition } from '../values/conditions.ts';
 import { KvError } from '../values/errors.ts';
-import type { MaybePromise } from '../values/keyspace-values.ts';
 import { type CallOptions, checkedTtl, type ReadOptions, type SetOptions, ttlUntil } from '../values/options.ts';
 import type { WriteResult } from '../values/receipt.ts';
 import { checkSiblingOptions, contextBytes } from '../values/siblings.ts';
 import type { EncodedValue } from '../values/value.ts';
 import { atomicChangeRequest, type AtomicResult, judgeAtomicRead, lowestKey, type NamedPart } from './atomic.ts';
 import { type ChangeAnswer, changes, type KeyChange, writtenBy } from './change.ts';
-import type { KeyQueues, Ticket } from './key-queues.ts';
+import type { KeyQueues, OrderTerms, Ticket } from './key-queues.ts';
 import { startOf } from './scan.ts';
 import { type CurrentValue, update, type UpdateJob, type UpdateResult, updateSiblings } from './update.ts';
 import { judgeRead, judgeScan, judgeSiblings, type ReadAnswer, type SiblingsAnswer } from './verdict.ts';
-import { lastWriteWins, siblingWrites } from './versioned-write.ts';
+import { lastWriteWins, siblingWrites, type VersionedWrite } from './versioned-write.ts';
+import { blindWrite, eventualGroups, groupOfAddition, groupOfPart } from './write-order.ts';
 import { WriteRequest } from './write-request.ts';
 
 /**
@@ -37,6 +37,10 @@ import { WriteRequest } from './write-request.ts';
  * But replicas that have purged tombstones refuse stamps that are an hour old.
  */
 const maxReplicaLagMs = 15 * 60_000;
+/** How long later writes to a key wait for the function of an update. The function may itself wait for one of them. */
+const maxFunctionMs = 100;
+/** Ends a request whose new timestamp would break the call order. The caller never sees it. */
+const stampOutOfOrder = new Error();
 
 export interface KeyspaceCallDependencies {
   readonly ports: Pick<ClientPorts, 'clock' | 'timers' | 'random' | 'dateOffsetMs'>;
@@ -54,6 +58,8 @@ export type Run<Result> = (inside: KeyspaceCall) => Promise<Result>;
 
 export class KeyspaceCall {
   readonly keyspace: string;
+  /** The place of a write among the writes to its keys. */
+  ticket: Ticket | undefined;
   readonly #dependencies: KeyspaceCallDependencies;
   readonly #callContext: CallContext;
   /** The id of the keyspace in which the call began. What it has read there must not be written to another one. */
@@ -85,20 +91,16 @@ export class KeyspaceCall {
     return this.#dependencies.topology().keyspace(this.keyspace);
   }
 
-  /**
-   * Starts a write once the earlier writes to its key have started.
-   * @param write a promise if the schema validates asynchronously
-   * @throws KvError TIMEOUT, ABORTED, and as `write`
-   */
-  async inOrder<Result>(ticket: Ticket | undefined, write: MaybePromise<Run<Result>>): Promise<Result> {
-    const { ports } = this.#dependencies;
+  /** Runs a write whose schema validates asynchronously. @throws KvError TIMEOUT, ABORTED, and as `write` */
+  async whenEncoded<Result>(write: Promise<Run<Result>>): Promise<Result> {
     const judged = { asked: 'schema', question: 'whether the value fits' } as const;
-    const known =
-      write instanceof Promise ? await within(this.#callContext, ports, { waited: write, ...judged }) : write;
-    await ticket?.wait(this.#callContext);
-    const result = known(this);
-    ticket?.end();
-    return result;
+    const run = await within(this.#callContext, this.#dependencies.ports, { waited: write, ...judged });
+    return run(this);
+  }
+
+  /** As {@link Ticket.run}. @param send must not throw synchronously */
+  inOrder<Result>(terms: OrderTerms<Result>, send: () => Promise<Result>): Promise<Result> {
+    return this.ticket?.run(this.#callContext, terms, send) ?? send();
   }
 
   /** @throws KvError */
@@ -158,7 +160,8 @@ export class KeyspaceCall {
     options: CallOptions,
   ): Promise<ChangeAnswer> {
     const route = this.#route(key, { name: 'w' }, options);
-    return this.#change(route, { key, value, ...asked });
+    const request = new WriteRequest(this.#dependencies.clock, route, { key, value, ...asked }, changes);
+    return this.#runInOrder(request, value && 'by' in value ? [groupOfAddition(value)] : undefined);
   }
 
   /** In a strong keyspace. @throws KvError */
@@ -169,7 +172,8 @@ export class KeyspaceCall {
       if (to?.type !== 'put' || to.deadline === undefined) return part;
       return { ...part, to: { ...to, deadline: this.#deadlineAt(to.deadline) } };
     });
-    const answer = await this.#run(atomicChangeRequest(this.#dependencies.clock, route, timed));
+    const request = atomicChangeRequest(this.#dependencies.clock, route, timed);
+    const answer = await this.#runInOrder(request, parts.map(groupOfPart));
     if (answer instanceof KvError) throw answer;
     return answer;
   }
@@ -194,7 +198,7 @@ export class KeyspaceCall {
     }
     checkSiblingOptions(this.keyspace, route, job.options);
     const { ports } = this.#dependencies;
-    return this.#updateInOrder(job.key, () => update(this, ports, this.#callContext, job));
+    return this.#updateInOrder(job, (timed) => update(this, ports, this.#callContext, timed));
   }
 
   /** In a keyspace with siblings. @throws KvError */
@@ -207,17 +211,33 @@ export class KeyspaceCall {
       );
     }
     const { ports } = this.#dependencies;
-    return this.#updateInOrder(job.key, () => updateSiblings(this, ports, this.#callContext, job));
+    return this.#updateInOrder(job, (timed) => updateSiblings(this, ports, this.#callContext, timed));
   }
 
-  async #updateInOrder(key: Uint8Array, run: () => Promise<UpdateResult>): Promise<UpdateResult> {
-    const ticket = this.#dependencies.updates.take(this.keyspace, key);
-    try {
-      await ticket.wait(this.#callContext);
-      return await run();
-    } finally {
-      ticket.end();
-    }
+  /**
+   * An update with a slow function lets later writes pass, and so do the updates that wait for it. Updates still run
+   * one at a time, because they would only conflict with each other.
+   */
+  #updateInOrder<Read extends CurrentValue | SiblingsAnswer>(
+    job: UpdateJob<Read>,
+    run: (job: UpdateJob<Read>) => Promise<UpdateResult>,
+  ): Promise<UpdateResult> {
+    const { updates, ports } = this.#dependencies;
+    const letPass = (): void => this.ticket?.end();
+    const next: typeof job.next = (read) => {
+      const value = job.next(read);
+      const timer = ports.timers.set(maxFunctionMs, letPass);
+      return value.finally(() => timer.cancel());
+    };
+    const timed = { key: job.key, options: { ...job.options }, next };
+    return this.inOrder({}, async () => {
+      if (job.skipsUpdateQueue) return run(timed);
+      const ticket = updates.take(this.keyspace, [job.key]);
+      const result = ticket.run(this.#callContext, {}, () => run(timed));
+      // Not at once: each update would start the next one inside this call, until the stack overflows.
+      if (ticket.isWaiting) void Promise.resolve().then(letPass);
+      return result.finally(() => ticket.end());
+    });
   }
 
   /**
@@ -233,14 +253,37 @@ export class KeyspaceCall {
     const route = this.#route(key, { name: 'w', number: options.w, level: options.level }, options);
     checkSiblingOptions(this.keyspace, route, options);
     const expiring = value && this.#withExpiry(value, options, route);
+    const { clock } = this.#dependencies;
     if (route.mode === 'strong') {
       const change = { key, value: expiring, condition: conditionOf(options), wantCurrent: false };
-      return this.#change(route, change).then(value === undefined ? deleted : stored);
+      const request = new WriteRequest(clock, route, change, changes);
+      const blind = change.condition.type === 'none' ? blindWrite(value === undefined, true) : undefined;
+      const send = (): Promise<WriteResult> => this.#run(request).then(value === undefined ? deleted : stored);
+      return this.inOrder({ bytes: request.bytes, blind }, send);
     }
     refuseCondition(this.keyspace, options);
     const write = { key, value: expiring, version, sloppy: options.sloppy, context: contextBytes(options.context) };
     const kind = route.conflict === 'siblings' ? siblingWrites : lastWriteWins;
-    return this.#run(new WriteRequest(this.#dependencies.clock, route, write, kind));
+    if (this.ticket && kind === lastWriteWins && !version) return this.#stampInOrder(this.ticket, route, write);
+    return this.#runInOrder(new WriteRequest(clock, route, write, kind), eventualGroups);
+  }
+
+  /** Where the last write wins, the writes to a key run together as long as their timestamps follow the call order. */
+  #stampInOrder(ticket: Ticket, route: Route, write: VersionedWrite): Promise<WriteResult> {
+    const { clock } = this.#dependencies;
+    const stamp = (): Version => {
+      const version = clock.stamp();
+      if (!ticket.claimStamp(version)) throw stampOutOfOrder;
+      return version;
+    };
+    const orderedClock: WriteTime = { stamp, deadlineAfter: (ttlMs) => clock.deadlineAfter(ttlMs) };
+    const request = new WriteRequest(orderedClock, route, write, lastWriteWins);
+    const terms = { groups: eventualGroups, bytes: request.bytes, blind: blindWrite(write.value === undefined, false) };
+    const send = (): Promise<WriteResult> => this.#run(request);
+    return ticket.run(this.#callContext, terms, send).catch((error: unknown) => {
+      if (error !== stampOutOfOrder) throw error;
+      return ticket.runAgain(this.#callContext, terms, send);
+    });
   }
 
   /** The time to live is explicit, so that every attempt has the same deadline even if the keyspace's default changes. */
@@ -258,8 +301,8 @@ export class KeyspaceCall {
     return offsetMs ? expiresAt + offsetMs : expiresAt;
   }
 
-  #change(route: Route, change: KeyChange): Promise<ChangeAnswer> {
-    return this.#run(new WriteRequest(this.#dependencies.clock, route, change, changes));
+  #runInOrder<Result>(request: Request<Result>, groups: OrderTerms<Result>['groups']): Promise<Result> {
+    return this.inOrder({ groups, bytes: request.bytes }, () => this.#run(request));
   }
 
   /**

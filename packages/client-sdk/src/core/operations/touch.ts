@@ -21,21 +21,33 @@ export async function touch(call: KeyspaceCall, key: Uint8Array, options: TouchO
   if (call.conflict === 'siblings') {
     throw new KvError('NOT_SUPPORTED', 'touch is not for keyspaces with siblings: use update with a ttlMs');
   }
-  const { mode, ttlMs = 0, replicas, readLevel: level } = call.rules;
+  const { mode, ttlMs = 0 } = call.rules;
   if (mode === 'strong') {
     const same = async (current: CurrentValue): Promise<EncodedValue | undefined> =>
       current && { contentType: current.contentType, bytes: current.bytes };
     const { outcome } = await call.update({
       key,
       next: same,
+      skipsUpdateQueue: true,
       options: { ...options, ttlMs: options.ttlMs ?? ttlMs },
     });
     return outcome === 'applied';
   }
   refuseCondition(call.keyspace, options);
+  const wantedMs = checkedTtl(options.ttlMs ?? ttlMs);
+  const copied = { ...options };
+  return call.inOrder({ groups: [`touch ${wantedMs}`] }, () => touchEventual(call, key, wantedMs, copied));
+}
+
+async function touchEventual(
+  call: KeyspaceCall,
+  key: Uint8Array,
+  wantedMs: number,
+  options: TouchOptions,
+): Promise<boolean> {
+  const { replicas, readLevel: level } = call.rules;
   const careful = { ...options, ...carefulRead(level, replicas) };
   const isExplicit = options.r !== undefined || options.level !== undefined;
-  const wantedMs = checkedTtl(options.ttlMs ?? ttlMs);
   const earliest = call.deadlineAfter(wantedMs);
   for (let tries = 0; ; tries += 1) {
     const found = await call.read(key, isExplicit && tries === 0 ? options : careful);

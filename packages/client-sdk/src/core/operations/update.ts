@@ -34,6 +34,8 @@ export interface UpdateJob<Read extends CurrentValue | SiblingsAnswer> {
   /** Makes the new value from what was read; `undefined` deletes the key. Called again if another write came between. */
   readonly next: (read: Read) => Promise<EncodedValue | undefined>;
   readonly options: CallOptions & Conditions & Pick<SetOptions, 'ttlMs' | 'context'>;
+  /** True if the call must not wait for an earlier update whose function is slow. */
+  readonly skipsUpdateQueue?: boolean;
 }
 
 export type UpdatePorts = Pick<ClientPorts, 'clock' | 'timers' | 'random'>;

@@ -7,6 +7,7 @@
  * This class is synchronous. The request driver sends, waits, and reports how each attempt ended.
  */
 import type { Random } from '../transport/ports.ts';
+import type { PendingRequest } from '../transport/session.ts';
 
 export interface Candidates {
   /** The addresses that are known now, the best first. */
@@ -43,6 +44,11 @@ export const maxStarvedMs: number = 2 * maxHedgeDelayMs;
 /** The further time that a node gets whose pings wait this long. Its requests take many rounds, each of which waits too. */
 export function starvedForMs(pingDelayMs: number): number {
   return Math.min(maxStarvedMs, 10 * pingDelayMs);
+}
+
+/** True if the attempt was sent. */
+export function hasLeft({ operationId }: PendingRequest): boolean {
+  return operationId > 0;
 }
 
 /** Added to the attempt count of a last resort. No request makes this many attempts. */

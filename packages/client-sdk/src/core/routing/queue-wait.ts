@@ -9,6 +9,8 @@ export interface QueuePorts extends Pick<ClientPorts, 'clock' | 'timers'> {
   readonly heardAt: () => number;
   /** The time at which a request last got its result. Until then the client's queues have advanced. */
   readonly settledAt: () => number;
+  /** If no node answers, returns the error for a request that could not be sent. */
+  readonly outage: () => KvError | undefined;
 }
 
 export interface QueueWaitTerms {

@@ -9,7 +9,7 @@ import type { ClientPorts, Timer } from '../transport/ports.ts';
 import type { LossCause, PendingRequest, RequestHeader, Session, Waiter } from '../transport/session.ts';
 import type { Sessions } from '../transport/sessions.ts';
 import { closedError, KvError, messageOf, shedError } from '../values/errors.ts';
-import { Attempts, type Candidates, maxHedgeDelayMs } from './attempts.ts';
+import { Attempts, type Candidates, hasLeft, maxHedgeDelayMs } from './attempts.ts';
 import { abortError, type CallContext } from './call-context.ts';
 import { goneOr } from './keyspace-gone.ts';
 import { runTimeShare } from './line.ts';
@@ -118,11 +118,8 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     this.#busySince = this.#beganAt;
     this.#timeMs = this.#remainingMs;
     this.#dependencies.alarm.add(this);
-    try {
-      this.#message ??= this.request.message();
-    } catch (error) {
-      return this.#finish(() => this.refuse(error));
-    }
+    if (this.#message === undefined) this.#buildMessage();
+    if (this.#settled) return;
     this.#dependencies.hedges.earn();
     const abort = (): void => this.#fail(abortError(this.call));
     if (signal?.aborted === true) return abort();
@@ -131,6 +128,14 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     }
     if (signal !== undefined) this.#forgetSignal = onAbort(signal, abort);
     this.#tryNext();
+  }
+
+  #buildMessage(): void {
+    try {
+      this.#message = this.request.message();
+    } catch (error) {
+      this.#finish(() => this.refuse(error));
+    }
   }
 
   get wakesAt(): number {
@@ -143,7 +148,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     else if (this.#sendBy > now) this.#hedgeIfSilent(now);
     else {
       this.#sendBy = never;
-      if (this.#isWaitingToSend) this.#fail(shedError);
+      if (this.#isWaitingToSend) this.#fail(this.#dependencies.sessions.outage() ?? shedError);
     }
   }
 
@@ -299,7 +304,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     else if (!this.#canRetryAt(pending.session.address)) return this.#fail(error);
     if (stampRefusals.has(code) && this.#uncertain === 0) {
       if (code === 'STAMP_TOO_FAR_AHEAD' && this.request.kind === 'write') this.#dependencies.clock.refusedAsAhead();
-      this.#message = this.request.message();
+      this.#buildMessage();
     } else if (code === 'WRITE_TOO_OLD') return this.#giveUp(error, pending);
     // One node may not have heard of a new token yet.
     if (isUnauthenticated && (this.#authFailures += 1) > 1) return this.#giveUp(error, pending);
@@ -390,8 +395,4 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
   #now(): number {
     return this.#dependencies.ports.clock.monotonicMs();
   }
-}
-
-function hasLeft({ operationId }: PendingRequest): boolean {
-  return operationId > 0;
 }

@@ -23,7 +23,7 @@ export interface Request<Result> {
   /**
    * Called when the request leaves the send queue; a write gets its stamp then. Called again for a new stamp after a
    * node refused the first, but only while no node can have applied the write. So a write never exists under two
-   * stamps.
+   * stamps. If this throws, the request fails with the same error.
    */
   message(): Message;
 }

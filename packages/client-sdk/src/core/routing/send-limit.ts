@@ -31,6 +31,7 @@ export class SendLimit {
   /** The limit after that. Above it the limit grows by an eighth instead of doubling, so that few requests are refused again. */
   #cutTo = maxLimit;
 
+  /** May have a fraction. */
   get requests(): number {
     return this.#requests;
   }

@@ -27,7 +27,7 @@ export interface Queued {
   readonly call: CallContext;
   /** Called when the queue admits the request. {@link SendQueue.left} must follow when it ends, unless it is taken back. */
   begin(): void;
-  /** Called in place of `begin`: QUEUE_FULL, BUSY, ABORTED or CLOSED. */
+  /** Called in place of `begin`: QUEUE_FULL, BUSY, UNREACHABLE, TIMEOUT, ABORTED or CLOSED. */
   refuse(error: KvError): void;
 }
 
@@ -58,7 +58,8 @@ export class SendQueue {
   refusalFor(kind: Kind, terms: WaitTerms): Promise<void> | undefined {
     if (this.#hasRoom || terms.signal?.aborted === true) return undefined;
     const now = this.#ports.clock.monotonicMs();
-    return this.#waiting[kind].isTooLongFor(terms, now) ? this.#refusals.due(now, terms.timeoutMs) : undefined;
+    const isRefused = this.#waiting[kind].isTooLongFor(terms, now) && this.#ports.outage() === undefined;
+    return isRefused ? this.#refusals.due(now, terms.timeoutMs) : undefined;
   }
 
   /** True if a node has lately refused a request as busy. */
@@ -78,7 +79,8 @@ export class SendQueue {
    */
   takesBack(queued: Queued, sentAt: number, suspend: () => void): boolean {
     this.#limit.refused(sentAt, this.#ports.clock.monotonicMs());
-    if (this.#inFlight <= this.#limit.requests) return false;
+    // The request must leave no room behind, or a new call would pass all that wait.
+    if (this.#inFlight <= Math.ceil(this.#limit.requests)) return false;
     suspend();
     this.#inFlight -= 1;
     this.#bytesInFlight -= queued.request.bytes;
@@ -92,6 +94,14 @@ export class SendQueue {
     this.#inFlight -= 1;
     this.#bytesInFlight -= request.bytes;
     if (!this.#isLettingIn) this.#letIn();
+  }
+
+  /** Charges the memory of a request that waits in the client. Returns the function that releases it, or QUEUE_FULL. */
+  reserve(bytes: number): (() => void) | KvError {
+    const held = bytes + overheadBytes;
+    if (this.#waitingBytes + held > maxWaitingBytes) return queueFull();
+    this.#waitingBytes += held;
+    return () => void (this.#waitingBytes -= held);
   }
 
   /** As {@link SendLimit.boundLatency}. */
@@ -135,20 +145,24 @@ export class SendQueue {
   #wait(queued: Queued, lines: Record<Kind, Line>): void {
     const { call } = queued;
     const { kind, bytes } = queued.request;
-    const held = bytes + overheadBytes;
-    if (this.#waitingBytes + held > maxWaitingBytes) return queued.refuse(queueFull());
-    this.#waitingBytes += held;
+    const release = this.reserve(bytes);
+    if (release instanceof KvError) return queued.refuse(release);
     const over = (error?: KvError): void => {
       lines[kind].remove(waiting, error === undefined);
       if (error === shedError) lines[kind].expired(call, this.#ports.clock.monotonicMs());
-      this.#waitingBytes -= held;
+      release();
       if (error === undefined) this.#begin(queued);
       else queued.refuse(error);
     };
-    const neededMs = call.hasOwnTimeout ? call.timeoutMs * runTimeShare : 0;
-    const waiting = new QueueWait(this.#ports, { call, neededMs, late: () => shedError, over });
+    const late = (): KvError => this.#ports.outage() ?? shedError;
+    const waiting = new QueueWait(this.#ports, { call, neededMs: neededMsOf(call), late, over });
     lines[kind].add(waiting);
   }
+}
+
+/** The milliseconds that a request must have left when it leaves a queue. */
+export function neededMsOf(call: CallContext): number {
+  return call.hasOwnTimeout ? call.timeoutMs * runTimeShare : 0;
 }
 
 function queueFull(): KvError {

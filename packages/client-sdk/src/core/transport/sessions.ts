@@ -1,5 +1,6 @@
 /** Keeps one session to each node that the client uses. It ranks the nodes, and replaces links that died silently. */
 import type { Hello } from '@kv/wire';
+import { KvError } from '../values/errors.ts';
 import type { ClientPorts, Timer } from './ports.ts';
 import { Reachability } from './reachability.ts';
 import { type LossCause, Session, type SessionHandlers } from './session.ts';
@@ -21,6 +22,9 @@ export interface SessionsHandlers extends Pick<SessionHandlers, 'understoodWith'
 const pingWithinMs = 250;
 /** A ping waits behind the requests before it. A link that is slower than this may be replaced though it works, but not twice in a row. */
 const bytesPerMs = 1000;
+
+/** An overloaded node answers sooner than this, at least with a refusal or to a ping. */
+const outageAfterMs = 2000;
 
 /** A silent link that is being checked. */
 interface LinkCheck {
@@ -73,6 +77,13 @@ export class Sessions {
   /** An open session, if there is one. */
   anyOpen(): Session | undefined {
     return [...this.#sessions.values()].find((session) => session.isOpen && !session.isStuck);
+  }
+
+  /** If no node answers, returns the error for a request that could not be sent. */
+  outage(): KvError | undefined {
+    const isConnected = this.anyOpen() !== undefined;
+    if (isConnected && this.#ports.clock.monotonicMs() - this.#heardAt < outageAfterMs) return undefined;
+    return new KvError(isConnected ? 'TIMEOUT' : 'UNREACHABLE', 'no node answered, so the request was not sent');
   }
 
   isOpen(address: string): boolean {

@@ -1,0 +1,43 @@
+import { expect, it } from 'vitest';
+import { VirtualTime } from '../../testing/virtual-time.ts';
+import { CallContext } from './call-context.ts';
+import { type Queued, SendQueue } from './send-queue.ts';
+
+it('the send queue starts writes in call order, whatever its limit has become', () => {
+  const time = new VirtualTime();
+  const now = (): number => time.now;
+  const queue = new SendQueue({
+    clock: time.clock,
+    timers: time,
+    heardAt: now,
+    settledAt: now,
+    outage: () => undefined,
+  });
+  const running = new Set<Queued>();
+  const started = new Set<number>();
+  let calls = 0;
+  const write = (): void => {
+    const index = calls++;
+    const queued: Queued = {
+      request: { kind: 'write', bytes: 0 },
+      call: new CallContext(time.now, {}, 5000),
+      begin: () => {
+        running.add(queued);
+        started.add(index);
+      },
+      refuse: (error) => expect.unreachable(error.message),
+    };
+    queue.enter(queued);
+  };
+  for (let round = 0; round < 4; round++) {
+    for (let n = 0; n < 300; n++) write();
+    time.stall(1);
+    for (const queued of [...running]) queue.takesBack(queued, time.now, () => running.delete(queued));
+    write();
+    for (const queued of running) {
+      running.delete(queued);
+      queue.left(queued, 1);
+    }
+  }
+  expect([...started]).toEqual(Array.from({ length: calls }, (_, index) => index));
+});
