@@ -153,6 +153,15 @@ describe('writes to a key of a strong keyspace', () => {
     expect(cluster.time.now).toBeLessThan(20);
   });
 
+  it('share a conflict only if they have its condition, and were called before its request was sent', async () => {
+    disturb('1', () => ({ type: 'change-reply', outcome: 'conflict', receipt: cluster.receipt(2, 2) }), 2);
+    const create = (value: number) => strong.set('k', value, { ifAbsent: true });
+    const calls = times(50, () => create(1));
+    const late = calls[0]!.catch(() => create(2));
+    expect(await outcomes([...calls, late])).toEqual([...times(50, () => 'CONFLICT rejected'), 'ok']);
+    expect(applied).toEqual(['2']);
+  });
+
   it('fail when the client is closed', async () => {
     const calls = times(20, (n) => strong.set('k', n));
     void kv.close();
@@ -189,6 +198,13 @@ describe('a backlog of unconditional writes', () => {
     const calls = times(20, (n) => strong.set('k', n, n < 19 ? { timeoutMs: 1000 } : { signal: abort.signal }));
     expect(await outcomes(calls)).toEqual(['ok', ...times(18, () => 'REFUSED rejected'), 'ABORTED unknown']);
     expect(applied).toEqual(['0']);
+  });
+
+  it('sends a value that may be too large for the nodes', async () => {
+    const large = 'x'.repeat(5000);
+    disturb(large, refuse('VALUE_TOO_LARGE'));
+    const results = await outcomes(times(30, (n) => kv.keyspace('strong').set('k', n === 3 ? large : n)));
+    expect(results).toEqual(times(30, (n) => (n === 3 ? 'VALUE_TOO_LARGE rejected' : 'ok')));
   });
 
   it('reports a write without permission as forbidden', async () => {

@@ -1,9 +1,10 @@
 /**
  * Keeps one client's writes to a key in call order. Nodes may refuse, forward and delay each request on its own, so a
- * write starts only when the earlier writes to its keys have ended. Two rules keep a hot key fast:
+ * write starts only when the earlier writes to its keys have ended. Three rules keep a hot key fast:
  *
  * - Consecutive writes of one group commute, and run together.
  * - Of a backlog of blind writes, which replace whatever the key has, only the last is sent. It settles the others.
+ * - A conflict also settles the writes with the same condition that were waiting right behind it.
  *
  * A call joins the queues of all its keys at once. So it waits only for earlier calls, and no deadlock is possible.
  */
@@ -25,10 +26,12 @@ export interface OrderTerms<Result> {
   /** The size of its request. Undefined for a call that makes several requests. */
   readonly bytes?: number | undefined;
   readonly blind?: BlindWrite<Result> | undefined;
+  /** Equal for writes that a node would refuse with the same conflict. */
+  readonly condition?: string | undefined;
 }
 
 export interface BlindWrite<Result> {
-  /** A write is skipped only after one of its kind has succeeded, because the client may lack the permission. */
+  /** A write is skipped only after one of its kind has succeeded, because nodes may refuse that kind. */
   readonly kind: string;
   /** Returns the result of this write, given that of the write that replaced it, `distance` calls later. */
   resultBefore(later: Result, distance: number): Result;
@@ -56,6 +59,8 @@ interface Place {
 }
 
 export class KeyQueues {
+  /** The number of tickets so far. */
+  taken = 0;
   readonly ports: QueuePorts;
   readonly memory: Pick<SendQueue, 'reserve'>;
   readonly #queues = new Map<string, KeyQueue>();
@@ -67,6 +72,7 @@ export class KeyQueues {
 
   /** @param keys without duplicates */
   take(keyspace: string, keys: readonly Uint8Array[]): Ticket {
+    this.taken += 1;
     return new Ticket(this, keyspace, keys);
   }
 
@@ -92,6 +98,10 @@ export class KeyQueues {
 /** The places of one call in the queues of its keys. */
 export class Ticket {
   readonly #queues: KeyQueues;
+  readonly #number: number;
+  /** The number of the latest ticket when this one started. */
+  #latestAtStart = 0;
+  #condition: string | undefined;
   /** Empty once the ticket has ended. */
   #places: readonly Place[];
   #call: CallContext | undefined;
@@ -105,6 +115,7 @@ export class Ticket {
 
   constructor(queues: KeyQueues, keyspace: string, keys: readonly Uint8Array[]) {
     this.#queues = queues;
+    this.#number = queues.taken;
     this.#places = keys.map((key) => queues.append(this, `${keyspace}/${nameOfBytes(key)}`));
   }
 
@@ -120,6 +131,7 @@ export class Ticket {
     if (this.#isRunning || this.#places.length === 0) return send();
     this.#call = call;
     this.#blind = terms.blind;
+    this.#condition = terms.condition;
     this.#places.forEach((place, index) => (place.group = terms.groups?.[index]));
     const result = this.#replaced || this.#mayStart ? this.#start(send) : this.#startLater(call, terms.bytes, send);
     this.#advance(this.#places);
@@ -156,6 +168,7 @@ export class Ticket {
         queue.failingSince = isUnavailable ? (queue.failingSince ?? this.#queues.ports.clock.monotonicMs()) : undefined;
       }
       if (result !== undefined || failure?.outcome === 'unknown') this.#replaceEarlier(result, failure);
+      if (failure?.code === 'CONFLICT' && this.#condition) this.#shareConflict(failure);
     }
     this.#places = [];
     for (const place of places) this.#queues.remove(place);
@@ -176,6 +189,7 @@ export class Ticket {
   #start<Result>(send: () => Promise<Result>): Promise<Result> {
     if (this.#replaced) return Promise.resolve().then(this.#replaced as () => Result);
     this.#setRunning(true);
+    this.#latestAtStart = this.#queues.taken;
     return send();
   }
 
@@ -234,6 +248,15 @@ export class Ticket {
 
   get #mayEndEarly(): boolean {
     return this.#call?.signal !== undefined || this.#call?.hasOwnTimeout === true;
+  }
+
+  /** The conflict says nothing about a call that was made after the request was sent: the key may have changed since. */
+  #shareConflict(conflict: KvError): void {
+    for (let place = this.#places[0]?.next; place; place = place.next) {
+      const { ticket } = place;
+      if (ticket.#condition !== this.#condition || ticket.#number > this.#latestAtStart) return;
+      ticket.#wait?.fail(conflict);
+    }
   }
 
   /** Settles the writes that this one has passed. @param failure set if the outcome of this write is unknown */

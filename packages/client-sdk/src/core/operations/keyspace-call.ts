@@ -29,7 +29,7 @@ import { startOf } from './scan.ts';
 import { type CurrentValue, update, type UpdateJob, type UpdateResult, updateSiblings } from './update.ts';
 import { judgeRead, judgeScan, judgeSiblings, type ReadAnswer, type SiblingsAnswer } from './verdict.ts';
 import { lastWriteWins, siblingWrites, type VersionedWrite } from './versioned-write.ts';
-import { blindWrite, eventualGroups, groupOfAddition, groupOfPart } from './write-order.ts';
+import { blindWrite, eventualGroups, groupOfAddition, groupOfPart, kindOf } from './write-order.ts';
 import { WriteRequest } from './write-request.ts';
 
 /**
@@ -257,9 +257,10 @@ export class KeyspaceCall {
     if (route.mode === 'strong') {
       const change = { key, value: expiring, condition: conditionOf(options), wantCurrent: false };
       const request = new WriteRequest(clock, route, change, changes);
-      const blind = change.condition.type === 'none' ? blindWrite(value === undefined, true) : undefined;
+      const blind = change.condition.type === 'none' ? blindWrite(value, true) : undefined;
+      const condition = blind ? undefined : `${kindOf(value)} ${options.ifMatch}`;
       const send = (): Promise<WriteResult> => this.#run(request).then(value === undefined ? deleted : stored);
-      return this.inOrder({ bytes: request.bytes, blind }, send);
+      return this.inOrder({ bytes: request.bytes, blind, condition }, send);
     }
     refuseCondition(this.keyspace, options);
     const write = { key, value: expiring, version, sloppy: options.sloppy, context: contextBytes(options.context) };
@@ -278,7 +279,7 @@ export class KeyspaceCall {
     };
     const orderedClock: WriteTime = { stamp, deadlineAfter: (ttlMs) => clock.deadlineAfter(ttlMs) };
     const request = new WriteRequest(orderedClock, route, write, lastWriteWins);
-    const terms = { groups: eventualGroups, bytes: request.bytes, blind: blindWrite(write.value === undefined, false) };
+    const terms = { groups: eventualGroups, bytes: request.bytes, blind: blindWrite(write.value, false) };
     const send = (): Promise<WriteResult> => this.#run(request);
     return ticket.run(this.#callContext, terms, send).catch((error: unknown) => {
       if (error !== stampOutOfOrder) throw error;
