@@ -41,7 +41,7 @@ import { OwnRead } from './eventual/own-read.ts';
 import { PlainRead } from './eventual/plain-read.ts';
 import { startWrite } from './eventual/start-write.ts';
 import type { CoordinatorDependencies } from './request/dependencies.ts';
-import { toGetResult } from './request/get-result.ts';
+import { decodeOrFail, toGetResult } from './request/get-result.ts';
 import type { StoredReadResult } from './request/read-driver.ts';
 import { lockStartMs } from './request/lock-rules.ts';
 import { admitStamp, checkContentType, checkValue } from './request/request-checks.ts';
@@ -80,7 +80,11 @@ export class Coordinator {
   get(request: GetRequest, done: (result: GetResult) => void, refused?: Refused): void {
     const { clocks, codec } = this.#dependencies;
     if (this.#kindOf(request) !== 'siblings') {
-      return this.getStored(request, (result, nowMs) => done(toGetResult(result, codec, nowMs)), refused);
+      return this.getStored(
+        request,
+        (result, nowMs) => done(decodeOrFail(this.#dependencies, () => toGetResult(result, codec, nowMs))),
+        refused,
+      );
     }
     const planAgain = (id?: number): RequestPlan => this.#plan(request, 'r', 'eventual', id);
     // Siblings that this read treats as expired are removed at all owners by a write with its context. So it uses the

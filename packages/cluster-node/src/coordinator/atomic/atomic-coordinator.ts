@@ -18,7 +18,7 @@ import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { memberOfActor } from '../../replica/dot-actor.ts';
-import { toGetResult } from '../request/get-result.ts';
+import { decodeOrFail, toGetResult } from '../request/get-result.ts';
 import { admitStamp } from '../request/request-checks.ts';
 import type { Refused } from '../request/request-driver.ts';
 import { checkSendQueues, knownKeyspace, PartitionPlans, type RequestPlan } from '../request/request-plan.ts';
@@ -48,7 +48,7 @@ interface AtomicParts
   extends BatchParts,
     OneWriteParts,
     RequirementParts,
-    Uses<'durations' | 'processor' | 'self' | 'timers' | 'traffic'> {
+    Uses<'durations' | 'log' | 'processor' | 'self' | 'timers' | 'traffic'> {
   readonly addresses: AddressBook;
   readonly membership: Membership;
   readonly peers: PeerRequests;
@@ -227,12 +227,14 @@ export class AtomicCoordinator implements Intents, Settler {
     if (failed !== undefined) {
       return { outcome: failed.failure === 'deadline' ? 'timed-out' : 'unavailable', receipt: failed.receipt };
     }
-    // The readings have judged expiry already. A later time could drop a value from the snapshot.
-    const results = readings.map((reading) => toGetResult(readResult(reading), this.#parts.codec, 0));
-    return {
-      outcome: 'read',
-      results: results.filter((each) => each.outcome === 'found' || each.outcome === 'absent'),
-    };
+    return decodeOrFail(this.#parts, (): AtomicReadResult => {
+      // The readings have judged expiry already. A later time could drop a value from the snapshot.
+      const results = readings.map((reading) => toGetResult(readResult(reading), this.#parts.codec, 0));
+      return {
+        outcome: 'read',
+        results: results.filter((each) => each.outcome === 'found' || each.outcome === 'absent'),
+      };
+    });
   }
 
   /** @throws RequestError NOT_READY, UNKNOWN_KEYSPACE, NOT_SUPPORTED */

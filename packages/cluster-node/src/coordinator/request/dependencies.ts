@@ -17,7 +17,7 @@ import type { SiblingStrategies } from '../../replica/sibling-decisions.ts';
 export interface CoordinatorDependencies
   extends ReadDriverDependencies,
     RequestCheckParts,
-    Uses<'codec' | 'deadlineClock' | 'dotActor' | 'durations' | 'traffic'> {
+    Uses<'codec' | 'deadlineClock' | 'dotActor' | 'durations' | 'log' | 'traffic'> {
   readonly addresses: AddressBook;
   readonly clocks: MemberClocks;
   readonly handshake: Handshake;

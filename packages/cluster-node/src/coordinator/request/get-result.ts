@@ -1,7 +1,35 @@
 import type { Codec } from '@kv/lsm-storage/core';
+import { noRepairs, type Receipt } from '@kv/quorum';
+import type { Log } from '../../base/ports.ts';
 import { openRecord } from '../../base/record.ts';
 import type { GetResult } from '../../base/requests.ts';
 import type { StoredReadResult } from './read-driver.ts';
+
+interface Unavailable {
+  readonly outcome: 'unavailable';
+  readonly receipt: Receipt;
+}
+
+/** The result of a read that failed at the coordinator, so that no replica is named. */
+export function unavailableAt(epoch: number): Unavailable {
+  return {
+    outcome: 'unavailable',
+    receipt: { mode: 'strict', epoch, needed: 0, got: 0, replicas: [], repairs: noRepairs },
+  };
+}
+
+/** Decodes the values of a read. Decoding changes no state, so an error fails this read and not the member. */
+export function decodeOrFail<Result>(
+  { log, topology }: { readonly log: Log; readonly topology: () => { readonly epoch: number } },
+  decode: () => Result,
+): Result | Unavailable {
+  try {
+    return decode();
+  } catch (error) {
+    log.error('request-failed', { error });
+    return unavailableAt(topology().epoch);
+  }
+}
 
 /** Decodes a stored record for the client. A tombstone or an expired value becomes an absent key with a version. */
 export function toGetResult(result: StoredReadResult, codec: Codec, nowMs: number): GetResult {

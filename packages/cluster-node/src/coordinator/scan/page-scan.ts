@@ -3,7 +3,7 @@
  * entries, bytes or time. If it fails after it has made progress, it ends there, and the next page continues from that
  * point.
  */
-import { LatencyTracker, noRepairs } from '@kv/quorum';
+import { LatencyTracker } from '@kv/quorum';
 import { crc32, defaultFounding, type FramePool } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { countPage } from '../../base/count-requests.ts';
@@ -13,6 +13,7 @@ import { maxTimeoutMs } from '../../base/options.ts';
 import { partitioningOf } from '../../base/partitioning.ts';
 import { originOf } from '../../base/tenants.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
+import { decodeOrFail, unavailableAt } from '../request/get-result.ts';
 import { refuseQuorum } from '../request/request-checks.ts';
 import { PartitionPlans } from '../request/request-plan.ts';
 import { ReadAheadLimit } from './read-ahead-limit.ts';
@@ -82,7 +83,10 @@ export class Scanner {
     const answer = (filled: PageResult): void => {
       const result =
         filled.outcome === 'page'
-          ? { ...filled, entries: filled.entries.map((entry) => unpacked(entry, page.request)) }
+          ? decodeOrFail(this.#parts, () => ({
+              ...filled,
+              entries: filled.entries.map((entry) => unpacked(entry, page.request)),
+            }))
           : filled;
       const recordKey = { keyspaceId: plan.keyspace.id, partition: plan.partition, key: plan.bounds.prefix };
       countPage(this.#parts, recordKey, result, clock.monotonicMs() - startedAt);
@@ -124,9 +128,7 @@ export class Scanner {
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
       // The topology has changed so that the scan cannot continue. The next request gets the error.
-      const { epoch } = topology();
-      const receipt = { mode: 'strict', epoch, needed: 0, got: 0, replicas: [], repairs: noRepairs } as const;
-      if (!page.hasProgressed && !this.#hasSplit(page)) return { outcome: 'unavailable', receipt };
+      if (!page.hasProgressed && !this.#hasSplit(page)) return unavailableAt(topology().epoch);
       // A walk that failed in the middle of a step may look as if it were over.
       return pageOf(page, false);
     }

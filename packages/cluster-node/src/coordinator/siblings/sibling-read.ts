@@ -5,6 +5,7 @@ import { countRead } from '../../base/count-requests.ts';
 import { heldIn } from '../../base/record.ts';
 import type { GetResult } from '../../base/requests.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
+import { decodeOrFail } from '../request/get-result.ts';
 import { ReadDriver } from '../request/read-driver.ts';
 import type { Answer, ReplicaCall } from '../request/request-driver.ts';
 import { describedBy, foundIn, knownSet, mergingSets, type StoredSet } from './stored-set.ts';
@@ -28,7 +29,7 @@ export class SiblingRead extends ReadDriver<Effect, GetResult> {
       case 'repair':
         return this.repair(effect.to, { type: 'replica-write', partition, key, ...effect.set.content.record });
       case 'answer': {
-        const result = this.#toGetResult(effect.result);
+        const result = decodeOrFail(this.dependencies, () => this.#toGetResult(effect.result));
         countRead(this.dependencies, this.plan, result, this.tookMs);
         return this.done(result);
       }

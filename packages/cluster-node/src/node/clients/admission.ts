@@ -146,6 +146,11 @@ export class Admission extends ByteBudget {
     return share.resize(overheadBytes + bytes) ? undefined : this.#busy();
   }
 
+  /** Counts a refusal for lack of memory, and returns its BUSY. For a caller that resizes its shares itself. */
+  refuse(): RequestError {
+    return this.#busy();
+  }
+
   #meanRead({ tenant }: Pick<ClientBudget, 'tenant'>): { bytes: number } {
     const means = this.#meanReadBytes;
     let mean = means.get(tenant?.owner);

@@ -4,7 +4,8 @@
  *
  * No client can take everything: an owner holds at most twice as much as it leaves free, and each of its connections at
  * most twice as much as it leaves to the owner's other connections. So others find room even if an owner never gives
- * anything back. One request alone always fits, however large it is.
+ * anything back. One request alone always fits, so that a small budget refuses no valid request for ever. Each
+ * caller must therefore bound its share: by the fixed limits of its request, or by `perClient` if it has none.
  */
 import type { Tenant } from '@kv/wire/internal';
 

@@ -36,7 +36,7 @@ export interface ClientCall {
 }
 
 /** The parts of a member that the handlers use. */
-export interface HandlerParts extends KeyspaceChangeParts, Uses<'codec' | 'framePool' | 'options'> {
+export interface HandlerParts extends KeyspaceChangeParts, Uses<'codec' | 'framePool' | 'log' | 'options'> {
   readonly access: AccessControl;
   readonly addresses: AddressBook;
   readonly atomic: AtomicCoordinator;

@@ -1,7 +1,10 @@
 import { setImmediate } from 'node:timers/promises';
-import { changeIdAt, decodeFrame, encodeFrame, type Message } from '@kv/wire';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { changeIdAt, decodeFrame, encodeFrame, encodeRecordMeta, maxFrameBytes, type Message } from '@kv/wire';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { maxTimeoutMs } from '../../base/options.ts';
+import { Coordinator } from '../../coordinator/coordinator.ts';
+import { unavailableAt } from '../../coordinator/request/get-result.ts';
+import { askAsClient } from '../../testing/test-client.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 
@@ -32,6 +35,22 @@ function abstain(member: TestMember): void {
     if (!decodeFrame(frame).message.type.startsWith('topology-')) member.node?.receive(from, frame);
   };
 }
+
+it.each([
+  { fault: 'does not fit into a frame', codec: 0, bytes: maxFrameBytes },
+  { fault: 'cannot be decompressed', codec: 1, bytes: 1 },
+])('fails only the get whose value $fault', async ({ codec, bytes }) => {
+  const version = { ms: 1, counter: 0, actor: 'ab'.repeat(16) };
+  const meta = encodeRecordMeta({ kind: 'value', version, codec, rawLength: bytes, contentType: 'text/plain' });
+  const value = { meta, value: new Uint8Array(bytes) };
+  const reads = vi.spyOn(Coordinator.prototype, 'getStored');
+  onTestFinished(() => reads.mockRestore());
+  reads.mockImplementationOnce((_, done) => done({ ...unavailableAt(1), outcome: 'found', version, value }, 0));
+  const get = { type: 'get', key: Uint8Array.of(1), r: 1, sloppy: false, want: 'value' } as const;
+  expect((await askAsClient(cluster, a, get)).message.type).toBe('read-failed');
+  expect((await askAsClient(cluster, a, get)).message.type).toBe('get-reply');
+  expect(a.node?.admission.heldBytes).toBe(0);
+});
 
 describe('a frame that changes a keyspace', () => {
   it('is answered within a minute, however long its deadline is', async () => {

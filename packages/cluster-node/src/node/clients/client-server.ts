@@ -12,6 +12,7 @@ import { failureIn } from '../../cluster/calls/handler.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import { checkName } from '../../cluster/topology/renames.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import { unavailableAt } from '../../coordinator/request/get-result.ts';
 import type { Caller } from '../../services/access/access-control.ts';
 import { overheadBytes } from './admission.ts';
 import type { BudgetShare, ClientBudget } from './byte-budget.ts';
@@ -22,7 +23,7 @@ import type { Entrance } from './entrance.ts';
 /** Sends an answer to a client, and calls `left` once the answer has left this process or was discarded. */
 export type Reply = (frame: Uint8Array, left: () => void) => void;
 
-interface ClientServerParts extends Uses<'counters' | 'framePool' | 'processor' | 'ready' | 'tracer'> {
+interface ClientServerParts extends Uses<'counters' | 'framePool' | 'log' | 'processor' | 'ready' | 'tracer'> {
   readonly clocks: MemberClocks;
   readonly topology: () => PlacedTopology;
 }
@@ -67,7 +68,7 @@ export class ClientServer {
       send(frame, error.code);
     };
     const answer = (answered: Message): void => {
-      const frame = this.#encode(header, answered);
+      const frame = this.#encodeAnswer(header, answered);
       const busy = share && this.#account(share, kind, frame.length, keys);
       if (busy === undefined) send(frame, span && failureIn(answered));
       else refuse(busy);
@@ -114,6 +115,16 @@ export class ClientServer {
     if (kind === 'read') return this.#entrance.admission.brought(share, bytes, keys);
     share.force(overheadBytes + bytes);
     return undefined;
+  }
+
+  #encodeAnswer(header: FrameHeader, answer: Message): Uint8Array {
+    try {
+      return this.#encode(header, answer);
+    } catch (error) {
+      this.#parts.log.error('request-failed', { error });
+      // An `error` would say that nothing was done. After this reply, clients count a write as unknown.
+      return this.#encode(header, { type: 'read-failed', ...unavailableAt(this.#parts.topology().epoch) });
+    }
   }
 
   #encode({ operationId, keyspaceId }: FrameHeader, message: Message): Uint8Array {

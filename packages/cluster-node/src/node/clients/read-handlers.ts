@@ -14,6 +14,7 @@ import {
 import { plainRecord } from '../../base/record.ts';
 import type { FoundValue, GetResult } from '../../base/requests.ts';
 import { atomicReadReply } from '../../coordinator/atomic/atomic-request.ts';
+import { decodeOrFail } from '../../coordinator/request/get-result.ts';
 import type { StoredReadResult } from '../../coordinator/request/read-driver.ts';
 import { knownKeyspace } from '../../coordinator/request/request-plan.ts';
 import type { PageResult } from '../../coordinator/scan/page-scan.ts';
@@ -50,8 +51,9 @@ function getReply({ want }: Get, result: StoredReadResult, nowMs: number, parts:
   const { receipt, outcome } = result;
   if (outcome === 'absent') return { type: 'get-reply', found: 'absent', receipt };
   if (outcome !== 'found') return { type: 'read-failed', outcome, receipt };
-  const record = plainRecord(result.value, parts.codec, nowMs, parts.framePool);
+  const record = decodeOrFail(parts, () => plainRecord(result.value, parts.codec, nowMs, parts.framePool));
   if (record === undefined) return { type: 'get-reply', found: 'absent', meta: result.value.meta, receipt };
+  if ('outcome' in record) return { type: 'read-failed', ...record };
   const { meta, value } = record;
   if (want !== 'value') return { type: 'get-reply', found: 'found', meta, receipt };
   return { type: 'get-reply', found: 'found', meta, value, receipt };
