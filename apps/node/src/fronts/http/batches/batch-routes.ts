@@ -21,6 +21,12 @@ export interface BatchRoutesDependencies extends KeyRoutesDependencies {
   readonly problemOf: (error: unknown) => Problem;
 }
 
+function resultsBody(outcomes: readonly Buffer[]): Buffer<ArrayBuffer> {
+  const separator = Buffer.from(',\n');
+  const items = outcomes.flatMap((outcome) => [separator, outcome]).slice(1);
+  return Buffer.concat([Buffer.from('{"results":['), ...items, Buffer.from(']}\n')]);
+}
+
 export function addBatchRoutes(app: Hono<{ Bindings: HttpBindings }>, dependencies: BatchRoutesDependencies): void {
   const { callerOf, nameOf, maxValueBytes, problemOf } = dependencies;
 
@@ -43,6 +49,6 @@ export function addBatchRoutes(app: Hono<{ Bindings: HttpBindings }>, dependenci
     const options = { keyspace, timeoutMs, traceparent, tenant: share.tenant, answerBytes: maxValueBytes, grow };
     const run = new BatchRun({ entrance, caller: callerOf(incoming), nameOf, problemOf }, options);
     const headers = { 'content-type': 'application/json', 'cache-control': 'no-cache' };
-    return new Response(`{"results":[${(await run.all(operations)).join(',\n')}]}\n`, { headers });
+    return new Response(resultsBody(await run.all(operations)), { headers });
   });
 }

@@ -25,10 +25,10 @@ describe('the time of a batch', () => {
       Array.from({ length: 64 }, (_, key) => ({ type: 'put', key: `${key}`, value: { text: '' } })),
     );
     await vi.advanceTimersByTimeAsync(1000);
-    const statuses = (await outcomes).map((text) => (JSON.parse(text) as { status: number }).status);
+    const statuses = (await outcomes).map((text) => (JSON.parse(String(text)) as { status: number }).status);
     expect(statuses).toEqual([...Array<number>(48).fill(204), ...Array<number>(16).fill(504)]);
     expect(given).toEqual([100, 60, 20].flatMap((milliseconds) => Array<number>(16).fill(milliseconds)));
-    expect(JSON.parse((await outcomes)[63]!)).toMatchObject({
+    expect(JSON.parse(String((await outcomes)[63]))).toMatchObject({
       key: '63',
       problem: { code: 'DEADLINE_PASSED', outcome: 'rejected' },
     });

@@ -1,4 +1,4 @@
-/** Runs the operations of a batch, several at a time, and returns each outcome as JSON text. */
+/** Runs the operations of a batch, several at a time, and returns each outcome as JSON. */
 import type { Caller, Entrance, GetRequest, GetResult, KeyWrite, KeyWriteResult } from '@kv/cluster-node';
 import { Problem, withOutcome } from '../../../base/problem-details.ts';
 import { readKeyForm, readValueForm, valueForm } from '../keys/json-forms.ts';
@@ -40,6 +40,8 @@ export class BatchRun {
   readonly #options: BatchOptions;
   readonly #deadline: number;
   #readBytes = 0;
+  /** The size of the same values as JSON, which can be six times as much. */
+  #encodedBytes = 0;
 
   constructor(dependencies: BatchRunDependencies, options: BatchOptions) {
     this.#dependencies = dependencies;
@@ -47,9 +49,9 @@ export class BatchRun {
     this.#deadline = performance.now() + options.timeoutMs;
   }
 
-  /** The outcomes in the order of the operations. */
-  async all(operations: readonly BatchOperation[]): Promise<string[]> {
-    const outcomes: string[] = [];
+  /** The outcomes in the order of the operations. They are bytes, so that they take no room on the heap. */
+  async all(operations: readonly BatchOperation[]): Promise<Buffer[]> {
+    const outcomes: Buffer[] = [];
     let next = 0;
     const worker = async (): Promise<void> => {
       for (let index = next++; index < operations.length; index = next++) {
@@ -60,21 +62,32 @@ export class BatchRun {
     return outcomes;
   }
 
-  async #outcomeOf(operation: BatchOperation): Promise<string> {
+  async #outcomeOf(operation: BatchOperation): Promise<Buffer> {
     const { type, key, encoding } = operation;
     const named = { type, key, ...(encoding !== undefined && { encoding }) };
     try {
       const { status, headers, value } = await this.#run(operation);
       const contentType = headers['content-type'];
       const ofValue = value && { contentType, length: value.length };
-      return outcomeText({ ...named, status, ...described(headers), ...ofValue }, headers, {
-        value: value && valueForm(String(contentType), value),
+      return encodeOutcome({ ...named, status, ...described(headers), ...ofValue }, headers, {
+        value: value && this.#encodeValue(String(contentType), value),
       });
     } catch (error) {
       const problem = this.#dependencies.problemOf(error);
       const { status, headers } = problem;
-      return outcomeText({ ...named, status, ...described(headers) }, headers, { problem: problem.toBody().trim() });
+      return encodeOutcome({ ...named, status, ...described(headers) }, headers, { problem: problem.toBody().trim() });
     }
+  }
+
+  /** @throws RequestError BUSY */
+  #encodeValue(contentType: string, value: Uint8Array): string {
+    const { answerBytes, grow } = this.#options;
+    const text = valueForm(contentType, value);
+    const total = this.#encodedBytes + Buffer.byteLength(text);
+    const unreserved = total - Math.max(answerBytes, this.#encodedBytes);
+    if (unreserved > 0) grow(unreserved);
+    this.#encodedBytes = total;
+    return text;
   }
 
   async #run(operation: BatchOperation): Promise<Success> {
@@ -109,9 +122,6 @@ export class BatchRun {
     }
     const result = await new Promise<GetResult>((resolve, reject) => entrance.get(caller, request, resolve, reject));
     const { status, headers, value } = readAnswer(result, nameOf);
-    const { answerBytes, grow } = this.#options;
-    const beyond = this.#readBytes + value.length - Math.max(answerBytes, this.#readBytes);
-    if (beyond > 0) grow(beyond);
     this.#readBytes += value.length;
     return { status, headers, value };
   }
@@ -138,8 +148,12 @@ function described(headers: Success['headers']): object {
 }
 
 /** @param texts members that are JSON text already, and are embedded unchanged */
-function outcomeText(outcome: object, headers: Success['headers'], texts: Record<string, string | undefined>): string {
+function encodeOutcome(
+  outcome: object,
+  headers: Success['headers'],
+  texts: Record<string, string | undefined>,
+): Buffer {
   const members = Object.entries({ ...texts, receipt: headers['kv-receipt'] });
   const given = members.flatMap(([name, text]) => (text === undefined ? [] : [`,"${name}":${text}`]));
-  return `${JSON.stringify(outcome).slice(0, -1)}${given.join('')}}`;
+  return Buffer.from(`${JSON.stringify(outcome).slice(0, -1)}${given.join('')}}`);
 }

@@ -24,12 +24,15 @@ export function addScanRoutes(app: Hono<{ Bindings: HttpBindings }>, dependencie
     const { incoming } = context.env;
     const { encoding, ...request } = readPageRequest(incoming);
     const entrance = dependencies.entrance();
-    const { tenant } = await enter(context.env, entrance, 'scan', request.keyspace);
+    const share = await enter(context.env, entrance, 'scan', request.keyspace);
     const result = await new Promise<ScanResult>((resolve, reject) =>
-      entrance.scan(callerOf(incoming), { tenant, ...request }, resolve, reject),
+      entrance.scan(callerOf(incoming), { tenant: share.tenant, ...request }, resolve, reject),
     );
     const headers = { 'content-type': 'application/json', 'cache-control': 'no-cache' };
-    return new Response(pageAnswer(result, encoding, nameOf), { headers });
+    // JSON can be six times as long as its values. It waits for a slow client outside the heap.
+    const body = Buffer.from(pageAnswer(result, encoding, nameOf));
+    share.force(Math.max(share.bytes, body.length));
+    return new Response(body, { headers });
   });
 }
 
