@@ -25,7 +25,7 @@ import { removedFoldersIn } from './bootstrap/rejoin.ts';
 import { scalingPorts } from './config/autoscaling.ts';
 import type { Config } from './config/config.ts';
 import { isLoopback, type ListenAddress } from './config/listen-address.ts';
-import { checkMemoryBudget, watchBudgetOf } from './config/memory-budget.ts';
+import { checkMemoryBudget, maxReplyBytesOf, watchBudgetOf } from './config/memory-budget.ts';
 import { redisDatabasesOf } from './config/redis-options.ts';
 import { updateWeight } from './config/weight.ts';
 import { FrameServer } from './fronts/frames/frame-server.ts';
@@ -130,7 +130,7 @@ class Node implements RunningNode {
   constructor(
     log: Log,
     origin: Origin,
-    { cors, starter, insecure, data, connectionsPerAddress, redisDatabases, redisScripts }: Config,
+    { cors, starter, insecure, data, connectionsPerAddress, redisDatabases, redisScripts, nodesOnMachine }: Config,
     credentials: Credentials | undefined,
   ) {
     const names = new Map(origin.members.map(({ id, name }) => [id, name]));
@@ -179,6 +179,8 @@ class Node implements RunningNode {
       limiter,
     });
     this.#redis = new RedisServer({
+      maxReplyBytes: maxReplyBytesOf(nodesOnMachine),
+      log,
       databases: redisDatabasesOf(redisDatabases),
       runsScripts: redisScripts !== 'off',
       limiter,

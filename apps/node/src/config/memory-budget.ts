@@ -75,6 +75,16 @@ export function watchBudgetOf({ watchBudget, nodesOnMachine }: MemoryConfig): nu
   return watchBudget ?? Math.min(mostDefaultWatchMib, defaultMemoryBudget(nodesOnMachine));
 }
 
+/**
+ * The size of the largest Redis reply. It is stored outside the heap, but the heap's limit counts too, because
+ * operators use it to size a process.
+ */
+export function maxReplyBytesOf(nodesOnMachine = 1): number {
+  const shareOfMemory = availableMemory(nodesOnMachine) * mebibyte * defaultShare;
+  const shareOfHeap = v8.getHeapStatistics().heap_size_limit / 2;
+  return Math.floor(Math.min(shareOfMemory, shareOfHeap));
+}
+
 /** Warns if the node may need more memory, or more of V8's heap, than it has. */
 export function checkMemoryBudget(config: MemoryConfig, log: Pick<Log, 'warn'>): void {
   const { memoryBudget, requestBudget, nodesOnMachine = 1 } = config;

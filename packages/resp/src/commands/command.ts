@@ -1,8 +1,9 @@
 /** The kinds of commands, and the state of a connection that they work on. */
+import type { CommandMemory } from '../execution/command-memory.ts';
 import type { WatchedState } from '../execution/draft.ts';
 import type { Plan } from '../execution/plan.ts';
 import { type Protocol, quoted, type Reply, ReplyError } from '../protocol/reply.ts';
-import type { Address, Demand, Host, Reservation, Right } from '../store/host.ts';
+import type { Address, Demand, Host, Right } from '../store/host.ts';
 import type { Store } from '../store/store.ts';
 
 export interface Client {
@@ -61,11 +62,17 @@ export interface Job {
   /** True if it needs nothing of the store, and so also works while the store cannot be opened. */
   readonly isLocal?: boolean;
   readonly needs: readonly { readonly keys: readonly string[]; readonly rights: readonly Right[] }[];
-  readonly run: (reservation: Reservation) => Promise<Reply>;
+  readonly run: (memory: CommandMemory) => Promise<Reply>;
 }
 
 /** The arguments after the name. The command's arity is checked before it gets them. */
 export type Arguments = readonly string[];
+
+export interface ByKey {
+  readonly plan: (key: string) => Plan;
+  /** How the replies for the keys become one. */
+  readonly combine: 'array' | 'sum';
+}
 
 /** The functions throw a `ReplyError` for invalid arguments. */
 export type Command = {
@@ -77,8 +84,8 @@ export type Command = {
       readonly keys?: readonly [first: number, last: number, step: number];
       readonly writes: boolean;
       readonly plan: (args: Arguments, client: Client) => Plan;
-      /** If set, the command runs once for each key outside a transaction, and this combines the replies. */
-      readonly combine?: (replies: Reply[]) => Reply;
+      /** If set, the command runs once for each key outside a transaction. */
+      readonly byKey?: ByKey;
     }
   | {
       readonly answer: (args: Arguments, client: Client) => Reply;

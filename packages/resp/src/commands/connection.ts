@@ -1,5 +1,5 @@
 /** The commands with which clients set up their connection. */
-import { ok, quoted, type Reply, ReplyError, status } from '../protocol/reply.ts';
+import { asReply, ok, quoted, type Reply, ReplyError, status } from '../protocol/reply.ts';
 import type { Host } from '../store/host.ts';
 import type { Store } from '../store/store.ts';
 import { readInteger } from '../values/integer.ts';
@@ -50,6 +50,17 @@ function authenticate({ host: { guard } }: Client, user: string, password: strin
   else if (user !== 'default') throw new ReplyError('invalid username-password pair or user is disabled.', 'WRONGPASS');
 }
 
+/** @throws ReplyError with this message if the client has sent no password, or the guard's if it is no longer valid */
+export function checkAuthenticated({ guard }: Host, message: string): void {
+  if (guard?.isAuthenticated === false) throw new ReplyError(message, 'NOAUTH');
+  try {
+    guard?.verify?.();
+  } catch (error) {
+    // A server that cannot verify passwords must still direct its clients to another one. It refuses only their jobs.
+    if (asReply(error).code === 'NOAUTH') throw error;
+  }
+}
+
 function checkedName(name: string): string {
   if (name.length <= maxNameBytes && /^[!-~]*$/.test(name)) return name;
   throw new ReplyError(
@@ -71,9 +82,7 @@ function hello([version, ...words]: Arguments, client: Client): Reply {
     } else throw new ReplyError(`Syntax error in HELLO option ${quoted(option)}`);
   }
   if (login !== undefined) authenticate(client, ...login);
-  if (client.host.guard?.isAuthenticated === false) {
-    throw new ReplyError('Authentication required: send HELLO with AUTH, or AUTH first.', 'NOAUTH');
-  }
+  checkAuthenticated(client.host, 'Authentication required: send HELLO with AUTH, or AUTH first.');
   client.protocol = protocol;
   client.name = name;
   const facts = { server: 'redis', version: redisVersion, proto: protocol, id: client.id };

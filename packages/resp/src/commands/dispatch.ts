@@ -1,9 +1,13 @@
 /** Takes a command through the checks that all commands share, and returns its reply or the job that will give it. */
+import type { CommandMemory } from '../execution/command-memory.ts';
 import { parallelKeys, runKeyByKey } from '../execution/key-by-key.ts';
 import type { Plan } from '../execution/plan.ts';
 import { argumentOverhead, type CommandTooLarge } from '../protocol/parser.ts';
-import { asReply, ok, quoted, type Reply, ReplyError } from '../protocol/reply.ts';
-import { type Arguments, type Client, type Command, type Job, wrongArity } from './command.ts';
+import { asReply, ok, quoted, type Reply, ReplyBuffer, ReplyError } from '../protocol/reply.ts';
+import type { Store } from '../store/store.ts';
+import { type Arguments, type ByKey, type Client, type Command, type Job, wrongArity } from './command.ts';
+import { checkAuthenticated } from './connection.ts';
+import { failureReply } from './failure-reply.ts';
 import { checkSizes, jobOf } from './jobs.ts';
 import { commands } from './table.ts';
 import { endTransaction, enqueue, keyless } from './transactions.ts';
@@ -28,13 +32,13 @@ export function dispatch(words: readonly string[], client: Client): Dispatched {
       return { reply: enqueue(transaction, queuedPlan(name, command, args, client), sizeOf(args)) };
     }
   } catch (error) {
-    return { reply: refuse(name, asReply(error), client) };
+    return { reply: refuse(name, failureReply(error, client.host), client) };
   }
   try {
     if ('plan' in command) return keyJob(command, args, client);
     return 'job' in command ? command.job(args, client) : { reply: command.answer(args, client) };
   } catch (error) {
-    return { reply: asReply(error) };
+    return { reply: failureReply(error, client.host) };
   }
 }
 
@@ -59,9 +63,7 @@ function find(name: string, words: readonly string[], { host, hasRefusedSelect }
   }
   const { arity } = command;
   if (arity > 0 ? words.length !== arity : words.length < -arity) throw wrongArity(name);
-  if (host.guard?.isAuthenticated === false && !beforeAuthentication.has(name)) {
-    throw new ReplyError('Authentication required.', 'NOAUTH');
-  }
+  if (!beforeAuthentication.has(name)) checkAuthenticated(host, 'Authentication required.');
   if (hasRefusedSelect && !('answer' in command)) {
     throw new ReplyError('no database is selected, because the last SELECT of this connection was refused');
   }
@@ -93,18 +95,34 @@ function queuedPlan(name: string, command: Command, args: Arguments, client: Cli
   return plan;
 }
 
-function keyJob({ plan: planOf, combine }: KeyCommand, args: Arguments, client: Client): Job {
+function keyJob({ plan: planOf, byKey }: KeyCommand, args: Arguments, client: Client): Job {
   const { store } = client;
   const plan = planOf(args, client);
   checkSizes(store, plan.keys, args);
-  const job = jobOf(store, plan, sizeOf(args));
-  if (combine === undefined || args.length === 1) return job;
+  const job = jobOf(store, plan, sizeOf(args), () => plan);
+  if (byKey === undefined || args.length === 1) return job;
   return {
     ...job,
     demand: { ...job.demand, keys: Math.min(args.length, parallelKeys) },
     keepsKeyOrder: args.length <= parallelKeys,
-    run: (reservation) => runKeyByKey(store, args, (key) => planOf([key], client), reservation).then(combine),
+    run: (memory) => runByKey(store, args, byKey, memory),
   };
+}
+
+async function runByKey(
+  store: Store,
+  keys: Arguments,
+  { plan, combine }: ByKey,
+  memory: CommandMemory,
+): Promise<Reply> {
+  if (combine === 'array') {
+    const array = new ReplyBuffer(memory.protocol).beginArray(keys.length);
+    await runKeyByKey(store, keys, plan, memory, (reply) => array.add(reply));
+    return array;
+  }
+  let sum = 0;
+  await runKeyByKey(store, keys, plan, memory, (reply) => (sum += Number(reply)));
+  return sum;
 }
 
 function sizeOf(args: Arguments): number {

@@ -1,13 +1,17 @@
 /** Turns plans into jobs, and checks what the store could not hold. */
+import type { CommandMemory } from '../execution/command-memory.ts';
 import { checkValueLength } from '../execution/draft.ts';
 import { Executor } from '../execution/executor.ts';
-import type { Plan } from '../execution/plan.ts';
+import type { Plan, PlanOutline } from '../execution/plan.ts';
 import { ReplyError } from '../protocol/reply.ts';
 import type { Store } from '../store/store.ts';
 import type { Arguments, Job } from './command.ts';
 
-/** @param bytes the size of the command */
-export function jobOf(store: Store, plan: Plan, bytes: number): Job {
+/**
+ * @param bytes the size of the command
+ * @param planWith returns the plan to run, once the command has its memory
+ */
+export function jobOf(store: Store, plan: PlanOutline, bytes: number, planWith: (memory: CommandMemory) => Plan): Job {
   const { keys, effect } = plan;
   return {
     store,
@@ -15,12 +19,12 @@ export function jobOf(store: Store, plan: Plan, bytes: number): Job {
     isBarrier: keys.length === 0,
     keepsKeyOrder: plan.isScript === true && new Set(keys).size > 1 ? 'several-keys' : keys.length === 1,
     needs: needsOf(plan),
-    run: (reservation) => Executor.of(store).run(plan, reservation),
+    run: (memory) => Executor.of(store).run(planWith(memory), memory),
   };
 }
 
 /** Returns the plans whose `rights` a client needs for this one. */
-export function needsOf(plan: Plan): Plan[] {
+export function needsOf(plan: PlanOutline): PlanOutline[] {
   return plan.parts?.flatMap(needsOf) ?? [plan];
 }
 

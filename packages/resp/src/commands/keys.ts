@@ -1,12 +1,10 @@
 /** The commands that delete, find, rename and copy keys. */
 import type { Plan } from '../execution/plan.ts';
-import { ok, type Reply, ReplyError, status } from '../protocol/reply.ts';
+import { ok, ReplyError, status } from '../protocol/reply.ts';
 import type { Entry } from '../store/store.ts';
 import { isHash } from '../values/hash.ts';
 import { type Arguments, type Command, type Commands, reader, syntaxError, wrongArity } from './command.ts';
 import { hasValue, refuseDigest } from './set.ts';
-
-const total = (counts: Reply[]): number => counts.filter((count) => count === 1).length;
 
 export function typeOf(entry: Pick<Entry, 'contentType'> | undefined): 'none' | 'hash' | 'string' {
   if (entry === undefined) return 'none';
@@ -74,8 +72,12 @@ function planCopy([from = '', to = '', ...words]: Arguments): Plan {
   return { keys: [from, to], effect: 'update', rights: ['get', 'put'], parts: [source, target], run };
 }
 
-const deleteKeys: Command = { arity: -2, keys: [1, -1, 1], writes: true, plan: planDelete, combine: total };
-const countKeys: Command = { arity: -2, keys: [1, -1, 1], writes: false, plan: planExists, combine: total };
+function counting(plan: (keys: Arguments) => Plan, writes: boolean): Command {
+  return { arity: -2, keys: [1, -1, 1], writes, plan, byKey: { plan: (key) => plan([key]), combine: 'sum' } };
+}
+
+const deleteKeys = counting(planDelete, true);
+const countKeys = counting(planExists, false);
 
 export const keyCommands: Commands = {
   del: deleteKeys,

@@ -1,11 +1,11 @@
 /** The commands that go through a whole database. None of them sees it at one moment. */
+import type { CommandMemory } from '../execution/command-memory.ts';
 import { parallelKeys, partlyDone, runKeyByKey } from '../execution/key-by-key.ts';
 import type { Plan } from '../execution/plan.ts';
 import { cursorFor, positionOf } from '../execution/scan-cursors.ts';
 import { requestOptions } from '../execution/transact.ts';
-import { argumentOverhead } from '../protocol/parser.ts';
-import { asReply, bytesOf, ok, type Reply, ReplyError, textOf } from '../protocol/reply.ts';
-import type { Reservation, Right } from '../store/host.ts';
+import { asReply, bytesOf, ok, type Reply, ReplyBuffer, ReplyError, textOf } from '../protocol/reply.ts';
+import type { Right } from '../store/host.ts';
 import type { ScanPage, ScanPosition, Store } from '../store/store.ts';
 import { Glob } from '../values/glob.ts';
 import { readInteger } from '../values/integer.ts';
@@ -31,19 +31,19 @@ interface Paging {
   readonly type?: string | undefined;
 }
 
-async function* pagesOf(store: Store, glob: Glob, reservation: Reservation, paging: Paging = {}) {
+async function* pagesOf(store: Store, glob: Glob, memory: CommandMemory, paging: Paging = {}) {
   const { limit = maxPage, type } = paging;
   let { from } = paging;
   do {
-    const page = await store.scan(bytesOf(glob.prefix), from, limit, requestOptions(reservation));
-    const types = type === undefined ? undefined : await typesIn(page, store, reservation);
+    const page = await store.scan(bytesOf(glob.prefix), from, limit, requestOptions(memory));
+    const types = type === undefined ? undefined : await typesIn(page, store, memory);
     const keys = page.keys.map(textOf).filter((key, index) => types?.[index] === type && glob.matches(key));
     yield { keys, next: page.next };
     from = page.next;
   } while (from !== undefined);
 }
 
-async function typesIn({ keys, contentTypes }: ScanPage, store: Store, reservation: Reservation): Promise<Reply[]> {
+async function typesIn({ keys, contentTypes }: ScanPage, store: Store, memory: CommandMemory): Promise<Reply[]> {
   if (contentTypes !== undefined) return contentTypes.map((contentType) => typeOf({ contentType }));
   const plan = (key: string): Plan => ({
     keys: [key],
@@ -51,12 +51,32 @@ async function typesIn({ keys, contentTypes }: ScanPage, store: Store, reservati
     rights: [],
     run: (draft) => typeOf(draft.get(key)),
   });
-  return runKeyByKey(store, keys.map(textOf), plan, reservation);
+  const types: Reply[] = [];
+  await runKeyByKey(store, keys.map(textOf), plan, memory, (type) => types.push(type));
+  return types;
 }
 
-function collect(found: string[], keys: readonly string[], reservation: Reservation): void {
-  reservation.grow(keys.reduce((bytes, key) => bytes + key.length + argumentOverhead, 0));
-  found.push(...keys);
+/** The keys of a reply, encoded page by page. */
+class KeyList {
+  length = 0;
+  readonly #memory: CommandMemory;
+  readonly #items: ReplyBuffer;
+
+  constructor(memory: CommandMemory) {
+    this.#memory = memory;
+    this.#items = new ReplyBuffer(memory.protocol);
+  }
+
+  /** @throws ReplyError if there is no room */
+  add(keys: readonly string[]): void {
+    for (const key of keys) this.#items.add(key);
+    this.length += keys.length;
+    this.#memory.growTo(this.#items.bytes);
+  }
+
+  toReply(): Reply {
+    return new ReplyBuffer(this.#memory.protocol).beginArray(this.length).add(this.#items);
+  }
 }
 
 export function checkCursor(cursor: string): void {
@@ -92,34 +112,34 @@ export function readScanOptions(words: Arguments, command: 'scan' | 'hscan'): Sc
 function scan([cursor = '', ...words]: Arguments, { store }: Client): Job {
   checkCursor(cursor);
   const { glob, count, type } = readScanOptions(words, 'scan');
-  return scanJob(store, glob, async (reservation) => {
+  return scanJob(store, glob, async (memory) => {
     if (type !== undefined && type !== 'string' && type !== 'hash') return ['0', []];
     const { from, isRestarted } = positionOf(store, Number(cursor));
-    const found: string[] = [];
+    const found = new KeyList(memory);
     const limit = Math.min(maxPage, Math.max(minPage, count));
-    for await (const { keys, next } of pagesOf(store, glob, reservation, { from, limit, type })) {
-      collect(found, keys, reservation);
+    for await (const { keys, next } of pagesOf(store, glob, memory, { from, limit, type })) {
+      found.add(keys);
       // A client that alternates between servers would otherwise start the same shard for ever.
       const mustGoOn = isRestarted && next?.shard === from?.shard && found.length < maxRepeated;
-      if (!mustGoOn) return [String(cursorFor(store, next)), found];
+      if (!mustGoOn) return [String(cursorFor(store, next)), found.toReply()];
     }
-    return ['0', found];
+    return ['0', found.toReply()];
   });
 }
 
 function listKeys([pattern = '']: Arguments, { store }: Client): Job {
   const glob = new Glob(pattern);
-  return scanJob(store, glob, async (reservation) => {
-    const found: string[] = [];
-    for await (const { keys } of pagesOf(store, glob, reservation)) collect(found, keys, reservation);
-    return found;
+  return scanJob(store, glob, async (memory) => {
+    const found = new KeyList(memory);
+    for await (const { keys } of pagesOf(store, glob, memory)) found.add(keys);
+    return found.toReply();
   });
 }
 
 function countKeys(_: Arguments, { store }: Client): Job {
-  return scanJob(store, everything, async (reservation) => {
+  return scanJob(store, everything, async (memory) => {
     let count = 0;
-    for await (const { keys } of pagesOf(store, everything, reservation)) count += keys.length;
+    for await (const { keys } of pagesOf(store, everything, memory)) count += keys.length;
     return count;
   });
 }
@@ -135,11 +155,11 @@ function planErase(key: string): Plan {
 
 function flush(args: Arguments, { store }: Client): Job {
   if (args.length > 1 || !/^a?sync$/i.test(args[0] ?? 'sync')) throw syntaxError();
-  const run: Job['run'] = async (reservation) => {
+  const run: Job['run'] = async (memory) => {
     let hasDeleted = false;
     try {
-      for await (const { keys } of pagesOf(store, everything, reservation)) {
-        await runKeyByKey(store, keys, planErase, reservation);
+      for await (const { keys } of pagesOf(store, everything, memory)) {
+        await runKeyByKey(store, keys, planErase, memory);
         hasDeleted ||= keys.length > 0;
       }
     } catch (error) {

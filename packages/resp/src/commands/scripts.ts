@@ -61,7 +61,7 @@ function callerOf({ id, host }: Client): Pick<ScriptCall, 'client' | 'owner'> {
 }
 
 function notAtOnce(): never {
-  throw new Error('a script runs in another thread: use repliesOf');
+  throw new Error('a script runs in another thread: use runPlans');
 }
 
 /** Only the run shows which of these rights a script needs, and its thread cannot ask the guard. */

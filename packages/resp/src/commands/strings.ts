@@ -30,7 +30,10 @@ export const stringCommands: Commands = {
       rights: ['get'],
       run: (draft) => keys.map((key) => stringOrNull(draft.get(key))),
     }),
-    combine: (replies) => replies.flat(),
+    byKey: {
+      plan: (key) => ({ keys: [key], effect: 'read', rights: ['get'], run: (draft) => stringOrNull(draft.get(key)) }),
+      combine: 'array',
+    },
   },
   strlen: reader(2, (key) => (draft) => draft.getString(key)?.value.length ?? 0),
   getrange: getRange,

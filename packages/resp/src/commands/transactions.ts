@@ -1,20 +1,11 @@
 /** `MULTI` collects plans, and `EXEC` runs them as one plan, whose first step checks the watched keys. */
 import type { Draft } from '../execution/draft.ts';
 import { needsLinearizable } from '../execution/executor.ts';
-import { needsThread, type Plan, repliesOf, replyOf } from '../execution/plan.ts';
+import { needsThread, type Plan } from '../execution/plan.ts';
 import { requestOptions } from '../execution/transact.ts';
+import { TransactionRun } from '../execution/transaction-run.ts';
 import { parserLimits } from '../protocol/parser.ts';
-import {
-  asReply,
-  bytesOf,
-  maxReplyBytes,
-  nullArray,
-  ok,
-  type Reply,
-  ReplyError,
-  status,
-  valueBytesOf,
-} from '../protocol/reply.ts';
+import { bytesOf, nullArray, ok, type Reply, ReplyError, status } from '../protocol/reply.ts';
 import type { RequestOptions } from '../store/store.ts';
 import type { Arguments, Client, Commands, Job, Transaction } from './command.ts';
 import { checkSizes, jobOf, maxAtomicKeys } from './jobs.ts';
@@ -62,37 +53,16 @@ function exec(_: Arguments, client: Client): Job {
   const check: Plan = { keys: watched.map(([key]) => key), effect: 'read', rights: ['get'], run: () => null };
   const parts = [check, ...plans];
   const holds = (draft: Draft): boolean => watched.every(([key, { state }]) => draft.isUnchanged(key, state));
-  const run = (draft: Draft): Reply => (holds(draft) ? draft.allOrNothing(() => runAll(plans, draft)) : nullArray);
-  const runTogether: Plan['runTogether'] = plans.some(needsThread)
-    ? async (_, draft) => [holds(draft) ? await runWithScripts(plans, draft) : nullArray]
-    : undefined;
   const keys = [...new Set(parts.flatMap((part) => part.keys))];
   const effect = plans.every((plan) => plan.effect === 'read') ? 'read' : 'update';
-  return jobOf(store, { keys, effect, rights: [], parts, run, runTogether }, bytes);
-}
-
-/** The size of the replies is checked here, because they cannot be dropped once the writes are made. */
-function runAll(plans: readonly Plan[], draft: Draft): Reply {
-  const check = replyLimit();
-  return plans.map((plan) => check(replyOf(plan, draft)));
-}
-
-function runWithScripts(plans: readonly Plan[], draft: Draft): Promise<Reply> {
-  const undo = draft.checkpoint();
-  return repliesOf(plans, draft, replyLimit()).catch((error: unknown) => {
-    undo();
-    return asReply(error);
-  });
-}
-
-/** Returns a function that adds up the replies of one transaction, and throws when they are too large. */
-function replyLimit(): (reply: Reply) => Reply {
-  let bytes = 0;
-  return (reply) => {
-    bytes += valueBytesOf(reply);
-    if (bytes <= maxReplyBytes) return reply;
-    throw new ReplyError(`the replies of a transaction have at most ${maxReplyBytes} bytes`, 'EXECABORT');
-  };
+  const outline = { keys, effect, rights: [], parts } as const;
+  return jobOf(store, outline, bytes, (memory) => ({
+    run: (draft) => (holds(draft) ? new TransactionRun(plans, draft, memory).run() : nullArray),
+    runTogether: plans.some(needsThread)
+      ? async (_, draft) => [holds(draft) ? await new TransactionRun(plans, draft, memory).runWithScripts() : nullArray]
+      : undefined,
+    ...outline,
+  }));
 }
 
 function watch(args: Arguments, client: Client): Job {
@@ -110,9 +80,9 @@ function watch(args: Arguments, client: Client): Job {
     const [{ entry, version } = { entry: undefined, version: undefined }] = await store.read([bytesOf(key)], options);
     watched.set(key, { store, state: { hasValue: entry !== undefined, version, readAt } });
   };
-  const run: Job['run'] = async (reservation) => {
+  const run: Job['run'] = async (memory) => {
     if (!store.isLinearizable) throw needsLinearizable();
-    const reads = keys.map((key) => remember(key, requestOptions(reservation)));
+    const reads = keys.map((key) => remember(key, requestOptions(memory)));
     // All reads must end first, or a late one would add its key after the next command.
     const failed = (await Promise.allSettled(reads)).find((read) => read.status === 'rejected');
     if (failed !== undefined) throw failed.reason;

@@ -1,7 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import { bytesOf, ReplyError } from '../protocol/reply.ts';
 import type { Change, Entry, KeyState, Store } from '../store/store.ts';
-import { isHash, wrongType } from '../values/hash.ts';
+import { isHash, sizeOfEntry, wrongType } from '../values/hash.ts';
+
+/** The limit for the values that a transaction or a script builds. No store commits this much at once. */
+export const maxDraftBytes: number = 32 * 1024 * 1024;
 
 export interface WatchedState {
   readonly hasValue: boolean;
@@ -61,17 +64,6 @@ export class Draft {
     return existed;
   }
 
-  /** Takes back the writes of `work` if it throws. */
-  allOrNothing<Result>(work: () => Result): Result {
-    const undo = this.checkpoint();
-    try {
-      return work();
-    } catch (error) {
-      undo();
-      throw error;
-    }
-  }
-
   /** Returns a function that takes back all later writes. */
   checkpoint(): () => void {
     const before = new Map(this.#written);
@@ -102,6 +94,12 @@ export class Draft {
       bytes += (state?.entry?.value.length ?? 0) + (this.#written.get(key)?.value.length ?? 0);
     }
     return bytes;
+  }
+
+  /** The size of the value that was written to this key, or 0. */
+  writtenBytes(key: string): number {
+    const entry = this.#written.get(key);
+    return entry === undefined ? 0 : sizeOfEntry(entry);
   }
 
   /** The writes, on the condition that every key that was read is unchanged. Empty if nothing was written. */

@@ -3,13 +3,14 @@
  * form the next batch, which costs one read and one write at most. So the commands for a key keep their order, and those
  * of one server never conflict with each other. Plans for several keys have their own order among each other.
  */
-import { bytesOf, type Reply, ReplyError } from '../protocol/reply.ts';
-import type { Reservation } from '../store/host.ts';
+import { bytesOf, isOutcomeUnknown, type Reply, ReplyError } from '../protocol/reply.ts';
 import type { Store } from '../store/store.ts';
+import { BatchReplies } from './batch-replies.ts';
+import type { CommandMemory } from './command-memory.ts';
 import { Draft } from './draft.ts';
-import { maxBatch, needsThread, type Plan, repliesOf, type Waiting } from './plan.ts';
+import { maxBatch, needsThread, type Plan, type Waiting } from './plan.ts';
 import { SeveralKeys } from './several-keys.ts';
-import { requestOptions, reserveBuilt, transact } from './transact.ts';
+import { requestOptions, transact } from './transact.ts';
 import { Turns } from './turns.ts';
 
 /**
@@ -38,17 +39,19 @@ export class Executor {
     return executor;
   }
 
-  /** Rejects with a `ReplyError` if the store fails. */
-  run(plan: Plan, reservation: Reservation): Promise<Reply> {
+  /** Rejects with a `ReplyError` if the store fails. @param memory must be empty. It holds the reply afterwards */
+  run(plan: Plan, memory: CommandMemory): Promise<Reply> {
     const { keys, effect } = plan;
     const [key] = keys;
     const isSingle = key !== undefined && keys.every((other) => other === key);
     if (!this.#store.isLinearizable && (effect === 'update' || (key !== undefined && !isSingle))) {
       return Promise.reject(needsLinearizable());
     }
-    if (plan.isScript === true && effect === 'read' && needsThread(plan)) return this.#runOnCopy(plan, reservation);
     return new Promise((resolve, reject) => {
-      const waiting = { plan, reservation, resolve, reject };
+      const waiting = { plan, memory, resolve, reject };
+      if (plan.isScript === true && effect === 'read' && needsThread(plan)) {
+        return void this.#runOnCopy(waiting).catch(reject);
+      }
       if (!isSingle) return this.#severalKeys.add(waiting);
       const queue = this.#queues.get(key);
       if (queue === undefined) void this.#drain(key, [waiting]);
@@ -57,7 +60,8 @@ export class Executor {
   }
 
   /** A script that cannot write needs its keys only for the read. However long it runs then, no command for them waits. */
-  async #runOnCopy(plan: Plan, reservation: Reservation): Promise<Reply> {
+  async #runOnCopy(waiting: Waiting): Promise<void> {
+    const { plan, memory } = waiting;
     const { keys } = plan;
     let copy = new Draft(this.#store, [], []);
     const run = (draft: Draft): Reply => {
@@ -68,23 +72,24 @@ export class Executor {
       );
       return null;
     };
-    if (keys.length > 0) await this.run({ ...plan, run, runTogether: undefined }, reservation);
-    const [reply = null] = await repliesOf([plan], copy, (built) => reserveBuilt(built, reservation));
-    return reply;
+    if (keys.length > 0) await this.run({ ...plan, run, runTogether: undefined }, memory);
+    const replies = new BatchReplies([waiting]);
+    await replies.compute(copy);
+    replies.settle();
   }
 
   async #drain(key: string, queue: Waiting[]): Promise<void> {
     this.#queues.set(key, queue);
     while (queue.length > 0) {
-      const turn = this.#turns.begin(queue[0]?.reservation.tenant);
+      const turn = this.#turns.begin(queue[0]?.memory.tenant);
       if (turn !== undefined) await turn;
       for (let batch = queue.splice(0, maxBatch); batch[0] !== undefined; ) {
         const plans = batch.map(({ plan }) => plan);
-        const { reservation } = batch[0];
+        const { memory } = batch[0];
         try {
-          const sums = plans.every(isSafeAddition) ? await this.#add(key, plans, reservation) : undefined;
-          const replies = sums ?? (await transact(this.#store, plans, reservation));
-          batch.forEach(({ resolve }, index) => resolve(replies[index] ?? null));
+          const sums = plans.every(isSafeAddition) ? await this.#add(key, plans, memory) : undefined;
+          if (sums === undefined) await transact(this.#store, batch);
+          else batch.forEach(({ resolve }, index) => resolve(sums[index] ?? null));
           break;
         } catch (error) {
           batch = rejectBatch(batch, error);
@@ -96,10 +101,10 @@ export class Executor {
   }
 
   /** Returns undefined, and changes nothing, if the store's shortcut does not apply. */
-  async #add(key: string, plans: readonly Plan[], reservation: Reservation): Promise<Reply[] | undefined> {
+  async #add(key: string, plans: readonly Plan[], memory: CommandMemory): Promise<Reply[] | undefined> {
     const total = plans.reduce((sum, { adds = 0n }) => sum + adds, 0n);
     if (!isSafe(total)) return undefined;
-    const last = await this.#store.add?.(bytesOf(key), Number(total), requestOptions(reservation));
+    const last = await this.#store.add?.(bytesOf(key), Number(total), requestOptions(memory));
     if (last === undefined) return undefined;
     let sum = BigInt(last) - total;
     return plans.map(({ adds = 0n }) => (sum += adds));
@@ -117,7 +122,7 @@ const isSafeAddition = ({ adds }: Plan): boolean => adds !== undefined && isSafe
 /** Returns the reads that shared the batch with a refused write. They run again: a full disk does not refuse reads. */
 function rejectBatch(batch: readonly Waiting[], error: unknown): Waiting[] {
   const reads = batch.filter(({ plan }) => plan.effect === 'read');
-  const isUnknown = error instanceof ReplyError && error.code === 'UNKNOWN';
+  const isUnknown = reads.length < batch.length && isOutcomeUnknown(error);
   for (const { plan, reject } of batch) if (plan.effect !== 'read') reject(error);
   if (!isUnknown && reads.length < batch.length) return reads;
   // After an unknown outcome, a repeated read might see a write that its client sent later.

@@ -1,6 +1,7 @@
 /** A command on keys is a pure function of their values. So it can be repeated, batched, and be part of a transaction. */
 import { asReply, type Reply } from '../protocol/reply.ts';
-import type { Reservation, Right } from '../store/host.ts';
+import type { Right } from '../store/host.ts';
+import type { CommandMemory } from './command-memory.ts';
 import type { Draft } from './draft.ts';
 
 export interface Plan {
@@ -29,10 +30,14 @@ export interface Plan {
   readonly runTogether?: ((plans: readonly Plan[], draft: Draft) => Promise<Reply[]>) | undefined;
 }
 
+/** What a plan touches, without its code. */
+export type PlanOutline = Omit<Plan, 'run' | 'runTogether'>;
+
 /** A plan whose caller waits for its reply. */
 export interface Waiting {
   readonly plan: Plan;
-  readonly reservation: Reservation;
+  /** Holds the reply of this plan, and nothing else. */
+  readonly memory: CommandMemory;
   readonly resolve: (reply: Reply) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -42,18 +47,20 @@ export const maxBatch = 512;
 
 export const needsThread = (plan: Plan): boolean => plan.runTogether !== undefined;
 
-/** Runs plans of any kind in their order. `check` sees each reply, and throws to stop. */
-export async function repliesOf(plans: readonly Plan[], draft: Draft, check: (reply: Reply) => void): Promise<Reply[]> {
-  const replies: Reply[] = [];
-  for (let plan = plans[0]; plan !== undefined; plan = plans[replies.length]) {
+/** Runs plans of any kind in their order. `take` gets each reply as soon as it exists, and throws to stop. */
+export async function runPlans(
+  plans: readonly Plan[],
+  draft: Draft,
+  take: (reply: Reply, index: number) => void,
+): Promise<void> {
+  let done = 0;
+  for (let plan = plans[0]; plan !== undefined; plan = plans[done]) {
     const { runTogether } = plan;
-    let end = replies.length + 1;
+    let end = done + 1;
     while (runTogether !== undefined && plans[end]?.runTogether === runTogether) end += 1;
-    const next = runTogether ? await runTogether(plans.slice(replies.length, end), draft) : [replyOf(plan, draft)];
-    next.forEach(check);
-    replies.push(...next);
+    const replies = runTogether ? await runTogether(plans.slice(done, end), draft) : [replyOf(plan, draft)];
+    for (const reply of replies) take(reply, done++);
   }
-  return replies;
 }
 
 export function replyOf(plan: Plan, draft: Draft): Reply {

@@ -4,10 +4,10 @@
  * declare, such as a shared setting, does not make them run one by one.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { ReplyError } from '../protocol/reply.ts';
+import { isOutcomeUnknown, ReplyError } from '../protocol/reply.ts';
 import type { Store } from '../store/store.ts';
 import { maxBatch, type Plan, type Waiting } from './plan.ts';
-import { giveUpAfterMs, transact, transactOnce } from './transact.ts';
+import { giveUpAfterMs, transact } from './transact.ts';
 import { Turns } from './turns.ts';
 
 interface Batch {
@@ -56,12 +56,12 @@ export class SeveralKeys {
     const wasUnavailable = (await Promise.all(Array.from(earlier, async ({ ended }) => ended))).includes(true);
     batch.earlier = undefined;
     const isMixed = waiting.some(({ plan }) => new Set(plan.keys).size < keys.size);
-    const failure = await this.#try(waiting, isMixed ? transactOnce : transact, wasUnavailable, startedAt);
+    const failure = await this.#try(waiting, isMixed, wasUnavailable, startedAt);
     let isDown = isUnavailable(failure?.error);
     // A conflict, or a limit of the store, may be due to the keys of one plan. That must not fail the others.
     if (isMixed && failure !== undefined && !isUnknown(failure.error)) {
       for (const run of runsOfSameKeys(waiting)) {
-        const failed = await this.#try(run, transact, isDown, startedAt);
+        const failed = await this.#try(run, false, isDown, startedAt);
         if (failed !== undefined) for (const { reject } of run) reject(failed.error);
         isDown = isUnavailable(failed?.error);
       }
@@ -73,7 +73,7 @@ export class SeveralKeys {
   /** Resolves the plans, or returns why it could not. The error is undefined after a conflict. */
   async #try(
     waiting: Batch['waiting'],
-    run: typeof transactOnce,
+    once: boolean,
     wasUnavailable: boolean,
     startedAt: number,
   ): Promise<{ readonly error: unknown } | undefined> {
@@ -84,15 +84,12 @@ export class SeveralKeys {
       };
     }
     const plans = waiting.map(({ plan }) => plan);
-    const [{ reservation }] = waiting;
+    const [{ memory }] = waiting;
     const turns = plans.some(({ keys }) => keys.length > largeKeys) ? this.#largeTurns : this.#turns;
     const waitsSince = performance.now();
-    await turns.begin(reservation.tenant);
+    await turns.begin(memory.tenant);
     try {
-      const replies = await run(this.#store, plans, reservation, waitsSince);
-      if (replies === undefined) return { error: undefined };
-      waiting.forEach(({ resolve }, index) => resolve(replies[index] ?? null));
-      return undefined;
+      return (await transact(this.#store, waiting, { waitsSince, once })) ? undefined : { error: undefined };
     } catch (error) {
       return { error };
     } finally {
@@ -123,7 +120,7 @@ function runsOfSameKeys(waiting: readonly Waiting[]): Batch['waiting'][] {
 }
 
 function isUnknown(error: unknown): boolean {
-  return error instanceof ReplyError && error.code === 'UNKNOWN';
+  return error !== undefined && isOutcomeUnknown(error);
 }
 
 function isUnavailable(error: unknown): boolean {

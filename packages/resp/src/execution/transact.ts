@@ -1,56 +1,58 @@
 /** The one routine behind all commands on keys: read, compute, compare-and-set, and repeat after a conflict. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { bytesOf, Fixed, type Reply, ReplyError } from '../protocol/reply.ts';
-import type { Reservation } from '../store/host.ts';
+import { bytesOf, ReplyError } from '../protocol/reply.ts';
 import type { CommitOptions, RequestOptions, Store } from '../store/store.ts';
+import { BatchReplies } from './batch-replies.ts';
+import type { CommandMemory } from './command-memory.ts';
 import { Draft } from './draft.ts';
-import { keysToRead, needsThread, type Plan, repliesOf, replyOf } from './plan.ts';
+import { keysToRead, type Waiting } from './plan.ts';
 
 /** After this time a failure of the store is final, and so is a conflict from the third attempt on. */
 export const giveUpAfterMs = 5000;
 const maxPauseMs = 32;
-/** Every reservation has room for values of this size. */
-export const smallBytes: number = 16 * 1024;
 
 /** Returns the options for the requests of a command that begins now. */
-export function requestOptions({ tenant }: Reservation): RequestOptions & { readonly retryUntil: number } {
+export function requestOptions({ tenant }: CommandMemory): RequestOptions & { readonly retryUntil: number } {
   return { tenant, retryUntil: performance.now() + giveUpAfterMs };
 }
 
-/**
- * Runs the plans in their order as one atomic step, and returns their replies.
- * @param waitsSince see {@link RequestOptions}. It counts only for the first request
- */
-export function transact(
-  store: Store,
-  plans: readonly Plan[],
-  reservation: Reservation,
-  waitsSince?: number,
-): Promise<Reply[]> {
-  return tryToCommit(store, plans, reservation, true, waitsSince) as Promise<Reply[]>;
+interface TransactOptions {
+  /** See {@link RequestOptions}. It counts only for the first request. */
+  readonly waitsSince?: number;
+  /** If true, a conflict ends the transaction. */
+  readonly once?: boolean;
 }
 
-/** Like {@link transact}, but after a conflict it resolves to undefined, with nothing changed. */
-export function transactOnce(
+/**
+ * Runs the plans in their order as one atomic step, and settles them. If it rejects, it has settled none.
+ * @param batch at least one plan
+ * @returns false after a conflict with `once`: nothing was changed or settled
+ */
+export async function transact(
   store: Store,
-  plans: readonly Plan[],
-  reservation: Reservation,
-  waitsSince?: number,
-): Promise<Reply[] | undefined> {
-  return tryToCommit(store, plans, reservation, false, waitsSince);
+  batch: readonly Waiting[],
+  options: TransactOptions = {},
+): Promise<boolean> {
+  const replies = new BatchReplies(batch);
+  try {
+    const isDone = await tryToCommit(store, batch, replies, options);
+    if (isDone) replies.settle();
+    return isDone;
+  } finally {
+    replies.releaseDraft();
+  }
 }
 
 async function tryToCommit(
   store: Store,
-  plans: readonly Plan[],
-  reservation: Reservation,
-  repeats: boolean,
-  waitsSince: number | undefined,
-): Promise<Reply[] | undefined> {
-  const { tenant, retryUntil } = requestOptions(reservation);
+  batch: readonly Waiting[],
+  replies: BatchReplies,
+  { waitsSince, once = false }: TransactOptions,
+): Promise<boolean> {
+  const { tenant, retryUntil } = requestOptions((batch[0] as Waiting).memory);
+  const plans = batch.map(({ plan }) => plan);
   const mayWrite = plans.some(({ effect }) => effect !== 'read');
   let keys = keysToRead(plans);
-  let reserved = smallBytes;
   for (let attempt = 0; ; attempt++) {
     const options: RequestOptions = {
       tenant,
@@ -59,25 +61,21 @@ async function tryToCommit(
       transaction: mayWrite ? 'begins' : undefined,
     };
     const draft = new Draft(store, keys, keys.length === 0 ? [] : await store.read(keys.map(bytesOf), options));
-    const replies = plans.some(needsThread)
-      ? await repliesOf(plans, draft, (reply) => reserveBuilt(reply, reservation))
-      : plans.map((plan) => replyOf(plan, draft));
-    if (draft.isIncomplete) {
-      keys = [...new Set(plans.flatMap((plan) => plan.keys))];
-      continue;
-    }
-    const { loadedBytes } = draft;
-    if (loadedBytes > reserved) reservation.grow(loadedBytes - reserved);
-    reserved = Math.max(reserved, loadedBytes);
+    const computing = replies.compute(draft);
+    if (computing !== undefined) await computing;
+    if (draft.isIncomplete) keys = [...new Set(plans.flatMap((plan) => plan.keys))];
+    if (draft.isIncomplete || replies.hasFailedWrite) continue;
     const changes = draft.changes();
+    if (changes.length === 0) return true;
+    replies.reserveDraft(draft.loadedBytes);
     // A turn delays the other writers, so it is claimed only after a conflict. The attempt after a claim uses the turn.
     const wantsTurn = attempt % 2 === 1;
     const toCommit: CommitOptions =
       keys.length === 0
         ? { tenant, retryUntil, wantsTurn, waitsSince }
         : { tenant, retryUntil, wantsTurn, transaction: 'continues' };
-    if (changes.length === 0 || (await store.commit(changes, toCommit))) return replies;
-    if (!repeats) return undefined;
+    if (await store.commit(changes, toCommit)) return true;
+    if (once) return false;
     // The wait for a busy node may have used up the time. The command still gets to claim a turn, and to use it.
     if (attempt >= 2 && performance.now() > retryUntil) {
       throw new ReplyError(
@@ -88,9 +86,4 @@ async function tryToCommit(
     // Random, so that two servers do not keep defeating each other.
     if (attempt > 0 && !wantsTurn) await sleep(Math.random() * Math.min(maxPauseMs, 2 ** attempt));
   }
-}
-
-/** The reply of a script is no view of a value that was read, so it needs memory of its own. */
-export function reserveBuilt(reply: Reply, reservation: Reservation): void {
-  if (reply instanceof Fixed && reply[2].length > smallBytes) reservation.grow(reply[2].length);
 }

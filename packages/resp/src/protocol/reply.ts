@@ -13,6 +13,7 @@ export type Reply =
   | string
   | Uint8Array
   | Fixed
+  | ReplyBuffer
   | ReplyError
   | readonly Reply[]
   | ReadonlyMap<string, Reply>;
@@ -71,6 +72,11 @@ export function asReply(error: unknown): ReplyError {
   throw error;
 }
 
+/** True if a write that failed with this error may have been made. A bug guarantees nothing. */
+export function isOutcomeUnknown(error: unknown): boolean {
+  return !(error instanceof ReplyError) || error.code === 'UNKNOWN';
+}
+
 /** The limit for commands that can return one value many times. */
 export const maxReplyBytes: number = 16 * 1024 * 1024;
 
@@ -78,22 +84,98 @@ export const maxReplyBytes: number = 16 * 1024 * 1024;
 export function valueBytesOf(reply: Reply): number {
   if (reply instanceof Uint8Array || typeof reply === 'string') return reply.length;
   if (reply instanceof Fixed) return reply[2].length;
+  if (reply instanceof ReplyBuffer) return reply.bytes;
   if (reply instanceof Map) return valueBytesOf([...(reply as ReadonlyMap<string, Reply>)]);
   return Array.isArray(reply) ? (reply as Reply[]).reduce<number>((sum, item) => sum + valueBytesOf(item), 0) : 0;
 }
 
+/** For replies of a fixed maximum size. Others need a {@link ReplyBuffer}. */
 export function encodeReply(reply: Reply, protocol: Protocol): string {
-  if (reply === null) return protocol === 3 ? '_\r\n' : '$-1\r\n';
-  if (typeof reply === 'string') return bulk(reply);
-  if (typeof reply !== 'object') return `:${reply}\r\n`;
-  if (reply instanceof Fixed) return reply[protocol];
-  if (reply instanceof Uint8Array) return bulk(textOf(reply));
-  // A line break in a quoted argument would end the error, and the rest would pass for the next reply.
-  if (reply instanceof ReplyError) return `-${reply.code} ${reply.message.replaceAll(/[^ -~]/g, ' ')}\r\n`;
-  const encodeAll = (items: readonly Reply[]): string => items.map((item) => encodeReply(item, protocol)).join('');
-  if ('length' in reply) return `*${reply.length}\r\n${encodeAll(reply)}`;
-  const pairs = [...reply].map(encodeAll).join('');
-  return protocol === 3 ? `%${reply.size}\r\n${pairs}` : `*${2 * reply.size}\r\n${pairs}`;
+  const { chunks, tail } = new ReplyBuffer(protocol).add(reply);
+  return chunks.map(textOf).join('') + tail;
+}
+
+/** Text leaves the heap in chunks of this size. */
+const chunkBytes = 16 * 1024;
+/** Copying a shorter value is cheaper than a chunk of its own. */
+const minSharedBytes = 4096;
+
+/** Encodes replies of any size. It keeps all but the last few kilobytes outside the heap, and copies no large value. */
+export class ReplyBuffer {
+  readonly chunks: Uint8Array[] = [];
+  readonly #protocol: Protocol;
+  #tail = '';
+  #bytes = 0;
+
+  constructor(protocol: Protocol) {
+    this.#protocol = protocol;
+  }
+
+  /** The text that follows the chunks. */
+  get tail(): string {
+    return this.#tail;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** The next `length` replies are the items of the array. */
+  beginArray(length: number): this {
+    return this.#addText(`*${length}\r\n`);
+  }
+
+  add(reply: Reply): this {
+    const protocol = this.#protocol;
+    if (reply === null) return this.#addText(protocol === 3 ? '_\r\n' : '$-1\r\n');
+    if (typeof reply === 'string') return this.#addText(bulk(reply));
+    if (typeof reply !== 'object') return this.#addText(`:${reply}\r\n`);
+    if (reply instanceof Fixed) return this.#addText(reply[protocol]);
+    if (reply instanceof Uint8Array) return this.#addValue(reply);
+    if (reply instanceof ReplyError) {
+      // A line break in a quoted argument would end the error, and the rest would pass for the next reply.
+      return this.#addText(`-${reply.code} ${reply.message.replaceAll(/[^ -~]/g, ' ')}\r\n`);
+    }
+    if (reply instanceof ReplyBuffer) {
+      for (const chunk of reply.chunks) this.#addChunk(chunk);
+      return this.#addText(reply.tail);
+    }
+    if ('length' in reply) {
+      this.beginArray(reply.length);
+      for (const item of reply) this.add(item);
+      return this;
+    }
+    this.#addText(protocol === 3 ? `%${reply.size}\r\n` : `*${2 * reply.size}\r\n`);
+    for (const [field, value] of reply) this.add(field).add(value);
+    return this;
+  }
+
+  #addValue(value: Uint8Array): this {
+    if (value.length < minSharedBytes) return this.#addText(bulk(textOf(value)));
+    // A view keeps its whole buffer alive.
+    const isSmallView = value.buffer.byteLength > 1.25 * value.length;
+    this.#addText(`$${value.length}\r\n`);
+    this.#addChunk(isSmallView ? Buffer.from(value) : value);
+    return this.#addText('\r\n');
+  }
+
+  #addText(text: string): this {
+    this.#tail += text;
+    this.#bytes += text.length;
+    if (this.#tail.length >= chunkBytes) this.#flushTail();
+    return this;
+  }
+
+  #addChunk(chunk: Uint8Array): void {
+    this.#flushTail();
+    this.chunks.push(chunk);
+    this.#bytes += chunk.length;
+  }
+
+  #flushTail(): void {
+    if (this.#tail !== '') this.chunks.push(bytesOf(this.#tail));
+    this.#tail = '';
+  }
 }
 
 function bulk(text: string): string {

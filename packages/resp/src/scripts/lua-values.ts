@@ -7,6 +7,7 @@ import {
   maxReplyBytes,
   type Protocol,
   type Reply,
+  ReplyBuffer,
   ReplyError,
 } from '../protocol/reply.ts';
 import { doubleText } from '../values/double-text.ts';
@@ -24,6 +25,7 @@ export function toLua(whole: Reply, protocol: Protocol): ReplyValue {
     }
     if (reply instanceof Fixed) return reply.items?.map(convert) ?? { ok: bytesOf(reply[2].slice(1, -2)) };
     if (reply instanceof ReplyError) return { code: bytesOf(reply.code), err: bytesOf(reply.message) };
+    if (reply instanceof ReplyBuffer) throw new Error('no command of a script encodes its own reply');
     if ('length' in reply) return reply.map(convert);
     const map = [...reply].map(([field, value]): [ReplyValue, ReplyValue] => [convert(field), convert(value)]);
     return protocol === 3 ? { map } : map.flat();

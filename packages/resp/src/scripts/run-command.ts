@@ -2,8 +2,8 @@
 import type { Client } from '../commands/command.ts';
 import { checkSizes, needsOf } from '../commands/jobs.ts';
 import { commands } from '../commands/table.ts';
-import { checkValueLength, type Draft } from '../execution/draft.ts';
-import type { Plan } from '../execution/plan.ts';
+import { checkValueLength, type Draft, maxDraftBytes } from '../execution/draft.ts';
+import type { PlanOutline } from '../execution/plan.ts';
 import { quoted, type Reply, ReplyError } from '../protocol/reply.ts';
 import type { ScriptCall } from '../store/script-runner.ts';
 import type { Store } from '../store/store.ts';
@@ -17,8 +17,6 @@ export interface Scope {
 
 /** The commands without keys that a script may call. Of a connection they use only the clock of its store. */
 const keyless = new Set(['time', 'ping', 'echo']);
-/** A draft is outside the limits of the thread's memory. No store commits this much at once. */
-const maxDraftBytes = 32 * 1024 * 1024;
 
 /** @throws ReplyError */
 export function runCommand([word = '', ...args]: readonly string[], scope: Scope): Reply {
@@ -51,7 +49,7 @@ export function runCommand([word = '', ...args]: readonly string[], scope: Scope
   return plan.run(draft);
 }
 
-function checkKeys({ keys, rights }: Plan, { call, declared, store }: Scope): void {
+function checkKeys({ keys, rights }: PlanOutline, { call, declared, store }: Scope): void {
   if (keys.includes('')) checkSizes(store, [''], []);
   const undeclared = keys.find((key) => !declared.has(key));
   if (undeclared !== undefined) {

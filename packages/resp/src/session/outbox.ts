@@ -1,4 +1,5 @@
 import type { Writable } from 'node:stream';
+import { bytesOf, type ReplyBuffer } from '../protocol/reply.ts';
 
 /** Small replies are joined at this number, because each string costs more memory than its few bytes. */
 const maxParts = 256;
@@ -13,7 +14,7 @@ export class Outbox {
   writes = 0;
   readonly #socket: Writable;
   readonly #onWritten: () => void;
-  readonly #chunks: string[] = [];
+  readonly #chunks: Uint8Array[] = [];
   #parts: string[] = [];
   /** The size of the write in progress. */
   #writing = 0;
@@ -41,19 +42,33 @@ export class Outbox {
     this.bytes = 0;
   }
 
-  add(encoded: string): void {
+  /** @param prefix encoded replies that go before this one */
+  add(prefix: string, { chunks, tail, bytes }: ReplyBuffer): void {
     if (this.#isDiscarding) return;
-    this.bytes += encoded.length;
-    if (this.#parts.push(encoded) === maxParts) this.#join();
+    this.bytes += prefix.length + bytes;
+    if (prefix !== '') this.#parts.push(prefix);
+    if (chunks.length > 0) this.#join();
+    for (const chunk of chunks) this.#chunks.push(chunk);
+    if (this.#parts.push(tail) >= maxParts) this.#join();
   }
 
   flush(): void {
     if (this.#writing > 0 || this.bytes === 0) return;
-    if (this.#chunks.length === 0) this.#join();
-    const chunk = this.#chunks.shift() ?? '';
-    if (chunk.length > maxWriteBytes) this.#chunks.unshift(chunk.slice(maxWriteBytes));
-    this.#writing = Math.min(chunk.length, maxWriteBytes);
-    this.#socket.write(chunk.slice(0, maxWriteBytes), 'latin1', this.#written);
+    this.#writing = Math.min(this.bytes, maxWriteBytes);
+    const isShortText = this.#chunks.length === 0 && this.bytes <= maxWriteBytes;
+    const data = isShortText ? this.#parts.splice(0).join('') : this.#takeBytes(this.#writing);
+    this.#socket.write(data, 'latin1', this.#written);
+  }
+
+  #takeBytes(length: number): Uint8Array {
+    this.#join();
+    let count = 0;
+    let surplus = -length;
+    while (surplus < 0) surplus += (this.#chunks[count++] as Uint8Array).length;
+    const taken = this.#chunks.splice(0, count);
+    const last = taken.at(-1) as Uint8Array;
+    if (surplus > 0) this.#chunks.unshift(last.subarray(-surplus));
+    return count === 1 ? last.subarray(0, length) : Buffer.concat(taken, length);
   }
 
   readonly #written = (): void => {
@@ -64,7 +79,6 @@ export class Outbox {
   };
 
   #join(): void {
-    this.#chunks.push(this.#parts.join(''));
-    this.#parts = [];
+    if (this.#parts.length > 0) this.#chunks.push(bytesOf(this.#parts.splice(0).join('')));
   }
 }

@@ -8,10 +8,11 @@ import type { Duplex } from 'node:stream';
 import type { Client, Job } from '../commands/command.ts';
 import { newClient } from '../commands/connection.ts';
 import { dispatch, type Dispatched, refuseSkipped } from '../commands/dispatch.ts';
+import { failureReply } from '../commands/failure-reply.ts';
 import { takeEvents } from '../commands/sentinel-events.ts';
-import { smallBytes } from '../execution/transact.ts';
+import { CommandMemory, smallBytes } from '../execution/command-memory.ts';
 import { CommandTooLarge, Parser, parserLimits, type ParserLimits, ProtocolError } from '../protocol/parser.ts';
-import { asReply, bytesOf, encodeReply, Fixed, type Reply, ReplyError } from '../protocol/reply.ts';
+import { bytesOf, Fixed, type Reply, ReplyBuffer, ReplyError } from '../protocol/reply.ts';
 import type { Host, Reservation } from '../store/host.ts';
 import type { Store } from '../store/store.ts';
 import { Backlog, type BacklogEntry } from './backlog.ts';
@@ -23,7 +24,7 @@ import { paceRefusal } from './refusal-pace.ts';
 interface Slot {
   /** The replies that go before its own. See `Session.#queuedReplies`. */
   readonly prefix: string;
-  encoded: string | undefined;
+  encoded: ReplyBuffer | undefined;
 }
 
 const maxRunning = 128;
@@ -36,10 +37,10 @@ const maxUnsentBytes = 16 * 1024 * 1024;
 /** Buffers up to this size are not reported to the budget. */
 const freeBytes = 128 * 1024;
 const strangerLimits: ParserLimits = { commandBytes: 16 * 1024, arguments: 10, lineBytes: 16 * 1024 };
-const overloaded = encodeReply(
+const overloaded = new ReplyBuffer(2).add(
   new ReplyError('this server has more work than it can do; nothing was changed: try again later', 'TRYAGAIN'),
-  2,
 );
+const noReply = new ReplyBuffer(2);
 const unlimited: Reservation = { grow: () => undefined, release: () => undefined };
 
 export class Session {
@@ -190,7 +191,7 @@ export class Session {
       }
       this.#isStopped ||= this.#client.hasQuit;
     }
-    if (this.#queuedReplies !== '') this.#complete(this.#newSlot(), '');
+    if (this.#queuedReplies !== '') this.#complete(this.#newSlot(), noReply);
   }
 
   #mayStart(): boolean {
@@ -229,12 +230,13 @@ export class Session {
     try {
       reservation = budget?.reserve(store, demand) ?? unlimited;
       if (guard !== undefined) {
+        guard.verify?.();
         for (const { keys, rights } of needs) {
           for (const key of keys) for (const right of rights) guard.check(store, right, bytesOf(key));
         }
       }
     } catch (error) {
-      const refusal = asReply(error);
+      const refusal = failureReply(error, this.#host);
       // Clients seldom retry, and the connection's own commands will soon give their memory back.
       if (reservation === undefined && (hasEarlier || this.#outbox.bytes > 0)) return false;
       reservation?.release();
@@ -259,42 +261,42 @@ export class Session {
     return isAlone ? Backlog.of(store, demand, tenant?.owner) : undefined;
   }
 
-  /** Rejects only for a bug, in the store or here. */
   async #run(job: Job, reservation: Reservation, entry: BacklogEntry | undefined): Promise<void> {
     const { store, demand, isBarrier } = job;
     const keys = Math.max(1, demand.keys);
     this.#runningKeys += keys;
     const { protocol } = this.#client;
     const [slot, startedAt] = [this.#newSlot(), performance.now()];
-    const opening = job.isLocal ? undefined : store.open?.(demand.kind);
-    const blocks = isBarrier || opening !== undefined;
-    this.#isBehindBarrier = blocks;
-    let encoded: string;
+    const memory = new CommandMemory(reservation, protocol);
+    let blocks = false;
+    let encoded: ReplyBuffer;
     try {
+      const opening = job.isLocal ? undefined : store.open?.(demand.kind, this.#host.guard?.mayCreate?.(store));
+      blocks = isBarrier || opening !== undefined;
+      this.#isBehindBarrier = blocks;
       if (opening !== undefined) await opening;
-      encoded = encodeReply(await this.#order.run(job, () => job.run(reservation)), protocol);
+      encoded = new ReplyBuffer(protocol).add(await this.#order.run(job, () => job.run(memory)));
     } catch (error) {
-      encoded = encodeReply(asReply(error), protocol);
+      encoded = new ReplyBuffer(protocol).add(failureReply(error, this.#host, job));
     }
     reservation.release();
     if (blocks) this.#isBehindBarrier = false;
     this.#runningKeys -= keys;
-    this.#replyBytes = Math.max(encoded.length / keys, 0.9 * this.#replyBytes);
-    if (demand.kind !== 'write' && encoded.length > smallBytes && !this.#reportBuffers(encoded.length)) {
-      encoded = encodeReply(new ReplyError('the server has no memory left for this reply', 'TRYAGAIN'), protocol);
-    }
-    const isRefused = encoded.startsWith('-TRYAGAIN');
+    this.#replyBytes = Math.max(encoded.bytes / keys, 0.9 * this.#replyBytes);
+    // The reply was reserved while it grew. The buffers take that memory over before another command can.
+    if (encoded.bytes > smallBytes) this.#reportBuffers(encoded.bytes);
+    const isRefused = encoded.chunks.length === 0 && encoded.tail.startsWith('-TRYAGAIN');
     entry?.backlog.leave(entry, !isRefused);
     if (isRefused) void this.#refuse(slot, store, encoded, performance.now() - startedAt);
     else this.#reply(slot, encoded);
   }
 
-  async #refuse(slot: Slot, store: Store, encoded: string, waitedMs: number): Promise<void> {
+  async #refuse(slot: Slot, store: Store, encoded: ReplyBuffer, waitedMs: number): Promise<void> {
     await this.#pause(this.#isLastCommand ? paceRefusal(store, waitedMs) : 0);
     this.#reply(slot, encoded);
   }
 
-  #reply(slot: Slot, encoded: string): void {
+  #reply(slot: Slot, encoded: ReplyBuffer): void {
     this.#complete(slot, encoded);
     if (this.#slots.length === 0) this.#advance();
     else this.#advanceSoon();
@@ -324,9 +326,9 @@ export class Session {
   }
 
   #answer(reply: Reply): void {
-    const encoded = encodeReply(reply, this.#client.protocol);
-    if (this.#client.transaction !== undefined && reply instanceof Fixed) this.#queuedReplies += encoded;
-    else this.#complete(this.#newSlot(), encoded);
+    const { protocol, transaction } = this.#client;
+    if (transaction !== undefined && reply instanceof Fixed) this.#queuedReplies += reply[protocol];
+    else this.#complete(this.#newSlot(), new ReplyBuffer(protocol).add(reply));
   }
 
   #newSlot(): Slot {
@@ -342,13 +344,13 @@ export class Session {
     this.#lingers = true;
   }
 
-  #complete(slot: Slot, encoded: string): void {
-    slot.encoded = slot.prefix + encoded;
-    this.#slotBytes += slot.encoded.length;
+  #complete(slot: Slot, encoded: ReplyBuffer): void {
+    slot.encoded = encoded;
+    this.#slotBytes += slot.prefix.length + encoded.bytes;
     for (let first = this.#slots[0]; first?.encoded !== undefined; first = this.#slots[0]) {
       this.#slots.shift();
-      this.#slotBytes -= first.encoded.length;
-      this.#outbox.add(first.encoded);
+      this.#slotBytes -= first.prefix.length + first.encoded.bytes;
+      this.#outbox.add(first.prefix, first.encoded);
     }
   }
 

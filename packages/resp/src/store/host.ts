@@ -25,6 +25,8 @@ export interface Host {
   statistics?(): Statistics;
   /** Called when the connection begins to work on commands, and when it has answered all of them. */
   onBusy?(isBusy: boolean): void;
+  /** Gets each error that is no `ReplyError`. Only its command fails. Default: a warning of the process. */
+  onError?(error: unknown): void;
 }
 
 export interface Address {
@@ -56,6 +58,10 @@ export interface Guard {
   reset(): void;
   /** @param key a prefix for `scan`, and empty for a right to all keys */
   check(store: Store, right: Right, key: Uint8Array): void;
+  /** Throws `NOAUTH` if the password is no longer valid, and another code if that is not known. Default: it stays valid. */
+  verify?(): void;
+  /** True if the client's commands may create a store that does not exist yet. Default: true. */
+  mayCreate?(store: Store): boolean;
 }
 
 export interface Demand {
@@ -81,5 +87,7 @@ export interface Reservation {
   readonly tenant?: Tenant | undefined;
   /** Adds memory for values whose size was not known before. @throws ReplyError if there is no room */
   grow(bytes: number): void;
+  /** Returns memory that `grow` has added. Default: it stays reserved until `release`. */
+  shrink?(bytes: number): void;
   release(): void;
 }

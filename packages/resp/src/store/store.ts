@@ -81,8 +81,9 @@ export interface Store<Version = unknown> {
   /**
    * Called before each command. Returns a promise if the store cannot be used yet.
    * @param kind a `scan` works only on the keys that it lists, so a store that does not exist yet need not be created
+   * @param mayCreate if false, a store that does not exist must appear empty. Default: true
    */
-  open?(kind?: 'read' | 'write' | 'scan'): Promise<void> | undefined;
+  open?(kind?: 'read' | 'write' | 'scan', mayCreate?: boolean): Promise<void> | undefined;
   /** The clock for deadlines, in whole milliseconds since 1970. */
   now(): number;
   /** Returns the states that these keys had at one moment. */

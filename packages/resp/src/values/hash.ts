@@ -30,6 +30,11 @@ const binaryMark = '\0';
 
 export const isHash = ({ contentType }: Pick<Entry, 'contentType'>): boolean => contentType === hashContentType;
 
+/** An upper bound for the size of the value. Unlike `entry.value`, it does not build a changed hash. */
+export function sizeOfEntry(entry: Entry): number {
+  return origins.get(entry)?.bytes ?? entry.value.length;
+}
+
 export function wrongType(): ReplyError {
   return new ReplyError('Operation against a key holding the wrong kind of value', 'WRONGTYPE');
 }
@@ -75,7 +80,7 @@ export class Hash {
     const [base, fields] = [this.#entry, this.#fields];
     const edits: Edits = new Map(changes.map(([field, value]) => [toStored(field), value && toStored(value)]));
     // Each pair is counted with a comma. The last one has the closing brace instead.
-    let bytes = base === undefined ? 1 : (origins.get(base)?.bytes ?? base.value.length);
+    let bytes = base === undefined ? 1 : sizeOfEntry(base);
     for (const [field, value] of edits) bytes += pairBytes(field, value) - pairBytes(field, fields.get(field));
     if (bytes > maxBytes) {
       throw new ReplyError(`hash exceeds maximum allowed size: its JSON has at most ${maxBytes} bytes, got ${bytes}`);

@@ -1,11 +1,12 @@
 /** Takes each command of a connection through the entrance: its memory is reserved, and its rights are checked. */
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import { BudgetShare, type Caller, type ClientBudget } from '@kv/cluster-node';
+import { type BudgetShare, type Caller, type ClientBudget, RequestError } from '@kv/cluster-node';
 import { type Budget, type Demand, type Guard, ReplyError, type Reservation, type Right, type Store } from '@kv/resp';
 import { Problem } from '../../base/problem-details.ts';
 import { budgetOwnerOf } from '../../security/budget-owner.ts';
 import type { Gate } from '../../security/gate.ts';
+import { ConnectionMemory, type Overflow } from './connection-memory.ts';
 import type { KeyspaceStore, RedisMember } from './keyspace-store.ts';
 import { asReplyError } from './refusals.ts';
 
@@ -15,17 +16,22 @@ export class ConnectionHost implements Guard, Budget {
   readonly #gate: Pick<Gate, 'callerOf'> | undefined;
   /** The holder of the connection's certificate, if the cluster accepts it. */
   readonly #holder: Caller | undefined;
+  readonly #memory: ConnectionMemory;
+  readonly #maxReplyBytes: number;
   #caller: Caller | undefined;
-  #budget!: ClientBudget;
-  #buffers: BudgetShare | undefined;
+  #budget: ClientBudget;
+  #bufferBytes = 0;
 
   /** @param gate undefined if the node has no certificate: then everybody may do everything */
-  constructor(member: RedisMember, socket: Socket, gate: Pick<Gate, 'callerOf'> | undefined) {
+  constructor(member: RedisMember, socket: Socket, gate: Pick<Gate, 'callerOf'> | undefined, overflow: Overflow) {
     this.#member = member;
     this.#socket = socket;
     this.#gate = gate;
     this.#holder = this.#certificateHolder();
-    this.reset();
+    this.#caller = this.#holder;
+    this.#budget = this.#newBudget();
+    this.#memory = new ConnectionMemory(this.#budget, member.entrance.admission.limits.perClient, overflow);
+    this.#maxReplyBytes = overflow.maxBytes;
   }
 
   get tenant(): Budget['tenant'] {
@@ -59,6 +65,25 @@ export class ConnectionHost implements Guard, Budget {
     }
   }
 
+  verify(): void {
+    try {
+      if (this.#caller !== undefined) this.#member.access.check(this.#caller, { power: 'any' });
+    } catch (error) {
+      throw asReplyError(error);
+    }
+  }
+
+  /** True if the caller may write some key of the database. */
+  mayCreate(store: Store): boolean {
+    const caller = this.#caller;
+    if (caller === undefined || 'certificate' in caller) return this.isAuthenticated;
+    const { admin = false, grants = [] } = this.#member.access.find(caller.token) ?? {};
+    const name = keyspaceOf(store);
+    return (
+      admin || grants.some(({ keyspace, verbs }) => (keyspace === '' || keyspace === name) && verbs.includes('put'))
+    );
+  }
+
   reserve(store: Store, { kind, bytes, keys }: Demand): Reservation {
     const { entrance } = this.#member;
     let share: BudgetShare | undefined;
@@ -69,30 +94,41 @@ export class ConnectionHost implements Guard, Budget {
       share?.giveBack();
       throw asReplyError(error);
     }
-    const admitted = share;
-    const grow = (more: number): void => {
-      try {
-        entrance.admission.grow(admitted, more);
-      } catch (error) {
-        throw asReplyError(error);
-      }
-    };
-    return { tenant: admitted.tenant, grow, release: () => admitted.giveBack() };
+    return this.#reservationOf(share);
   }
 
   hold(bytes: number): boolean {
-    this.#buffers ??= new BudgetShare(this.#budget, 0);
-    if (this.#buffers.resize(bytes)) return true;
-    this.#buffers.force(bytes);
-    return false;
+    const more = bytes - this.#bufferBytes;
+    this.#bufferBytes = bytes;
+    return this.#memory.add(more);
+  }
+
+  #reservationOf(admitted: BudgetShare): Reservation {
+    let addedBytes = 0;
+    const grow = (more: number): void => {
+      if (addedBytes + more > this.#maxReplyBytes) throw asReplyError(tooLarge(this.#maxReplyBytes));
+      if (!this.#memory.tryAdd(more)) throw asReplyError(this.#member.entrance.admission.refuse());
+      addedBytes += more;
+    };
+    const shrink = (bytes: number): void => {
+      addedBytes -= bytes;
+      this.#memory.add(-bytes);
+    };
+    const release = (): void => {
+      admitted.giveBack();
+      if (addedBytes > 0) shrink(addedBytes);
+    };
+    return { tenant: admitted.tenant, grow, shrink, release };
   }
 
   #become(caller: Caller | undefined): void {
     this.#caller = caller;
-    this.#budget = this.#member.entrance.admission.client(budgetOwnerOf(caller, this.#socket.remoteAddress));
-    // The session reports its buffers again, to the new budget.
-    this.#buffers?.giveBack();
-    this.#buffers = undefined;
+    this.#budget = this.#newBudget();
+    this.#memory.moveTo(this.#budget);
+  }
+
+  #newBudget(): ClientBudget {
+    return this.#member.entrance.admission.client(budgetOwnerOf(this.#caller, this.#socket.remoteAddress));
   }
 
   #certificateHolder(): Caller | undefined {
@@ -106,6 +142,11 @@ export class ConnectionHost implements Guard, Budget {
       throw error;
     }
   }
+}
+
+function tooLarge(maxBytes: number): RequestError {
+  const limit = `the memory of this node allows replies of up to ${maxBytes} bytes`;
+  return new RequestError('ANSWER_TOO_LARGE', `${limit}; nothing was changed: ask for fewer keys at a time`);
 }
 
 const keyspaceOf = (store: Store): string => (store as KeyspaceStore).keyspace;

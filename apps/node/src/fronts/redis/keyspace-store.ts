@@ -29,6 +29,7 @@ import {
   type Store,
 } from '@kv/resp';
 import { type AtomicPart, type ChangeCondition } from '@kv/wire';
+import { redisKeyspaces } from '../../config/redis-options.ts';
 import { openKeyspace } from './open-keyspace.ts';
 import { refuse, unavailable, unknownOutcome } from './refusals.ts';
 import { ask, changeOnce, retry, tryTimeoutMs as timeoutMs } from './retries.ts';
@@ -37,6 +38,7 @@ import { cursorAt, positionOf } from './scan-position.ts';
 export type RedisMember = Pick<
   ClusterNode,
   | 'id'
+  | 'access'
   | 'members'
   | 'entrance'
   | 'health'
@@ -57,40 +59,39 @@ export class KeyspaceStore implements Store<Version> {
   /** Half, so that wrong clocks do not matter. */
   readonly deletionsKeptMs: number = defaultOptions.purgeAfterMs / 2;
   readonly #member: RedisMember;
-  /** The calls of {@link openKeyspace} that run, for scans (true) and for other commands. */
-  readonly #opening = new Map<boolean, Promise<void>>();
+  /** Set while a command creates the keyspace. */
+  #creating: Promise<void> | undefined;
 
   constructor(member: RedisMember, keyspace: string) {
     this.#member = member;
     this.keyspace = keyspace;
   }
 
+  /** A keyspace that does not exist yet will be strong. */
   get isLinearizable(): boolean {
-    return this.#member.entrance.topology.keyspace(this.keyspace)?.mode === 'strong';
+    return this.#member.entrance.topology.keyspace(this.keyspace)?.mode !== 'eventual';
   }
 
   now(): number {
     return Math.floor(this.#member.wallMs());
   }
 
-  open(kind?: Demand['kind']): Promise<void> | undefined {
+  open(kind?: Demand['kind'], mayCreate = true): Promise<void> | undefined {
     const { entrance } = this.#member;
     const known = entrance.topology.keyspace(this.keyspace);
     if (known !== undefined && known.conflict !== 'siblings') return undefined;
-    const isScan = kind === 'scan';
-    const opening =
-      this.#opening.get(isScan) ??
-      openKeyspace(entrance, this.keyspace, isScan)
-        .catch(refuse)
-        .finally(() => this.#opening.delete(isScan));
-    this.#opening.set(isScan, opening);
-    return opening;
+    // Tools look into all databases, which must not create them. So a scan creates only database 0.
+    const creates = mayCreate && (kind !== 'scan' || this.keyspace === redisKeyspaces[0]);
+    const open = (): Promise<void> => openKeyspace(entrance, this.keyspace, creates).catch(refuse);
+    if (!creates) return open();
+    return (this.#creating ??= open().finally(() => (this.#creating = undefined)));
   }
 
   read(keys: readonly Uint8Array[], options: RequestOptions = {}): Promise<KeyState<Version>[]> {
     const { tenant, transaction } = options;
     const { entrance } = this.#member;
     const { keyspace } = this;
+    if (!entrance.knows(keyspace)) return Promise.resolve(keys.map(() => ({ entry: undefined, version: undefined })));
     const [key] = keys;
     return retry(
       async (maxWaitMs) => {

@@ -5,15 +5,15 @@ import { ask, tryTimeoutMs as timeoutMs } from './retries.ts';
 
 /**
  * Finds the keyspace of a database, and creates it if it is one of the default ones.
- * @param isScan tools look into all databases, which must not create them. So a scan creates only database 0
+ * @param creates if false, a default keyspace may still be missing afterwards
  * @throws ReplyError, RequestError
  */
-export async function openKeyspace(entrance: Entrance, name: string, isScan: boolean): Promise<void> {
+export async function openKeyspace(entrance: Entrance, name: string, creates: boolean): Promise<void> {
   const refresh = (): Promise<void> =>
     ask((done, refused) => entrance.refresh(name, (refusal) => (refusal === undefined ? done() : refused(refusal))));
   if (!entrance.knows(name)) await refresh();
   if (!entrance.knows(name) && redisKeyspaces.includes(name)) {
-    if (isScan && name !== redisKeyspaces[0]) return;
+    if (!creates) return;
     const change = { kind: 'create', name, settings: { mode: 'strong' } } as const;
     const result = await ask<TopologyChangeResult>((done) =>
       entrance.changeKeyspace(undefined, { change, timeoutMs }, done),

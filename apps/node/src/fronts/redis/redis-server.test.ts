@@ -1,4 +1,5 @@
 import { connect } from '@kv/client-sdk';
+import { RequestError } from '@kv/cluster-node';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { checkSafety } from '../../security/safe-start.ts';
 import { send } from '../../testing/raw-http.ts';
@@ -127,6 +128,22 @@ describe('three nodes', () => {
     await kv.close();
   });
 
+  it.each([
+    { database: 0, writes: ['SET k 1', 'MSET k 2 l 2', 'INCR k', 'DEL k l', 'APPEND k la', 'APPEND k st'] },
+    { database: 1, writes: ['SET k 1', 'SET k 2', 'DEL k l', 'SET k last'] },
+  ])('keep the order of a pipeline for one key if writes are refused as BUSY (%#)', async ({ database, writes }) => {
+    using client = open();
+    const { entrance } = cluster.node(0).member;
+    onTestFinished(() => void vi.restoreAllMocks());
+    for (const method of ['put', 'change', 'atomicChange'] as const) {
+      vi.spyOn(entrance, method).mockImplementationOnce(() => {
+        throw new RequestError('BUSY', 'try again later');
+      });
+    }
+    expect(await client.run(`SELECT ${database}`, ...writes)).not.toContainEqual(error(/^-/));
+    expect(await client.run('MGET k l')).toEqual([['$last', 'nil']]);
+  });
+
   it('free a lock when it expires', async () => {
     using first = open(0);
     using second = open(1);
@@ -232,7 +249,25 @@ it('a node with a certificate asks for a token, and checks its rights for each k
   await eventually(async () => String(await certified.send('INFO')).includes('db0:keys=1,'));
   expect(await client.send('INFO')).not.toContain('db0');
   await administer('DELETE', `/${id}`);
-  expect(await codes('GET app:1')).toEqual(['-NOAUTH']);
+  const afterRevocation = ['GET app:1', 'EVAL return(1) 0', 'SCRIPT LOAD return(1)', 'INFO', 'HELLO', 'MULTI'];
+  expect(await codes(...afterRevocation)).toEqual(afterRevocation.map(() => '-NOAUTH'));
+
+  const reader = await administer('POST', '', JSON.stringify({ name: 'reader', allow: [{ verbs: ['get', 'scan'] }] }));
+  await client.run(`AUTH ${(JSON.parse(reader.body.toString()) as { token: string }).token}`, 'SELECT 9');
+  expect(await client.run('GET a', 'MGET a b', 'KEYS *', 'WATCH a', 'MULTI', 'EXISTS a b', 'EXEC', 'SET a 1')).toEqual([
+    'nil',
+    ['nil', 'nil'],
+    [],
+    '+OK',
+    '+OK',
+    '+QUEUED',
+    [':0'],
+    error(/^-NOPERM/),
+  ]);
+  expect(cluster.node(0).member.topology.keyspace('redis-9')).toBeUndefined();
+  await certified.run('SELECT 9', 'SET a 1', 'SELECT 0');
+  expect(await client.run('GET a')).toEqual(['$1']);
+
   expect(await certified.run('DEL app:1', 'SENTINEL get-master-addr-by-name any')).toEqual([
     ':1',
     ['$127.0.0.1', `$${cluster.redisPorts[0]}`],

@@ -1,6 +1,7 @@
 /** The port for Redis clients. `@kv/resp` has the protocol and the commands. */
 import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
+import type { Log } from '@kv/cluster-node';
 import { type Address, Scripts, Session, type Statistics, type Store } from '@kv/resp';
 import { isCutOff } from '../../base/cut-off.ts';
 import { splitAddress } from '../../config/listen-address.ts';
@@ -9,6 +10,7 @@ import { keepAliveMs } from '../../network/connection.ts';
 import { superviseTls, tlsOptionsOf } from '../../network/tls-connections.ts';
 import type { Gate } from '../../security/gate.ts';
 import { ConnectionHost } from './connection-host.ts';
+import type { Overflow } from './connection-memory.ts';
 import { KeyspaceStore, type RedisMember } from './keyspace-store.ts';
 import { type PeerView, viewPeers } from './peers.ts';
 
@@ -16,6 +18,8 @@ export interface RedisServerDependencies {
   /** The keyspace of each database number. */
   readonly databases: ReadonlyMap<number, string>;
   readonly runsScripts?: boolean;
+  readonly maxReplyBytes: number;
+  readonly log: Pick<Log, 'error'>;
   readonly limiter: Pick<ConnectionLimiter, 'admit' | 'replace' | 'begin' | 'end' | 'countClosing'>;
   /** The server then speaks TLS only, and asks for a token or a certificate. */
   readonly gate: Gate | undefined;
@@ -46,6 +50,7 @@ export class RedisServer {
   readonly #dependencies: RedisServerDependencies;
   readonly #served = new Map<Socket, Served>();
   readonly #scripts: Scripts | undefined;
+  readonly #overflow: Overflow;
   readonly #checkTimer: NodeJS.Timeout;
   /** True if this node has named itself to a client of Sentinel since it was last down. */
   #isAnnounced = false;
@@ -58,6 +63,7 @@ export class RedisServer {
 
   constructor(dependencies: RedisServerDependencies) {
     this.#dependencies = dependencies;
+    this.#overflow = { maxBytes: dependencies.maxReplyBytes };
     this.#scripts = dependencies.runsScripts ? new Scripts() : undefined;
     const { gate, limiter } = dependencies;
     const options = { noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveMs };
@@ -118,8 +124,8 @@ export class RedisServer {
       return;
     }
     const { member, name, databases } = this.#open;
-    const { gate, limiter } = this.#dependencies;
-    const host = new ConnectionHost(member, socket, gate);
+    const { gate, limiter, log } = this.#dependencies;
+    const host = new ConnectionHost(member, socket, gate, this.#overflow);
     // A stranger must not be able to protect its connection from the limiter.
     let isProtected = false;
     const onBusy = (isBusy: boolean): void => {
@@ -138,6 +144,7 @@ export class RedisServer {
       budget: host,
       scripts: this.#scripts,
       onBusy,
+      onError: (error) => log.error('request-failed', { error }),
       whyDown: () => whyDown(member),
       isOverloaded: () => member.entrance.lacksProcessor,
       announce,

@@ -12,7 +12,13 @@ function connect({ reads }: { reads: boolean }) {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   const countClosing = vi.fn();
   const limiter = { admit: vi.fn(), replace: vi.fn(), begin: vi.fn(), end: vi.fn(), countClosing };
-  const server = new RedisServer({ databases: new Map([[0, 'redis']]), limiter, gate: undefined });
+  const server = new RedisServer({
+    databases: new Map([[0, 'redis']]),
+    limiter,
+    gate: undefined,
+    maxReplyBytes: 1e6,
+    log: console,
+  });
   onTestFinished(() => server.close());
   server.open({
     health: { problems: [] },

@@ -1,0 +1,42 @@
+import type { Socket } from 'node:net';
+import { Admission, type ClientBudget, defaultOptions } from '@kv/cluster-node';
+import { MemoryStore } from '@kv/resp';
+import { expect, it } from 'vitest';
+import { ConnectionHost } from './connection-host.ts';
+import type { RedisMember } from './keyspace-store.ts';
+
+const maxBytes = 4 * defaultOptions.requestBytes;
+
+function startNode() {
+  const admission = new Admission(defaultOptions, { busyRefusals: 0, memoryRefusals: 0 } as never);
+  const entrance = { admission, admit: (client: ClientBudget) => admission.read(client) };
+  const overflow = { maxBytes };
+  const connect = () => new ConnectionHost({ entrance } as unknown as RedisMember, {} as Socket, undefined, overflow);
+  const read = (host = connect()) => host.reserve(new MemoryStore(), { kind: 'read', bytes: 0, keys: 1 });
+  return { admission, connect, read };
+}
+
+it('a reply grows beyond the request budget up to its limit, and other connections are served meanwhile', () => {
+  const { admission, read } = startNode();
+  const large = read();
+  for (let step = 0; step < 64; step++) large.grow(maxBytes / 64);
+  expect(() => large.grow(1)).toThrow(/ANSWER_TOO_LARGE/);
+  const other = read();
+  other.grow(1e6);
+  other.release();
+  large.release();
+  expect(admission.heldBytes).toBe(0);
+});
+
+it('a second large reply is refused until the first one was sent, also across a change of the token', () => {
+  const { admission, connect, read } = startNode();
+  const first = connect();
+  expect(first.hold(maxBytes)).toBe(true);
+  first.reset();
+  const second = read();
+  expect(() => second.grow(maxBytes)).toThrow(/BUSY/);
+  first.hold(0);
+  second.grow(maxBytes);
+  second.release();
+  expect(admission.heldBytes).toBe(0);
+});

@@ -1,0 +1,78 @@
+/**
+ * Computes the replies of plans that share a commit. Each reply gets its memory before the commit, because afterwards
+ * it must be sent. A plan whose reply cannot be built fails alone, and changes nothing.
+ */
+import { asReply, type Reply, type ReplyError } from '../protocol/reply.ts';
+import { type CommandMemory, smallBytes } from './command-memory.ts';
+import type { Draft } from './draft.ts';
+import { needsThread, replyOf, runPlans, type Waiting } from './plan.ts';
+
+export class BatchReplies {
+  readonly #batch: readonly Waiting[];
+  readonly #replies = new Map<Waiting, Reply>();
+  readonly #failures = new Map<Waiting, unknown>();
+  /** Holds the values of the draft. */
+  #draftMemory: CommandMemory | undefined;
+  #hasFailedWrite = false;
+
+  constructor(batch: readonly Waiting[]) {
+    this.#batch = batch;
+  }
+
+  /** True if the last draft may have writes of a plan that failed. Compute again on a new draft: that skips the plan. */
+  get hasFailedWrite(): boolean {
+    return this.#hasFailedWrite;
+  }
+
+  /** Returns a promise if a plan needs another thread. @throws ReplyError */
+  compute(draft: Draft): Promise<void> | undefined {
+    this.#hasFailedWrite = false;
+    this.#replies.clear();
+    const remaining = this.#batch.filter((waiting) => !this.#failures.has(waiting));
+    for (const { memory } of remaining) memory.release();
+    if (!remaining.some(({ plan }) => needsThread(plan))) {
+      for (const waiting of remaining) this.#keep(waiting, () => replyOf(waiting.plan, draft));
+      return undefined;
+    }
+    // Each value and a copy of it wait for the thread.
+    this.reserveDraft(2 * draft.loadedBytes);
+    const plans = remaining.map(({ plan }) => plan);
+    return runPlans(plans, draft, (reply, index) => this.#keep(remaining[index] as Waiting, () => reply));
+  }
+
+  /** Charges the first command that has room, so that one at its limit does not fail the others. @throws ReplyError */
+  reserveDraft(bytes: number): void {
+    this.releaseDraft();
+    if (bytes <= smallBytes) return;
+    let refusal: ReplyError | undefined;
+    for (const { memory } of this.#batch) {
+      try {
+        this.#draftMemory = memory.fork();
+        return this.#draftMemory.growTo(bytes);
+      } catch (error) {
+        // All commands get this error, so it may be final only if it is final for each.
+        if (refusal?.code !== 'TRYAGAIN') refusal = asReply(error);
+      }
+    }
+    if (refusal !== undefined) throw refusal;
+  }
+
+  releaseDraft(): void {
+    this.#draftMemory?.release();
+  }
+
+  /** Gives each caller its reply or its error. */
+  settle(): void {
+    for (const [{ resolve }, reply] of this.#replies) resolve(reply);
+    for (const [{ reject }, error] of this.#failures) reject(error);
+  }
+
+  #keep(waiting: Waiting, build: () => Reply): void {
+    try {
+      this.#replies.set(waiting, waiting.memory.keep(build()));
+    } catch (error) {
+      this.#failures.set(waiting, error);
+      this.#hasFailedWrite ||= waiting.plan.effect !== 'read';
+    }
+  }
+}
