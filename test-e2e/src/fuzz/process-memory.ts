@@ -6,6 +6,11 @@ export interface ProcessUse {
   readonly openFiles: number;
 }
 
+/** The most memory that the process has had so far. Needs Linux. */
+export function peakResidentBytes(pid: number): number {
+  return 1024 * Number(/^VmHWM:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]);
+}
+
 /** Undefined where the system does not tell. */
 export function useOf(pid: number): ProcessUse | undefined {
   try {
