@@ -3,6 +3,7 @@ import { CommandError } from '../terminal/command-error.ts';
 import { type Backup, findBackups, originOf } from './backup-document.ts';
 import { type BackupSpan, readSpan } from './backup-log.ts';
 import type { LogMark } from './log-index.ts';
+import type { RestoreSource } from './restore-state.ts';
 import type { Target } from './target.ts';
 
 /** The description has the keyspaces that there were at the chosen moment. */
@@ -15,6 +16,37 @@ export interface Choice {
   readonly backup: ChosenBackup;
   /** Sentences about files that may hide a later moment, or end before the chosen one. */
   readonly warnings: readonly string[];
+}
+
+/**
+ * Like {@link chooseBackup}. But the options of an interrupted restore select its backup and moment again, even if the
+ * target has later ones by now. @throws CommandError
+ */
+export async function chooseSource(
+  target: Target,
+  requested: RestoreSource['requested'],
+  interrupted: RestoreSource | undefined,
+): Promise<Choice & { readonly source: RestoreSource }> {
+  const { name, at } = requested;
+  const isRepeated =
+    interrupted !== undefined && interrupted.requested.name === name && interrupted.requested.at === at;
+  const choice = isRepeated
+    ? await chooseAgain(target, interrupted)
+    : await chooseBackup(target, name, at === undefined ? undefined : new Date(at));
+  const { name: backup, document, log } = choice.backup;
+  const until = log?.until.toISOString() ?? document.created;
+  return { ...choice, source: { backup, created: document.created, until, requested } };
+}
+
+async function chooseAgain(target: Target, { backup, until }: RestoreSource): Promise<Choice> {
+  try {
+    return await chooseBackup(target, backup, new Date(until));
+  } catch (cause) {
+    if (!(cause instanceof CommandError)) throw cause;
+    const problem = `the unfinished restore of backup ${backup} cannot be resumed: ${cause.message}`;
+    const remedy = 'to begin anew, give another --name or --at, or drop the keyspaces named restoring.*';
+    throw new CommandError(`${problem}\n${remedy}`, cause.code, { cause });
+  }
 }
 
 /** Returns the backup that has the moment `at`, or else the latest moment. @throws CommandError */

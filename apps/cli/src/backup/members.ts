@@ -21,7 +21,7 @@ export const unsettled = 'CLUSTER_UNSETTLED';
 const answerTimeoutMs = 120_000;
 
 /** Nodes of release 0.2.0 name no founding. */
-type Status = Omit<StatusView, 'founding'> & Partial<Pick<StatusView, 'founding'>>;
+export type Status = Omit<StatusView, 'founding'> & Partial<Pick<StatusView, 'founding'>>;
 
 export async function readStatus(endpoint: Endpoint): Promise<Status> {
   return (await askAny(endpoint, 'GET', '/v1/cluster/status')) as Status;

@@ -2,129 +2,82 @@
  * Writes one keyspace of a backup to a running cluster. The values go to a temporary keyspace, which takes over the
  * name when it is complete. So clients never see a part of it, and later tombstones do not win over its values.
  */
-import { randomBytes } from 'node:crypto';
-import type { BatchOperation, Keyspace, KvClient, KvError } from '@kv/client-sdk';
-import { restoringName, type StoredKeyspace, storedValues } from '@kv/cluster-node';
-import { type StorageEngine, ZstdCodec } from '@kv/lsm-storage';
+import type { KvClient, KvError } from '@kv/client-sdk';
+import type { Endpoint } from '../admin/endpoint.ts';
 import { CommandError } from '../terminal/command-error.ts';
-import type { BackedUpKeyspace, BackupDocument } from './backup-document.ts';
+import type { BackedUpKeyspace } from './backup-document.ts';
 import type { KeyspaceCopies } from './keyspace-copies.ts';
+import { readStatus } from './members.ts';
+import { type Checkpoint, createIfMissing, type RestoreState, timeoutMs } from './restore-state.ts';
+import { type KeyspaceSource, RestoreWriter } from './restore-writer.ts';
 
 type Level = BackedUpKeyspace['readLevel'];
 
-export interface BackedUpStores extends Pick<BackupDocument, 'partitions'>, Pick<StoredKeyspace, 'unreadable'> {
-  readonly stores: readonly StorageEngine[];
-  readonly stopped?: AbortSignal;
-  /** Is told how many values are written so far. */
-  readonly onProgress?: (written: number) => void;
-  /** Resolves when the cluster has room for a batch of this size. */
-  readonly awaitRoom?: ((bytes: number) => Promise<void>) | undefined;
+export interface KeyspaceDestination {
+  readonly client: KvClient;
+  readonly endpoint: Endpoint;
+  readonly state: RestoreState;
+  readonly name: string;
+  readonly copies: Pick<KeyspaceCopies, 'replicas' | 'count'>;
+  /** If false, an existing keyspace of this name makes the restore fail. */
+  readonly replace: boolean;
 }
 
-const maxOperations = 1000;
-const maxBytes = 4 * 1024 * 1024;
-const timeoutMs = 60_000;
-
-interface WrittenValues {
-  readonly written: number;
-  /** The key of each sibling that was refused: the owners of the key together had more siblings than one owner accepts. */
-  readonly crowded: readonly string[];
-}
-
-export interface RestoredKeyspace extends WrittenValues {
+/** Siblings are refused if the replicas of a key together had more than one replica accepts. */
+export interface RestoredKeyspace extends Pick<Checkpoint, 'written' | 'refused' | 'crowded'> {
   /** Names of members that may still serve what was there before. */
   readonly behind: readonly string[];
 }
 
-/**
- * @param replace false refuses to take the name of a keyspace that exists
- * @throws CommandError: the keyspace is as it was before, unless the message says that this is not known
- */
-export async function restoreKeyspace(
-  kv: KvClient,
-  from: BackedUpStores,
-  keyspace: BackedUpKeyspace,
-  copies: Pick<KeyspaceCopies, 'replicas' | 'count'>,
-  replace = true,
-): Promise<RestoredKeyspace> {
-  const unfinished = restoringName(keyspace.id, randomBytes(4).toString('hex'));
-  const drop = (): Promise<unknown> => kv.keyspaces.drop(unfinished, { confirm: unfinished, timeoutMs });
-  const failed = (what: string, error: unknown): CommandError =>
-    new CommandError(`keyspace ${keyspace.name} ${what}: ${(error as Error).message}`, undefined, { cause: error });
-  await kv.keyspaces.create(unfinished, settingsFor(keyspace, copies), { timeoutMs });
-  const fill = async (): Promise<WrittenValues> => {
-    const { changesKeptMs } = keyspace;
-    const filled = await writeValues(kv.keyspace(unfinished), from, keyspace);
-    // Last, because watchers list the restored values and need no journal of them.
-    if (changesKeptMs !== undefined) await kv.keyspaces.alter(unfinished, { changesKeptMs }, { timeoutMs });
-    return filled;
+/** @throws CommandError: the keyspace is as it was before, unless the message says that this is not known */
+export async function restoreKeyspace(source: KeyspaceSource, to: KeyspaceDestination): Promise<RestoredKeyspace> {
+  const { client, endpoint, state, name, replace } = to;
+  const temporary = state.temporaryName(source.keyspace.id);
+  const isRenamed = async ({ id }: Checkpoint): Promise<boolean> => (await idOf(endpoint, name)) === id;
+  const failed = (outcome: string, cause: Error): CommandError => {
+    const code = cause instanceof CommandError ? cause.code : undefined;
+    return new CommandError(`keyspace ${name} ${outcome}: ${cause.message}`, code, { cause });
   };
-  const values = await fill().catch(async (error: unknown) => {
-    await drop().catch(() => undefined);
+  const saved = state.checkpointOf(source.keyspace.id);
+  if (saved !== undefined && (await isRenamed(saved))) return resultOf(saved, []);
+  const complete = await fill(temporary, source, to).catch((error: Error) => {
     throw failed('is not restored', error);
   });
   try {
-    const { behind } = await kv.keyspaces.rename(unfinished, keyspace.name, { replace, timeoutMs });
-    return { ...values, behind };
+    const { behind } = await client.keyspaces.rename(temporary, name, { replace, timeoutMs });
+    return resultOf(complete, behind);
   } catch (error) {
-    const code = await drop().then(
-      () => undefined,
-      (refused: Partial<KvError>) => refused.code ?? '',
-    );
-    // The rename succeeded: only its answer was lost.
-    if (code === 'UNKNOWN_KEYSPACE') return { ...values, behind: [] };
-    throw failed(code === undefined ? 'is not restored' : 'may be restored or not', error);
+    if (await isRenamed(complete).catch(() => false)) return resultOf(complete, []);
+    const isRejected = (error as KvError).outcome === 'rejected';
+    throw failed(isRejected ? 'is not restored' : 'may be restored or not', error as Error);
   }
 }
 
-/** Reads all values that a restore would write, and returns their number. */
-export async function countValues(from: BackedUpStores, keyspace: BackedUpKeyspace): Promise<number> {
-  let count = 0;
-  for await (const _ of valuesOf(from, keyspace)) {
-    from.stopped?.throwIfAborted();
-    count += 1;
-    from.onProgress?.(count);
-  }
-  return count;
+async function fill(
+  temporary: string,
+  source: KeyspaceSource,
+  { client, endpoint, state, copies }: KeyspaceDestination,
+): Promise<Checkpoint> {
+  const { keyspace } = source;
+  await createIfMissing(client, temporary, settingsFor(keyspace, copies));
+  const id = await idOf(endpoint, temporary);
+  if (id === undefined) throw new CommandError(`a node does not know keyspace ${temporary}`, 'UNKNOWN_KEYSPACE');
+  const saved = state.checkpointOf(keyspace.id);
+  // The ids differ if somebody has dropped the keyspace that the checkpoint describes.
+  const from = saved?.id === id ? saved : { id, start: 0, end: 0, written: 0, refused: 0, crowded: [] };
+  const complete = await new RestoreWriter(source, client.keyspace(temporary, { raw: true }), state, from).run();
+  const { changesKeptMs } = keyspace;
+  // Last, because watchers list the restored values and need no journal of them.
+  if (changesKeptMs !== undefined) await client.keyspaces.alter(temporary, { changesKeptMs }, { timeoutMs });
+  return complete;
 }
 
-function valuesOf(from: BackedUpStores, keyspace: BackedUpKeyspace): ReturnType<typeof storedValues> {
-  return storedValues({ ...from, keyspace, codec: new ZstdCodec(), nowMs: Date.now() });
+async function idOf(endpoint: Endpoint, name: string): Promise<number | undefined> {
+  return (await readStatus(endpoint)).keyspaces.find((keyspace) => keyspace.name === name)?.id;
 }
 
-async function writeValues(
-  to: Keyspace<Uint8Array>,
-  from: BackedUpStores,
-  keyspace: BackedUpKeyspace,
-): Promise<WrittenValues> {
-  // A strong keyspace accepts no level.
-  const level = keyspace.mode === 'strong' ? undefined : 'quorum';
-  const crowded: string[] = [];
-  let written = 0;
-  let bytes = 0;
-  let operations: BatchOperation<Uint8Array>[] = [];
-  const write = async (): Promise<void> => {
-    await from.awaitRoom?.(bytes);
-    from.stopped?.throwIfAborted();
-    for (const [index, outcome] of (await to.batch(operations)).entries()) {
-      if (outcome.ok) written += 1;
-      else if (outcome.error.code !== 'TOO_MANY_SIBLINGS') throw outcome.error;
-      else crowded.push(Buffer.from(operations[index]?.key as Uint8Array).toString());
-    }
-    from.onProgress?.(written);
-    operations = [];
-    bytes = 0;
-  };
-  for await (const { key, value, contentType, deadline } of valuesOf(from, keyspace)) {
-    // Without a deadline, 0 overrides the time to live of the keyspace.
-    const expiry = deadline === undefined ? { ttlMs: 0 } : { expiresAt: deadline };
-    operations.push({ type: 'set', key, value, contentType, ...expiry, level, timeoutMs });
-    bytes += key.length + value.length;
-    if (operations.length >= maxOperations || bytes >= maxBytes) await write();
-  }
-  if (operations.length > 0) await write();
-  from.stopped?.throwIfAborted();
-  return { written, crowded };
+function resultOf({ written, refused, crowded }: Checkpoint, behind: readonly string[]): RestoredKeyspace {
+  return { written, refused, crowded, behind };
 }
 
 /** The settings from the backup, as far as this number of copies allows them. */

@@ -100,7 +100,7 @@ export function checkDisks(needed: ReadonlyMap<string, number>, room: ReadonlyMa
   return unchecked.length === 0 ? undefined : describeUnchecked(unchecked);
 }
 
-/** Returns a function to call before each batch, with its size. It resolves when all these members have room. */
+/** Returns a function to call before each write, with its size. It resolves when all these members have room. */
 export function pauseForRoom(
   names: readonly string[],
   readRoom: ReadRoom,
@@ -110,7 +110,7 @@ export function pauseForRoom(
   return async (bytes) => {
     allowed.bytes -= bytes;
     for (let hasWarned = false; allowed.bytes < 0 || performance.now() > allowed.until; hasWarned = true) {
-      // If no node answers, the batch fails and says why.
+      // If no node answers, the write fails and says why.
       const room = await readRoom().catch(() => new Map<string, number>());
       const full = names.filter((name) => room.get(name) === 0);
       if (full.length === 0) {

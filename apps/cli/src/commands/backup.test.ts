@@ -4,13 +4,16 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, type KvClient } from '@kv/client-sdk';
-import { openStorage } from '@kv/lsm-storage';
+import { openBucketReader } from '@kv/cluster-node/internal';
+import { noCodec, openStorage } from '@kv/lsm-storage';
 import { eventually, memberId, TestCluster } from '@kv/node/testing';
 import { noSiblings, type SiblingSet, writeSibling } from '@kv/quorum';
 import { encodeDataKey, encodeSiblings, type SiblingValue } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { findEndpoint } from '../admin/endpoint.ts';
 import { FolderTarget } from '../backup/folder-target.ts';
 import { restoreKeyspace } from '../backup/restore-keyspace.ts';
+import { RestoreState } from '../backup/restore-state.ts';
 import { backup, restore } from '../testing/commands.ts';
 
 let folder: string;
@@ -153,21 +156,14 @@ describe('one keyspace', () => {
     name: 'default',
     replicas: 3,
     mode: 'eventual',
-    conflict: 'last-write-wins',
+    conflict: 'siblings',
     sloppy: false,
     readLevel: 'quorum',
     writeLevel: 'quorum',
     compressed: true,
     since: 1,
   } as const;
-  const copies = { replicas: 3, count: 3 };
-  const nothing = { stores: [], partitions: 1 };
   const names = async (): Promise<string[]> => (await kv.keyspaces.list()).map(({ name }) => name);
-
-  it('can be restored by two commands at once', { tags: 'thorough' }, async () => {
-    await Promise.all([restoreKeyspace(kv, nothing, keyspace, copies), restoreKeyspace(kv, nothing, keyspace, copies)]);
-    expect(await names()).toEqual(['default']);
-  });
 
   it('is restored although a key has more siblings than one owner accepts', { tags: 'thorough' }, async () => {
     const [client, actor] = ['aa'.repeat(16), 'bb'.repeat(22)];
@@ -183,22 +179,23 @@ describe('one keyspace', () => {
     const { meta, value } = encodeSiblings(set);
     const store = await openStorage(join(folder, 'copy'));
     await store.put(encodeDataKey(0, keyspace.id, Buffer.from('ada')), value, { meta });
-    const from = { stores: [store], partitions: 1 };
-    const { written, crowded } = await restoreKeyspace(kv, from, { ...keyspace, conflict: 'siblings' }, copies);
+    const reader = await openBucketReader({ stores: [store], keyspace, partitions: 1, codec: noCodec, nowMs: 0 });
+    const stopped = new AbortController().signal;
+    const created = new Date().toISOString();
+    const source = { backup: 'one', created, until: created, requested: {} };
+    const state = await RestoreState.open(kv, { name: 'state', replicas: 3, source, stopped });
+    const destination = { name: 'default', copies: { replicas: 3, count: 3 }, replace: true };
+    const { written, refused, crowded } = await restoreKeyspace(
+      { keyspace, reader, bytes: 0, stopped },
+      { ...destination, client: kv, endpoint: findEndpoint(undefined), state },
+    );
     await store.close();
     expect(crowded[0]).toBe('ada');
-    expect(written + crowded.length).toBe(40);
+    expect(written + refused).toBe(40);
     expect((await kv.keyspace('default').getSiblings('ada')).siblings).toHaveLength(written);
   });
 
-  it('is unchanged if the command is stopped', { tags: 'thorough' }, async () => {
-    const stopped = AbortSignal.abort(new Error('stopped'));
-    const restored = restoreKeyspace(kv, { ...nothing, stopped }, keyspace, copies);
-    await expect(restored).rejects.toThrow('keyspace default is not restored: stopped');
-    expect(await names()).toEqual(['default']);
-  });
-
-  it('is restored although the answer to the last step is lost, and is not if that step was not made', {
+  it('is restored although the answer to the last step is lost, and resumes if that step was not made', {
     tags: 'thorough',
   }, async () => {
     const keyspaces = Object.getPrototypeOf(kv.keyspaces) as typeof kv.keyspaces;
@@ -207,11 +204,11 @@ describe('one keyspace', () => {
       await rename.apply(this as typeof keyspaces, asked);
       throw new Error('lost');
     });
-    expect(await restoreKeyspace(kv, nothing, keyspace, copies)).toMatchObject({ written: 0 });
+    await backUp();
+    expect(await restoreFrom()).toContain('default is restored');
     spy.mockRejectedValueOnce(new Error('lost'));
-    await expect(restoreKeyspace(kv, nothing, keyspace, copies)).rejects.toThrow(
-      'keyspace default is not restored: lost',
-    );
+    await expect(restoreFrom()).rejects.toThrow('keyspace default may be restored or not: lost');
+    expect(await restoreFrom()).toContain('default is restored');
     expect(await names()).toEqual(['default']);
   });
 });

@@ -2,21 +2,17 @@
 import { connect, type KvClient } from '@kv/client-sdk';
 import { isRestoring, keyspaceNameForm, maxKeyspaces } from '@kv/cluster-node';
 import { type Endpoint, findEndpoint } from '../admin/endpoint.ts';
-import type { BackedUpKeyspace } from '../backup/backup-document.ts';
-import { chooseBackup, type ChosenBackup } from '../backup/choose-backup.ts';
-import { keysToOpen, type PrivateKeys } from '../backup/encryption.ts';
-import { copiesFor, type Destination, type KeyspaceCopies } from '../backup/keyspace-copies.ts';
+import { type BackedUpKeyspace, findBackups } from '../backup/backup-document.ts';
+import { chooseSource, type ChosenBackup } from '../backup/choose-backup.ts';
+import { keysToOpen } from '../backup/encryption.ts';
 import { readStatus } from '../backup/members.ts';
-import { OpenCopies } from '../backup/open-copies.ts';
-import { countValues, type RestoredKeyspace, restoreKeyspace } from '../backup/restore-keyspace.ts';
-import { bytesByMember, checkDisks, pauseForRoom, roomAt, sizeOf } from '../backup/restore-room.ts';
-import { openTarget, type Target, type TargetOptions } from '../backup/target.ts';
-import { makeTemporaryFolder } from '../backup/temporary-folder.ts';
+import { describeResult, restoreBackup } from '../backup/restore-backup.ts';
+import { isSameSource, readState, type SavedState, stateKeyspaceName } from '../backup/restore-state.ts';
+import { openTarget, type TargetOptions } from '../backup/target.ts';
 import type { Invocation, Report } from '../command-line/command.ts';
 import { CommandError, usageError } from '../terminal/command-error.ts';
 import { confirm } from '../terminal/confirm.ts';
-import { printable } from '../terminal/printable.ts';
-import { type Progress, withProgress } from '../terminal/progress.ts';
+import { withProgress } from '../terminal/progress.ts';
 import { warn } from '../terminal/say.ts';
 import { untilStopped } from '../terminal/until-stopped.ts';
 
@@ -42,22 +38,32 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Repo
   const target = await openTarget(options.from, options);
   let client: KvClient | undefined;
   try {
-    const { backup, warnings } = await chooseBackup(target, options.name, at);
-    const keys = await keysToOpen(target, backup, options['key-file']);
+    // A wrong --from or --name is reported even if no node answers.
+    await findBackups(target, options.name);
     const to = (client = await connect({ nodes: endpoint.addresses, tls: endpoint.tls, token: endpoint.token }));
-    const keyspaces = await chooseKeyspaces(to, backup, options.keyspace);
+    const stateName = stateKeyspaceName(options.keyspace, as);
+    const saved = await readState(to, stateName);
+    const requested = { name: options.name, at: at?.toISOString() };
+    const { backup, source, warnings } = await chooseSource(target, requested, saved?.source);
+    const resumed = saved !== undefined && isSameSource(saved.source, source) ? saved : undefined;
+    const keys = await keysToOpen(target, backup, options['key-file']);
+    const keyspaces = chooseKeyspaces(backup, options.keyspace);
+    if (options.keyspace.length === 0) await checkEmpty(to, endpoint, keyspaces, resumed);
     const present = (await to.keyspaces.list()).filter((keyspace) => !isRestoring(keyspace)).map(({ name }) => name);
     checkRoom(present, as === undefined ? keyspaces.map(({ name }) => name) : [as]);
     if (as !== undefined && present.includes(as) && !isDry) {
       await confirm(`this replaces all data of keyspace ${as}`, options.yes);
     }
+    if (saved !== undefined && !isDry) {
+      const action = resumed === undefined ? 'discarding' : 'resuming';
+      warn(`${action} the unfinished restore of backup ${saved.source.backup}, as of ${saved.source.until}`);
+    }
+    const plan = { backup, keyspaces, keys, as, present, stateName, source, resumed, isDry, ignoresRoom };
     const { damages, results } = await untilStopped((stopped) =>
-      withProgress((show) =>
-        restoreAll(to, target, backup, { keyspaces, keys, endpoint, stopped, as, present, isDry, ignoresRoom, show }),
-      ),
+      withProgress((show) => restoreBackup(target, { ...plan, client: to, endpoint, stopped, show })),
     );
     const left = (await to.keyspaces.list()).filter(isRestoring).map((each) => each.name);
-    const hint = `an interrupted kv restore left these keyspaces; delete them if no other kv restore runs now: ${left.join(', ')}`;
+    const hint = `an interrupted kv restore left these keyspaces; resume it, or drop them if it no longer runs: ${left.join(', ')}`;
     const more = backup.log === undefined ? '' : `, with what was written until ${backup.log.until.toISOString()}`;
     const restored = `backup ${backup.name}, made ${backup.document.created}${more}`;
     const notes = [...(left.length > 0 ? [hint] : []), ...(isDry ? ['nothing was changed'] : [])];
@@ -85,15 +91,8 @@ function readTime(text: string): Date {
   throw usageError(`--at takes a time such as 2026-12-31T23:59:00Z, got ${text}`);
 }
 
-/**
- * Returns the named keyspaces, which will be replaced. Without names it returns all, and requires that they are empty
- * in the cluster. @throws CommandError
- */
-async function chooseKeyspaces(
-  client: KvClient,
-  { document: { keyspaces }, log }: ChosenBackup,
-  names: readonly string[],
-): Promise<BackedUpKeyspace[]> {
+/** Returns the named keyspaces, or all if there are no names. @throws CommandError */
+function chooseKeyspaces({ document: { keyspaces }, log }: ChosenBackup, names: readonly string[]): BackedUpKeyspace[] {
   const missing = names.find((name) => !keyspaces.some((keyspace) => keyspace.name === name));
   if (missing !== undefined) {
     const known = keyspaces.map(({ name }) => name).join(', ');
@@ -104,17 +103,27 @@ async function chooseKeyspaces(
     );
   }
   if (names.length > 0) return keyspaces.filter(({ name }) => names.includes(name));
-  const whole = keyspaces.filter((keyspace) => !isRestoring(keyspace));
-  for (const { name } of await client.keyspaces.list()) {
-    if (!keyspaces.some((keyspace) => keyspace.name === name)) continue;
+  return keyspaces.filter((keyspace) => !isRestoring(keyspace));
+}
+
+/** Ignores the keyspaces that the resumed restore has completed. @throws CommandError KEYSPACE_EXISTS */
+async function checkEmpty(
+  client: KvClient,
+  endpoint: Endpoint,
+  keyspaces: readonly BackedUpKeyspace[],
+  resumed: SavedState | undefined,
+): Promise<void> {
+  for (const { id, name } of (await readStatus(endpoint)).keyspaces) {
+    const backedUp = keyspaces.find((keyspace) => keyspace.name === name);
+    if (backedUp === undefined || resumed?.checkpoints[backedUp.id]?.id === id) continue;
     for await (const _ of client.keyspace(name).scan({ limit: 1, values: false })) {
+      const remedy = resumed === undefined ? `add --keyspace ${name}` : 'drop the keyspace and run this command again';
       throw new CommandError(
-        `keyspace ${name} of this cluster has values. To replace them by those of the backup, add --keyspace ${name}`,
+        `keyspace ${name} of this cluster has values. To replace them by those of the backup, ${remedy}`,
         'KEYSPACE_EXISTS',
       );
     }
   }
-  return whole;
 }
 
 /** Otherwise the cluster would refuse a keyspace only after all its values are written. @throws CommandError */
@@ -126,92 +135,4 @@ function checkRoom(present: readonly string[], restored: readonly string[]): voi
     `a cluster has at most ${maxKeyspaces} keyspaces: first drop ${excess} of ${others.join(', ')}`,
     'TOO_MANY_KEYSPACES',
   );
-}
-
-interface RestoreOptions {
-  readonly keyspaces: readonly BackedUpKeyspace[];
-  readonly keys: PrivateKeys | undefined;
-  readonly endpoint: Endpoint;
-  readonly stopped: AbortSignal;
-  /** The name for the only keyspace. Default: its own. */
-  readonly as: string | undefined;
-  /** The names of the keyspaces in the cluster. */
-  readonly present: readonly string[];
-  readonly isDry: boolean;
-  readonly ignoresRoom: boolean;
-  readonly show: (progress: Progress) => void;
-}
-
-interface KeyspaceResult extends RestoredKeyspace {
-  readonly name: string;
-  /** True if the cluster had a keyspace of this name. */
-  readonly replaces: boolean;
-  /** Its data centres in which the cluster has no server. */
-  readonly lacking: readonly string[];
-}
-
-/** @returns a sentence for each damaged copy, and the result for each keyspace */
-async function restoreAll(
-  client: KvClient,
-  target: Target,
-  backup: ChosenBackup,
-  { keyspaces, keys, endpoint, stopped, as, present, isDry, ignoresRoom, show }: RestoreOptions,
-): Promise<{ readonly damages: readonly string[]; readonly results: readonly KeyspaceResult[] }> {
-  const { partitions } = backup.document;
-  const temporary = await makeTemporaryFolder();
-  let copies: OpenCopies | undefined;
-  const results: KeyspaceResult[] = [];
-  try {
-    show({ text: `fetching backup ${backup.name}` });
-    const opened = (copies = await OpenCopies.open(target, backup, { folder: temporary.path, stopped, keys }));
-    const placementOf = (keyspace: BackedUpKeyspace, cluster: Destination): KeyspaceCopies => {
-      const name = as ?? keyspace.name;
-      // A copy under a new name goes to the data centres of the original.
-      return copiesFor({ ...opened.withDataCentres(keyspace), ...(present.includes(name) && { name }) }, cluster);
-    };
-    const checkRoomOfDisks = async (): Promise<(bytes: number) => Promise<void>> => {
-      const cluster = await readStatus(endpoint);
-      const planned = keyspaces.map(async (keyspace) => {
-        return { ...placementOf(keyspace, cluster), bytes: await sizeOf(opened.stores, keyspace, partitions) };
-      });
-      const needed = bytesByMember(await Promise.all(planned), cluster.members);
-      const readRoom = roomAt(endpoint);
-      const warning = checkDisks(needed, await readRoom());
-      if (warning !== undefined) warn(warning);
-      return pauseForRoom([...needed.keys()], readRoom, { stopped, warn });
-    };
-    const awaitRoom = ignoresRoom ? undefined : await checkRoomOfDisks();
-    for (const keyspace of keyspaces) {
-      const name = as ?? keyspace.name;
-      const replaces = present.includes(name);
-      const onProgress = (values: number): void => show({ text: `keyspace ${name}: ${values} values` });
-      const from = { ...opened.copiesOf(keyspace), partitions, stopped, onProgress, awaitRoom };
-      const { lacking, ...placement } = placementOf(keyspace, await readStatus(endpoint));
-      const restored = isDry
-        ? { written: await countValues(from, keyspace), crowded: [], behind: [] }
-        : await restoreKeyspace(client, from, { ...keyspace, name }, placement, replaces || as === undefined);
-      results.push({ name, replaces, lacking, ...restored });
-    }
-    return { damages: copies.damages, results };
-  } catch (error) {
-    const lines = [...(copies?.damages ?? []), ...results.map((each) => describeResult(each, isDry))];
-    if (lines.length === 0) throw error;
-    const rest = keyspaces.slice(results.length).map(({ name }) => `--keyspace ${name}`);
-    const hints = results.length > 0 && !isDry ? [`to restore what is left, add ${rest.join(' ')}`] : [];
-    const { message, code } = error as CommandError;
-    throw new CommandError([...lines, message, ...hints].join('\n'), code, { details: { keyspaces: results } });
-  } finally {
-    await copies?.close();
-    await temporary.remove();
-  }
-}
-
-function describeResult({ name, written, replaces, lacking, crowded, behind }: KeyspaceResult, isDry: boolean): string {
-  const missing = `${crowded.length} siblings are missing, of keys that had too many, such as ${printable(crowded[0] ?? '')}`;
-  return [
-    `keyspace ${name} ${isDry ? `would be ${replaces ? 'replaced' : 'created'}` : 'is restored'}: ${written} values`,
-    ...(lacking.length > 0 ? [`it has no copies in ${lacking.join(', ')}, where this cluster has no server`] : []),
-    ...(crowded.length > 0 ? [missing] : []),
-    ...(behind.length > 0 ? [`${behind.join(', ')} may serve the old values for a while`] : []),
-  ].join('; ');
 }

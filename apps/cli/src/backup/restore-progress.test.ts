@@ -1,0 +1,20 @@
+import { afterEach, expect, it, vi } from 'vitest';
+import { RestoreProgress } from './restore-progress.ts';
+
+afterEach(() => void vi.restoreAllMocks());
+
+it('the time left follows from the throughput since the resumption, and is logged once a minute', () => {
+  const now = vi.spyOn(performance, 'now').mockReturnValue(0);
+  const log = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  const show = vi.fn();
+  const progress = new RestoreProgress(1000, 500, show);
+  progress.update('shop', 500);
+  expect(show).toHaveBeenLastCalledWith({ text: 'shop', fraction: 0.5 });
+  now.mockReturnValue(10_000);
+  progress.update('shop', 600);
+  expect(show).toHaveBeenLastCalledWith({ text: 'about 40 s left; shop', fraction: 0.6 });
+  now.mockReturnValue(100_000);
+  progress.update('shop', 600);
+  progress.update('shop', 601);
+  expect(log.mock.calls.map(([line]) => line)).toEqual(['about 7 minutes left; shop\n']);
+});
