@@ -34,6 +34,8 @@ const documentSchema = z.object({
       sequence: z.number().int(),
       /** Maps each file's name in the member's storage to its name in the target. */
       files: z.record(fileName, fileName),
+      /** When each file was last found intact on the node and in the target, in milliseconds since 1970. */
+      verifiedMs: z.record(fileName, z.number().int()).optional(),
     }),
   ),
 });

@@ -11,11 +11,12 @@ export function warnWaiting(reason: string): void {
 }
 
 export function describeBackup(target: Target, copied: CopiedCluster): string {
-  const { name, document, present, absent, newFiles, newBytes, warnings } = copied;
+  const { name, document, present, absent, newFiles, newBytes, skippedFiles, warnings } = copied;
   const files = `${filesOf(document).length} files, ${newFiles} of them new (${megabytes(newBytes)})`;
   return [
     ...warnings,
     `backup ${name} of ${present.length} members is in ${target.name}${document.encryptedFor ? ', encrypted' : ''}: ${files}`,
+    ...(skippedFiles === 0 ? [] : [`${skippedFiles} files were verified recently, and were skipped`]),
     ...(absent.length === 0 ? [] : [`without ${absent.join(', ')}: the others have copies of all keys`]),
   ].join('\n');
 }

@@ -1,4 +1,5 @@
 /** Makes a backup: brings the copies of all members to a target, verifies them, and writes the description. */
+import { basename } from 'node:path/posix';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { CopiedStorage } from '@kv/node/formats';
 import { askMember } from '../admin/ask.ts';
@@ -19,6 +20,7 @@ import { fetchFile } from './fetch-file.ts';
 import { areTooFewLeft, askEach, discardCopies, type Member, reportStored } from './members.ts';
 import { splitStoredName, stemOf, StoredFiles } from './stored-files.ts';
 import type { Target } from './target.ts';
+import { readRecentlyVerified } from './verified-files.ts';
 
 export interface CopiedCluster extends Backup, Pick<Copies, 'path' | 'present' | 'absent'> {
   /** Files that the target did not have intact. */
@@ -26,7 +28,9 @@ export interface CopiedCluster extends Backup, Pick<Copies, 'path' | 'present' |
   readonly newBytes: number;
   /** A sentence for each damaged file that was found in the target or on a member. The backup can be restored nevertheless. */
   readonly warnings: readonly string[];
-  /** Knows that the files of this backup are intact. */
+  /** Files that were not read, because they were verified recently. */
+  readonly skippedFiles: number;
+  /** Knows the files that this command has read in the target. */
   readonly verified: StoredFiles;
 }
 
@@ -35,12 +39,14 @@ export interface CopyOptions extends CopyAtOnceOptions {
   /** Called every ten seconds while files are copied, which may take hours. */
   readonly meanwhile?: ((copies: Pick<Copies, 'path' | 'present'>) => Promise<unknown>) | undefined;
   readonly everyMs?: number;
+  /** Files that were verified within this time are not read again. Default: 0. */
+  readonly skipVerifiedMs?: number;
   readonly encryption?: Encryption | undefined;
 }
 
 /** @throws CommandError: then the target has no description of this backup */
 export async function copyCluster(endpoint: Endpoint, target: Target, options: CopyOptions): Promise<CopiedCluster> {
-  const { name, follows = false, encryption, meanwhile, everyMs = 10_000 } = options;
+  const { name, follows = false, encryption, meanwhile, everyMs = 10_000, skipVerifiedMs = 0 } = options;
   const copies = await copyAtOnce(endpoint, options);
   const { path, present, absent, created, clusterId, founding, partitions, keyspaces } = copies;
   const transfer = new Transfer(endpoint, target, copies, options);
@@ -49,6 +55,7 @@ export async function copyCluster(endpoint: Endpoint, target: Target, options: C
     (await askEach(endpoint, present, 'GET', `${path}/files`)) as CopiedStorage[];
   const storeAll = async (): Promise<BackupDocument> => {
     const copied = await listFiles();
+    transfer.skip(copied, await readRecentlyVerified(target, present, skipVerifiedMs));
     const version =
       encryption === undefined
         ? { version: 1 as const }
@@ -60,7 +67,7 @@ export async function copyCluster(endpoint: Endpoint, target: Target, options: C
     await checkNameIsFree(target, name);
     isWritten = true;
     for (let members = first; ; ) {
-      const document = { ...contents, members };
+      const document = { ...contents, members: members.map((member) => transfer.withVerifiedTimes(member)) };
       await writeDocument(target, name, document);
       // Until there was a description, another command may have removed files that only older backups had.
       const before = transfer.newFiles;
@@ -73,8 +80,8 @@ export async function copyCluster(endpoint: Endpoint, target: Target, options: C
   try {
     const document = await repeatDuring(storeKept, async () => meanwhile?.(copies), everyMs);
     await reportStored(endpoint, present, path, new Date(created));
-    const { newFiles, newBytes, warnings, files: verified } = transfer;
-    return { name, document, path, present, absent, newFiles, newBytes, warnings, verified };
+    const { newFiles, newBytes, skippedFiles, warnings, files: verified } = transfer;
+    return { name, document, path, present, absent, newFiles, newBytes, skippedFiles, warnings, verified };
   } catch (error) {
     transfer.abort(error);
     // The description may lack files. If this command has not written it, it belongs to another backup.
@@ -86,18 +93,30 @@ export async function copyCluster(endpoint: Endpoint, target: Target, options: C
   }
 }
 
+interface SkippedFile {
+  /** Its name in the target. */
+  readonly stored: string;
+  readonly verifiedMs: number;
+}
+
 /** Brings the files of one backup from the members to the target. */
 class Transfer {
   readonly files: StoredFiles;
   readonly warnings: string[] = [];
   newFiles = 0;
   newBytes = 0;
+  skippedFiles = 0;
   readonly #endpoint: Endpoint;
   readonly #target: Target;
   readonly #copies: Copies;
   readonly #encryption: Encryption | undefined;
   readonly #failed = new AbortController();
   readonly #signals: AbortSignal[];
+  readonly #startMs = Date.now();
+  /** By member id, and by the name of the file on the node. */
+  readonly #skipped = new Map<string, Map<string, SkippedFile>>();
+  /** The ids of the members that found no corruption. */
+  readonly #intactMembers = new Set<string>();
 
   constructor(endpoint: Endpoint, target: Target, copies: Copies, { stopped, encryption }: CopyOptions) {
     this.files = new StoredFiles(target);
@@ -111,6 +130,34 @@ class Transfer {
   /** Ends all requests: otherwise the process would wait until the other members have sent their files. */
   abort(reason: unknown): void {
     this.#failed.abort(reason);
+  }
+
+  /** Excludes files from verification. @param recent the times of their last verification, by path in the target */
+  skip(copied: readonly CopiedStorage[], recent: ReadonlyMap<string, number>): void {
+    const byStem = new Map<string, SkippedFile>();
+    for (const [path, verifiedMs] of recent)
+      byStem.set(splitStoredName(path).stem, { stored: basename(path), verifiedMs });
+    for (const [index, member] of this.#copies.present.entries()) {
+      const skipped = new Map<string, SkippedFile>();
+      for (const file of copied[index]?.files ?? []) {
+        const found = byStem.get(`${folderOf(member)}/${stemOf(file, this.#encryption)}`);
+        if (found !== undefined) skipped.set(file.name, found);
+      }
+      this.#skipped.set(member.id, skipped);
+      this.skippedFiles += skipped.size;
+    }
+  }
+
+  /** A skipped file keeps its time. A member with corruption gets no times, so the next backup reads all its files. */
+  withVerifiedTimes(member: BackedUpMember): BackedUpMember {
+    if (!this.#intactMembers.has(member.id)) return member;
+    const verifiedMs: Record<string, number> = {};
+    for (const [name, stored] of Object.entries(member.files)) {
+      const skipped = this.#skipped.get(member.id)?.get(name);
+      if (skipped === undefined) verifiedMs[name] = this.#startMs;
+      else if (skipped.stored === stored) verifiedMs[name] = skipped.verifiedMs;
+    }
+    return { ...member, verifiedMs };
   }
 
   /** Fetches every file that the target does not have intact. @param copied in the order of the members */
@@ -154,7 +201,10 @@ class Transfer {
     const stored: Record<string, string> = {};
     for (const file of files) {
       over.throwIfAborted();
-      const intact = await this.#firstIntact(folder, known.get(stemOf(file, this.#encryption)) ?? [], over);
+      const candidates = known.get(stemOf(file, this.#encryption)) ?? [];
+      const skipped = this.#skipped.get(member.id)?.get(file.name);
+      const intact =
+        candidates.find((name) => name === skipped?.stored) ?? (await this.#firstIntact(folder, candidates, over));
       stored[file.name] = intact ?? (await this.#fetch(member, file, over));
     }
     return { id: member.id, name: member.name, sequence, files: stored };
@@ -190,8 +240,11 @@ class Transfer {
     return stored;
   }
 
-  async #damageAt({ name, address }: Member, over: AbortSignal): Promise<string[]> {
-    const request = { method: 'POST', path: `${this.#copies.path}/verify`, timeoutMs: 60_000 };
+  async #damageAt({ id, name, address }: Member, over: AbortSignal): Promise<string[]> {
+    const skip = [...(this.#skipped.get(id)?.keys() ?? [])];
+    // Nodes before release 0.6.0 ignore the body, and verify all files.
+    const body = skip.length === 0 ? undefined : { skip };
+    const request = { method: 'POST', path: `${this.#copies.path}/verify`, body, timeoutMs: 60_000 };
     for (;;) {
       over.throwIfAborted();
       const { done, damage } = (await askMember(this.#endpoint, address, request).catch((error: CommandError) => {
@@ -199,7 +252,9 @@ class Transfer {
         if (error.code === 'NOT_FOUND') return { done: true, damage: [] };
         throw error;
       })) as { readonly done: boolean; readonly damage: readonly string[] };
-      if (done) return damage.map((each) => `the disk of ${name} is damaged: ${each}`);
+      if (!done) continue;
+      if (damage.length === 0) this.#intactMembers.add(id);
+      return damage.map((each) => `the disk of ${name} is damaged: ${each}`);
     }
   }
 }

@@ -18,6 +18,7 @@ interface FollowOptions {
   readonly stopped: AbortSignal;
   /** How often logs are fetched while files are copied. */
   readonly everyMs?: number;
+  readonly skipVerifiedMs?: number;
   readonly encryption?: Encryption | undefined;
 }
 

@@ -1,4 +1,5 @@
 /** `--keep`: removes the backups that newer good ones have made needless. */
+import { CommandError } from '../terminal/command-error.ts';
 import {
   type Backup,
   filesOf,
@@ -9,12 +10,13 @@ import {
   originOf,
   readDocuments,
   removeDocument,
+  writeDocument,
 } from './backup-document.ts';
 import { removeLog } from './backup-log.ts';
 import type { StoredFiles } from './stored-files.ts';
 import type { Target } from './target.ts';
 
-/** The backup that was just made and verified. */
+/** The backup that was just made. */
 export interface NewBackup extends Backup {
   readonly verified: StoredFiles;
 }
@@ -52,11 +54,14 @@ export async function removeOld(
     lines.push(
       `these backups are not encrypted as the new one is, and stay until you remove them: ${foreign.join(', ')}`,
     );
+  let verification = old.length === 0 ? undefined : verifyFully(target, made, stopped);
+  await verification;
   for (const { name, document } of old) await removeLog(target, name, document.members, stopped);
   const isNeedless = needlessFiles(found, old);
   for (const folder of new Set(related.flatMap(({ document }) => document.members.map(folderOf)))) {
     for (const file of await target.list(folder)) {
       if (!isNeedless(folder, file)) continue;
+      await (verification ??= verifyFully(target, made, stopped));
       stopped?.throwIfAborted();
       // A backup that another command has made meanwhile may need it. The next command removes the rest.
       if ((await listDocuments(target)).some((name) => !names.includes(name))) return lines;
@@ -66,6 +71,23 @@ export async function removeOld(
   // Last: if this is interrupted, the descriptions tell the next command of members that no other backup has.
   for (const { name } of old) await removeDocument(target, name);
   return [...lines, ...old.map(({ name }) => `backup ${name} is removed`)];
+}
+
+/** Reads the files that `--skip-verified` left out. Nothing may be deleted before this has succeeded. */
+async function verifyFully(
+  target: Target,
+  { name, document, verified }: NewBackup,
+  stopped?: AbortSignal,
+): Promise<void> {
+  const damage = await verified.damageOfBackup(document, stopped);
+  if (damage === undefined) return;
+  // Without these times, the next backup skips nothing.
+  const members = document.members.map(({ verifiedMs: _, ...member }) => member);
+  await writeDocument(target, name, { ...document, members });
+  throw new CommandError(
+    `backup ${name} is damaged: ${damage}. The next backup copies that file again`,
+    'BACKUP_DAMAGED',
+  );
 }
 
 /**

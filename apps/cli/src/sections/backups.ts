@@ -20,6 +20,7 @@ export const backups: Section = {
         name: text('NAME', 'the name of the backup (default: the time)'),
         keep: text('NUMBER', 'remove older backups, and keep this many; with --follow, this many days'),
         follow: flag('also copy what is written from then on, until you stop it'),
+        'skip-verified': text('DURATION', 'skip the files that were verified within this time, such as 7d'),
         'encrypt-to': list('KEY', 'encrypt the backup for this public key; see kv backup key'),
         ...aws,
         verify: flag('make no backup, but do what kv backup verify does'),
@@ -67,7 +68,10 @@ export const backups: Section = {
     define({
       name: 'restore',
       summary: 'write a backup to a running cluster',
-      about: ['Without --keyspace it restores all keyspaces, and refuses if one of them has values in the cluster.'],
+      about: [
+        'Without --keyspace it restores all keyspaces, and refuses if one of them has values in the cluster.',
+        'If it is interrupted, run the same command again to resume it.',
+      ],
       forms: ['--from DIR'],
       options: {
         from,

@@ -113,13 +113,14 @@ export class StorageCopy {
 
   /**
    * Starts to verify the files of the copy, unless that is under way.
+   * @param skip the names of files that need no check; only the first call counts
    * @returns a sentence for each damaged file; undefined if the verification goes on
    * @throws Problem UNKNOWN_BACKUP, NOT_FOUND
    */
-  async verify(id: string): Promise<string[] | undefined> {
+  async verify(id: string, skip: readonly string[] = []): Promise<string[] | undefined> {
     await this.list(id);
     const copy = this.#copyOf(id);
-    copy.verified ??= this.#copies().verify();
+    copy.verified ??= this.#copies().verify(new Set(skip));
     return Promise.race([copy.verified, pause(answerWithinMs, undefined, { ref: false })]);
   }
 

@@ -11,6 +11,7 @@ import { verifyBackups } from '../../backup/verify-backups.ts';
 import type { Invocation, Outcome } from '../../command-line/command.ts';
 import { CommandError, usageError } from '../../terminal/command-error.ts';
 import { warn } from '../../terminal/say.ts';
+import { readDuration } from '../../terminal/units.ts';
 import { untilStopped } from '../../terminal/until-stopped.ts';
 
 interface Options extends TargetOptions {
@@ -19,6 +20,7 @@ interface Options extends TargetOptions {
   readonly to?: string;
   readonly name?: string;
   readonly keep?: string;
+  readonly 'skip-verified'?: string;
   readonly follow: boolean;
   readonly verify: boolean;
 }
@@ -36,6 +38,9 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Outc
   if (verify && (follows || options.keep !== undefined)) {
     throw usageError('--verify only reads the backups that there are: leave out --follow and --keep');
   }
+  if (verify && options['skip-verified'] !== undefined)
+    throw usageError('--verify reads all files: leave out --skip-verified');
+  const skipVerifiedMs = readDuration('skip-verified', options['skip-verified'] ?? '0');
   const encryption = options['encrypt-to'].length === 0 ? undefined : new Encryption(options['encrypt-to']);
   const target = await openTarget(to, options);
   const keep = Number(options.keep ?? Infinity);
@@ -45,17 +50,29 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Outc
         if (verify) return verifyBackups(target, options.name, stopped);
         const plainWarning = encryption === undefined ? await warningOfPlainBackup(target) : undefined;
         if (plainWarning !== undefined) warn(plainWarning);
-        if (follows) return followUntilStopped(() => findEndpoint(ca), target, { keep, stopped, encryption });
+        const common = { stopped, encryption, skipVerifiedMs };
+        if (follows) return followUntilStopped(() => findEndpoint(ca), target, { ...common, keep });
         await checkNameIsFree(target, name);
-        const copied = await copyCluster(findEndpoint(ca), target, { name, stopped, encryption, waiting: warnWaiting });
+        const copied = await copyCluster(findEndpoint(ca), target, { ...common, name, waiting: warnWaiting });
         const made = describeBackup(target, copied);
-        const removal = await removeOld(target, copied, keep, stopped).catch(({ message }: Error) => {
-          throw new CommandError(`${made}\nold backups are not removed: ${message}`);
+        const removal = await removeOld(target, copied, keep, stopped).catch((error: Error) => {
+          const code = error instanceof CommandError ? error.code : undefined;
+          throw new CommandError(`${made}\nold backups are not removed: ${error.message}`, code);
         });
-        const { present, absent, newFiles, newBytes } = copied;
+        const { present, absent, newFiles, newBytes, skippedFiles } = copied;
         const warnings = plainWarning === undefined ? copied.warnings : [plainWarning, ...copied.warnings];
         const members = present.map((member) => member.name);
-        const json = { name, created: copied.document.created, members, absent, newFiles, newBytes, warnings, removal };
+        const json = {
+          name,
+          created: copied.document.created,
+          members,
+          absent,
+          newFiles,
+          newBytes,
+          skippedFiles,
+          warnings,
+          removal,
+        };
         return { text: [made, ...removal].join('\n'), json };
       },
       { reportsSuccess: follows },

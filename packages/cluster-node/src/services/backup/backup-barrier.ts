@@ -33,7 +33,7 @@ export class BackupBarrier {
   /** The held writes. Undefined while writes are not held. */
   #waiting: (() => void)[] | undefined;
   #limit: Timer | undefined;
-  #verifying: Promise<string[]> | undefined;
+  #verifying: { readonly skip: ReadonlySet<string>; readonly result: Promise<string[]> } | undefined;
 
   constructor(parts: BackupBarrierParts) {
     this.#parts = parts;
@@ -76,19 +76,27 @@ export class BackupBarrier {
   }
 
   /**
-   * Checks every block of the storage, whose files a copy shares, and hands damaged files to the damage repair. Calls that overlap share one pass.
+   * Checks every block of the storage, whose files a copy shares, and hands damaged files to the damage repair. A call
+   * shares the running pass if that reads all its files, and otherwise waits for it.
+   * @param skip the names of files that need no check
    * @returns a sentence for each damaged file
    */
-  verify(): Promise<string[]> {
+  verify(skip: ReadonlySet<string> = new Set()): Promise<string[]> {
     const { engine, failures } = this.#parts;
-    this.#verifying ??= engine
-      .verify({ bytesPerSecond: verifiedBytesPerSecond })
+    const running = this.#verifying;
+    if (running !== undefined) {
+      const isCovered = [...running.skip].every((name) => skip.has(name));
+      return isCovered ? running.result : running.result.then(() => this.verify(skip));
+    }
+    const result = engine
+      .verify({ bytesPerSecond: verifiedBytesPerSecond, skip })
       .then(({ damage }) => {
         for (const error of damage) failures.readFailed(error);
         return damage.map(({ message }) => message);
       })
       .finally(() => (this.#verifying = undefined));
-    return this.#verifying;
+    this.#verifying = { skip, result };
+    return result;
   }
 
   /**

@@ -22,6 +22,8 @@ export interface VerifyOptions {
    * no limit.
    */
   readonly bytesPerSecond?: number;
+  /** The names of runs and value files that `verify` does not read. */
+  readonly skip?: ReadonlySet<string>;
 }
 
 export interface VerifyReport {
@@ -99,11 +101,16 @@ export function verifyStore(use: VerifyDependencies, options: VerifyOptions): Pr
     return true;
   };
 
-  return readAtPace(use, options, async ({ runs, valueFiles }, pace) => {
+  return readAtPace(use, options, async (version, pace) => {
+    const { skip } = options;
+    const runs = version.runs.filter(({ description }) => !skip?.has(runFileName(description.number)));
+    const valueFiles = [...version.valueFiles.values()].filter(
+      ({ description }) => !skip?.has(valueFileName(description.number)),
+    );
     for (const run of runs) {
       await check(runFileName(run.description.number), run.description.bytes, () => run.verify(pace));
     }
-    for (const file of valueFiles.values()) {
+    for (const file of valueFiles) {
       await check(valueFileName(file.description.number), file.description.bytes, () => file.verify(pace));
     }
     let segments = 0;
@@ -116,7 +123,7 @@ export function verifyStore(use: VerifyDependencies, options: VerifyOptions): Pr
       const verify = (): Promise<void> => verifySegment(fileSystem, segment, pace);
       if (await check(segmentFileName(segment.number), segment.bytes, verify, isGone)) segments++;
     }
-    return { runs: runs.length, valueFiles: valueFiles.size, segments, bytes, damage };
+    return { runs: runs.length, valueFiles: valueFiles.length, segments, bytes, damage };
   });
 }
 

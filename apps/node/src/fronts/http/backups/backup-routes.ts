@@ -10,7 +10,8 @@ import type { LastBackup } from '../../../backups/last-backup.ts';
 import { type FileRead, isBackupId, type StorageCopy } from '../../../backups/storage-copy.ts';
 import { Problem } from '../../../base/problem-details.ts';
 import { keyspaceSchema } from '../cluster/status-schema.ts';
-import { jsonAnswer, problemResponses } from '../openapi/openapi-parts.ts';
+import { bodyOf, jsonAnswer, problemResponses } from '../openapi/openapi-parts.ts';
+import { readJsonAs } from '../request/body.ts';
 import { readParameters } from '../request/parameters.ts';
 
 export interface BackupRoutesDependencies {
@@ -43,6 +44,12 @@ const copySchema = z.object({
     }),
   ),
 });
+
+const verifyRequestSchema = z.strictObject({
+  skip: z.array(z.string()).optional().meta({ description: 'Files that need no check. The first request counts.' }),
+});
+/** Enough for the names of 400,000 files. */
+const maxVerifyRequestBytes = 8 * 1024 * 1024;
 
 const verificationSchema = z.object({
   done: z.boolean().meta({ description: 'False: ask again.' }),
@@ -139,9 +146,13 @@ export function addBackupRoutes(
 
   const describeVerify = describeBackup('verifyCopy', 'Checks every block of the copy against its checksum', {
     200: jsonAnswer('The node answers after five seconds at the latest.', verificationSchema),
+    ...problemResponses([413]),
   });
-  app.post(`${path}/verify`, describeRoute(describeVerify), async (context) => {
-    const damage = await copy.verify(idOf(context.req.param('id')));
+  const requestBody = { ...bodyOf(verifyRequestSchema), required: false };
+  app.post(`${path}/verify`, describeRoute({ ...describeVerify, requestBody }), async (context) => {
+    const id = idOf(context.req.param('id'));
+    const { skip } = await readJsonAs(context.env.incoming, verifyRequestSchema, maxVerifyRequestBytes);
+    const damage = await copy.verify(id, skip);
     return context.json({ done: damage !== undefined, damage: damage ?? [] });
   });
 

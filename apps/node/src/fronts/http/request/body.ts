@@ -110,8 +110,9 @@ const maxBodyBytes = 64 * 1024;
 export async function readJsonAs<Schema extends z.ZodType>(
   incoming: IncomingMessage,
   schema: Schema,
+  maxBytes = maxBodyBytes,
 ): Promise<z.output<Schema>> {
-  const bytes = await readBoundedBody(incoming, maxBodyBytes);
+  const bytes = await readBoundedBody(incoming, maxBytes);
   const { data, error } = schema.safeParse(bytes.length === 0 ? {} : readJsonBody(bytes).value);
   if (data !== undefined) return data;
   const faults = (error?.issues ?? []).map((issue) => `${issue.path.join('.')} ${issue.message}`.trim());
