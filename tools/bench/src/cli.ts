@@ -1,4 +1,5 @@
 /** `npm run bench -- SUITE [options]`. */
+import { backupSuite } from './backup/backup-suite.ts';
 import { clusterSuite } from './cluster/cluster-suite.ts';
 import { collectionsSuite } from './collections/collections-suite.ts';
 import { commandSuite } from './command/command-suite.ts';
@@ -22,6 +23,7 @@ const suites: readonly AnySuite[] = [
   scrubSuite,
   collectionsSuite,
   commandSuite,
+  backupSuite,
   storageSuite,
   spaceSuite,
 ];

@@ -11,7 +11,7 @@ export class UsageError extends Error {
 /** Turns the text after a flag into its value. @throws UsageError */
 type Reader<Value> = (text: string, flag: string) => Value;
 
-interface Option<Value> {
+export interface Option<Value> {
   /** Such as `--rounds N`. An option without a placeholder takes no text. */
   readonly syntax: string;
   readonly help: string;

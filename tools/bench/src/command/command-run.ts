@@ -102,7 +102,7 @@ export async function runCommand(options: CommandOptions): Promise<Comparisons> 
   return { writing: await compare(rounds, [client('write'), ...imports, again]), reading, starting };
 }
 
-async function runProgram(
+export async function runProgram(
   { name, args, output }: Program,
   env: NodeJS.ProcessEnv,
   signal: AbortSignal,

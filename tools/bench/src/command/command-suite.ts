@@ -1,6 +1,6 @@
 /** `npm run bench -- command`: `kv import` and `kv export` beside the client, and the start of `kv get` beside that of Node. */
 import { fileURLToPath } from 'node:url';
-import { commandLine, integer, option, path } from '../command-line.ts';
+import { commandLine, integer, type Option, option, path } from '../command-line.ts';
 import { withFolder } from '../measurement/directory.ts';
 import { alignColumns, formatMiB, formatNumber, formatSize } from '../report/formatting.ts';
 import { describeTargets, judge, type TargetResult } from '../report/targets.ts';
@@ -18,6 +18,12 @@ interface CommandReport extends RowsOptions, Comparisons {
 }
 
 const unbundled = fileURLToPath(new URL('../../../../apps/cli/dist/kv.cjs', import.meta.url));
+export const commandOption: Option<string> = option(
+  '--kv FILE',
+  'the command, such as dist/cli/kv.cjs of npm run pack',
+  path,
+  unbundled,
+);
 
 export const commandSuite: Suite<CommandArguments, CommandReport> = {
   name: 'command',
@@ -26,7 +32,7 @@ export const commandSuite: Suite<CommandArguments, CommandReport> = {
     rows: option('--rows N', 'how many records there are', integer(100_000_000), 100_000, 5000),
     valueBytes: option('--value-bytes N', 'of a record', integer(1_000_000), 200),
     rounds: option('--rounds N', 'how often each program runs', integer(100), 3, 1),
-    kv: option('--kv FILE', 'the command, such as dist/cli/kv.cjs of npm run pack', path, unbundled),
+    kv: commandOption,
   }),
   measure,
   print,
