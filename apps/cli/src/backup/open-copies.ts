@@ -10,6 +10,7 @@ import type { ChosenBackup } from './choose-backup.ts';
 import { digestOfFile } from './digest.ts';
 import type { PrivateKeys } from './encryption.ts';
 import { areTooFewLeft } from './members.ts';
+import { openWithRemoteValues, type ReadRange } from './remote-values.ts';
 import { splitStoredName } from './stored-files.ts';
 import type { Target } from './target.ts';
 
@@ -163,11 +164,16 @@ async function openCopy(
   { folder, stopped, keys, memoryBudget }: OpenCopiesOptions & { readonly memoryBudget: number },
 ): Promise<Copy> {
   await mkdir(folder);
+  const remote = new Map<string, ReadRange>();
   let store: StorageEngine | undefined;
   const damage = await damageIn(async () => {
     for (const [name, stored] of Object.entries(member.files)) {
       stopped.throwIfAborted();
       const path = `${folderOf(member)}/${stored}`;
+      if (keys === undefined && target.readRange !== undefined && name.endsWith('.values')) {
+        remote.set(name, target.readRange.bind(target, path));
+        continue;
+      }
       await target.fetch(path, join(folder, name));
       // Plain runs and value files have a checksum for each block, so that their intact parts can be used. The other files must be exact.
       if (keys === undefined && /\.(run|values)$/.test(name)) continue;
@@ -176,7 +182,10 @@ async function openCopy(
       }
       await keys?.decrypt(join(folder, name), stopped);
     }
-    store = await openStorage(folder, { readOnly: true, memoryBudget });
+    store =
+      remote.size === 0
+        ? await openStorage(folder, { readOnly: true, memoryBudget })
+        : await openWithRemoteValues(folder, remote, memoryBudget);
   });
   return { member: member.name, store, damage };
 }

@@ -9,14 +9,14 @@ import { open, readFile, rm, stat } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { addAbortSignal, type Readable } from 'node:stream';
-import { text } from 'node:stream/consumers';
+import { buffer, text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as pause } from 'node:timers/promises';
 import { StorageError } from '@kv/lsm-storage';
 import type * as S3 from '@aws-sdk/client-s3';
 import { CommandError } from '../terminal/command-error.ts';
 import { digestOf, digestOfFile } from './digest.ts';
-import type { Target } from './target.ts';
+import type { FileRange, Target } from './target.ts';
 import { makeTemporaryFolder, type TemporaryFolder } from './temporary-folder.ts';
 
 type Library = typeof S3;
@@ -136,6 +136,21 @@ export class S3Target implements Target {
     return this.#download(name, (body) => pipeline(body, createWriteStream(path)));
   }
 
+  async readRange(name: string, position: number, length: number): Promise<FileRange> {
+    const read = async (body: Readable, contentRange: string | undefined): Promise<FileRange> => {
+      const bytes = await buffer(body);
+      if (contentRange !== undefined) return { bytes, fileBytes: Number(contentRange.split('/')[1]) };
+      // HTTP allows a server to ignore the range.
+      return { bytes: bytes.subarray(position, position + length), fileBytes: bytes.length };
+    };
+    try {
+      return await this.#download(name, read, undefined, `bytes=${position}-${position + length - 1}`);
+    } catch (cause) {
+      if ((cause as Partial<S3.S3ServiceException>).$metadata?.httpStatusCode !== 416) throw cause;
+      throw new StorageError('CORRUPTION', `${name} has no byte at offset ${position}`, { cause });
+    }
+  }
+
   async digest(name: string, stopped?: AbortSignal): Promise<string | undefined> {
     try {
       return await this.#download(name, (body) => digestOf(stopped ? addAbortSignal(stopped, body) : body), stopped);
@@ -175,12 +190,15 @@ export class S3Target implements Target {
   /** Begins again if the body is cut off. @throws StorageError NOT_FOUND */
   async #download<Result>(
     name: string,
-    use: (body: Readable) => Promise<Result>,
+    use: (body: Readable, contentRange: string | undefined) => Promise<Result>,
     stopped?: AbortSignal,
+    range?: string,
   ): Promise<Result> {
     const { GetObjectCommand, NoSuchKey } = this.#library;
-    const get = async (): Promise<Result> =>
-      use((await this.#client.send(new GetObjectCommand(this.#object(name)))).Body as Readable);
+    const get = async (): Promise<Result> => {
+      const response = await this.#client.send(new GetObjectCommand({ ...this.#object(name), Range: range }));
+      return use(response.Body as Readable, response.ContentRange);
+    };
     try {
       return await this.#withRetries(get, stopped);
     } catch (cause) {
@@ -206,8 +224,10 @@ export class S3Target implements Target {
       const Parts: { PartNumber: number; ETag: string | undefined }[] = [];
       for (let at = 0; at < size; at += most) {
         const PartNumber = Parts.length + 1;
-        const { buffer, bytesRead } = await file.read(Buffer.alloc(Math.min(most, size - at)), { position: at });
-        const part = { ...upload, PartNumber, ...bodyOf(buffer.subarray(0, bytesRead)) };
+        const { buffer: memory, bytesRead } = await file.read(Buffer.alloc(Math.min(most, size - at)), {
+          position: at,
+        });
+        const part = { ...upload, PartNumber, ...bodyOf(memory.subarray(0, bytesRead)) };
         const { ETag } = await this.#withRetries(() => this.#client.send(new UploadPartCommand(part)));
         Parts.push({ PartNumber, ETag });
       }

@@ -203,6 +203,8 @@ describe.skipIf(!isServerThere)(`storage that speaks the protocol of S3${how}`, 
     await keep(target, 'large', large);
     await target.fetch('large', join(folder, 'large'));
     expect(readFileSync(join(folder, 'large')).equals(large)).toBe(true);
+    const end = await target.readRange?.('large', large.length - 3, 10);
+    expect(end).toEqual({ bytes: large.subarray(-3), fileBytes: large.length });
     await target.close();
   });
 

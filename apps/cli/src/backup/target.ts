@@ -2,6 +2,13 @@
 import { FolderTarget } from './folder-target.ts';
 import { S3Target } from './s3-target.ts';
 
+export interface FileRange {
+  /** Fewer than requested only at the end of the file. */
+  readonly bytes: Uint8Array;
+  /** The size of the whole file. */
+  readonly fileBytes: number;
+}
+
 export interface Target {
   /** As the user named it. */
   readonly name: string;
@@ -20,6 +27,8 @@ export interface Target {
    * StorageError NOT_FOUND
    */
   fetch(name: string, path: string): Promise<void>;
+  /** Reads a part of a file. Only targets whose `fetch` must download have it. @throws StorageError NOT_FOUND */
+  readRange?(name: string, position: number, length: number): Promise<FileRange>;
   remove(name: string): Promise<void>;
   close(): Promise<void>;
 }
