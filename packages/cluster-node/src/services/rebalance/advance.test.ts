@@ -133,7 +133,11 @@ describe('copies on their way to another ring', () => {
     expect(advance(begun, facts)).toBe(begun.state);
     const next = advance(begun, lacking);
     expect(next).not.toBe(begun.state);
-    expect(stepsTo(next, 3)).toEqual(stepsTo(begun.state, 3));
+    const hasOneReceiver = ({ keyspaceId, partition }: Range): boolean => {
+      const keyspace = begun.keyspaceById(keyspaceId)!;
+      return added(begun.owners(keyspace, partition), begun.targetOwners(keyspace, partition)).length === 1;
+    };
+    expect(stepsTo(next, 3)).toEqual(stepsTo(begun.state, 3).filter(hasOneReceiver));
   });
 
   it('wait while moves are paused, and only what is copied by then is handed over', () => {

@@ -70,6 +70,7 @@ export function advance(topology: PlacedTopology, facts: MoveFacts): TopologySta
       ...{ epoch, goal, mayHoldRequests: facts.mayHoldRequests === true },
       isUp: (member) => facts.isUp(idOf(member)) && (step !== undefined || mayBegin(member)),
       isAway: (member) => facts.isAway(idOf(member)),
+      lacksRoom: (member) => facts.lacksRoom?.(idOf(member)) === true,
       hasDone: hasDoneIn(range),
       areTogether: (one, other) => members[one]?.dataCentre === members[other]?.dataCentre,
       shareRack: (one, other) => racks[one] === racks[other],

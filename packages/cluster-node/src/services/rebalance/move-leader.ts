@@ -18,6 +18,7 @@ import { maxRanges } from '../../cluster/topology/range-limit.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { withVotersFor } from '../../cluster/topology/voters.ts';
+import { hasBlockedMoves } from '../room/blocked-moves.ts';
 import type { Room } from '../room/room.ts';
 import { partitionsForBalance, withSplit } from '../split/split.ts';
 import { advance, type MoveFacts } from './advance.ts';
@@ -202,7 +203,7 @@ export class MoveLeader {
    * @returns true if the next epoch is for that split
    */
   #splitFirst(state: TopologyState): boolean {
-    const { stateOf } = this.#parts;
+    const { room, stateOf, topology } = this.#parts;
     const { moving, leaving } = state.elastic ?? emptyElastic;
     const ringMembers = new Set(state.owners);
     const isUp = ({ id }: TopologyMember): boolean => stateOf(id) === 'alive';
@@ -212,9 +213,9 @@ export class MoveLeader {
     const isAtRest = leaving.length === 0 && state.members.every(isUp);
     const partitions = this.#partitionsDue(state);
     const isDue = partitions > state.partitions && (hasNew || isAtRest);
-    // Moves that wait for a member that is down may never end, and must not keep the new members empty.
-    this.#awaitsSplit =
-      isDue && hasNew && state.members.every((member, index) => isUp(member) || !ringMembers.has(index));
+    const areOwnersUp = state.members.every((member, index) => isUp(member) || !ringMembers.has(index));
+    // Moves that wait for disk space or for a member that is down may never end, and must not keep new members empty.
+    this.#awaitsSplit = isDue && hasNew && areOwnersUp && !hasBlockedMoves(topology(), room);
     if (!isDue || moving.length > 0) return false;
     this.#agree((current) => (current.epoch === state.epoch ? withSplit(current, partitions) : current));
     return true;

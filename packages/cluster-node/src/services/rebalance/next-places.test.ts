@@ -18,6 +18,15 @@ it('the sender of a copy is a member in the same data centre', () => {
   expect(nextPlaces(places, without)).toMatchObject({ step: { kind: 'relieve', from: 0, to: 2 } });
 });
 
+it('a receiver that lacks disk space gives way to another receiver of the range, and otherwise keeps its step', () => {
+  const lacking = { ...situation([]), hasDone: () => false, lacksRoom: (member: number) => member === 1 };
+  const step = { kind: 'relieve', phase: 'copying', since: 8, from: 3, to: 1 } as const;
+  const cancelled = nextPlaces({ owners: [0, 3, 4], step }, lacking);
+  expect(nextPlaces(cancelled, lacking)).toMatchObject({ step: { to: 2 } });
+  const last = { owners: [0, 3, 2], step };
+  expect(nextPlaces(last, lacking)).toBe(last);
+});
+
 describe('a lost copy', () => {
   const lost: Places = { owners: [0, 1, vacant] };
   const copying: Places = { ...lost, step: { kind: 'fill', phase: 'copying', since: 9, to: 2 } };

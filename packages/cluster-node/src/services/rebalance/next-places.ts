@@ -23,6 +23,8 @@ export interface Situation {
   readonly isAway: (member: number) => boolean;
   /** True if the member has reported this progress for the step that began in the epoch `since`. */
   readonly hasDone: (member: number, since: number, what: 'copied' | 'taken') => boolean;
+  /** True while the member lacks the disk space for copies. Default: no member does. */
+  readonly lacksRoom?: (member: number) => boolean;
   /** True if a handover may hold up requests, because the owner that would answer meanwhile is away. Default: false. */
   readonly mayHoldRequests?: boolean;
   /** True if both members are in the same data centre. Default: all members are. */
@@ -71,7 +73,7 @@ export function withoutMember({ owners, step }: Places, dead: number): Places {
 function beginStep(places: Places, situation: Situation): Places {
   const { epoch, goal, isUp, isAway, areTogether = () => true, shareRack = () => false } = situation;
   const { owners } = places;
-  const missing = goal.filter((member) => !owners.includes(member) && isUp(member));
+  const missing = nextReceivers(owners, situation);
   const spare = owners.filter((member) => member !== vacant && !goal.includes(member));
   // A receiver takes the place of the owner in its own rack. With any other place, this rack would have two copies meanwhile.
   const rackMatesOf = (receiver: number): number[] => spare.filter((member) => shareRack(member, receiver));
@@ -94,6 +96,13 @@ function beginStep(places: Places, situation: Situation): Places {
   return owners.length > goal.length ? beginDrop(places, { epoch, goal, isUp }) : places;
 }
 
+/** The live members that still need a copy. Those that lack disk space are left out until the others have theirs. */
+function nextReceivers(owners: readonly number[], { goal, isUp, lacksRoom }: Situation): number[] {
+  const missing = goal.filter((member) => !owners.includes(member) && isUp(member));
+  const withRoom = missing.filter((member) => lacksRoom?.(member) !== true);
+  return withRoom.length > 0 ? withRoom : missing;
+}
+
 /** Drops one place, a vacant one if there is any. Every remaining owner takes part, so all of them must be up. */
 function beginDrop(places: Places, { epoch, goal, isUp }: Pick<Situation, 'epoch' | 'goal' | 'isUp'>): Places {
   const { owners } = places;
@@ -114,7 +123,10 @@ function copying(places: Places, step: MoveStep, situation: Situation): Places {
   const isWanted = from === undefined ? owners.includes(vacant) || owners.length < goal.length : !goal.includes(from);
   if (!isWanted || !goal.includes(to) || isAway(to)) return { owners };
   if (from === undefined && !canFill(owners, (member) => !isAway(member))) return { owners };
-  if (!hasDone(to, since, 'copied')) return places;
+  if (!hasDone(to, since, 'copied')) {
+    const blocksAnother = isUp(to) && !nextReceivers(owners, situation).includes(to);
+    return blocksAnother ? { owners } : places;
+  }
   if (from === undefined && !canFill(owners, isUp)) return places;
   if (from !== undefined && !canSpare(owners, from, situation)) return owners.includes(vacant) ? { owners } : places;
   const place = owners.indexOf(from ?? vacant);

@@ -283,3 +283,42 @@ it('changes that are refused because their key is crowded are no load', async ()
   expect(loads.filter(({ refused, overloaded }) => refused !== 0 || overloaded !== 0)).toEqual([]);
   await cluster.close();
 });
+
+describe('moves that lack disk space', () => {
+  const total = 1e9;
+  const diskSpace = ({ address }: TestMember) => ({ total, free: address === 'memory:4' ? 0 : total });
+
+  it('let the cluster grow, also if a split is due, but not shrink', async () => {
+    const policy = new Policy();
+    const cluster = await policy.start(true, { diskSpace, options: { splitBelowCopies: 12 } });
+    await cluster.elapse(2000);
+    await cluster.addMember();
+    await cluster.elapse(8000);
+    expect(policy.last?.waitingFor).toBeUndefined();
+    expect(scalingOf(cluster)[0]).toMatchObject({ members: 4, wanted: 4, decision: { rule: 'waits' } });
+    policy.members = 5;
+    await cluster.elapseUntil(() => scalingOf(cluster)[0]?.wanted === 5);
+    const { id, node } = await cluster.addMember();
+    await cluster.elapse(3000);
+    await cluster.elapseUntil(() => policy.last?.waitingFor === undefined);
+    const { topology } = node!;
+    const copiesAmong = (owners: 'owners' | 'targetOwners') =>
+      topology.state.owners.filter((_, partition) =>
+        topology[owners](topology.keyspace('default')!, partition).includes(id),
+      ).length;
+    expect(copiesAmong('owners')).toBeGreaterThan(0);
+    expect(copiesAmong('owners')).toBe(copiesAmong('targetOwners'));
+    await cluster.close();
+  });
+
+  it('let the policy decide during a leave, for the members that stay', async () => {
+    const policy = new Policy();
+    const cluster = await policy.start(false, { diskSpace, members: 4 });
+    await cluster.elapse(2000);
+    await cluster.changeMembers(cluster.members[0]!, { kind: 'leave', name: 'node-3', ignoreRoom: true });
+    await cluster.elapse(10_000);
+    expect(cluster.members[0]!.node?.status().waitingForRoom).toEqual(['node-4']);
+    expect(policy.last).toMatchObject({ waitingFor: undefined, loads: { length: 3 } });
+    await cluster.close();
+  });
+});

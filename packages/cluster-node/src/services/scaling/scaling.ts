@@ -15,9 +15,11 @@ import type { TopologyChanger } from '../../cluster/consensus/topology-changer.t
 import type { Health } from '../../cluster/health/health.ts';
 import type { Service } from '../../cluster/service.ts';
 import { emptyElastic } from '../../cluster/topology/next-ring.ts';
-import { maxMembers } from '../../cluster/topology/places.ts';
+import { isLeaving, maxMembers } from '../../cluster/topology/places.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { LostMembers } from '../lost-members/lost-members.ts';
+import { hasBlockedMoves, waitsForSpace } from '../room/blocked-moves.ts';
+import type { Room } from '../room/room.ts';
 import { LoadMeter, type LoadMeterParts } from './load-meter.ts';
 
 interface ScalingParts extends LoadMeterParts, Uses<'faults' | 'log'> {
@@ -26,6 +28,7 @@ interface ScalingParts extends LoadMeterParts, Uses<'faults' | 'log'> {
   readonly leader: () => string | undefined;
   readonly lostMembers: LostMembers;
   readonly peers: PeerRequests;
+  readonly room: Pick<Room, 'isLacking'>;
   readonly stateOf: StateOf;
 }
 
@@ -56,6 +59,7 @@ const keptMs = 5000;
 /** If the wanted number is not reached within this time, the leader decides again. */
 const wantedTimeoutMs = 900_000;
 const agreeWithinMs = 2000;
+const noShrinking = { rule: 'waits', because: 'copies wait for disk space, so no member may leave' };
 
 export class Scaling implements Service {
   readonly handlers: Handlers = {
@@ -132,25 +136,29 @@ export class Scaling implements Service {
   }
 
   #decide({ policy, acts }: ScalingPorts, state: TopologyState, now: number): void {
-    const { health, lostMembers, stateOf, topology } = this.#parts;
-    const down = downMembers(state, stateOf);
-    const loads = state.members.flatMap((member) => {
+    const { health, lostMembers, room, stateOf, topology } = this.#parts;
+    const isBlocked = hasBlockedMoves(topology(), room);
+    // The policy decides during a blocked leave. If it counted the leaving member, it would always want one more.
+    const counted = state.members.filter(({ id }) => !(isBlocked && isLeaving(id, state)));
+    const down = downMembers(state, stateOf).filter((member) => counted.includes(member));
+    const loads = counted.flatMap((member) => {
       const report = this.#loads.get(member.id);
       const isMissing = report === undefined || now - report.at >= keptMs || down.includes(member);
       const overloaded = health.of(member.id)?.overloaded ? 1 : 0;
       return isMissing ? [] : [{ ...report.value, name: member.name, overloaded }];
     });
     const copies = Math.max(1, ...state.keyspaces.map(({ replicas }) => replicas));
-    const isComplete = loads.length + down.length === state.members.length;
+    const isComplete = loads.length + down.length === counted.length;
     const silent = isComplete ? undefined : 'some members have not told their load yet';
     const isExpected = down.length > 0 && lostMembers.status().maintenanceMs !== undefined;
     const maintained = isExpected ? `${down[0]?.name} is down during maintenance` : undefined;
-    const waitingFor = maintained ?? reasonToWait(topology(), stateOf) ?? silent;
+    const waitingFor = maintained ?? reasonToWait(topology(), this.#parts) ?? silent;
     const hotSpot = hottestOf(loads);
     const hot = hotSpot && { hotSpot: { name: this.#nameOf(hotSpot), share: hotSpot.share } };
     const vacancies = maxMembers - state.members.length;
-    const decision = policy.decide({ nowMs: now, loads, down: down.length, copies, vacancies, waitingFor, ...hot });
+    const proposed = policy.decide({ nowMs: now, loads, down: down.length, copies, vacancies, waitingFor, ...hot });
     const members = countStaying(state);
+    const decision = isBlocked && proposed.members < members ? { ...noShrinking, members } : proposed;
     const { wanted } = state.elastic ?? emptyElastic;
     const last = this.#decision?.value;
     // Until a member starts to leave, a lower number stays wanted only while the policy confirms it.
@@ -223,8 +231,11 @@ function downMembers({ members, owners }: TopologyState, stateOf: StateOf): Topo
   return members.filter(({ id }, at) => stateOf(id) === 'down' || (stateOf(id) === 'unheard' && owners.includes(at)));
 }
 
-/** Returns undefined if the cluster is stable. Whatever waits for a member that is down may wait for ever, and is no reason. */
-function reasonToWait(topology: PlacedTopology, stateOf: StateOf): string | undefined {
+/**
+ * Returns undefined if the cluster is stable. Whatever waits for disk space or for a member that is down may wait for
+ * ever, and is no reason.
+ */
+function reasonToWait(topology: PlacedTopology, { room, stateOf }: ScalingParts): string | undefined {
   const { state } = topology;
   const { members, owners, voters, elastic = emptyElastic } = state;
   const down = downMembers(state, stateOf);
@@ -233,11 +244,13 @@ function reasonToWait(topology: PlacedTopology, stateOf: StateOf): string | unde
   const unsure = members.find(({ id }) => stateOf(id) !== 'alive' && !isDown(id));
   if (unsure !== undefined) return `${unsure.name} is ${stateOf(unsure.id) === 'suspect' ? 'silent' : 'yet to start'}`;
   const [leaver] = elastic.leaving;
-  if (leaver !== undefined && down.length === 0) return `${members[leaver]?.name} leaves`;
+  const canLeave = down.length === 0 && !hasBlockedMoves(topology, room);
+  if (leaver !== undefined && canLeave) return `${members[leaver]?.name} leaves`;
   const ringMembers = new Set(owners);
-  const newcomer = members.find((_, index) => !ringMembers.has(index));
+  const newcomer = members.find((_, index) => !ringMembers.has(index) && !elastic.leaving.includes(index));
   if (newcomer !== undefined && down.length === 0) return `${newcomer.name} is about to get its part of the data`;
   const canMove = (range: MovingRange): boolean => {
+    if (!elastic.paused && waitsForSpace(range, topology, room)) return false;
     const keyspace = topology.keyspaceById(range.keyspaceId);
     const { owners: present = [], step } = topology.moveOf(range) ?? {};
     const goal = keyspace === undefined ? [] : topology.targetOwners(keyspace, range.partition);
