@@ -21,7 +21,7 @@ import { StartError } from './base/start-error.ts';
 import type { Founder } from './bootstrap/founder.ts';
 import { openFounder } from './bootstrap/open-founder.ts';
 import { type Origin, originOf } from './bootstrap/origin.ts';
-import { removedFoldersIn } from './bootstrap/rejoin.ts';
+import { finishDeletions, removedFoldersIn } from './bootstrap/rejoin.ts';
 import { scalingPorts } from './config/autoscaling.ts';
 import type { Config } from './config/config.ts';
 import { isLoopback, type ListenAddress } from './config/listen-address.ts';
@@ -251,6 +251,7 @@ class Node implements RunningNode {
     };
     await this.#founder.found(self, members, config.create);
     const { record } = this.#founder;
+    await finishDeletions(config.data, this.log);
     accelerateAllocation(allocateValue);
     const ports = {
       clock: systemClock,

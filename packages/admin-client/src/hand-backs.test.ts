@@ -30,6 +30,13 @@ it('the status calls a folder safe to delete only after a complete hand-back', (
   ]);
 });
 
+it('the status counts postponed keys, and says where their cause is', () => {
+  const handBacks = [{ ...folder, state: 'running', postponed: 1 }];
+  expect(describeOutlook({ handBacks }, undefined)).toEqual([
+    expect.stringContaining('It retries 1 key that too few owners accepted: see hand-back-postponed in its log'),
+  ]);
+});
+
 it('the check fails until a hand-back is complete, and prefers the answer of its own member', () => {
   const [running, complete] = [
     { ...folder, state: 'running' },

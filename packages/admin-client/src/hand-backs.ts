@@ -7,12 +7,16 @@ export interface HandBack {
   readonly state: string;
   readonly merged: number;
   readonly unmerged: number;
+  readonly postponed?: number | undefined;
   readonly unreadable?: string | undefined;
 }
 
-export function describeHandBack({ member, folder, state, merged, unmerged, unreadable }: HandBack): string {
-  if (state === 'running')
-    return `${member} is handing back writes from ${folder} (${keys(merged)} so far): keep that folder`;
+export function describeHandBack({ member, folder, state, merged, unmerged, postponed, unreadable }: HandBack): string {
+  if (state === 'running') {
+    const running = `${member} is handing back writes from ${folder} (${keys(merged)} so far): keep that folder`;
+    if (postponed === undefined) return running;
+    return `${running}. It retries ${keys(postponed)} that too few owners accepted: see hand-back-postponed in its log`;
+  }
   if (state === 'complete') return `${member} has handed back ${keys(merged)}: ${folder} is safe to delete`;
   const damage =
     unreadable === undefined ? [] : [`cannot read all of ${folder} (${unreadable}), so writes may be missing`];

@@ -8,6 +8,14 @@ export { maxQueriedKeys, type QueriedRegister, type RegisterQueryMany } from './
 export type { RegisterConfirm, RegisterConfirmReply } from './messages/register.ts';
 export type { ScanValues, ScanValuesReply } from './messages/replica-scan.ts';
 export { type DiskRoom, maxMeasuredRanges, type RoomReport } from './messages/room.ts';
+export {
+  decodeHandBackCheckpoint,
+  encodeHandBackCheckpoint,
+  type HandBackCheckpoint,
+  type HandBackKeyspace,
+  type HandBackSpan,
+  type UnmergedKeyspace,
+} from './records/hand-back-checkpoint.ts';
 export { type ScrubRecord, scrubRecord } from './records/scrub-record.ts';
 export {
   applyDelta,

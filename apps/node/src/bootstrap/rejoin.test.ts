@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { successorOf } from '../security/successor.ts';
-import { prepareRejoin } from './rejoin.ts';
+import { finishDeletions, prepareRejoin, removedFoldersIn } from './rejoin.ts';
 
 const formerly = '01234567-89ab-cdef-0123-456789abcdef';
 
@@ -21,6 +21,21 @@ it('finishes a move that release 0.4.0 began, and never sets the files of the ne
   await prepareRejoin(data);
   expect(readdirSync(data).sort()).toEqual(['0000000002.run', 'node.log', 'rejoin.json', aside]);
   expect(readdirSync(join(data, aside)).sort()).toEqual(['0000000001.run', 'identity.json']);
+});
+
+it('deletes a removed folder with its subdirectories, and finishes a deletion that was interrupted', async () => {
+  const data = mkdtempSync(join(tmpdir(), 'kv-rejoin-'));
+  onTestFinished(() => rmSync(data, { recursive: true }));
+  for (const name of [`removed-${formerly}`, `removed-${successorOf(formerly)}.deleting`]) {
+    mkdirSync(join(data, name, 'checkpoints'), { recursive: true });
+    writeFileSync(join(data, name, 'manifest.db'), '');
+  }
+  const folders = await removedFoldersIn(data);
+  expect(folders).toMatchObject([{ member: formerly }]);
+  await finishDeletions(data, { warn: (event) => expect.unreachable(event) });
+  expect(readdirSync(data)).toEqual([`removed-${formerly}`]);
+  await folders[0]?.delete?.();
+  expect(readdirSync(data)).toEqual([]);
 });
 
 it('derives the same new id as release 0.4.0', () => {

@@ -5,8 +5,9 @@
  * docs/formats/rejoin.md.
  */
 import { existsSync, readFileSync } from 'node:fs';
-import { mkdir, readdir, rename } from 'node:fs/promises';
+import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import type { Log } from '@kv/cluster-node';
 import type { RemovedFolder } from '@kv/cluster-node/internal';
 import { NodeFileSystem, openManifestOnWorker } from '@kv/lsm-storage';
 import { replaceFile } from '@kv/lsm-storage/core';
@@ -46,7 +47,27 @@ export async function removedFoldersIn(data: string): Promise<RemovedFolder[]> {
       path,
       fileSystem: new NodeFileSystem(path, { alwaysPooled: true }),
       openManifest: async () => openManifestOnWorker(path),
+      delete: () => deleteFolder(data, path),
     }));
+}
+
+/** The folder is renamed first. Otherwise a crash would leave a part of it, which would look like a corrupt store. */
+async function deleteFolder(data: string, path: string): Promise<void> {
+  const renamed = `${path}.deleting`;
+  if (existsSync(path)) await rename(path, renamed);
+  await new NodeFileSystem(data, { alwaysPooled: true }).syncDirectory('');
+  await rm(renamed, { recursive: true, force: true });
+}
+
+/** Finishes the deletions that a crash has interrupted. A failure is logged, and does not stop the node. */
+export async function finishDeletions(data: string, log: Pick<Log, 'warn'>): Promise<void> {
+  for (const name of await readdir(data)) {
+    if (!/^removed-[\da-f-]{36}\.deleting$/.test(name)) continue;
+    const folder = resolve(data, name);
+    await rm(folder, { recursive: true }).catch((error: unknown) =>
+      log.warn('removed-folder-not-deleted', { folder, error }),
+    );
+  }
 }
 
 /** Durably notes that the member of this folder was removed. The next start joins as a new one. */

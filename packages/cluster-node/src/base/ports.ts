@@ -85,6 +85,8 @@ export interface RemovedFolder extends Pick<ClusterNodePorts, 'fileSystem' | 'op
   readonly member: string;
   /** Names the folder in the status and the log. */
   readonly path: string;
+  /** Deletes the folder. After a crash, the host passes it whole or not at all. Default: the node never deletes it. */
+  readonly delete?: () => Promise<void>;
 }
 
 export interface ClusterNodePorts {

@@ -326,6 +326,7 @@ export class TestCluster {
         path: `removed-${id}`,
         fileSystem: disk,
         openManifest: async () => manifest,
+        delete: async () => void (member.predecessors = member.predecessors.filter((each) => each.id !== id)),
       })),
       jobs: inlineJobs,
       codec: noCodec,

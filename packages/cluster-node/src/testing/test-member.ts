@@ -30,7 +30,7 @@ export interface TestMember {
   /** For a member that joined later: the topology that admitted it. */
   joined: TopologyState | undefined;
   /** The members that this server was before healing removed them. */
-  readonly predecessors: TestMember[];
+  predecessors: TestMember[];
 }
 
 export function newMember(n: number): TestMember {

@@ -1,6 +1,6 @@
 /** How a cluster removes members that stay down: its part of the topology, and the messages of the leader. */
 import { text } from '../layout/byte-strings.ts';
-import { list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
+import { list, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
 import { uuid } from '../layout/fields.ts';
 import type { Layout } from '../layout/layout.ts';
 import { choice, quantity, u16, u32, u48, u64 } from '../layout/scalars.ts';
@@ -78,6 +78,8 @@ export interface HandBackProgress {
 export interface HandBackReport {
   readonly type: 'hand-back-report';
   readonly folders: readonly HandBackProgress[];
+  /** The number of postponed keys in each of `folders`. Only to members with the feature `release6`. */
+  readonly postponed?: readonly number[];
 }
 
 export const maxReportedFolders = 128;
@@ -117,5 +119,8 @@ export const healingMessages: MessageLayouts<HealingMessage> = {
   'absence-query': [160, { members }],
   'absence-reply': [161, { dueInMs: optional(u64), damaged: optional(damaged) }],
   'healing-verdict': [162, { members, rule: text(64), because: text(1024) }],
-  'hand-back-report': [175, { folders: list(handBackProgress, maxReportedFolders) }],
+  'hand-back-report': [
+    175,
+    { folders: list(handBackProgress, maxReportedFolders), postponed: trailing(list(u64, maxReportedFolders)) },
+  ],
 };

@@ -2,14 +2,13 @@
  * The records of the file in which a stopped node keeps its hash trees: a header, then one record for each range. Each
  * record is `u32 length · body · u32 CRC-32 of the body`. See docs/formats/hash-trees.md.
  */
-import { crc32 } from '../bytes/crc32.ts';
-import { malformed } from '../bytes/errors.ts';
 import { longBytes } from '../layout/byte-strings.ts';
 import { struct, trailing } from '../layout/composites.ts';
 import { uuid } from '../layout/fields.ts';
 import { decode, encode } from '../layout/layout.ts';
 import { boolean, u16, u32, u64 } from '../layout/scalars.ts';
 import { versionedRecord } from '../layout/versioned.ts';
+import { bodyOf, withChecksum } from './checksummed.ts';
 
 /** The incarnation of the node that saved the trees, and the state in which it left its storage engine. */
 export interface TreesOrigin {
@@ -62,7 +61,6 @@ const tree = struct<TreeRecord>({
   keys: trailing(u64),
   sketch: trailing(longBytes),
 });
-const checked = struct<{ body: Uint8Array; checksum: number }>({ body: longBytes, checksum: u32 });
 
 export function encodeTreesHeader(fields: TreesHeader): Uint8Array {
   return withChecksum(header.encode(fields));
@@ -85,14 +83,4 @@ export function decodeTreesHeader(record: Uint8Array): TreesHeader {
 /** @throws WireError MALFORMED */
 export function decodeTreeRecord(record: Uint8Array): TreeRecord {
   return decode(tree, bodyOf(record));
-}
-
-function withChecksum(body: Uint8Array): Uint8Array {
-  return encode(checked, { body, checksum: crc32(body) });
-}
-
-function bodyOf(record: Uint8Array): Uint8Array {
-  const { body, checksum } = decode(checked, record);
-  if (crc32(body) !== checksum) throw malformed('a record of the hash trees does not match its checksum');
-  return body;
 }

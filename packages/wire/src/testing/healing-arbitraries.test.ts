@@ -18,19 +18,22 @@ export const healingMessages: { [Type in HealingMessage['type']]: Arbitrary<Extr
       rule: fc.string({ maxLength: 16 }),
       because: fc.string({ maxLength: 256 }),
     }),
-    'hand-back-report': record({
-      type: fc.constant('hand-back-report'),
-      folders: fc.array(
-        record(
-          {
-            folder: fc.string({ maxLength: 64 }),
-            state: fc.constantFrom('running', 'complete', 'incomplete'),
-            merged: safe,
-            unmerged: safe,
-          },
-          { unreadable: fc.string({ maxLength: 64 }) },
+    'hand-back-report': record(
+      {
+        type: fc.constant('hand-back-report'),
+        folders: fc.array(
+          record(
+            {
+              folder: fc.string({ maxLength: 64 }),
+              state: fc.constantFrom('running', 'complete', 'incomplete'),
+              merged: safe,
+              unmerged: safe,
+            },
+            { unreadable: fc.string({ maxLength: 64 }) },
+          ),
+          few,
         ),
-        few,
-      ),
-    }),
+      },
+      { postponed: fc.array(safe, few) },
+    ),
   };

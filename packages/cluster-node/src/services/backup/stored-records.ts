@@ -58,6 +58,8 @@ export interface RecordsOfKey {
 interface Selection {
   /** Default: all keys of the bucket. */
   readonly key?: Uint8Array;
+  /** Bounds of the user's keys. `key` overrides them. */
+  readonly within?: Partial<KeyRange>;
   /** If false, every record has an empty value. Default true. */
   readonly values?: boolean;
 }
@@ -182,12 +184,12 @@ async function* recordsFrom(
   store: Store,
   index: number,
   range: KeyRange,
-  { key: only, values = true }: Selection,
+  { key: only, within = {}, values = true }: Selection,
   failed: (error: unknown) => void,
   isWanted: (key: Uint8Array) => boolean = () => true,
 ): Source {
   try {
-    const keys = only === undefined ? range : narrowed(range, only);
+    const keys = narrowed(range, only === undefined ? within : { gte: only, lt: Uint8Array.of(...only, 0) });
     const entries = store.iterator({ ...keys, values, tombstones: true, now: anyDeadline });
     for await (const { key: storageKey, meta, value = noBytes } of entries) {
       const key = storageKey.subarray(range.gte.length);
@@ -199,8 +201,10 @@ async function* recordsFrom(
   return undefined;
 }
 
-/** The part of a range that has only this user's key. */
-function narrowed({ gte }: KeyRange, key: Uint8Array): KeyRange {
-  const storageKey = Uint8Array.of(...gte, ...key);
-  return { gte: storageKey, lt: Uint8Array.of(...storageKey, 0) };
+/** The part of a range of storage keys that is within these bounds of the user's keys. */
+function narrowed(range: KeyRange, { gte, lt }: Partial<KeyRange>): KeyRange {
+  return {
+    gte: gte === undefined ? range.gte : Uint8Array.of(...range.gte, ...gte),
+    lt: lt === undefined ? range.lt : Uint8Array.of(...range.gte, ...lt),
+  };
 }

@@ -1,42 +1,65 @@
-/** One pass over the folder of a removed member: its copies and its hints, in all eventual keyspaces. */
+/** Hands back the folder of a removed member: its copies and its hints, in all eventual keyspaces. */
 import { StorageError } from '@kv/lsm-storage/core';
 import { compareStamps } from '@kv/quorum';
-import { type TopologyKeyspace, versionOfMeta } from '@kv/wire';
+import { type TopologyState, versionOfMeta } from '@kv/wire';
+import type { HandBackCheckpoint, HandBackSpan, UnmergedKeyspace } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { countBuckets } from '../../base/partitioning.ts';
 import type { RemovedFolder } from '../../base/ports.ts';
 import { isDeletion, type StoredRecord } from '../../base/record.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
 import { versionedRecords } from '../../replica/ranges/range-records.ts';
 import { anyDeadline, type FoundRecord, newestOf, recordsByKey } from '../backup/stored-records.ts';
-import { type HandBackResult, type UnmergedKeyspace, UnmergedList, writeResult } from './hand-back-files.ts';
-import type { MergeOutcome, MergeParts, mergeRecord, OldRecord } from './merge-record.ts';
+import { Backlog } from './backlog.ts';
+import { compareBatch, type CompareParts } from './compare-batch.ts';
+import {
+  type HandBackResult,
+  isComplete,
+  removeCheckpoint,
+  UnmergedList,
+  writeCheckpoint,
+  writeResult,
+} from './hand-back-files.ts';
+import { isFailure, type MergeOutcome, type mergeRecord, type OldRecord, type OwnerFailure } from './merge-record.ts';
 import type { RemovedStore } from './removed-store.ts';
 
-export interface FolderMergeParts extends MergeParts, Uses<'faults' | 'ready' | 'slices'> {
+export interface FolderMergeParts extends CompareParts, Uses<'clock' | 'faults' | 'ready' | 'slices'> {
+  readonly handshake: Handshake;
   readonly strategies: { readonly mergeRecord: typeof mergeRecord };
 }
 
-/** The records in flight. Higher: a large folder ends sooner. Lower: clients notice it less. */
+/** Half of what one scan returns, because the owners may have gained keys. */
+const keysPerBatch = 512;
+/** The values in flight. Higher: a large folder ends sooner. Lower: clients notice it less. */
 const recordsAtOnce = 32;
+const checkpointEveryMs = 1000;
+/** The number of pauses between two rounds doubles up to this limit. */
+const maxPauses = 16;
 const noBytes = new Uint8Array(0);
 
 export class FolderMerge {
   readonly #parts: FolderMergeParts;
   readonly #folder: RemovedFolder;
   readonly #store: RemovedStore;
+  readonly #backlog: Backlog;
   readonly #list: UnmergedList;
   readonly #pause: () => Promise<void>;
-  readonly #unmerged = new Map<number, UnmergedKeyspace>();
-  #merged = 0;
+  readonly #unmerged: Map<number, UnmergedKeyspace>;
+  #merged: number;
   #unreadable: string | undefined;
+  #checkpointAt = 0;
 
   /** @param pause resolves when a step that failed may be tried again */
   constructor(parts: FolderMergeParts, folder: RemovedFolder, store: RemovedStore, pause: () => Promise<void>) {
+    const checkpoint = store.checkpoint ?? firstCheckpoint(store.topology, parts.topology().state);
     this.#parts = parts;
     this.#folder = folder;
     this.#store = store;
-    this.#list = new UnmergedList(folder.fileSystem);
+    this.#backlog = new Backlog(checkpoint, countBuckets(store.topology));
+    this.#list = new UnmergedList(folder.fileSystem, checkpoint.listBytes);
     this.#pause = pause;
+    this.#unmerged = new Map(checkpoint.unmerged.map((keyspace) => [keyspace.id, keyspace]));
+    this.#merged = checkpoint.merged;
   }
 
   /** The result so far. */
@@ -44,67 +67,99 @@ export class FolderMerge {
     return { merged: this.#merged, unmerged: [...this.#unmerged.values()], unreadable: this.#unreadable };
   }
 
-  /** Resolves once the result is durable. It never settles if the member stops first: the next start begins anew. */
+  /** The number of keys that wait for a retry. */
+  get postponed(): number {
+    return this.#backlog.postponed;
+  }
+
+  get isResumed(): boolean {
+    return this.#store.checkpoint !== undefined;
+  }
+
+  /** Resolves once every key is settled. It never settles if the member stops first. */
   async run(): Promise<void> {
-    const { topology } = this.#store;
-    // On a full disk the removed member may have served a keyspace that its stored topology lacks.
-    const known = [...topology.keyspaces, ...this.#parts.topology().state.keyspaces];
-    for (const keyspace of new Map(known.map((each) => [each.id, each])).values()) {
-      // A strong write is acknowledged only by a majority, and healing leaves a majority.
-      if (keyspace.mode === 'strong') continue;
-      for (let bucket = 0; bucket < countBuckets(topology); bucket += 1) await this.#mergeBucket(keyspace, bucket);
+    for (let pauses = 1; ; pauses = Math.min(2 * pauses, maxPauses)) {
+      for (const span of this.#backlog.round()) await this.#mergeSpan(span);
+      if (this.#backlog.isEmpty) return this.#storeResult();
+      await this.#storeCheckpoint();
+      for (let paused = 0; paused < pauses; paused += 1) await this.#pause();
     }
-    await this.#untilWritten(() => this.#list.finish());
-    await this.#untilWritten(() => writeResult(this.#folder.fileSystem, this.result));
   }
 
   async close(): Promise<void> {
     await Promise.allSettled([this.#list.close(), this.#store.engine.close()]);
   }
 
-  async #mergeBucket(keyspace: TopologyKeyspace, bucket: number): Promise<void> {
+  async #mergeSpan(span: HandBackSpan): Promise<void> {
     const { engine, topology, watermarkOf } = this.#store;
+    const { bucket } = span;
+    const keyspace = { ...span.keyspace, mode: 'eventual' } as const;
     const unreadable = ({ error }: { readonly error: unknown }): void => this.#noteDamage(error);
     const from = { stores: [engine], keyspace, partitions: countBuckets(topology), unreadable };
     const keyspaceId = keyspace.id;
     let batch: OldRecord[] = [];
     let read = 0;
-    for await (const { key, records } of recordsByKey(from, bucket, { values: false })) {
+    await this.#storeCheckpointIfDue();
+    for await (const { key, records } of recordsByKey(from, bucket, { within: span, values: false })) {
       const newest = newestOf(records, versionedRecords);
-      const isShared =
-        compareStamps(versionOfMeta(newest.meta), watermarkOf({ partition: bucket, keyspaceId, key })) <= 0;
-      if (!isShared) batch.push({ keyspaceId, key, meta: newest.meta, read: () => this.#withValue(newest) });
+      const { meta } = newest;
+      const isShared = compareStamps(versionOfMeta(meta), watermarkOf({ partition: bucket, keyspaceId, key })) <= 0;
+      if (!isShared) batch.push({ keyspaceId, key, meta, holdings: new Map(), read: () => this.#withValue(newest) });
       read += 1;
-      if (read % recordsAtOnce > 0) continue;
-      await this.#mergeBatch(keyspace, bucket, batch);
+      if (read % keysPerBatch > 0) continue;
+      await this.#mergeBatch(span, batch);
       batch = [];
+      this.#backlog.advance(span, key);
+      await this.#storeCheckpointIfDue();
     }
-    await this.#mergeBatch(keyspace, bucket, batch);
+    await this.#mergeBatch(span, batch);
   }
 
-  async #mergeBatch(keyspace: TopologyKeyspace, bucket: number, batch: readonly OldRecord[]): Promise<void> {
+  async #mergeBatch(span: HandBackSpan, batch: readonly OldRecord[]): Promise<void> {
     const { ready, slices } = this.#parts;
-    const outcomes = await slices.do(() => Promise.all(batch.map((old) => this.#merge(keyspace, old))));
+    const differing = await slices.do(() => compareBatch(this.#parts, span.keyspace.id, batch));
+    const outcomes = new Map<OldRecord, MergeOutcome | undefined>();
+    const merge = async (old: OldRecord): Promise<void> => void outcomes.set(old, await this.#merge(old));
+    while (differing.length > 0) await slices.do(() => Promise.all(differing.splice(0, recordsAtOnce).map(merge)));
     // Reads fail once the member has stopped, and that must not be stored as damage. Nothing ends this pause.
     if (!ready()) await this.#pause();
-    this.#merged += outcomes.filter((outcome) => outcome === 'merged').length;
-    const unmerged = batch.filter((_, index) => outcomes[index] === 'unmerged');
-    if (unmerged.length === 0) return;
-    await this.#untilWritten(() => this.#list.append(unmerged.map((old) => ({ ...old, partition: bucket }))));
+
+    const unmerged: OldRecord[] = [];
+    for (const old of batch) {
+      const outcome = outcomes.get(old);
+      if (isFailure(outcome)) {
+        this.#postpone(span, old, outcome);
+        continue;
+      }
+      const isLastVisit = this.#backlog.settle();
+      if (outcome === 'merged') this.#merged += 1;
+      if (outcome !== 'unmerged') continue;
+      // The list must have each key only once.
+      if (isLastVisit) unmerged.push(old);
+      else this.#backlog.postpone(span, old.key);
+    }
+    if (unmerged.length > 0) await this.#listUnmerged(span, unmerged);
+  }
+
+  #postpone(span: HandBackSpan, { key }: OldRecord, failure: OwnerFailure): void {
+    const { faults, topology } = this.#parts;
+    this.#backlog.postpone(span, key);
+    // A key may be a secret, so the log names only its partition.
+    const place = { partition: topology().partitionOf(key), folder: this.#folder.path };
+    faults.report('hand-back-postponed', { ...failure, keyspace: span.keyspace.name }, place);
+  }
+
+  async #listUnmerged({ keyspace, bucket }: HandBackSpan, records: readonly OldRecord[]): Promise<void> {
+    await this.#untilWritten(() => this.#list.append(records.map((old) => ({ ...old, partition: bucket }))));
     const { id, name, conflict } = keyspace;
-    this.#unmerged.set(id, { id, name, conflict, keys: (this.#unmerged.get(id)?.keys ?? 0) + unmerged.length });
+    this.#unmerged.set(id, { id, name, conflict, keys: (this.#unmerged.get(id)?.keys ?? 0) + records.length });
   }
 
   /** Returns undefined if the record cannot be read. */
-  async #merge(keyspace: TopologyKeyspace, old: OldRecord): Promise<MergeOutcome | undefined> {
-    const { faults, strategies, topology } = this.#parts;
+  async #merge(old: OldRecord): Promise<MergeOutcome | undefined> {
+    const { strategies, topology } = this.#parts;
     try {
-      while (topology().keyspaceById(keyspace.id) !== undefined) {
-        const outcome = await strategies.mergeRecord(this.#parts, old);
-        if (outcome !== 'retry') return outcome;
-        faults.report('hand-back-waits', { because: 'too few owners of a key answer' });
-        await this.#pause();
-      }
+      if (topology().keyspaceById(old.keyspaceId) !== undefined) return await strategies.mergeRecord(this.#parts, old);
     } catch (error) {
       this.#noteDamage(error);
       return undefined;
@@ -124,17 +179,64 @@ export class FolderMerge {
     this.#unreadable ??= (error as Error).message;
   }
 
+  async #storeCheckpointIfDue(): Promise<void> {
+    if (this.#parts.clock.monotonicMs() >= this.#checkpointAt) await this.#storeCheckpoint();
+  }
+
+  /** A failure only makes the next start repeat more keys. */
+  async #storeCheckpoint(): Promise<void> {
+    const { clock, handshake, topology } = this.#parts;
+    // The checkpoint stays before the first unreadable key, so that the next start reads that key again.
+    if (this.#unreadable !== undefined) return;
+    // After a rollback, release 0.5.0 would rewrite the list and leave the checkpoint.
+    if (!this.isResumed && !handshake.isUpgraded(topology().state)) return;
+    await this.#tryWrite(async () => {
+      await this.#list.sync();
+      await writeCheckpoint(this.#folder.fileSystem, {
+        ...this.#backlog.state,
+        ...this.result,
+        listBytes: this.#list.size,
+      });
+    });
+    this.#checkpointAt = clock.monotonicMs() + checkpointEveryMs;
+  }
+
+  async #storeResult(): Promise<void> {
+    const { fileSystem } = this.#folder;
+    const { result } = this;
+    const write = async (): Promise<void> => {
+      await this.#list.sync();
+      await writeResult(fileSystem, result);
+      if (result.unreadable === undefined) await removeCheckpoint(fileSystem);
+    };
+    // A complete hand-back must not wait for disk space, because deleting its folder is what frees that space.
+    if (isComplete(result)) await this.#tryWrite(write);
+    else await this.#untilWritten(write);
+  }
+
   /** A full disk must not cost the list: it is the only record of what the cluster lacks. */
   async #untilWritten(write: () => Promise<void>): Promise<void> {
-    for (;;) {
-      try {
-        return await write();
-      } catch (error) {
-        // If the folder is gone, somebody has deleted it, and nothing is left to describe.
-        if (error instanceof StorageError && error.code === 'NOT_FOUND') return;
-        this.#parts.faults.report('hand-back-waits', { because: (error as Error).message });
-        await this.#pause();
-      }
+    while (!(await this.#tryWrite(write))) await this.#pause();
+  }
+
+  /** Logs a failure, and then returns false. */
+  async #tryWrite(write: () => Promise<void>): Promise<boolean> {
+    try {
+      await write();
+      return true;
+    } catch (error) {
+      // If the folder is gone, somebody has deleted it, and nothing is left to describe.
+      if (error instanceof StorageError && error.code === 'NOT_FOUND') return true;
+      this.#parts.faults.report('hand-back-not-saved', { because: (error as Error).message });
+      return false;
     }
   }
+}
+
+function firstCheckpoint(former: TopologyState, present: TopologyState): HandBackCheckpoint {
+  // On a full disk the removed member may have served a keyspace that its stored topology lacks.
+  const known = new Map([...former.keyspaces, ...present.keyspaces].map((keyspace) => [keyspace.id, keyspace]));
+  // A strong write is acknowledged only by a majority, and healing leaves a majority.
+  const keyspaces = [...known.values()].filter(({ mode }) => mode !== 'strong');
+  return { keyspaces, nextBucket: 0, spans: [], merged: 0, unmerged: [], listBytes: 0 };
 }

@@ -1,6 +1,12 @@
-/** The two files that a hand-back writes into the folder of the removed member. See docs/formats/rejoin.md. */
+/** The files that a hand-back writes into the folder of the removed member. See docs/formats/rejoin.md. */
 import { type FileSystem, replaceFile, type StorageFile, withFile } from '@kv/lsm-storage/core';
 import { decodeDataKey, encodeDataKey } from '@kv/wire';
+import {
+  decodeHandBackCheckpoint,
+  encodeHandBackCheckpoint,
+  type HandBackCheckpoint,
+  type UnmergedKeyspace,
+} from '@kv/wire/internal';
 import type { RecordKey } from '../../base/range.ts';
 
 export interface HandBackResult {
@@ -12,14 +18,13 @@ export interface HandBackResult {
   readonly unreadable?: string | undefined;
 }
 
-export interface UnmergedKeyspace {
-  readonly id: number;
-  readonly name: string;
-  readonly conflict: 'last-write-wins' | 'siblings';
-  readonly keys: number;
+/** True if the cluster has every write of a folder whose hand-back has ended. */
+export function isComplete({ unmerged, unreadable }: HandBackResult): boolean {
+  return unmerged.length === 0 && unreadable === undefined;
 }
 
 const resultFile = 'hand-back.json';
+const checkpointFile = 'hand-back-checkpoint';
 const listFile = 'unmerged-keys';
 const lengthBytes = 2;
 /** It must exceed the longest entry of the list. */
@@ -27,18 +32,21 @@ const readBytes = 64 * 1024;
 
 /** Returns undefined if no hand-back of the folder has ended, or if the file is damaged. */
 export async function readResult(folder: FileSystem): Promise<HandBackResult | undefined> {
-  if (!(await folder.exists(resultFile))) return undefined;
-  const bytes = await withFile(folder, resultFile, 'read', async (file) => file.read(0, await file.size()));
+  const bytes = await readIfExists(folder, resultFile);
+  if (bytes === undefined) return undefined;
   try {
     const result = JSON.parse(new TextDecoder().decode(bytes)) as HandBackResult;
-    const counts = [result.merged, ...result.unmerged.map(({ keys }) => keys)];
+    const { merged, unmerged, unreadable: _, ...unknown } = result;
+    // A corrupt name of the field `unreadable` must not make the folder look safe to delete.
+    if (Object.keys(unknown).length > 0) return undefined;
+    const counts = [merged, ...unmerged.map(({ keys }) => keys)];
     return counts.every((count) => Number.isSafeInteger(count) && count >= 0) ? result : undefined;
   } catch {
     return undefined;
   }
 }
 
-/** Call it after {@link UnmergedList.finish}. */
+/** Call it after {@link UnmergedList.sync}. */
 export function writeResult(folder: FileSystem, result: HandBackResult): Promise<void> {
   return replaceFile(folder, resultFile, new TextEncoder().encode(`${JSON.stringify(result, null, 2)}\n`));
 }
@@ -48,14 +56,51 @@ export async function removeResult(folder: FileSystem): Promise<void> {
   await folder.syncDirectory('');
 }
 
+/** Returns undefined if the checkpoint is missing or corrupt, or if the list lacks keys that it has counted. */
+export async function readCheckpoint(folder: FileSystem): Promise<HandBackCheckpoint | undefined> {
+  const bytes = await readIfExists(folder, checkpointFile);
+  if (bytes === undefined) return undefined;
+  try {
+    const checkpoint = decodeHandBackCheckpoint(bytes);
+    if (checkpoint.listBytes === 0) return checkpoint;
+    const listBytes = await withFile(folder, listFile, 'read', (file) => file.size());
+    return listBytes >= checkpoint.listBytes ? checkpoint : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Call it after {@link UnmergedList.sync}. */
+export function writeCheckpoint(folder: FileSystem, checkpoint: HandBackCheckpoint): Promise<void> {
+  return replaceFile(folder, checkpointFile, encodeHandBackCheckpoint(checkpoint));
+}
+
+export async function removeCheckpoint(folder: FileSystem): Promise<void> {
+  if (!(await folder.exists(checkpointFile))) return;
+  await folder.remove(checkpointFile);
+  await folder.syncDirectory('');
+}
+
+async function readIfExists(folder: FileSystem, name: string): Promise<Uint8Array | undefined> {
+  if (!(await folder.exists(name))) return undefined;
+  return withFile(folder, name, 'read', async (file) => file.read(0, await file.size()));
+}
+
 /** Writes the list of unmerged keys as they are found, because it may not fit into memory. A failed call can be repeated. */
 export class UnmergedList {
   readonly #folder: FileSystem;
   #file: StorageFile | undefined;
-  #size = 0;
+  #size: number;
 
-  constructor(folder: FileSystem) {
+  /** @param size the bytes to keep of the list that an interrupted hand-back has left */
+  constructor(folder: FileSystem, size: number) {
     this.#folder = folder;
+    this.#size = size;
+  }
+
+  /** In bytes. */
+  get size(): number {
+    return this.#size;
   }
 
   /** @param keys with their buckets */
@@ -65,21 +110,26 @@ export class UnmergedList {
       const storageKey = encodeDataKey(partition, keyspaceId, key);
       return [Uint8Array.of(storageKey.length >>> 8, storageKey.length & 0xff), storageKey];
     });
-    // An interrupted hand-back may have left its list.
-    this.#file ??= await this.#folder.open(listFile, (await this.#folder.exists(listFile)) ? 'modify' : 'create');
-    await this.#file.write(this.#size, chunks);
+    const file = await this.#open();
+    await file.write(this.#size, chunks);
     this.#size += chunks.reduce((sum, { length }) => sum + length, 0);
   }
 
-  async finish(): Promise<void> {
-    if (this.#file === undefined) return;
-    await this.#file.truncate(this.#size);
-    await this.#file.sync();
+  async sync(): Promise<void> {
+    if (this.#size === 0) return;
+    const file = await this.#open();
+    await file.truncate(this.#size);
+    await file.sync();
     await this.#folder.syncDirectory('');
   }
 
   async close(): Promise<void> {
     await this.#file?.close();
+  }
+
+  async #open(): Promise<StorageFile> {
+    this.#file ??= await this.#folder.open(listFile, (await this.#folder.exists(listFile)) ? 'modify' : 'create');
+    return this.#file;
   }
 }
 

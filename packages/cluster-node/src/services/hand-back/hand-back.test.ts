@@ -6,10 +6,12 @@ import { afterEach, describe, expect, it } from 'vitest';
 import type { ClusterNodeOptions } from '../../base/options.ts';
 import { awaitedAt } from '../../cluster/topology/removed-members.ts';
 import { restoringName } from '../../cluster/topology/restoring-name.ts';
+import { defaultStrategies } from '../../node/strategies.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 import { withoutIdle } from '../rebalance/member-change.ts';
-import { unmergedKeys } from './hand-back-files.ts';
+import { readCheckpoint, unmergedKeys } from './hand-back-files.ts';
+import { mergeRecord } from './merge-record.ts';
 
 const purgeAfterMs = 8000;
 const options = { removeDownAfterMs: 4000, repairIntervalMs: 3_600_000, purgeAfterMs, purgeIntervalMs: 1000 };
@@ -24,10 +26,29 @@ let first: TestMember;
 let lost: TestMember;
 /** The keys of which `lost` is an owner. Of the others it can keep only hints. */
 let owned: string[];
-afterEach(() => cluster.close());
+/** The members that have no disk space. */
+const full = new Set<TestMember>();
+/** The keys whose offers the owners refuse. */
+const refused = new Set<string>();
+const offered: string[] = [];
+afterEach(() => {
+  full.clear();
+  refused.clear();
+  offered.length = 0;
+  return cluster.close();
+});
+
+const total = 1e9;
+const diskSpace = (member: TestMember) => ({ total, free: full.has(member) ? 0 : total });
+const refusingMerge: typeof mergeRecord = async (parts, old) => {
+  const key = new TextDecoder().decode(old.key);
+  offered.push(key);
+  return refused.has(key) ? { member: first.id, code: 'DISK_FULL' } : mergeRecord(parts, old);
+};
+const strategies = { ...defaultStrategies, mergeRecord: refusingMerge };
 
 async function start(more: Partial<ClusterNodeOptions> = {}): Promise<void> {
-  const settings = { turn: setImmediate, members: 4, partitions: 8, keyspaces };
+  const settings = { turn: setImmediate, members: 4, partitions: 8, keyspaces, diskSpace, strategies };
   cluster = await TestCluster.start({ ...settings, options: { ...options, ...more } });
   [first, , , lost] = cluster.members as [TestMember, TestMember, TestMember, TestMember];
   owned = keys.filter((key) => cluster.placesOf(key).owners.includes(lost));
@@ -58,7 +79,7 @@ async function rejoin(formerly = lost): Promise<TestMember> {
 async function rejoinStuck(formerly = lost): Promise<TestMember> {
   const returned = await cluster.addMember({ formerly });
   returned.intercept = (frame, from) => {
-    if (decodeFrame(frame).message.type !== 'replica-read-reply') returned.node?.receive(from, frame);
+    if (!/^replica-(read|scan)-reply$/.test(decodeFrame(frame).message.type)) returned.node?.receive(from, frame);
   };
   return returned;
 }
@@ -72,6 +93,41 @@ async function valuesOf(wanted: readonly string[], keyspace = 'default') {
 
 async function putAll(at: TestMember, wanted: readonly string[], text: string, more = {}): Promise<void> {
   for (const key of wanted) expect(await cluster.put(at, key, text, more)).toMatchObject({ outcome: 'applied' });
+}
+
+async function listedKeys(): Promise<string[]> {
+  const listed: string[] = [];
+  for await (const key of unmergedKeys(lost.disk, 1)) listed.push(new TextDecoder().decode(key));
+  return listed.sort();
+}
+
+/** Writes keys of one partition that `lost` owns, and returns them in their order. */
+async function putMany(at: TestMember, count: number, more: object, suffix = ''): Promise<string[]> {
+  const many = Array.from({ length: count }, (_, index) => `{${owned[0]}}${10_000 + index}${suffix}`);
+  const request = { keyspace: 'default', value: new TextEncoder().encode('many'), contentType: 'text/plain', ...more };
+  let applied = 0;
+  for (const [index, key] of many.entries()) {
+    const done = ({ outcome }: { outcome: string }) => void (applied += Number(outcome === 'applied'));
+    at.node!.put({ ...request, key: new TextEncoder().encode(key) }, done, (error) =>
+      expect.unreachable(error.message),
+    );
+    if (index % 100 === 99 || index === many.length - 1) await cluster.elapseUntil(() => applied > index);
+  }
+  return many;
+}
+
+async function restart(member: TestMember): Promise<void> {
+  await cluster.kill(member);
+  await cluster.restart(member);
+}
+
+async function expectFolderKept(returned: TestMember): Promise<void> {
+  full.add(returned);
+  await cluster.elapse(2000);
+  await restart(returned);
+  await cluster.elapse(3000);
+  expect(returned.predecessors).toHaveLength(1);
+  full.delete(returned);
 }
 
 describe('a removed member that returns', () => {
@@ -127,12 +183,9 @@ describe('a removed member that returns', () => {
     await cluster.elapseUntil(() => purged() === 3 * owned.length);
     const returned = await rejoin();
     expect(new Set(await valuesOf(owned))).toEqual(new Set(['absent']));
-    const listed: string[] = [];
-    for await (const key of unmergedKeys(lost.disk, 1)) listed.push(new TextDecoder().decode(key));
-    expect(listed.sort()).toEqual(owned.toSorted());
+    expect(await listedKeys()).toEqual(owned.toSorted());
 
-    await cluster.stop(returned);
-    await cluster.restart(returned);
+    await expectFolderKept(returned);
     expect(handBacksAt(returned)).toMatchObject([{ state: 'incomplete', merged: 0, unmerged: owned.length }]);
     for (const name of await lost.disk.list('')) await lost.disk.remove(name);
     await cluster.elapseUntil(() => handBacksAt(returned).length + handBacksAt(first).length === 0);
@@ -242,11 +295,164 @@ describe('a removed member that returns', () => {
     expect(handBacksAt(returned)).toMatchObject([{ state: 'incomplete', unreadable: expect.any(String) as unknown }]);
     expect(returned.warned).toContain('hand-back-incomplete');
     expect(purged()).toBe(0);
+    await expectFolderKept(returned);
 
     for (const name of logs) await lost.disk.rename(`away-${name}`, name);
     await cluster.stop(returned);
     await cluster.restart(returned);
     await cluster.elapseUntil(() => handBacksAt(returned)[0]?.state === 'complete');
     expect(await valuesOf(['new'])).toEqual(['cut off']);
+  });
+});
+
+describe('a hand-back', () => {
+  const checkpointFile = 'hand-back-checkpoint';
+
+  async function rejoinUntilPostponed(count: number): Promise<TestMember> {
+    const returned = await cluster.addMember({ formerly: lost });
+    await cluster.elapse(6000);
+    await cluster.elapseUntil(() => handBacksAt(first)[0]?.postponed === count);
+    return returned;
+  }
+
+  it.each(['default', 'carts'])('compares in batches, also after a split and among new keys: %s', async (keyspace) => {
+    await start();
+    await putMany(first, 600, { keyspace, w: 3 });
+    await cutOff();
+    const missing = await putMany(lost, 3, { keyspace, w: 1 }, ' missing');
+    await untilRemoved();
+    for (const suffix of ['a', 'b']) await putMany(first, 600, { keyspace, w: 3 }, suffix);
+    expect(await cluster.split(first, 16)).toMatchObject({ outcome: 'changed' });
+    let requests = 0;
+    cluster.tap(({ type }) => (requests += Number(type === 'replica-read' || type === 'replica-scan')));
+    expect(handBacksAt(await rejoin())).toMatchObject([{ state: 'complete', merged: 3 }]);
+    expect(new Set(offered)).toEqual(new Set(missing));
+    expect(requests).toBeLessThan(20);
+  });
+
+  it('postpones values that full owners refuse, and keeps tombstones and folder until they accept', async () => {
+    await start();
+    await putAll(first, owned, 'before', { w: 3 });
+    await cutOff();
+    const [grown = '', ...deleted] = owned;
+    await putAll(lost, [grown], 'a longer value', { w: 1 });
+    for (const key of deleted) await cluster.delete(lost, key, { w: 1 });
+    await untilRemoved();
+    for (const member of cluster.members) full.add(member);
+    const returned = await rejoinUntilPostponed(1);
+    expect(returned.warned).toContain('hand-back-postponed');
+    expect(new Set(await valuesOf(deleted))).toEqual(new Set(['absent']));
+
+    offered.length = 0;
+    await expectFolderKept(returned);
+    await cluster.elapse(purgeAfterMs);
+    expect(handBacksAt(returned)).toMatchObject([{ state: 'running', merged: deleted.length, postponed: 1 }]);
+    expect([new Set(offered), purged()]).toEqual([new Set([grown]), 0]);
+
+    full.clear();
+    await cluster.elapseUntil(() => purged() > 0);
+    // The new member had space for the value, so repair may spread it before the next retry counts it as merged.
+    expect(handBacksAt(returned)).toMatchObject([{ state: 'complete', unmerged: 0 }]);
+    expect(await valuesOf([grown])).toEqual(['a longer value']);
+  });
+
+  it('resumes in the middle of a bucket', async () => {
+    await start();
+    await cutOff();
+    const many = await putMany(lost, 1100, { w: 1 });
+    await untilRemoved();
+    const returned = await cluster.addMember({ formerly: lost });
+    await cluster.elapseUntil(() => offered.includes(many[1030]!));
+    await cluster.kill(returned);
+    const checkpoint = await readCheckpoint(lost.disk);
+    expect(checkpoint?.merged).toBeGreaterThan(400);
+    const starts: string[] = [];
+    cluster.tap((message) => message.type === 'replica-scan' && starts.push(new TextDecoder().decode(message.gte)));
+    await cluster.restart(returned);
+    await cluster.elapseUntil(() => handBacksAt(returned)[0]?.state === 'complete');
+    expect(starts).not.toContain(many[0]);
+    expect(new Set(offered)).toEqual(new Set(many));
+    expect(new Set(await valuesOf(many.slice(1000)))).toEqual(new Set(['many']));
+  });
+
+  it.each(['intact', 'corrupt'])(
+    'lists each unmerged key once, after many postponed ones and with a checkpoint that is %s',
+    async (state) => {
+      await start({ awaitRemovedMs: 1000 });
+      await cutOff();
+      const many = await putMany(lost, 600, { w: 1 });
+      await cluster.elapse(1000);
+      await cluster.delete(first, `{${owned[0]}}`);
+      await untilRemoved();
+      await cluster.elapseUntil(() => purged() === 3);
+      for (const key of many.filter((_, index) => index % 2 === 0)) refused.add(key);
+      const returned = await cluster.addMember({ formerly: lost });
+      await cluster.elapse(6000);
+      await cluster.kill(returned);
+      expect((await readCheckpoint(lost.disk))?.spans.length).toBeLessThan(refused.size);
+      if (state === 'corrupt') lost.disk.place(checkpointFile, lost.disk.contents(checkpointFile).with(-10, 1));
+      refused.clear();
+      await cluster.restart(returned);
+      await cluster.elapseUntil(() => handBacksAt(returned)[0]?.state === 'incomplete');
+      expect(handBacksAt(returned)).toMatchObject([{ unmerged: many.length }]);
+      expect(await listedKeys()).toEqual(many);
+    },
+  );
+
+  it('does not resume after a value that it could not read', async () => {
+    await start({ storage: { memtableBytes: 8192, separateBytes: 2000 } });
+    await cutOff();
+    await putAll(lost, owned, 'x'.repeat(5000), { w: 1 });
+    await putAll(lost, ['refused'], 'cut off', { w: 1 });
+    await untilRemoved();
+    const name = (await lost.disk.list('')).find((each) => each.includes('.val'))!;
+    const intact = lost.disk.contents(name).slice();
+    lost.disk.place(name, intact.with(1000, 0));
+    refused.add('refused');
+    const returned = await rejoinUntilPostponed(1);
+    refused.clear();
+    await restart(returned);
+    await cluster.elapseUntil(() => handBacksAt(returned)[0]?.state === 'incomplete');
+    await expectFolderKept(returned);
+
+    lost.disk.place(name, intact);
+    await restart(returned);
+    await cluster.elapseUntil(() => handBacksAt(returned)[0]?.state === 'complete');
+    expect(await valuesOf(owned)).not.toContain('absent');
+  });
+
+  it('leaves the folder as release 0.5.0 expects it while a member runs that release', async () => {
+    await start();
+    await cutOff();
+    await putAll(lost, ['refused'], 'cut off', { w: 1 });
+    await untilRemoved();
+    refused.add('refused');
+    const before = await lost.disk.list('');
+    const returned = await cluster.addMember({ formerly: lost });
+    const hello = first.node!.hello('node');
+    returned.node!.checkHello({ ...hello, features: hello.features & ~features.release6 });
+    await cluster.elapse(7000);
+    expect(await lost.disk.list('')).toEqual(before);
+    expect([returned, first].flatMap(handBacksAt).map(({ postponed }) => postponed)).toEqual([1, undefined]);
+    returned.node!.checkHello(hello);
+    await cluster.elapse(10_000);
+    expect(await lost.disk.exists(checkpointFile)).toBe(true);
+  });
+
+  it('that is complete counts its folder as room, and deletes it only when the node needs the space', async () => {
+    await start();
+    await putAll(first, owned, 'x'.repeat(10_000), { w: 3 });
+    await cutOff();
+    await untilRemoved();
+    const returned = await rejoin();
+    await restart(returned);
+    await cluster.elapse(3000);
+    const [rooms] = await Promise.all([first.node!.room.ofMembers(), cluster.elapse(500)]);
+    expect(rooms[3]!.spareBytes! - rooms[0]!.spareBytes!).toBeGreaterThan(owned.length * 9000);
+    expect(returned.predecessors).toHaveLength(1);
+    full.add(returned);
+    await cluster.elapseUntil(() => handBacksAt(first).length === 0);
+    expect(returned.predecessors).toHaveLength(0);
+    expect(returned.logged).toContain('removed-folder-deleted');
   });
 });

@@ -4,32 +4,36 @@
  *
  * 1. From the removal until the server joins again, the cluster keeps its tombstones (purge/purge-age.ts). From then on
  *    this member refuses purge rounds, until it is done.
- * 2. It offers each record of the folder to the present owners (folder-merge.ts, merge-record.ts).
- * 3. It stores the result in the folder (hand-back-files.ts), and reports it until somebody deletes the folder.
+ * 2. It compares the folder with the present owners (compare-batch.ts), and offers them what they lack
+ *    (merge-record.ts). It postpones the keys that they refuse, and retries those until none is left (backlog.ts).
+ * 3. It stores the result in the folder (hand-back-files.ts), and reports it until an operator deletes the folder, or
+ *    this node does (deletable-folders.ts).
  */
 import { StorageError } from '@kv/lsm-storage/core';
 import { features } from '@kv/wire';
 import { type HandBackProgress, maxReportedFolders } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
-import type { StateOf } from '../../base/member-state.ts';
 import type { RemovedFolder } from '../../base/ports.ts';
 import { shorten } from '../../base/shorten.ts';
 import type { Handlers } from '../../cluster/calls/handler.ts';
-import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Service } from '../../cluster/service.ts';
 import { awaitedUntilMs } from '../../cluster/topology/removed-members.ts';
+import { DeletableFolders, type DeletableFoldersParts } from './deletable-folders.ts';
 import { FolderMerge, type FolderMergeParts } from './folder-merge.ts';
-import type { HandBackResult } from './hand-back-files.ts';
+import { type HandBackResult, isComplete } from './hand-back-files.ts';
 import type { OpenedFolder } from './removed-store.ts';
 
-interface HandBackParts extends FolderMergeParts, Uses<'clock' | 'corrected' | 'log' | 'self'> {
-  readonly handshake: Handshake;
+interface HandBackParts extends DeletableFoldersParts, FolderMergeParts, Uses<'corrected' | 'self'> {
   readonly peers: PeerRequests;
-  readonly stateOf: StateOf;
 }
 
-export interface HandBackStatus extends HandBackProgress {
+interface FolderStatus extends HandBackProgress {
+  /** The number of keys that wait for a retry, because too few owners accepted them. Absent if there are none. */
+  readonly postponed?: number;
+}
+
+export interface HandBackStatus extends FolderStatus {
   /** The name of the member on whose server the folder is. */
   readonly member: string;
 }
@@ -41,15 +45,18 @@ const reportLastsMs = 3 * reportEveryMs;
 export class HandBack implements Service {
   readonly handlers: Handlers = {
     'hand-back-report': {
-      serve: ({ folders }, _key, _reply, { from = '' }) =>
-        void this.#reports.set(from, { folders, at: this.#parts.clock.monotonicMs() }),
+      serve: (report, _key, _reply, { from = '' }) => {
+        const folders = report.folders.map((progress, index) => withPostponed(progress, report.postponed?.[index]));
+        this.#reports.set(from, { folders, at: this.#parts.clock.monotonicMs() });
+      },
     },
   };
   readonly #parts: HandBackParts;
   readonly #running = new Map<RemovedFolder, FolderMerge>();
   readonly #ended = new Map<RemovedFolder, HandBackResult>();
+  readonly #deletable: DeletableFolders;
   /** The last report of each other member. */
-  readonly #reports = new Map<string, { readonly folders: readonly HandBackProgress[]; readonly at: number }>();
+  readonly #reports = new Map<string, { readonly folders: readonly FolderStatus[]; readonly at: number }>();
   readonly #paused: (() => void)[] = [];
   #hasBegun = false;
   #retryAt = 0;
@@ -57,6 +64,7 @@ export class HandBack implements Service {
 
   constructor(parts: HandBackParts, folders: readonly OpenedFolder[]) {
     this.#parts = parts;
+    this.#deletable = new DeletableFolders(parts);
     const pause = (): Promise<void> => new Promise((resume) => this.#paused.push(resume));
     for (const opened of folders) {
       const { folder } = opened;
@@ -68,6 +76,11 @@ export class HandBack implements Service {
 
   get isRunning(): boolean {
     return this.#running.size > 0;
+  }
+
+  /** The disk space that this node frees as soon as it needs it. */
+  get deletableBytes(): number {
+    return this.#deletable.bytes;
   }
 
   /** A folder that could not be read holds the purge back for the rest of the cluster's wait, because a restart tries again. */
@@ -84,6 +97,7 @@ export class HandBack implements Service {
     if (now >= this.#retryAt) {
       this.#retryAt = now + retryEveryMs;
       for (const resume of this.#paused.splice(0)) resume();
+      void this.#deletable.deleteIfNeeded((folder) => this.#forget(folder));
     }
     if (now < this.#reportAt) return;
     this.#reportAt = now + reportEveryMs;
@@ -107,30 +121,31 @@ export class HandBack implements Service {
 
   async #run(): Promise<void> {
     this.#hasBegun = true;
-    for (const [folder, result] of this.#ended) this.#log(folder, result);
+    for (const [folder, result] of this.#ended) this.#onEnded(folder, result);
     for (const [folder, merge] of this.#running) {
-      this.#parts.log.info('hand-back-started', { folder: folder.path });
+      this.#parts.log.info('hand-back-started', { folder: folder.path, resumed: merge.isResumed });
       await merge.run();
       await merge.close();
       this.#running.delete(folder);
       this.#ended.set(folder, merge.result);
-      this.#log(folder, merge.result);
+      this.#onEnded(folder, merge.result);
       this.#report();
     }
   }
 
-  #log(folder: RemovedFolder, result: HandBackResult): void {
+  #onEnded(folder: RemovedFolder, result: HandBackResult): void {
     const { state, ...fields } = progressOf(folder, result);
     const { log } = this.#parts;
-    if (state === 'complete') log.info('hand-back-complete', { ...fields, advice: 'the folder is safe to delete' });
-    else log.warn('hand-back-incomplete', { ...fields, advice: 'keep the folder, and see kv status' });
+    if (state === 'complete') {
+      log.info('hand-back-complete', { ...fields, advice: 'the folder is safe to delete' });
+      void this.#deletable.add(folder);
+    } else log.warn('hand-back-incomplete', { ...fields, advice: 'keep the folder, and see kv status' });
   }
 
-  #progress(): HandBackProgress[] {
+  #progress(): FolderStatus[] {
     return [
-      ...Array.from(
-        this.#running,
-        ([folder, { result }]) => ({ ...progressOf(folder, result), state: 'running' }) as const,
+      ...Array.from(this.#running, ([folder, { result, postponed }]) =>
+        withPostponed({ ...progressOf(folder, result), state: 'running' }, postponed),
       ),
       ...Array.from(this.#ended, ([folder, result]) => progressOf(folder, result)),
     ];
@@ -138,10 +153,13 @@ export class HandBack implements Service {
 
   #report(): void {
     const { handshake, peers, self, stateOf, topology } = this.#parts;
-    const message = { type: 'hand-back-report', folders: this.#progress().slice(0, maxReportedFolders) } as const;
+    const folders = this.#progress().slice(0, maxReportedFolders);
+    const postponed = folders.map((folder) => folder.postponed ?? 0);
     for (const { id } of topology().state.members) {
       const listens = stateOf(id) === 'alive' && handshake.knowsFeature(id, features.release5);
-      if (listens && id !== self) peers.send(id, message);
+      if (!listens || id === self) continue;
+      const readsPostponed = handshake.knowsFeature(id, features.release6);
+      peers.send(id, { type: 'hand-back-report', folders, ...(readsPostponed && { postponed }) });
     }
   }
 
@@ -150,14 +168,24 @@ export class HandBack implements Service {
       (names) => names.length === 0,
       (error: unknown) => error instanceof StorageError && error.code === 'NOT_FOUND',
     );
-    if (isEmpty && this.#ended.delete(folder)) this.#report();
+    if (isEmpty) this.#forget(folder);
+  }
+
+  #forget(folder: RemovedFolder): void {
+    this.#deletable.forget(folder);
+    if (this.#ended.delete(folder) && this.#parts.ready()) this.#report();
   }
 }
 
-function progressOf({ path }: RemovedFolder, { merged, unmerged, unreadable }: HandBackResult): HandBackProgress {
+function withPostponed(progress: HandBackProgress, postponed = 0): FolderStatus {
+  return postponed === 0 ? progress : { ...progress, postponed };
+}
+
+function progressOf({ path }: RemovedFolder, result: HandBackResult): HandBackProgress {
+  const { merged, unmerged, unreadable } = result;
   return {
     folder: shorten(path),
-    state: unmerged.length === 0 && unreadable === undefined ? 'complete' : 'incomplete',
+    state: isComplete(result) ? 'complete' : 'incomplete',
     merged,
     unmerged: unmerged.reduce((sum, { keys }) => sum + keys, 0),
     ...(unreadable !== undefined && { unreadable: shorten(unreadable) }),

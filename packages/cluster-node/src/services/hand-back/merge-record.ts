@@ -21,6 +21,8 @@ export interface OldRecord {
   readonly keyspaceId: number;
   readonly key: Uint8Array;
   readonly meta: Uint8Array;
+  /** What a scan found at each owner. The other owners are asked for this key alone. */
+  readonly holdings: Map<string, Holding>;
   /** Reads the value, which most records do not need. */
   readonly read: () => Promise<StoredRecord>;
 }
@@ -29,15 +31,37 @@ export interface OldRecord {
  * - `known`: the cluster lacked nothing.
  * - `merged`: it has the record now.
  * - `unmerged`: it lacks the record, and no longer accepts it.
- * - `retry`: too few owners answered.
+ * - a failure: too few owners have answered or accepted it, so it must be offered again.
  */
-export type MergeOutcome = 'known' | 'merged' | 'unmerged' | 'retry';
+export type MergeOutcome = 'known' | 'merged' | 'unmerged' | OwnerFailure;
 
 /** `older` includes a sibling set that merely differs. */
-type Holding = 'known' | 'older' | 'nothing' | 'retry';
+export type Holding = 'known' | 'older' | 'nothing' | OwnerFailure;
+
+/** An owner's refusal or silence, which may pass. */
+export interface OwnerFailure {
+  readonly member: string;
+  readonly code: string;
+}
 
 /** An owner would give these refusals again. */
 const finalRefusals: ReadonlySet<string> = new Set([belowWatermark.code, 'SIBLINGS_TOO_LARGE', 'MALFORMED']);
+
+/** @param held the meta of the owner's record, if it has one */
+export function holdingOf({ meta }: OldRecord, held: Uint8Array | undefined): Holding {
+  if (held === undefined) return 'nothing';
+  const isKnown = isSiblingSetMeta(meta) ? compareKeys(held, meta) === 0 : compareMetas(held, meta) >= 0;
+  return isKnown ? 'known' : 'older';
+}
+
+/** @param holdings one for each owner */
+export function isKnownToMajority(holdings: readonly (Holding | undefined)[]): boolean {
+  return holdings.filter((holding) => holding === 'known').length >= majority(holdings.length);
+}
+
+export function isFailure(answer: Holding | MergeOutcome | undefined): answer is OwnerFailure {
+  return typeof answer === 'object';
+}
 
 /** Rejects if the value cannot be read. */
 export async function mergeRecord(parts: MergeParts, old: OldRecord): Promise<MergeOutcome> {
@@ -46,36 +70,41 @@ export async function mergeRecord(parts: MergeParts, old: OldRecord): Promise<Me
   const topology = parts.topology();
   const partition = topology.partitionOf(key);
   const owners = ownersIn(topology, { partition, keyspaceId });
-  const needed = majority(owners.length);
   const request = { keyspaceId, epoch: topology.epoch };
 
   const query = { type: 'replica-read', partition, key, want: 'version', background: true } as const;
-  const holdingOf = async (to: string): Promise<Holding> => {
+  const ask = async (to: string): Promise<Holding> => {
     const held = await peers.call({ ...request, to, message: query });
-    if (held.type === 'error') return 'retry';
-    if (held.found === 'absent') return 'nothing';
-    const isKnown = isSiblingSetMeta(meta) ? compareKeys(held.meta, meta) === 0 : compareMetas(held.meta, meta) >= 0;
-    return isKnown ? 'known' : 'older';
+    if (held.type === 'error') return { member: to, code: held.code };
+    return holdingOf(old, held.found === 'absent' ? undefined : held.meta);
   };
-  const holdings = await Promise.all(owners.map(holdingOf));
-  if (holdings.filter((holding) => holding === 'known').length >= needed) return 'known';
-  if (holdings.filter((holding) => holding !== 'retry').length < needed) return 'retry';
+  const holdings = await Promise.all(owners.map(async (owner) => old.holdings.get(owner) ?? ask(owner)));
+  if (isKnownToMajority(holdings)) return 'known';
+  const readFailure = blockingFailure(holdings);
+  if (readFailure !== undefined) return readFailure;
 
   const record = await old.read();
   const isLive = !isDeletion(meta) && !isExpired(record, deadlineClock());
   const write = { type: 'replica-write', partition, key, meta, value: record.value, background: true } as const;
   const offerTo = async (to: string, index: number): Promise<MergeOutcome> => {
     const holding = holdings[index];
-    if (holding === 'known' || holding === 'retry') return holding;
+    if (holding === 'known' || isFailure(holding)) return holding;
     // The removed member's clock was ahead, so it dropped the bytes too early.
     if (isLive && isDropped(record)) return 'unmerged';
     const answer = await peers.call({ ...request, to, message: write });
     if (answer.type !== 'error') return 'merged';
-    if (!finalRefusals.has(answer.code)) return 'retry';
+    if (!finalRefusals.has(answer.code)) return { member: to, code: answer.code };
     return isLive || holding === 'older' ? 'unmerged' : 'known';
   };
   const outcomes = await Promise.all(owners.map(offerTo));
-  if (outcomes.filter((outcome) => outcome !== 'retry').length < needed) return 'retry';
+  const writeFailure = blockingFailure(outcomes);
+  if (writeFailure !== undefined) return writeFailure;
   // If only some owners are sealed, repair brings them the record from the others.
   return outcomes.includes('merged') ? 'merged' : outcomes.includes('known') ? 'known' : 'unmerged';
+}
+
+/** Returns the first failure if the other answers are no majority. */
+function blockingFailure(answers: readonly (Holding | MergeOutcome)[]): OwnerFailure | undefined {
+  const failures = answers.filter(isFailure);
+  return answers.length - failures.length < majority(answers.length) ? failures[0] : undefined;
 }

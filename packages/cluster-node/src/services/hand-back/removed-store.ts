@@ -2,12 +2,13 @@
 import { inlineJobs, StorageEngine, type StoragePorts } from '@kv/lsm-storage/core';
 import type { Stamp } from '@kv/quorum';
 import type { TopologyState } from '@kv/wire';
+import type { HandBackCheckpoint } from '@kv/wire/internal';
 import type { RemovedFolder } from '../../base/ports.ts';
 import type { RecordKey } from '../../base/range.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import { storedTopology } from '../../cluster/topology/topology-store.ts';
 import { readWatermarks } from '../../replica/ranges/watermarks.ts';
-import { type HandBackResult, readResult, removeResult } from './hand-back-files.ts';
+import { type HandBackResult, readCheckpoint, readResult, removeCheckpoint, removeResult } from './hand-back-files.ts';
 
 export interface RemovedStore {
   /** It is open only for reading. */
@@ -16,6 +17,8 @@ export interface RemovedStore {
   readonly topology: TopologyState;
   /** Returns the watermark that the removed member knew. All owners had every write up to it. */
   readonly watermarkOf: (recordKey: RecordKey) => Stamp;
+  /** Where an interrupted hand-back resumes. */
+  readonly checkpoint: HandBackCheckpoint | undefined;
 }
 
 export type OpenedFolder = { readonly folder: RemovedFolder } & (
@@ -45,14 +48,17 @@ export async function openRemovedFolder(
     if (present.elastic?.former.includes(folder.member) !== true) {
       return { folder, state: 'unreadable', because: 'it is not from a former member of this cluster' };
     }
-    // The error may have passed, so the hand-back begins anew.
+    // The error may have passed, so the hand-back resumes from before it.
     if (result !== undefined) await removeResult(fileSystem);
+    const checkpoint = await readCheckpoint(fileSystem);
+    // A new pass overwrites the list, which an unusable checkpoint might then seem to match.
+    if (checkpoint === undefined) await removeCheckpoint(fileSystem);
     const manifest = await folder.openManifest();
     const options = { readOnly: true, memoryBudget };
     engine = await StorageEngine.open({ ...ports, fileSystem, manifest, jobs: inlineJobs }, options);
     const topology = new RingTopology(storedTopology(engine));
     const watermarkOf = readWatermarks(engine, topology);
-    return { folder, state: 'open', store: { engine, topology: topology.state, watermarkOf } };
+    return { folder, state: 'open', store: { engine, topology: topology.state, watermarkOf, checkpoint } };
   } catch (error) {
     await engine?.close().catch(() => undefined);
     return { folder, state: 'unreadable', because: (error as Error).message };

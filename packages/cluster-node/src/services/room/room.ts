@@ -17,6 +17,7 @@ import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { rangeBytes, type RangeBytesParts } from '../../replica/trees/range-bytes.ts';
 
 interface RoomParts extends OwnRoomParts, Uses<'diskSpace' | 'log' | 'timers'> {
+  readonly handBack: { readonly deletableBytes: number };
   readonly peers: PeerRequests;
   readonly stateOf: StateOf;
 }
@@ -189,7 +190,7 @@ export class Room implements Service {
   async #report(ranges: readonly Range[], deadline: number): Promise<RoomReport> {
     const now = this.#parts.clock.monotonicMs();
     const sizes = await measureRanges(this.#parts, ranges, now + Math.min(askWithinMs, deadline - now) / 2);
-    const disk = ownRoom(this.#parts);
+    const disk = ownRoom(this.#parts, this.#parts.handBack.deletableBytes);
     return { type: 'room-report', ...(disk !== undefined && { disk }), sizes };
   }
 }
@@ -260,12 +261,15 @@ interface OwnRoomParts extends RangeBytesParts, Uses<'clock' | 'failures'> {}
 /** Moves leave this share of a member's space to clients, on top of the reserve of the storage engine. */
 const clientShare = 0.1;
 
-/** Returns `undefined` if the disk cannot be queried. */
-function ownRoom({ engine, failures }: Uses<'engine' | 'failures'>): DiskRoom | undefined {
+/**
+ * Returns `undefined` if the disk cannot be queried.
+ * @param deletableBytes counts as free
+ */
+function ownRoom({ engine, failures }: Uses<'engine' | 'failures'>, deletableBytes = 0): DiskRoom | undefined {
   const { space } = failures.freeSpace;
   if (space === undefined) return undefined;
   const { runBytes, valueBytes, segmentBytes } = engine.stats();
-  const free = wholeBytes(space.free);
+  const free = wholeBytes(space.free + deletableBytes);
   // The files of other programs do not count. A laptop whose disk is 95 % full has room for a small cluster.
   const usable = runBytes + valueBytes + segmentBytes + free;
   return { free, kept: wholeBytes(failures.freeSpace.reserveOf(space) + clientShare * usable) };

@@ -10,6 +10,7 @@ import type { TrafficMeter } from '../activity/traffic-meter.ts';
 export interface LoadMeterParts
   extends Uses<'clock' | 'counters' | 'diskSpace' | 'durations' | 'engine' | 'latencies' | 'options' | 'self'> {
   readonly disk: DiskWatch;
+  readonly handBack: { readonly deletableBytes: number };
   readonly topology: () => PlacedTopology;
   readonly traffic: TrafficMeter;
 }
@@ -44,7 +45,7 @@ export class LoadMeter {
 
   /** Returns the load since the last call. */
   measure(): Omit<MemberLoad, 'loop'> {
-    const { self, disk, diskSpace, latencies, options, topology, traffic } = this.#parts;
+    const { self, disk, diskSpace, handBack, latencies, options, topology, traffic } = this.#parts;
     const [before, now] = [this.#last, this.#read()];
     this.#last = now;
     const ms = Math.max(1, now.at - before.at);
@@ -53,9 +54,10 @@ export class LoadMeter {
     const known = others.flatMap(({ id }) => latencies.percentileMs(id) ?? []).sort((a, b) => a - b);
     const readsInFlight = options.storage.readsInFlight ?? defaultReadsInFlight;
     const hotSpot = traffic.hotSpot();
+    const freeBytes = diskSpace && diskSpace().free + handBack.deletableBytes;
     return {
       operations: (answered * 1000) / ms,
-      disk: diskSpace === undefined ? 0 : diskShareOf(now.storage, diskSpace().free, options.storage.garbageRatio),
+      disk: freeBytes === undefined ? 0 : diskShareOf(now.storage, freeBytes, options.storage.garbageRatio),
       // The median over the other members: one slow member is no sign of overload.
       latencyMs: answered === 0 ? 0 : (known[Math.floor(known.length / 2)] ?? 0),
       diskLoad: diskLoadBetween(before.storage, now.storage, ms, readsInFlight, disk.processorWaitMs),

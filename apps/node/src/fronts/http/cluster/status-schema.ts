@@ -43,6 +43,9 @@ const handBackSchema = z.object({
     .meta({ description: 'The folder is safe to delete only if the hand-back is `complete`.' }),
   merged: count.meta({ description: 'Keys that were sent to owners which lacked them.' }),
   unmerged: count.meta({ description: 'Keys that the cluster no longer accepts.' }),
+  postponed: count
+    .optional()
+    .meta({ description: 'Keys that wait for a retry, because too few owners accepted them.' }),
   unreadable: z.string().optional().meta({ description: 'Why a part of the folder could not be read.' }),
 });
 
