@@ -55,5 +55,5 @@ export { journalTimesRecord, keptJournalHeader } from './records/journal-records
 export { encodeKeptJournalKey, keptJournalsRange, memberOfKeptJournal } from './records/storage-key.ts';
 export { journalEnd, type KeepJournal, type KeptJournalRead } from './messages/kept-journal.ts';
 export type { JournalKeeper } from './messages/member-parts.ts';
-export type { JournalsHandedOver } from './messages/rebalance.ts';
+export { type ChangedKey, type ChangeLogCursor, type ChangeLogPage, type ChangeLogRead, type JournalsHandedOver, maxChangedKeys } from './messages/rebalance.ts';
 export { metaWithVersion } from './records/record-meta.ts';

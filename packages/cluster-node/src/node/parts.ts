@@ -50,6 +50,7 @@ import type { AcceptorStore } from '../replica/acceptor-store.ts';
 import type { Journals } from '../replica/watch/journals.ts';
 import { KeptJournals } from '../replica/watch/kept-journals.ts';
 import { KeySignals } from '../replica/watch/key-signals.ts';
+import { ChangeLogs } from '../replica/ranges/change-logs.ts';
 import { PurgeCandidates } from '../replica/ranges/purge-candidates.ts';
 import type { IncomingRanges } from '../replica/ranges/incoming-ranges.ts';
 import type { Losses } from '../replica/ranges/losses.ts';
@@ -182,6 +183,7 @@ export class Parts extends PartsBase implements Basics {
   readonly losses: Losses = this.strategies.losses(this.engine);
   readonly ceiling: BallotCeiling = new BallotCeiling(this);
   readonly trees: RangeTrees = new RangeTrees(this, this.inputs.opened.savedTrees.splice(0));
+  readonly changeLogs: ChangeLogs = new ChangeLogs(this.self, this.topology());
   readonly sizes: KeyspaceSizes = new KeyspaceSizes(this);
   readonly journals: Journals = this.strategies.journals(this);
   readonly keptJournals: KeptJournals = new KeptJournals(this);

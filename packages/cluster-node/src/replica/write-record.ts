@@ -11,6 +11,7 @@ import type { Journal } from './watch/journal.ts';
 import type { Journals } from './watch/journals.ts';
 import type { KeySignals } from './watch/key-signals.ts';
 import { signalOf } from './watch/signal-of.ts';
+import type { ChangeLogs } from './ranges/change-logs.ts';
 import type { PurgeCandidates } from './ranges/purge-candidates.ts';
 import type { RangeRecords } from './ranges/range-records.ts';
 import type { Watermarks } from './ranges/watermarks.ts';
@@ -19,6 +20,7 @@ import type { RangeTree, VersionChange, WriteNote } from './trees/range-tree.ts'
 import type { RangeTrees } from './trees/range-trees.ts';
 
 export interface WriterParts extends Uses<'failures'> {
+  readonly changeLogs?: Pick<ChangeLogs, 'note'>;
   readonly deletions: PurgeCandidates;
   readonly journals?: Pick<Journals, 'of'>;
   readonly keySignals?: Pick<KeySignals, 'written'>;
@@ -113,10 +115,13 @@ export class TrackedWrite {
   }
 
   written(meta: Uint8Array): void {
-    const { deletions, failures, keySignals } = this.#parts;
+    const { changeLogs, deletions, failures, keySignals } = this.#parts;
     const recordKey = this.#recordKey;
     failures.freeSpace.checkRecovery();
-    if (this.#change !== undefined) this.#tree?.written(recordKey.key, this.#change, this.#note);
+    if (this.#change !== undefined) {
+      this.#tree?.written(recordKey.key, this.#change, this.#note);
+      changeLogs?.note(recordKey, this.#change.after);
+    }
     // Not earlier: a sweep that begins before this moment clears the notes of the range, and may not see the record.
     if (this.#dueMs !== undefined) deletions.note(recordKey, this.#dueMs);
     if (this.#addedPromises !== 0) deletions.countBarePromises(recordKey, this.#addedPromises);

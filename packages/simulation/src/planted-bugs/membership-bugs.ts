@@ -55,6 +55,7 @@ export const noLastLook: PlantedBug = {
       let isHandedOver = false;
       return (answer) => {
         isHandedOver ||= answer.type === 'handed-over';
+        if (answer.type === 'change-log-page' && isHandedOver) return { ...answer, changes: [] };
         return answer.type === 'tree-compare-reply' && isHandedOver ? { ...answer, differing: [] } : answer;
       };
     }),
@@ -154,7 +155,7 @@ function withHeldRanges(
   return { ...defaults, ownership: (...each) => new OtherOwnership(...each) };
 }
 
-type HandoverAnswer = Extract<Message, { readonly type: 'handed-over' | 'tree-compare-reply' }>;
+type HandoverAnswer = Extract<Message, { readonly type: 'change-log-page' | 'handed-over' | 'tree-compare-reply' }>;
 
 /**
  * Alters the sender's answers before the receiver of a range sees them.
@@ -169,7 +170,7 @@ function withHandoverAnswers(
     rangeReceiver: (dependencies, job) => {
       const change = heard(job.records.areRegisters);
       const isMeant = (answer: Message): answer is HandoverAnswer =>
-        answer.type === 'handed-over' || answer.type === 'tree-compare-reply';
+        answer.type === 'change-log-page' || answer.type === 'handed-over' || answer.type === 'tree-compare-reply';
       const ask = (request: Parameters<RangeReceiverDependencies['peers']['ask']>[0]): void => {
         const answered = (answer: Message): void =>
           (request.answered as (answer: Message) => void)(isMeant(answer) ? change(answer) : answer);

@@ -338,6 +338,18 @@ describe('the frozen bytes', () => {
       { type: 'copied-range', entries: [{ key, meta: Uint8Array.of(1) }], isLast: true, busyForMs: 2 },
       '00000001 0001 6b 0001 01 00 01 0000000000000002',
     ],
+    [{ type: 'change-log-read', partition: 3, since: 4 }, '0003 0000000000000004 00'],
+    [
+      {
+        type: 'change-log-page',
+        changes: [{ key, version: key }],
+        cursor: { generation: 1, position: 2 },
+        isLast: true,
+        watermark: { ms: 3, counter: 4 },
+        root: { high: 5, low: 6 },
+      },
+      '00000001 00016b 01 00016b 0000000000000001 0000000000000002 01 0000000000030004 01 00000005 00000006',
+    ],
     [{ type: 'hand-over', partition: 3, since: 4 }, '0003 0000000000000004'],
     [
       {

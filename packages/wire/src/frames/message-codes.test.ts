@@ -109,6 +109,8 @@ it('the codes of the message types never change', () => {
     'kept-journal-read': 153,
     'copy-range': 90,
     'copied-range': 91,
+    'change-log-read': 180,
+    'change-log-page': 181,
     'hand-over': 92,
     'handed-over': 93,
     'moves-told': 94,

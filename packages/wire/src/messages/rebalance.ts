@@ -4,10 +4,11 @@
  * knows a different step refuses.
  */
 import type { Stamp } from '@kv/quorum';
-import { longBytes } from '../layout/byte-strings.ts';
+import { longBytes, shortBytes } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
 import { key, type KeyRange, lostKeys, meta, stamp, uuid } from '../layout/fields.ts';
 import { boolean, choice, u16, u32, u64 } from '../layout/scalars.ts';
+import type { TreeDigest } from './tree.ts';
 
 /** Asks the sender of a range for stored entries: the next ones in key order, or those of specific keys. */
 export interface CopyRange {
@@ -40,6 +41,38 @@ export interface CopiedRange {
    * most this long.
    */
   readonly busyForMs: number;
+}
+
+/** Asks a sender for the keys that were written during the step. Only for members with the feature `release6`. */
+export interface ChangeLogRead {
+  readonly type: 'change-log-read';
+  readonly partition: number;
+  readonly since: number;
+  /** If it is absent, or from before the sender's last start, the log is read from its beginning. */
+  readonly after?: ChangeLogCursor;
+}
+
+export interface ChangeLogCursor {
+  /** The generation of the sender. */
+  readonly generation: number;
+  readonly position: number;
+}
+
+export interface ChangedKey {
+  readonly key: Uint8Array;
+  /** The present version, as in hash trees. Absent if the record was purged. */
+  readonly version?: Uint8Array | undefined;
+}
+
+export interface ChangeLogPage {
+  readonly type: 'change-log-page';
+  readonly changes: readonly ChangedKey[];
+  readonly cursor: ChangeLogCursor;
+  readonly isLast: boolean;
+  /** The sender's purge watermark. */
+  readonly watermark: Stamp;
+  /** The root of the sender's hash tree after these changes. Only a last page has it, if the tree is complete. */
+  readonly root?: TreeDigest;
 }
 
 /**
@@ -92,12 +125,25 @@ export interface MoveReport {
   readonly bytesLeft: number;
 }
 
-export type RebalanceMessage = CopyRange | CopiedRange | HandOver | HandedOver | MovesTold;
+export type RebalanceMessage =
+  | ChangeLogPage
+  | ChangeLogRead
+  | CopyRange
+  | CopiedRange
+  | HandOver
+  | HandedOver
+  | MovesTold;
+
+/** The most keys in a page of a change log. */
+export const maxChangedKeys = 1024;
 
 const entry = struct<CopiedEntry>({ key, meta, value: optional(longBytes) });
 const done = choice<MoveReport['done']>({ nothing: 0, copied: 1, taken: 2 });
 const report = struct<MoveReport>({ partition: u16, keyspaceId: u32, since: u64, done, bytesLeft: u64 });
 const journals = trailing(struct<JournalsHandedOver>({ keeper: uuid, epoch: u64 }));
+const cursor = struct<ChangeLogCursor>({ generation: u64, position: u64 });
+const changes = list(struct<ChangedKey>({ key, version: optional(shortBytes(1, 255)) }), maxChangedKeys);
+const root = optional(struct<TreeDigest>({ high: u32, low: u32 }));
 
 export const rebalanceMessages: MessageLayouts<RebalanceMessage> = {
   'copy-range': [90, { partition: u16, since: u64, after: optional(key), keys: list(key, 1024), maxBytes: u32 }],
@@ -105,4 +151,6 @@ export const rebalanceMessages: MessageLayouts<RebalanceMessage> = {
   'hand-over': [92, { partition: u16, since: u64 }],
   'handed-over': [93, { watermark: stamp, sealed: stamp, hintsSealed: stamp, lost: lostKeys }],
   'moves-told': [94, { reports: list(report, 65536), hintsLeft: u32, journals }],
+  'change-log-read': [180, { partition: u16, since: u64, after: optional(cursor) }],
+  'change-log-page': [181, { changes, cursor, isLast: boolean, watermark: stamp, root }],
 };

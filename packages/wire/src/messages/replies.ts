@@ -37,6 +37,7 @@ const replyTypes = {
   'purge-seal': 'purge-reply',
   'purge-raise': 'purge-reply',
   'copy-range': 'copied-range',
+  'change-log-read': 'change-log-page',
   'hand-over': 'handed-over',
   'room-request': 'room-report',
   'load-told': 'scaling-told',

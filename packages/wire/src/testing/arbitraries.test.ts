@@ -45,6 +45,7 @@ import {
 import { quantity, scalingMessages } from './scaling-arbitraries.test.ts';
 import { scanValueMessages } from './scan-value-arbitraries.test.ts';
 import { summaryMessages } from './summary-arbitraries.test.ts';
+import { changeLogMessages } from './change-log-arbitraries.test.ts';
 import { surveyMessages } from './survey-arbitraries.test.ts';
 import { topologyDeltaMessages } from './topology-delta-arbitraries.test.ts';
 import { watchMessages } from './watch-arbitraries.test.ts';
@@ -277,6 +278,7 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
   ...roomMessages,
   ...scanValueMessages,
   ...summaryMessages(digest, state),
+  ...changeLogMessages,
   ...surveyMessages,
   ...topologyDeltaMessages(ballot),
   ...watchMessages,

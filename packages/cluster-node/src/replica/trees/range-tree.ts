@@ -7,6 +7,7 @@
  */
 import { compareKeys, HashTree } from '@kv/anti-entropy';
 import { copyBytes } from '@kv/wire';
+import { toBinaryString } from '../../base/binary-string.ts';
 import { KeySketch } from './key-sketch.ts';
 
 /** The version of a key before and after one write, in the tree's encoding; `undefined` if it has none. */
@@ -108,7 +109,7 @@ export class RangeTree {
   writing(key: Uint8Array, before: Uint8Array | undefined, hasValue = false): WriteNote {
     this.#pendingWrites += 1;
     if (this.complete) return false;
-    const name = nameOf(key);
+    const name = toBinaryString(key);
     const known = this.#written.get(name);
     if (known === undefined) this.#written.set(name, { key: copyBytes(key), version: before, hasValue, writes: 1 });
     else known.writes += 1;
@@ -158,7 +159,7 @@ export class RangeTree {
     const last = entries.at(-1)?.key;
     if (last === undefined) return;
     for (const entry of entries) {
-      if (this.#written.size === 0 || !this.#written.has(nameOf(entry.key))) this.#add(entry);
+      if (this.#written.size === 0 || !this.#written.has(toBinaryString(entry.key))) this.#add(entry);
     }
     this.#addWrittenKeys(last);
     this.scanned = last;
@@ -193,15 +194,10 @@ export class RangeTree {
   }
 
   #endNoted(key: Uint8Array): WrittenKey {
-    const name = nameOf(key);
+    const name = toBinaryString(key);
     const written = this.#written.get(name) as WrittenKey;
     written.writes -= 1;
     if (written.writes === 0 && !this.#isReading) this.#written.delete(name);
     return written;
   }
-}
-
-/** Returns a map key with one character for each byte. */
-function nameOf(key: Uint8Array): string {
-  return String.fromCharCode.apply(null, key as unknown as number[]);
 }

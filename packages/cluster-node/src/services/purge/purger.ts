@@ -14,6 +14,7 @@ import type { Membership } from '../../cluster/membership/membership.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology, Topology } from '../../cluster/topology/topology.ts';
 import { isSameSet } from '../../cluster/topology/voters.ts';
+import type { IncomingRanges } from '../../replica/ranges/incoming-ranges.ts';
 import type { PurgeCandidates } from '../../replica/ranges/purge-candidates.ts';
 import { recordsIn } from '../../replica/ranges/range-records.ts';
 import type { Watermarks } from '../../replica/ranges/watermarks.ts';
@@ -29,6 +30,7 @@ interface PurgerParts
   readonly clocks: MemberClocks;
   readonly backupBarrier: BackupBarrier;
   readonly deletions: PurgeCandidates;
+  readonly incomingRanges: IncomingRanges;
   readonly membership: Membership;
   readonly peers: PeerRequests;
   readonly purges: PurgeServer;
@@ -239,9 +241,11 @@ export class Purger {
    * of its own, so that hash trees and concurrent reads are always right.
    */
   async #sweepAll(): Promise<void> {
-    const { deletions, topology, trees, watermarks } = this.#parts;
+    const { deletions, incomingRanges, topology, trees, watermarks } = this.#parts;
     this.#isSweeping = true;
     for (const range of deletions.ranges) {
+      // A purge would make an incoming range differ from its sender's copy, and prolong the handover.
+      if (incomingRanges.isTaking(range)) continue;
       const { watermark } = watermarks.of(range);
       const purging = this.#of(range);
       if (watermark.ms < deletions.earliestMs(range) || compareStamps(watermark, purging.swept) === 0) continue;

@@ -119,7 +119,7 @@ it('an additional copy is soon there although one of the owners has lost somethi
 });
 
 it.each([
-  ['copying', 'tree-compare'],
+  ['copying', 'change-log-read'],
   ['handing-over', 'hand-over'],
 ])('a strong range with one owner is copied anew if the new copy is damaged in the phase %s', async (phase, held) => {
   const strong = { name: 'strong', replicas: 1, mode: 'strong' } as const;

@@ -184,7 +184,7 @@ describe('a member that joins', () => {
     fourth.intercept = (frame, from) => {
       const { type } = decodeFrame(frame).message;
       isHandedOver ||= type === 'handed-over';
-      if (!isHandedOver || type !== 'tree-compare-reply') fourth.node?.receive(from, frame);
+      if (!isHandedOver || type !== 'change-log-page') fourth.node?.receive(from, frame);
     };
     for (let turns = 0; !isHandedOver && turns < 200; turns += 1) await cluster.elapse(50);
     expect(isHandedOver).toBe(true);

@@ -3,7 +3,6 @@
  * take over the sender's seals. range-receiver.ts calls them in order. Until this member serves the range, nothing else
  * writes to it here.
  */
-import type { Difference } from '@kv/anti-entropy';
 import type { BatchOperation, Decide } from '@kv/lsm-storage/core';
 import { compareStamps, type Stamp, zeroStamp } from '@kv/quorum';
 import {
@@ -17,14 +16,10 @@ import {
   hasIntentIn,
   isSiblingSetMeta,
   type KeyRange,
-  type Message,
   type Question,
-  type TreeCompare,
-  type TreeList,
 } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { type Partitioning, partitioningOf } from '../../base/partitioning.ts';
-import type { Range } from '../../base/range.ts';
 import { maxDeadlineMs } from '../../base/time-to-live.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { BallotCeiling } from '../../cluster/clocks/ballot-ceiling.ts';
@@ -38,14 +33,15 @@ import type { Replica } from '../../replica/replica.ts';
 import type { StoredIntents } from '../../replica/ranges/stored-intents.ts';
 import type { RangeTrees } from '../../replica/trees/range-trees.ts';
 import { emptyOffer, writeRecord } from '../../replica/write-record.ts';
-import { compareRange } from '../anti-entropy/exchange-driver.ts';
 import type { RecordCopy } from '../anti-entropy/record-copy.ts';
 import type { Repairer } from '../anti-entropy/repairer.ts';
 import type { Room } from '../room/room.ts';
 import { smallPageBytes, type TransferThrottle } from '../throttle/transfer-throttle.ts';
+import { CatchUp, type CatchUpParts, type CopiedStep } from './catch-up.ts';
 
 export interface RangeCopyDependencies
-  extends Uses<'clock' | 'counters' | 'engine' | 'failures' | 'options' | 'timers'> {
+  extends CatchUpParts,
+    Uses<'clock' | 'counters' | 'engine' | 'failures' | 'options' | 'timers'> {
   readonly ceiling: BallotCeiling;
   readonly storedIntents: StoredIntents;
   readonly throttle: TransferThrottle;
@@ -59,15 +55,6 @@ export interface RangeCopyDependencies
   readonly topology: () => PlacedTopology;
   readonly trees: RangeTrees;
   readonly watermarks: Watermarks;
-}
-
-export interface CopiedStep {
-  readonly range: Range;
-  readonly records: RangeRecords;
-  /** The epoch in which the present step of the move began. */
-  readonly since: number;
-  /** True in a `drop` step: this member already owns the range, and serves it while it copies. */
-  readonly stays?: boolean;
 }
 
 /**
@@ -91,11 +78,13 @@ export class RangeCopy {
   readonly #step: CopiedStep;
   /** A split ends every step, and stops its copy. */
   readonly #partitioning: Partitioning;
+  readonly #catchUp: CatchUp;
   #isStopped = false;
 
   constructor(dependencies: RangeCopyDependencies, step: CopiedStep) {
     this.#dependencies = dependencies;
     this.#step = step;
+    this.#catchUp = new CatchUp(dependencies, step);
     this.#partitioning = partitioningOf(dependencies.topology().state);
   }
 
@@ -182,21 +171,18 @@ export class RangeCopy {
     return lost;
   }
 
-  /**
-   * Compares hash trees with the other member, and fetches the differences. Resolves to the number of keys that
-   * differed.
-   */
+  /** Fetches the records that differ at the other member. Resolves to their number: see {@link CatchUp.run}. */
   async look(from: string, wanted: Wanted = 'as-there'): Promise<number> {
-    let different = 0;
-    const ask = (message: TreeCompare | TreeList): Promise<Message> => this.#ask(from, message);
-    const take = async (differences: readonly Difference[], theirWatermark: Stamp): Promise<void> => {
-      different += differences.length;
-      await this.#fetch(from, differences, (entries) =>
-        wanted === 'as-there' ? this.#write(entries) : this.#add(entries, theirWatermark),
-      );
-    };
-    if (!(await compareRange(this.#dependencies, this.#step.range, ask, take))) throw new Interrupted();
-    return different;
+    const isMirrored = wanted === 'as-there';
+    const fetched = await this.#catchUp.run({
+      member: from,
+      isMirrored,
+      ask: (message) => this.#ask(from, message),
+      fetch: (keys, take) => this.#fetch(from, keys, take),
+      store: (entries, theirWatermark) => (isMirrored ? this.#write(entries) : this.#add(entries, theirWatermark)),
+    });
+    if (fetched === undefined) throw new Interrupted();
+    return fetched;
   }
 
   async #lastKey(): Promise<Uint8Array | undefined> {
@@ -215,12 +201,12 @@ export class RangeCopy {
 
   async #fetch(
     from: string,
-    differences: readonly Difference[],
+    wanted: readonly Uint8Array[],
     take: (entries: readonly CopiedEntry[]) => Promise<void>,
   ): Promise<void> {
     // These pages bypass the throttle, and many ranges may request them at once. So they are small.
     const maxBytes = smallPageBytes;
-    for (let left = differences.map(({ key }) => key); left.length > 0; ) {
+    for (let left = wanted; left.length > 0; ) {
       const keys = left.slice(0, maxKeys);
       const { entries } = await this.#askPage(from, { keys, maxBytes });
       if (entries.length === 0) throw new Interrupted();

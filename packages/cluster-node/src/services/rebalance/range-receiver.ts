@@ -16,7 +16,8 @@ import type { StateOf } from '../../base/member-state.ts';
 import { isVacant } from '../../cluster/topology/places.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
 import type { Losses } from '../../replica/ranges/losses.ts';
-import { type CopiedStep, Interrupted, RangeCopy, type RangeCopyDependencies } from './range-copy.ts';
+import type { CopiedStep } from './catch-up.ts';
+import { Interrupted, RangeCopy, type RangeCopyDependencies } from './range-copy.ts';
 
 export interface RangeReceiverDependencies extends RangeCopyDependencies, Uses<'ready' | 'self' | 'slices'> {
   readonly losses: Losses;

@@ -1,6 +1,6 @@
 /**
- * The sender's side of a step. It serves `copy-range` with pages of records as they are stored, and `hand-over` with
- * its seals.
+ * The sender's side of a step. It serves `copy-range` with pages of records as they are stored, `change-log-read`
+ * with the keys that were written during the step, and `hand-over` with its seals.
  */
 import type { KeyedEntry } from '@kv/lsm-storage/core';
 import { compareStamps } from '@kv/quorum';
@@ -12,6 +12,7 @@ import {
   type HandOver,
   versionOfMeta,
 } from '@kv/wire';
+import { type ChangeLogPage, type ChangeLogRead, maxChangedKeys } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { partitioningOf } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
@@ -20,18 +21,22 @@ import type { Reply } from '../../cluster/calls/handler.ts';
 import type { BallotCeiling } from '../../cluster/clocks/ballot-ceiling.ts';
 import { mayRunInBackground } from '../../cluster/topology/ranges.ts';
 import type { TopologyStore } from '../../cluster/topology/topology-store.ts';
+import type { ChangeLogs } from '../../replica/ranges/change-logs.ts';
 import { type Losses, lostRefusal } from '../../replica/ranges/losses.ts';
 import type { RangeOwnership } from '../../replica/ranges/range-ownership.ts';
 import { keysOf, type RangeRecords, recordsIn } from '../../replica/ranges/range-records.ts';
 import type { Watermarks } from '../../replica/ranges/watermarks.ts';
+import type { RangeTrees } from '../../replica/trees/range-trees.ts';
 import type { TransferThrottle } from '../throttle/transfer-throttle.ts';
 
-export interface RangeSenderParts extends Uses<'engine' | 'failures' | 'hlc' | 'timers'> {
+export interface RangeSenderParts extends Uses<'engine' | 'failures' | 'hlc' | 'identity' | 'timers'> {
   readonly ceiling: BallotCeiling;
+  readonly changeLogs: ChangeLogs;
   readonly throttle: TransferThrottle;
   readonly losses: Losses;
   readonly ownership: RangeOwnership;
   readonly store: TopologyStore;
+  readonly trees: RangeTrees;
   readonly watermarks: Watermarks;
 }
 
@@ -52,7 +57,7 @@ export function sendRange(
   parts: RangeSenderParts,
   from: string | undefined,
   range: Range,
-  message: CopyRange | HandOver,
+  message: ChangeLogRead | CopyRange | HandOver,
   reply: Reply,
 ): void {
   const { ownership, store, failures, losses } = parts;
@@ -62,6 +67,7 @@ export function sendRange(
     return reply(refusal('NOT_AN_OWNER', 'this member knows of no such step of the range'));
   }
   if (!ownership.givesTo(from, range)) return reply(refusal('NOT_AN_OWNER', 'the range is not for who asked'));
+  if (message.type === 'change-log-read') return reply(readChangeLog(parts, range, message));
   // An owner that has lost records repairs them before it sends its copy. If it only helps to fill a place of an eventual
   // keyspace, it just reports its losses, because other owners have those records.
   const isStrong = keyspace.mode === 'strong';
@@ -100,6 +106,19 @@ function marksOf({ watermarks, ceiling, losses }: RangeSenderParts, range: Range
   const isHigher = isStrong && compareStamps(ceiling.offered, sealed) > 0;
   const lost = losses.of(range);
   return { type: 'handed-over', watermark, sealed: isHigher ? ceiling.offered : sealed, hintsSealed, lost };
+}
+
+function readChangeLog(parts: RangeSenderParts, range: Range, { after }: ChangeLogRead): ChangeLogPage {
+  const { changeLogs, identity, trees, watermarks } = parts;
+  const { generation } = identity;
+  const start = after?.generation === generation ? after.position : 0;
+  const { changes, position, isLast } = changeLogs.read(range, start, maxChangedKeys);
+  const { watermark } = watermarks.of(range);
+  const page: ChangeLogPage = { type: 'change-log-page', changes, cursor: { generation, position }, isLast, watermark };
+  const own = trees.peek(range);
+  if (!isLast || own?.complete !== true) return page;
+  const { high, low } = own.tree.root;
+  return { ...page, root: { high: high >>> 0, low: low >>> 0 } };
 }
 
 /** A page of a copy. It takes at least one entry, however large: a set of siblings may fill a frame alone. */

@@ -10,6 +10,7 @@ import type { Factory, Uses } from '../../base/basics.ts';
 import { numberOfRange, type Range } from '../../base/range.ts';
 import { isLeaving, isVacant } from '../../cluster/topology/places.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import type { ChangeLogs } from '../../replica/ranges/change-logs.ts';
 import type { PurgeCandidates } from '../../replica/ranges/purge-candidates.ts';
 import { recordsIn } from '../../replica/ranges/range-records.ts';
 import type { HintStore } from '../handoff/hint-store.ts';
@@ -20,6 +21,7 @@ import type { RangeSenderParts } from './range-sender.ts';
 import { stalledAfterMs } from './stall.ts';
 
 export interface RebalancerParts extends RangeSenderParts, MoveLeaderParts, RangeReceiverDependencies, Uses<'faults'> {
+  readonly changeLogs: ChangeLogs;
   readonly deletions: PurgeCandidates;
   readonly handBack: { readonly isRunning: boolean };
   readonly hints: HintStore;

@@ -38,7 +38,7 @@ it('a range is handed over though new keys come more quickly than they are copie
     }
   };
   cluster.tap((message) => {
-    if (message.type === 'tree-compare' && message.partition === partition) flood();
+    if (message.type === 'change-log-read' && message.partition === partition) flood();
   });
   const flooded = waiting.length;
   // Whichever members own it then: each newcomer takes over a part of all ranges.

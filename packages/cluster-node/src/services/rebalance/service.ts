@@ -9,7 +9,7 @@
  * must move (move-leader.ts). Each of them is then handed over:
  *
  * 1. The leader starts a step in the phase `copying`, with a sender and a receiver (advance.ts, next-places.ts).
- * 2. The receiver copies the range page by page, and then catches up by comparing hash trees (range-receiver.ts,
+ * 2. The receiver copies the range page by page, and then catches up from the sender's change log (range-receiver.ts,
  *    range-copy.ts, range-sender.ts). The sender still serves the range. The receiver reports `copied` to the leader
  *    (rebalancer.ts).
  * 3. The next epoch, in the phase `handing-over`, gives the place to the receiver. The sender stops serving the range,
@@ -38,13 +38,17 @@ interface RebalanceParts extends RangeSenderParts {
 }
 
 export function rebalanceService(parts: RebalanceParts): Service {
-  const { rebalancer, plans } = parts;
+  const { changeLogs, rebalancer, plans } = parts;
   return {
     handlers: {
       'copy-range': {
         requires: atAnyMember,
         serve: (message, range, reply, { from }) => sendRange(parts, from, range, message, reply),
         isValidReply: hasReadableEntries,
+      },
+      'change-log-read': {
+        requires: atAnyMember,
+        serve: (message, range, reply, { from }) => sendRange(parts, from, range, message, reply),
       },
       'hand-over': {
         requires: atAnyMember,
@@ -58,6 +62,7 @@ export function rebalanceService(parts: RebalanceParts): Service {
     },
     tick: () => rebalancer.tick(),
     onTopology(topology) {
+      changeLogs.follow(topology);
       rebalancer.follow(topology);
       plans.follow(topology);
     },
