@@ -16,6 +16,7 @@ export {
   type HandBackSpan,
   type UnmergedKeyspace,
 } from './records/hand-back-checkpoint.ts';
+export { withoutRegisterDeadline } from './records/register-record.ts';
 export { type ScrubRecord, scrubRecord } from './records/scrub-record.ts';
 export {
   applyDelta,
@@ -55,5 +56,12 @@ export { journalTimesRecord, keptJournalHeader } from './records/journal-records
 export { encodeKeptJournalKey, keptJournalsRange, memberOfKeptJournal } from './records/storage-key.ts';
 export { journalEnd, type KeepJournal, type KeptJournalRead } from './messages/kept-journal.ts';
 export type { JournalKeeper } from './messages/member-parts.ts';
-export { type ChangedKey, type ChangeLogCursor, type ChangeLogPage, type ChangeLogRead, type JournalsHandedOver, maxChangedKeys } from './messages/rebalance.ts';
+export {
+  type ChangedKey,
+  type ChangeLogCursor,
+  type ChangeLogPage,
+  type ChangeLogRead,
+  type JournalsHandedOver,
+  maxChangedKeys,
+} from './messages/rebalance.ts';
 export { metaWithVersion } from './records/record-meta.ts';

@@ -49,6 +49,7 @@ import { partitioningOf } from '../base/partitioning.ts';
 import type { RecordKey, RequestedKey } from '../base/range.ts';
 import { noVersion, tombstoneRecord } from '../base/record.ts';
 import type { WriteFailure } from '../base/storage-failures.ts';
+import type { Handshake } from '../cluster/calls/handshake.ts';
 import type { BallotCeiling } from '../cluster/clocks/ballot-ceiling.ts';
 import type { PlacedTopology } from '../cluster/topology/topology.ts';
 import type { BallotPromises } from './ballot-promises.ts';
@@ -81,6 +82,8 @@ interface AcceptorStoreDependencies extends Uses<'counters' | 'failures' | 'hlc'
   readonly deletions: PurgeCandidates;
   /** Gets the deadline of each value that is accepted. */
   readonly expiries?: PurgeCandidates | undefined;
+  /** If absent, no meta gets a deadline. */
+  readonly handshake?: Pick<Handshake, 'isUpgraded'> | undefined;
   readonly ownership: RangeOwnership;
   /** If absent, every promise is stored with its record. */
   readonly promises?: Pick<BallotPromises, 'cover' | 'of' | 'answeredFor' | 'hold' | 'answering'> | undefined;
@@ -192,8 +195,10 @@ export class AcceptorStore {
       const { version, deleted, hasIntent, bytes } = accepted?.value ?? noValue;
       const lowSpace = makesRoom || accepted === state.accepted ? undefined : failures.freeSpace.lowSpaceError;
       if (lowSpace !== undefined) throw lowSpace;
+      const isNewValue = accepted !== undefined && accepted.value !== state.accepted?.value;
+      const deadline = isNewValue ? deadlineForMeta(this.#dependencies, accepted.value) : meta?.deadline;
       return {
-        meta: encodeRegisterMeta({ version, deleted, hasIntent, promised, accepted: accepted?.ballot }),
+        meta: encodeRegisterMeta({ version, deleted, hasIntent, deadline, promised, accepted: accepted?.ballot }),
         value: bytes(),
       };
     };
@@ -305,6 +310,14 @@ export function storedAs(value: Accept['value']): Stored {
   const makesRoom = deleted || atomic?.frees === true;
   const deadline = deadlineOfMeta(meta);
   return { version: versionOfMeta(meta), deleted, hasIntent, deadline, makesRoom, bytes: () => bytes };
+}
+
+/** Returns the `deadline` of the register meta for an offered value. It lets the expiry sweep skip the value. */
+export function deadlineForMeta(
+  { handshake, topology }: Pick<AcceptorStoreDependencies, 'handshake' | 'topology'>,
+  { deleted, deadline = Infinity }: Stored,
+): number | undefined {
+  return !deleted && handshake?.isUpgraded(topology().state) === true ? deadline : undefined;
 }
 
 /**

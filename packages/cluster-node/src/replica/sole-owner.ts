@@ -20,9 +20,10 @@ import type { Span } from '../base/ports.ts';
 import type { RecordKey } from '../base/range.ts';
 import { flowOf } from '../base/tenants.ts';
 import type { InboundRequest } from '../cluster/calls/handler.ts';
+import type { Handshake } from '../cluster/calls/handshake.ts';
 import type { BallotCeiling } from '../cluster/clocks/ballot-ceiling.ts';
 import type { BallotSource } from '../cluster/clocks/ballot-source.ts';
-import { purgedRegister, storedAs } from './acceptor-store.ts';
+import { deadlineForMeta, purgedRegister, storedAs } from './acceptor-store.ts';
 import type { BallotPromises } from './ballot-promises.ts';
 import type { PurgeCandidates } from './ranges/purge-candidates.ts';
 import type { Losses } from './ranges/losses.ts';
@@ -38,6 +39,7 @@ interface SoleOwnerParts
   readonly ballots: BallotSource;
   readonly ceiling: BallotCeiling;
   readonly expiries: PurgeCandidates;
+  readonly handshake: Handshake;
   readonly losses: Losses;
   readonly ownership: RangeOwnership;
   readonly promises: BallotPromises;
@@ -200,8 +202,16 @@ class SoleWrite {
     for (const [at, { recordKey }] of plans.entries()) {
       const [register, write] = [next[at], writes[at] as TrackedWrite];
       if (register === undefined) continue;
-      const { version, deleted, hasIntent, deadline, makesRoom = false, bytes } = storedAs(register);
-      const meta = encodeRegisterMeta({ version, deleted, hasIntent, promised: ballot, accepted: ballot });
+      const stored = storedAs(register);
+      const { version, deleted, hasIntent, deadline, makesRoom = false, bytes } = stored;
+      const meta = encodeRegisterMeta({
+        version,
+        deleted,
+        hasIntent,
+        deadline: deadlineForMeta(this.#parts, stored),
+        promised: ballot,
+        accepted: ballot,
+      });
       write.decided(entries[at]?.meta, meta, bytes());
       const entry = write.journalEntry(meta);
       if (entry !== undefined) operations.push({ type: 'put', key: entry.key, value: entry.value, makesRoom });

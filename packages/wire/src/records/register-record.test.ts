@@ -109,6 +109,17 @@ describe('the state of an acceptor at rest', () => {
     ]);
   });
 
+  it.each([
+    [Infinity, '00'],
+    [0x0102, '01' + '0000000000000102'],
+  ])('has the deadline %d behind its ballots', (deadline, deadlineHex) => {
+    const state = { version, promised, accepted, deleted: false };
+    const bytes = encodeRegisterMeta({ ...state, deadline });
+    expect(hex(bytes)).toBe(hex(encodeRegisterMeta(state)) + deadlineHex);
+    expect(decodeRegisterMeta(bytes)).toStrictEqual({ ...state, deadline });
+    expect(acceptedBytesIn(bytes)).toEqual(bytesOfBallot(accepted));
+  });
+
   it('is read as earlier releases stored it, and given to them so', () => {
     const state = { version, promised, accepted, deleted: true };
     const stored = { meta: encodeRegisterMeta(state), value: encodeRegisterValue(value) };

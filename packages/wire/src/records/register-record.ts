@@ -36,6 +36,11 @@ export interface RegisterMeta {
   readonly deleted: boolean;
   /** True if the accepted value has an intent. Only for nodes with the feature `intents`. */
   readonly hasIntent?: boolean | undefined;
+  /**
+   * The deadline of the accepted value in milliseconds since 1970, or Infinity if it has none. If this is absent, only
+   * the value tells. Only for nodes with the feature `release6`.
+   */
+  readonly deadline?: number | undefined;
 }
 
 const layoutVersion = 1;
@@ -53,7 +58,10 @@ const contentAt: number = 2 * u8.minSize + version.minSize;
 const ballotsAt: number = contentAt + u8.minSize;
 const firstBallotAt: number = ballotsAt + 1;
 
-const longForm = struct<Omit<RegisterMeta, 'hasIntent'> & { readonly layout: number; readonly kind: number }>({
+const optionalDeadline = optional(u64);
+const longForm = struct<
+  Omit<RegisterMeta, 'deadline' | 'hasIntent'> & { readonly layout: number; readonly kind: number }
+>({
   layout: u8,
   kind: u8,
   version,
@@ -72,6 +80,7 @@ export function encodeRegisterMeta({
   accepted,
   deleted,
   hasIntent,
+  deadline,
 }: RegisterMeta): Uint8Array<ArrayBuffer> {
   const held = ballotsOf(promised, accepted);
   return written((to) => {
@@ -82,6 +91,8 @@ export function encodeRegisterMeta({
     to.u8(held);
     if (accepted !== undefined) writeBallot(to, accepted);
     if (promised !== undefined && held !== ballots.one) writeBallot(to, promised);
+    if (accepted === undefined || deadline === undefined) return;
+    optionalDeadline.write(to, deadline === Infinity ? undefined : deadline);
   });
 }
 
@@ -118,6 +129,7 @@ function readShortMeta(from: ByteReader): RegisterMeta {
   if (held !== ballots.promised) meta.accepted = first;
   if (held === ballots.two) meta.promised = readBallot(from);
   else if (held !== ballots.accepted) meta.promised = first;
+  if (meta.accepted !== undefined && from.remaining > 0) meta.deadline = optionalDeadline.read(from) ?? Infinity;
   return meta;
 }
 
@@ -219,6 +231,13 @@ export function longEntry<Entry extends { readonly meta: Uint8Array; readonly va
   const long = encode(longForm, { ...decodeRegisterMeta(meta), layout: layoutVersion, kind: longKind });
   if (value === undefined || value.length === 0) return { ...entry, meta: long };
   return { ...entry, meta: long, value: encode(registerValue, decodeRegisterValue(value)) };
+}
+
+/** Converts a stored entry of any kind for members without the feature `release6`. */
+export function withoutRegisterDeadline<Entry extends { readonly meta: Uint8Array }>(entry: Entry): Entry {
+  if (entry.meta[1] !== shortKind) return entry;
+  const { deadline, ...rest } = decodeRegisterMeta(entry.meta);
+  return deadline === undefined ? entry : { ...entry, meta: encodeRegisterMeta(rest) };
 }
 
 /** Converts a register for members without the feature `sums`. Returns the same object if it remembers no sum. */

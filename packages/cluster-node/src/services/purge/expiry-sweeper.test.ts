@@ -1,6 +1,7 @@
 /** A scaled hour has six purge intervals, like a real one. */
 import { setImmediate } from 'node:timers/promises';
 import { StorageEngine } from '@kv/lsm-storage/core';
+import { decodeRegisterMeta, features } from '@kv/wire';
 import { afterEach, expect, it, vi } from 'vitest';
 import type { Counters } from '../../base/counters.ts';
 import { TestCluster, type TestClusterSettings } from '../../testing/test-cluster.ts';
@@ -57,12 +58,12 @@ function leap(byMs: number): void {
   for (const member of cluster.members) member.clockAheadMs += byMs;
 }
 
-/** Counts the iterators that read values, and the accepts. */
+/** Counts the reads of the sweep, and the accepts. */
 async function workIn(ms: number): Promise<{ reads: number; accepts: number }> {
   const iterator = vi.spyOn(StorageEngine.prototype, 'iterator');
   const before = total('acceptorAccepts');
   await cluster.elapse(ms);
-  const reads = iterator.mock.calls.filter(([range]) => range?.values !== false).length;
+  const reads = iterator.mock.calls.filter(([range]) => range?.tombstones !== true).length;
   iterator.mockRestore();
   return { reads, accepts: total('acceptorAccepts') - before };
 }
@@ -156,4 +157,70 @@ it('the clock of the first owner alone expires nothing', async () => {
   first.clockAheadMs = 2 * dayMs;
   await cluster.elapse(hourMs);
   expect(await workIn(3 * hourMs)).toEqual(noWork);
+});
+
+/** Lets time pass, and returns the names of the keys whose values were read. Fails if an iterator reads values. */
+async function valuesReadIn(ms: number): Promise<string[]> {
+  const iterator = vi.spyOn(StorageEngine.prototype, 'iterator');
+  const getEntry = vi.spyOn(StorageEngine.prototype, 'getEntry');
+  await cluster.elapse(ms);
+  expect(iterator.mock.calls.filter(([range]) => range?.values !== false)).toEqual([]);
+  const names = getEntry.mock.calls.flatMap(([key]) => /(?<=\{tag\})[a-z]+/.exec(Buffer.from(key).toString()) ?? []);
+  return [...new Set(names)];
+}
+
+/** Tells the other members which release this one runs. */
+function announce(member: TestMember, release: 'last' | 'this'): void {
+  const hello = member.node!.hello('node');
+  const known = release === 'this' ? hello.features : hello.features & ~features.release6;
+  for (const other of cluster.members) if (other !== member) other.node!.checkHello({ ...hello, features: known });
+}
+
+it.each([1, 3])('a sweep reads no value that it keeps, also after a restart: %d replicas', async (members) => {
+  const [first] = await start(members);
+  await put(first, 'kept', 5);
+  await put(first, 'kept-long', 5, 30 * dayMs);
+  await put(first, 'session', 5, dayMs);
+  await cluster.kill(first);
+  await cluster.restart(first);
+  await cluster.elapseUntil(() => first.node!.ready);
+  expect(await valuesReadIn(dayMs + 2 * hourMs)).not.toContain('kept');
+  expect(first.node!.counters.acceptorAccepts).toBe(5);
+});
+
+it('expired siblings are purged without a read of other values', async () => {
+  const [member] = await start(1, { defaultKeyspace: { conflict: 'siblings' } });
+  await cluster.put(member, '{tag}kept', 'value');
+  await cluster.put(member, '{tag}session', 'value', { ttlMs: hourMs });
+  expect(await valuesReadIn(dayMs)).toEqual([]);
+  expect(total('deletionsPurged')).toBe(1);
+});
+
+it('values keep the old format beside a member of the last release, and a sweep still finds their deadlines', async () => {
+  const [first, second] = await start(3);
+  announce(second, 'last');
+  await put(first, 'old', 2);
+  await put(first, 'session', 5, dayMs);
+  announce(second, 'this');
+  await put(first, 'new', 2);
+  leap(2 * dayMs);
+  expect(await valuesReadIn(3 * hourMs)).toEqual(['old', 'session']);
+  expect(first.node!.counters.acceptorAccepts).toBe(9 + 5);
+});
+
+it('a member that was rolled back gets metas without deadlines', async () => {
+  const [first, second] = await start(3);
+  await put(first, 'kept', 1);
+  const deadlines = new Set<number | undefined>();
+  cluster.tap((message) => {
+    if (message.type !== 'replica-scan-reply') return;
+    for (const { meta } of message.entries) deadlines.add(decodeRegisterMeta(meta).deadline);
+  });
+  await cluster.kill(second);
+  await put(first, 'missed', 1);
+  await cluster.restart(second);
+  await cluster.elapseUntil(() => second.node!.ready);
+  announce(second, 'last');
+  await cluster.scan(second);
+  expect([...deadlines]).toEqual([undefined]);
 });

@@ -2,11 +2,11 @@
  * Deletes the expired values of strong keyspaces that nobody uses again. The owners must agree on each deletion, so it takes a round, as
  * it does in a get. The purger then removes the tombstone.
  *
- * The deadline of a register is in its value, so a sweep reads all values of its range. Only the first live owner sweeps, and only when
- * enough values are due to pay for that.
+ * A sweep reads all keys and metas of its range. Only the first live owner sweeps, and only when enough values are due
+ * to pay for that. It reads a value only if the meta lacks the deadline, as in the format of releases before 0.6.0.
  */
 import type { IteratorOptions, KeyedEntry } from '@kv/lsm-storage/core';
-import { acceptedKindIn, deadlineOfMeta, decodeRegisterValue } from '@kv/wire';
+import { acceptedKindIn, deadlineOfMeta, decodeRegisterMeta, decodeRegisterValue } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { partitioningOf } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
@@ -32,7 +32,14 @@ interface ExpirySweeperParts extends Uses<'clock' | 'engine' | 'failures' | 'opt
   readonly trees: RangeTrees;
 }
 
-const batch = { entries: 256, bytes: 1024 * 1024 };
+interface KeyDeadline {
+  /** The storage key. */
+  readonly key: Uint8Array;
+  /** In milliseconds since 1970; Infinity if the key has no value that expires. */
+  readonly deadline: number;
+}
+
+const batchEntries = 256;
 /** A sweep may read this many entries for each value that is due. Higher: expired values take less room; lower: fewer reads. */
 const readsPerDueValue = 8;
 /** A pass runs this many rounds at once, and as many more for each minute that it has lasted. So it keeps up with any writers. */
@@ -112,36 +119,46 @@ export class ExpirySweeper implements Service {
       if (entries.length === 0) return true;
       const nowMs = clocks.certainMs();
       const expired: Uint8Array[] = [];
-      for (const { key, meta, value } of entries) {
-        if (value === undefined || acceptedKindIn(meta) !== 'value') continue;
-        const deadline = deadlineOfMeta(decodeRegisterValue(value).meta);
-        if (deadline === undefined) continue;
+      for (const { key, deadline } of entries) {
         if (deadline <= nowMs) expired.push(registers.keyIn(key));
-        else expiries.note(range, deadline);
+        else if (deadline !== Infinity) expiries.note(range, deadline);
       }
       if (!(await this.#delete(range, expired))) return false;
-      after = registers.keyIn((entries.at(-1) as KeyedEntry).key);
+      after = registers.keyIn((entries.at(-1) as KeyDeadline).key);
     }
   }
 
-  /** Reads the first entries among these keys. Resolves to undefined if that fails. */
-  async #read(keys: IteratorOptions): Promise<KeyedEntry[] | undefined> {
+  /** Reads the deadlines of the first entries among these keys. Resolves to undefined if that fails. */
+  async #read(keys: IteratorOptions): Promise<KeyDeadline[] | undefined> {
     const { engine, failures, ready, slices } = this.#parts;
     const take = async (): Promise<KeyedEntry[]> => {
       // An iterator that stayed open during the rounds would keep replaced files on the disk.
-      const iterator = engine.iterator({ ...keys, background: true });
+      const iterator = engine.iterator({ ...keys, values: false, background: true });
       try {
-        return await iterator.takeMany(batch.entries, batch.bytes);
+        return await iterator.takeMany(batchEntries);
       } finally {
         iterator.close();
       }
     };
     try {
-      return await slices.do(take);
+      const entries = await slices.do(take);
+      const found: KeyDeadline[] = [];
+      for (const { key, meta } of entries) {
+        const inMeta = acceptedKindIn(meta) === 'value' ? decodeRegisterMeta(meta).deadline : Infinity;
+        found.push({ key, deadline: inMeta ?? (await slices.do(() => this.#deadlineInValue(key))) });
+      }
+      return found;
     } catch (error) {
       if (ready()) failures.readFailed(error);
       return undefined;
     }
+  }
+
+  /** The register may have changed since its meta was read. */
+  async #deadlineInValue(storageKey: Uint8Array): Promise<number> {
+    const entry = await this.#parts.engine.getEntry(storageKey, undefined, { background: true });
+    if (entry?.value === undefined || acceptedKindIn(entry.meta) !== 'value') return Infinity;
+    return deadlineOfMeta(decodeRegisterValue(entry.value).meta) ?? Infinity;
   }
 
   /** A value that was renewed meanwhile, or that an atomic change holds, stays. The acceptor then notes its deadline again. */
