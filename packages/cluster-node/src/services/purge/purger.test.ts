@@ -25,6 +25,7 @@ it.each([
     clocks: { offsets: { agreedMs: () => 9 } },
     backupBarrier: { areHeld: false },
     deletions: deletionsIn(range),
+    incomingRanges: { isTaking: () => false },
     options: { purgeAfterMs: 1, purgeIntervalMs: 0 },
     repairer: { compare: (_: unknown, __: unknown, done: (confirmed: boolean) => void) => done(true) },
     strategies: {
@@ -44,7 +45,7 @@ it.each([
   expect(told).toEqual([true, false]);
 });
 
-it('a sweep gets more and more time until it ends, so that it keeps up with new tombstones', async () => {
+it('a sweep waits for the handover of its range, and then gets more and more time, to keep up with new tombstones', async () => {
   const range = { partition: 1, keyspaceId: 1 };
   let [now, pieces] = [0, 0];
   const purger = new Purger({
@@ -53,6 +54,7 @@ it('a sweep gets more and more time until it ends, so that it keeps up with new 
     clocks: { offsets: { agreedMs: () => 0 } },
     backupBarrier: { areHeld: false },
     deletions: deletionsIn(range),
+    incomingRanges: { isTaking: () => now === 0 },
     options: { purgeAfterMs: 1, purgeIntervalMs: 0 },
     ready: () => true,
     slices: { do: async (step: () => unknown) => step() },
@@ -67,12 +69,12 @@ it('a sweep gets more and more time until it ends, so that it keeps up with new 
     watermarks: { of: () => ({ watermark: { ms: 1, counter: 0 } }) },
   } as unknown as Parts);
   const perTick: number[] = [];
-  for (let tick = 0; tick < 1000; tick += 1) {
+  for (let tick = 0; tick <= 1000; tick += 1) {
     now = tick * 250;
     pieces = 0;
     purger.tick();
     await setImmediate();
     perTick.push(pieces);
   }
-  expect([perTick[0], perTick[999]]).toEqual([2, 14]);
+  expect([perTick[0], perTick[1], perTick[1000]]).toEqual([0, 2, 14]);
 });
