@@ -32,7 +32,9 @@ const oneOfEachScenario = [
   'watchers-read-apart',
   'writes-over-intents',
 ];
-const searchedBugs = plantedBugs.filter(({ name }) => isSoak || oneOfEachScenario.includes(name));
+/** The last phase of `overload` has checkers of its own. A run takes long to reach it. */
+const lateBugs = process.env['KV_THOROUGH'] === undefined ? [] : ['passes-send-queue'];
+const searchedBugs = plantedBugs.filter(({ name }) => isSoak || [...oneOfEachScenario, ...lateBugs].includes(name));
 
 const cleanRuns = new Map<string, Promise<SeedResult>>();
 
@@ -101,6 +103,34 @@ describe('runSeed', () => {
     expect(counts.succeededDuringFaults).toBeGreaterThan(10);
   });
 
+  it('finds no violation on slow processors', { tags: 'thorough' }, async () => {
+    for (const seed of [9004, 9006]) {
+      const { violations, counts } = await runSeed({ scenario: 'mixed', seed, slowdown: 10 });
+      expect(violations, `seed ${seed}`).toEqual([]);
+      expect(counts.succeededDuringFaults).toBeGreaterThan(50);
+    }
+  });
+
+  it.for([
+    { seed: 5, grows: false },
+    { seed: 9, grows: true },
+  ])('finds no violation in a bank with one replica, seed $seed', { tags: 'thorough' }, async ({ seed, grows }) => {
+    const { violations, options, faults } = await runClean('atomic', seed);
+    expect(violations).toEqual([]);
+    expect(options.keyspaces).toMatchObject([{ replicas: 1 }]);
+    expect(options.cluster.oneCopy?.growsAfterShare !== undefined).toBe(grows);
+    expect(faults.crash.fired).toBeGreaterThan(0);
+  });
+
+  it.for([
+    { seed: 7, fault: 'death' },
+    { seed: 91, fault: 'partition' },
+  ] as const)('finds no violation while a cluster heals a $fault', { tags: 'thorough' }, async ({ seed, fault }) => {
+    const { violations, faults } = await runClean('unattended', seed);
+    expect(violations).toEqual([]);
+    expect(faults[fault].fired).toBeGreaterThan(0);
+  });
+
   it.for([
     { seed: 8, cause: 'burst' },
     { seed: 12, cause: 'slow-processor' },
@@ -108,7 +138,7 @@ describe('runSeed', () => {
     { seed: 71, cause: 'partition' },
     { seed: 1, cause: 'distance' },
     ...inSoak({ seed: 63, cause: 'slow-processor' }),
-  ])('finds no collapse under overload by $cause, seed $seed', { tags: 'thorough' }, async ({ seed, cause }) => {
+  ])('finds no violation under overload by $cause, seed $seed', { tags: 'thorough' }, async ({ seed, cause }) => {
     const { violations, load } = await runClean('overload', seed);
     expect([load?.cause.kind, violations]).toEqual([cause, []]);
   });

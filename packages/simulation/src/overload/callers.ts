@@ -1,10 +1,10 @@
 /** The callers of a run of `overload`. They use the real SDK with its default options, and record every call. */
-import { connectWith, type KvClient, KvError, type WriteResult } from '@kv/client-sdk/core';
+import { connectWith, type KvClient, type WriteResult } from '@kv/client-sdk/core';
 import { sdkPorts } from '../cluster/sdk-ports.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
-import type { Call } from './calls.ts';
+import { type Call, failureOf } from './calls.ts';
 import type { WorkKind } from './draw.ts';
 
 const counters = Array.from({ length: 50 }, (_, index) => `counter-${index}`);
@@ -32,11 +32,11 @@ export class Callers {
     this.#work = work;
   }
 
-  connect(name: string): Promise<KvClient> {
+  connect(name: string, connectClient: typeof connectWith = connectWith): Promise<KvClient> {
     const machine = this.#world.machine(name);
     machine.start();
     const ports = sdkPorts(this.#world, this.#cluster, machine, this.#random.fork(name));
-    return connectWith(ports, { nodes: this.#cluster.addresses });
+    return connectClient(ports, { nodes: this.#cluster.addresses });
   }
 
   /** Each caller makes one call after another until this virtual time. Resolves when the last call has ended. */
@@ -100,11 +100,7 @@ export class Callers {
     this.underWay += 1;
     const end = await call().then(
       (result) => ({ outcome: 'succeeded', isSloppy: result?.receipt.mode === 'sloppy' }) as const,
-      (error: unknown) => {
-        if (!(error instanceof KvError)) throw error;
-        const isRefused = isQuiet || error.outcome === 'rejected';
-        return { outcome: isRefused ? 'refused' : 'unknown', code: error.code } as const;
-      },
+      (error: unknown) => failureOf(error, isQuiet),
     );
     this.underWay -= 1;
     this.calls.push({ isQuiet, startedAt, endedAt: world.now, ...end });

@@ -1,4 +1,5 @@
 /** The calls of a run of `overload`, and their figures for each phase. */
+import { KvError } from '@kv/client-sdk/core';
 import { median } from '../history/median.ts';
 
 export interface Call {
@@ -12,14 +13,23 @@ export interface Call {
   readonly isSloppy?: boolean;
 }
 
+/** @throws the error, unless it is one of the SDK */
+export function failureOf(error: unknown, isRead: boolean): Pick<Call, 'outcome' | 'code'> {
+  if (!(error instanceof KvError)) throw error;
+  const { outcome, code } = error;
+  if (outcome === 'applied') return { outcome: 'succeeded', code };
+  return { outcome: isRead || outcome === 'rejected' ? 'refused' : 'unknown', code };
+}
+
 /**
  * - `best`: enough callers to saturate the cluster, and no more.
- * - `before`: a steady load of half the best rate, which lasts until the end.
+ * - `before`: a steady load of half the best rate, which lasts through `after`.
  * - `cause`: the cause of overload, with the crowd.
  * - `drain`: the crowd begins no more calls, and waits for its last ones.
  * - `recovery`, `after`: the steady load alone.
+ * - `order`: waves of the cause, with writers that do not await their calls.
  */
-export type PhaseName = 'best' | 'before' | 'cause' | 'drain' | 'recovery' | 'after';
+export type PhaseName = 'best' | 'before' | 'cause' | 'drain' | 'recovery' | 'after' | 'order';
 
 export interface Span {
   readonly name: PhaseName;

@@ -16,10 +16,12 @@ import { awaitWithin, runUntil } from '../scenario/waits.ts';
 import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { World } from '../world/world.ts';
 import { Callers } from './callers.ts';
-import { figuresOf, type PhaseFigures, type PhaseName, type Span } from './calls.ts';
+import { type Call, figuresOf, type PhaseFigures, type PhaseName, type Span } from './calls.ts';
 import { beginCause } from './causes.ts';
 import { capacityShare, checkOverload, type Phases, steadyShare } from './check-overload.ts';
 import { drawLoad, type Load, optionsOf, silencesVictim, type WorkKind } from './draw.ts';
+import { checkKeyHistories } from './key-history.ts';
+import { type Writer, Writers } from './writers.ts';
 
 export interface LoadFigures extends Load {
   readonly phases: readonly PhaseFigures[];
@@ -29,6 +31,10 @@ export interface LoadFigures extends Load {
 const durationsMs = { warmUp: 1000, best: 2500, before: 2500, cause: 10_000, recovery: 5000, after: 2500 } as const;
 /** For each node. They keep its processor busy, and their calls still end well within the nodes' timers. */
 const bestCallers: Readonly<Record<WorkKind, number>> = { put: 8, 'strong-put': 6, atomic: 2, shared: 2, mix: 3 };
+/** In a wave, the writers make several times as many calls as the nodes can serve, so nodes and clients queue. */
+const order = { writers: 3, keys: 240, waves: 3, waveMs: 1500, calmMs: 1500 } as const;
+/** Part of every wave, so that few calls are enough for many refusals. */
+const slowProcessors = { kind: 'slow-processor', nodes: 'all', factor: 10 } as const;
 
 export class OverloadRun {
   readonly world: World;
@@ -37,8 +43,10 @@ export class OverloadRun {
   readonly plan: readonly FaultEpisode[] = [];
   readonly histories: readonly KeyspaceHistory[] = [];
   readonly #load: Load;
+  readonly #bug: SeedSettings['bug'];
   readonly #cluster: SimulatedCluster;
   readonly #callers: Callers;
+  readonly #writers: Writers;
   /** The node that a cause hits if it hits only one. */
   readonly #victim: SimulatedNode;
   readonly #spans: Span[] = [];
@@ -51,6 +59,7 @@ export class OverloadRun {
     this.world = new World({ seed, network: options.network, operationsUnderWay, onTrace });
     this.options = options;
     this.#load = load;
+    this.#bug = bug;
     this.#cluster = new SimulatedCluster(this.world, {
       options: options.cluster,
       keyspaces: options.keyspaces.map(configOf),
@@ -64,10 +73,11 @@ export class OverloadRun {
     });
     this.#victim = random.fork('victim').pick([...this.#cluster.nodes.values()]);
     this.#callers = new Callers(this.world, this.#cluster, random.fork('callers'), load.work);
+    this.#writers = new Writers(this.world, random.fork('writers'));
   }
 
   get recorder(): { readonly counts: OperationCounts } {
-    const { calls } = this.#callers;
+    const calls = this.#calls;
     const cause = this.#spans.find(({ name }) => name === 'cause');
     const succeeded = calls.filter(({ outcome }) => outcome === 'succeeded');
     const duringCause = (some: typeof calls): number =>
@@ -77,7 +87,12 @@ export class OverloadRun {
   }
 
   get figures(): LoadFigures {
-    return { ...this.#load, phases: this.#spans.map((span) => figuresOf(span, this.#callers.calls)) };
+    const calls = this.#calls;
+    return { ...this.#load, phases: this.#spans.map((span) => figuresOf(span, calls)) };
+  }
+
+  get #calls(): Call[] {
+    return [...this.#callers.calls, ...this.#writers.history.map((call) => ({ ...call, isQuiet: false }))];
   }
 
   async run(): Promise<StoredCopy[]> {
@@ -109,7 +124,40 @@ export class OverloadRun {
     const phases = Object.fromEntries(this.figures.phases.map((phase) => [phase.name, phase])) as Phases;
     this.violations.push(...checkOverload(load, phases, callers.calls));
     if (load.work === 'shared') await this.#checkCounters(quiet);
+    await this.#checkOrder(quiet);
     return [];
+  }
+
+  /** This phase comes last, because its short timeouts and shared keys would distort the rates of the others. */
+  async #checkOrder(reader: KvClient): Promise<void> {
+    const { world } = this;
+    const writers = this.#writers;
+    const clients: Writer[] = [];
+    while (clients.length < order.writers) {
+      const name = `writer-${clients.length + 1}`;
+      clients.push({ name, kv: await this.#connect(name) });
+    }
+    await this.#phase('order', async () => {
+      writers.plan(clients, order.keys, order.waves * (order.calmMs + order.waveMs) - order.calmMs);
+      await this.#runWaves();
+      await runUntil(world, 'the calls of the writers did not end', limits.workload, () => writers.pending === 0);
+    });
+    await world.run(durationsMs.recovery);
+    await this.#await('the keys could not be read', writers.readAll({ name: 'quiet', kv: reader }));
+    this.violations.push(...checkKeyHistories(writers.history));
+  }
+
+  /** Waves make the send limits of the clients shrink and grow. */
+  async #runWaves(): Promise<void> {
+    const { cause } = this.#load;
+    const nodes = [...this.#cluster.nodes.values()];
+    const causes = cause.kind === 'slow-processor' ? [slowProcessors] : [slowProcessors, cause];
+    for (let wave = 0; wave < order.waves; wave += 1) {
+      const ends = causes.map((each) => beginCause(each, this.world, nodes, this.#victim));
+      await this.world.run(order.waveMs);
+      for (const end of ends) end();
+      await this.world.run(order.calmMs);
+    }
   }
 
   /** Returns successes a second. */
@@ -152,7 +200,7 @@ export class OverloadRun {
   }
 
   #connect(name: string): Promise<KvClient> {
-    return this.#await(`${name} could not connect`, this.#callers.connect(name));
+    return this.#await(`${name} could not connect`, this.#callers.connect(name, this.#bug?.connect));
   }
 
   #await<Result>(otherwise: string, promise: Promise<Result>): Promise<Result> {

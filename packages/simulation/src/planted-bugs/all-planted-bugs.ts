@@ -5,6 +5,7 @@ import * as healing from './healing-bugs.ts';
 import * as membership from './membership-bugs.ts';
 import * as mixed from './mixed-bugs.ts';
 import * as oneWrite from './one-write-bugs.ts';
+import * as order from './order-bugs.ts';
 import * as overload from './overload-bugs.ts';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 import { type ScenarioName, scenarios } from '../scenario/scenarios.ts';
@@ -33,6 +34,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...showing('unattended', healing),
   ...showing('collections', shop),
   ...showing('overload', overload),
+  ...showing('overload', order),
 ].sort((a, b) => (a.name < b.name ? -1 : 1));
 
 /** @param bugs a module that exports nothing else */

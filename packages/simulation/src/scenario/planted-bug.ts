@@ -1,4 +1,5 @@
-/** A bug that is injected into every node, to prove that the checkers would find it. */
+/** A bug that is injected into every node or client, to prove that the checkers would find it. */
+import type { connectWith } from '@kv/client-sdk/core';
 import type { Replacements } from '../cluster/simulated-node.ts';
 import { type KeyspaceKindName, type ScenarioName, scenarios } from './scenarios.ts';
 
@@ -23,6 +24,8 @@ export interface PlantedBug extends Replacements {
     | 'unattended'
     | 'collections'
     | 'overload';
+  /** Makes the SDK clients of `overload`. */
+  readonly connect?: typeof connectWith;
   /** True if the bug shows only where partitions split. */
   readonly needsSplits?: boolean;
   /** True if the bug shows only where keys have one copy. */

@@ -1,6 +1,7 @@
 /** The client that `connect` and `createClient` return. It opens keyspaces. */
 import { atSeeds } from '../routing/placement.ts';
 import { onRing } from '../routing/ring-placement.ts';
+import type { SendQueue } from '../routing/send-queue.ts';
 import type { ClusterInfo } from '../routing/topology-view.ts';
 import type { Observer } from '../telemetry/observer.ts';
 import { understoodWith } from '../transport/older-nodes.ts';
@@ -123,7 +124,8 @@ export function createClientWith(ports: ClientPorts, target: string | ConnectOpt
   return new KvClient(clusterAt(ports, target));
 }
 
-function clusterAt(ports: ClientPorts, given: string | ConnectOptions): Cluster {
+export function clusterAt(ports: ClientPorts, given: string | ConnectOptions, Queue?: typeof SendQueue): Cluster {
   const target = parseTarget(given);
-  return new Cluster(ports, target, { place: target.nodes.some(isWebSocketUrl) ? atSeeds : onRing, understoodWith });
+  const place = target.nodes.some(isWebSocketUrl) ? atSeeds : onRing;
+  return new Cluster(ports, target, { place, understoodWith, Queue });
 }

@@ -49,6 +49,8 @@ type ChangedCluster = ClusterInfo & { readonly behind: readonly string[] };
 /** The parts that differ between the builds for Node and for the web. */
 interface BuildParts extends Pick<SessionsHandlers, 'understoodWith'> {
   readonly place: Place;
+  /** The simulator replaces this class to plant a bug. */
+  readonly Queue?: typeof SendQueue | undefined;
 }
 
 const defaultTimeoutMs = 5000;
@@ -102,7 +104,7 @@ export class Cluster implements ClusterView {
   readonly #callDependencies: KeyspaceCallDependencies;
   readonly #lockCallDependencies: KeyspaceCallDependencies;
 
-  constructor(ports: ClientPorts, target: Target, { place, understoodWith }: BuildParts) {
+  constructor(ports: ClientPorts, target: Target, { place, understoodWith, Queue = SendQueue }: BuildParts) {
     const drawId = (): string => hex(ports.random.bytes(16));
     this.#ports = ports;
     this.dateOffsetMs = ports.dateOffsetMs;
@@ -138,7 +140,7 @@ export class Cluster implements ClusterView {
     const isStrong = (name: string): boolean => this.topology.keyspace(name).mode === 'strong';
     const boundLatency = (ms: number): (() => void) => this.#queue.boundLatency(ms);
     this.locking = { ports, timeoutMs, closed: this.#closed.signal, isStrong, boundLatency };
-    this.#queue = new SendQueue(queuePorts);
+    this.#queue = new Queue(queuePorts);
     this.#lockQueue = new SendQueue(queuePorts);
     this.#writes = new KeyQueues(queuePorts, this.#queue);
     this.#callDependencies = {

@@ -58,8 +58,7 @@ function momentsOf<Action, Operation extends TimedOperation<Action>>(
 }
 
 /** A pending operation. */
-interface Active<Action> {
-  readonly action: Action;
+interface Active<Action> extends Pick<TimedOperation<Action>, 'action' | 'follows'> {
   readonly bit: bigint;
   readonly isOpen: boolean;
 }
@@ -67,7 +66,7 @@ interface Active<Action> {
 class Search<State, Action, Operation extends TimedOperation<Action>> {
   readonly #model: SequentialModel<State, Action>;
   readonly #maxConfigurations: number;
-  readonly #active = new Map<Operation, Active<Action>>();
+  readonly #active = new Map<TimedOperation<Action>, Active<Action>>();
   #configurations = new Configurations<State>();
 
   constructor(model: SequentialModel<State, Action>, maxConfigurations: number) {
@@ -82,7 +81,8 @@ class Search<State, Action, Operation extends TimedOperation<Action>> {
 
   begin(operation: Operation): void {
     const isOpen = operation.endedAt === Infinity;
-    this.#active.set(operation, { action: operation.action, bit: this.#freeBit(isOpen), isOpen });
+    const { action, follows } = operation;
+    this.#active.set(operation, { action, follows, bit: this.#freeBit(isOpen), isOpen });
     this.#replace((configuration) => this.#observe(configuration));
   }
 
@@ -119,10 +119,16 @@ class Search<State, Action, Operation extends TimedOperation<Action>> {
     const tried = new Set<Action>();
     return [...this.#active.values()].flatMap((active) => {
       if (hasDone(configuration, active) || (active.isOpen && tried.has(active.action))) return [];
+      if (active.follows?.some((earlier) => this.#isPending(earlier, configuration)) === true) return [];
       if (active.isOpen) tried.add(active.action);
       const state = this.#model.step(configuration.state, active.action);
       return state === undefined ? [] : [this.#observe(withDone({ ...configuration, state }, active))];
     });
+  }
+
+  #isPending(operation: TimedOperation<Action>, configuration: Configuration<State>): boolean {
+    const active = this.#active.get(operation);
+    return active !== undefined && !hasDone(configuration, active);
   }
 
   /** Applies every pending observation that is true of the state. */

@@ -1,0 +1,49 @@
+/** Bugs of the SDK that reorder one client's writes to a key. */
+import { KvClient } from '@kv/client-sdk/core';
+import { clusterAt, type Queued, SendQueue } from '@kv/client-sdk/internal';
+import type { PlantedBug } from '../scenario/planted-bug.ts';
+
+export const overlapsStrongWrites: PlantedBug = {
+  name: 'overlaps-strong-writes',
+  wrong: 'has a client that sends a strong write before its earlier writes to the key have ended',
+  async connect(ports, target) {
+    const cluster = clusterAt(ports, target);
+    const ticketFor = cluster.ticketFor.bind(cluster);
+    cluster.ticketFor = (keyspace, ...rest) => (keyspace === 'strong' ? undefined : ticketFor(keyspace, ...rest));
+    await cluster.connect();
+    return new KvClient(cluster);
+  },
+};
+
+export const passesSendQueue: PlantedBug = {
+  name: 'passes-send-queue',
+  wrong: 'has a client that gives the place of a refused request to a new call, ahead of those that wait',
+  async connect(ports, target) {
+    const cluster = clusterAt(ports, target, LeakySendQueue);
+    await cluster.connect();
+    return new KvClient(cluster);
+  },
+};
+
+class LeakySendQueue extends SendQueue {
+  #freePlaces = 0;
+  /** The base class has not counted these requests. */
+  readonly #passed = new WeakSet<Queued>();
+
+  override takesBack(queued: Queued, sentAt: number, suspend: () => void): boolean {
+    const isTakenBack = !this.#passed.has(queued) && super.takesBack(queued, sentAt, suspend);
+    if (isTakenBack) this.#freePlaces += 1;
+    return isTakenBack;
+  }
+
+  override enter(queued: Queued): void {
+    if (this.#freePlaces === 0) return super.enter(queued);
+    this.#freePlaces -= 1;
+    this.#passed.add(queued);
+    queued.begin();
+  }
+
+  override left(queued: Queued, afterMs: number): void {
+    if (!this.#passed.has(queued)) super.left(queued, afterMs);
+  }
+}
