@@ -6,7 +6,7 @@ import { allFaults } from './kinds/all-faults.ts';
 import { type FaultsReport, printReport, shortcomings } from './report.ts';
 import { runFaults } from './run-faults.ts';
 
-const successes = 200;
+const successesDuringFaults = 500;
 /**
  * The seed is fixed, because some orders of overlapping faults leave the members without a quorum for most of a short
  * run. `npm run e2e -- faults` draws a new seed for each run.
@@ -19,12 +19,12 @@ describe('a cluster of real processes under faults', () => {
   const short = (): string[] => {
     if (report === undefined) return ['the run did not end'];
     // The share of operations that meet their deadlines depends on the machine, so only the long form bounds it.
-    return shortcomings(report, { successes, shareDuringFaults: 0 });
+    return shortcomings(report, { successes: successesDuringFaults, shareDuringFaults: 0 });
   };
 
   beforeAll(async () => {
     folder = await makeTemporaryFolder();
-    const load = { forMs: 10_000, pace: 0.2, thinkMs: 400, successes };
+    const load = { forMs: 10_000, pace: 0.2, thinkMs: 400, successesDuringFaults };
     report = await runFaults({ ...load, folder: folder.path, faults: allFaults, seed });
   }, 300_000);
 
@@ -43,6 +43,6 @@ describe('a cluster of real processes under faults', () => {
   it('keeps its guarantees, and keeps serving', () => {
     const told = report === undefined ? [] : printReport(report);
     expect(short(), [`histories: ${folder.path}/histories`, ...told].join('\n')).toEqual([]);
-    expect(report?.counts.duringFaults.succeeded).toBeGreaterThan(0);
+    expect(report?.counts.duringFaults.succeeded, told.join('\n')).toBeGreaterThanOrEqual(successesDuringFaults);
   });
 });

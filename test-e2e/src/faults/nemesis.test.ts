@@ -10,9 +10,17 @@ function fault(kind: string, lane: Fault['lane'], end: () => Promise<boolean> = 
   return { kind, lane, lasts: { least: 10, most: 20 }, begin: async () => ({ what: 'node-1', end }) };
 }
 
-function nemesisOf(faults: readonly Fault[], forMs: number): Nemesis {
+function nemesisOf(faults: readonly Fault[], forMs: number, needsMore = () => false): Nemesis {
   const random = new SeededRandom(1);
-  return new Nemesis(cluster, { faults, forMs, pace: 1 / 200, random, underWay: () => 3, log: () => undefined });
+  return new Nemesis(cluster, {
+    faults,
+    forMs,
+    needsMore,
+    pace: 1 / 200,
+    random,
+    underWay: () => 3,
+    log: () => undefined,
+  });
 }
 
 it('strikes with every kind before any comes again, in each lane one after the other', async () => {
@@ -37,6 +45,12 @@ it('strikes with every kind once, however little time there is', async () => {
   const nemesis = nemesisOf([fault('a', 'network'), fault('b', 'network'), fault('c', 'machine')], 0);
   await nemesis.run();
   expect(nemesis.episodes.map(({ kind }) => kind).sort()).toEqual(['a', 'b', 'c']);
+});
+
+it('goes on after its time while the run needs more faults', async () => {
+  const nemesis: Nemesis = nemesisOf([fault('a', 'network')], 0, () => nemesis.episodes.length < 7);
+  await nemesis.run();
+  expect(nemesis.episodes).toHaveLength(7);
 });
 
 it('strikes again with a kind that took no effect, but not for ever', async () => {

@@ -24,6 +24,8 @@ export interface NemesisOptions {
   readonly faults: readonly Fault[];
   /** Milliseconds after which no fault begins any more, but of the kinds that have taken no effect yet. */
   readonly forMs: number;
+  /** While this is true, faults go on beyond `forMs`. */
+  readonly needsMore?: () => boolean;
   /** Scales how long faults last. */
   readonly pace: number;
   readonly random: SeededRandom;
@@ -92,8 +94,9 @@ export class Nemesis {
     }
   }
 
-  /** Whether it has to come, however late it is: it has taken no effect yet. Whoever it hit may have been down. */
+  /** True if the fault must begin even after `forMs`. An earlier try has no effect if its member was down. */
   #isOwed({ kind }: Fault): boolean {
+    if (this.#options.needsMore?.() === true) return true;
     const episodes = this.#episodes.filter((episode) => episode.kind === kind);
     return episodes.length < mostTries && !episodes.some(({ tookEffect, underWay }) => tookEffect && underWay > 0);
   }

@@ -26,8 +26,8 @@ export interface FaultsOptions {
   readonly seed: number;
   /** The longest pause of a client's worker between two operations, in milliseconds. Default: 40. */
   readonly thinkMs?: number;
-  /** On a slow machine the clients go on after the faults, until so many operations have succeeded. Default: 0. */
-  readonly successes?: number;
+  /** On a slow machine the faults go on until this many operations have succeeded during them. Default: 0. */
+  readonly successesDuringFaults?: number;
   readonly log?: (line: string) => void;
   /** Default: five members on this one, without TLS and tokens. */
   readonly machines?: Machines;
@@ -41,18 +41,23 @@ const clientCount = 6;
 const timeoutMs = 2_000;
 /** How long the keys that could not be read at the end are tried again. */
 const finalPatienceMs = 60_000;
+/** The faults go on for at most this long beyond `forMs`, so that a cluster that serves nothing gets its report. */
+const maxExtensionMs = 120_000;
 const diskMib = { least: 256, perMinute: 48 };
 
 export async function runFaults(options: FaultsOptions): Promise<FaultsReport> {
-  const { folder, faults, forMs, pace, seed, thinkMs = 40, successes = 0, log = () => undefined, machines } = options;
+  const { folder, faults, forMs, pace, seed, machines } = options;
+  const { thinkMs = 40, successesDuringFaults = 0, log = () => undefined } = options;
   const nodes = machines?.servers.length ?? nodesOnOneMachine;
   const random = new SeededRandom(seed);
   const diskBytes = Math.ceil(diskMib.least + (diskMib.perMinute * forMs) / 60_000) * 1024 * 1024;
   await using cluster = await FaultyCluster.start({ nodes, data: join(folder, 'data'), diskBytes, machines });
   const recorder: Recorder = new Recorder(() => nemesis.isActive);
+  const givesUpAt = performance.now() + forMs + maxExtensionMs;
   const nemesis = new Nemesis(cluster, {
     faults: faults.filter(({ lacks }) => lacks === undefined),
     forMs,
+    needsMore: () => recorder.count().duringFaults.succeeded < successesDuringFaults && performance.now() < givesUpAt,
     pace,
     random: random.fork('faults'),
     underWay: () => recorder.underWay,
@@ -71,7 +76,7 @@ export async function runFaults(options: FaultsOptions): Promise<FaultsReport> {
   let copies: readonly StoredCopy[] = [];
   let violations: readonly Violation[] = [];
   try {
-    await workWhile(nemesis, workload, clients, () => recorder.count().succeeded >= successes);
+    await workWhile(nemesis, workload, clients);
     copies = await settle(cluster, clients, workload.keys);
     const seenOutside = [...deathsOf(cluster), ...brokenBy(nemesis), ...untoldOf(copies, workload.keys.eventual)];
     violations = [...seenOutside, ...checkRun(recorder.operations, copies, replicas)];
@@ -88,19 +93,12 @@ export async function runFaults(options: FaultsOptions): Promise<FaultsReport> {
 }
 
 /** The clients work until the last fault is over, and a little longer. */
-async function workWhile(
-  nemesis: Nemesis,
-  workload: Workload,
-  clients: readonly RecordedClient[],
-  isEnough: () => boolean,
-): Promise<void> {
+async function workWhile(nemesis: Nemesis, workload: Workload, clients: readonly RecordedClient[]): Promise<void> {
   const stop = new AbortController();
   const working = workload.run(clients, stop.signal);
   try {
     await nemesis.run();
-    const deadline = performance.now() + finalPatienceMs;
-    do await delay(500);
-    while (!isEnough() && performance.now() < deadline);
+    await delay(500);
   } finally {
     stop.abort();
     await working;

@@ -1,14 +1,19 @@
 /** Clients that move amounts between accounts, and one that reads all accounts atomically, until they are stopped. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Keyspace, KvError } from '@kv/client-sdk';
+import { isSoak } from '../soak.ts';
 
-const accounts = Array.from({ length: 12 }, (_, index) => `account:${index}`);
+const accounts = Array.from({ length: isSoak ? 12 : 6 }, (_, index) => `account:${index}`);
 /** Each teller counts its transfers in a key of its own, in the same change. */
-const counters = Array.from({ length: 4 }, (_, index) => `transfers:${index}`);
+const counters = Array.from({ length: isSoak ? 4 : 2 }, (_, index) => `transfers:${index}`);
 /** Leaves the processors to the nodes. */
 const pauseMs = 20;
+/** The pause while the test waits for something other than transfers, such as the start of a node. */
+const idlePauseMs = isSoak ? pauseMs : 1000;
 /** So many transfers are progress. */
-const transfersPerStep = 30;
+const transfersPerStep = isSoak ? 30 : 10;
+/** An atomic read of all keys costs as much as several transfers, and holds them up. */
+const transfersPerAudit = isSoak ? 0 : 3;
 
 export interface Totals {
   /** Of all accounts. It must be 0. */
@@ -32,6 +37,7 @@ export class Tellers implements AsyncDisposable {
   readonly #bank: Keyspace<number>;
   readonly #working: Promise<unknown>;
   #isStopped = false;
+  #pauseMs = idlePauseMs;
 
   constructor(bank: Keyspace<number>) {
     this.#bank = bank;
@@ -42,7 +48,9 @@ export class Tellers implements AsyncDisposable {
   /** Resolves when transfers and atomic reads have succeeded again. */
   async progress(): Promise<void> {
     const { applied, audits } = this;
+    this.#pauseMs = pauseMs;
     while (this.applied < applied + transfersPerStep || this.audits < audits + 3) await sleep(pauseMs);
+    this.#pauseMs = idlePauseMs;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -56,7 +64,7 @@ export class Tellers implements AsyncDisposable {
         const isExpected = error instanceof KvError && (error.retryable || error.outcome === 'unknown');
         if (!isExpected) this.complaints.push(String(error));
       });
-      await sleep(pauseMs);
+      for (let paused = 0; paused < this.#pauseMs && !this.#isStopped; paused += pauseMs) await sleep(pauseMs);
     }
   }
 
@@ -77,5 +85,7 @@ export class Tellers implements AsyncDisposable {
     if (transfers < least || transfers > this.possible) {
       this.complaints.push(`an atomic read found ${transfers} transfers, not ${least} to ${this.possible}`);
     }
+    const next = this.applied + transfersPerAudit;
+    while (this.applied < next && !this.#isStopped) await sleep(pauseMs);
   }
 }

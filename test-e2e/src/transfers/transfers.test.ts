@@ -1,4 +1,4 @@
-/** Transfers between accounts keep their sum on real processes. Every node fails several times. */
+/** Transfers between accounts keep their sum on real processes. With `KV_SOAK` every node fails several times. */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -8,14 +8,14 @@ import { expect, it } from 'vitest';
 import { followBackup } from '../backup-follower.ts';
 import { kvScript } from '../bundled-command.ts';
 import { FaultyNetwork } from '../faults/network/faulty-network.ts';
+import { isSoak } from '../soak.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { readTotals, Tellers } from './tellers.ts';
 
-const rounds = 12;
+const rounds = isSoak ? 12 : 1;
 
-// In CI, the simulator's bank has these faults, and other-paths.test.ts of cluster-node backs up unfinished changes.
 it('keeps the sum through kills, a partition and a join, and in backups', {
-  tags: 'soak',
+  tags: 'thorough',
   timeout: rounds * 300_000,
 }, async () => {
   await using folder = await makeTemporaryFolder();

@@ -125,24 +125,9 @@ async function soak(argv, progress) {
     const line = [join(root, folder, 'dist/cli.js'), ...options];
     await follow(command, runChild(process.execPath, line, { cwd: root, output: 'inherit', ...limit }));
   }
-  for (const scenario of [
-    'mixed',
-    'membership',
-    'watch',
-    'strong-watch',
-    'centres',
-    'atomic',
-    'unattended',
-    'collections',
-  ]) {
-    const line = [
-      join(root, 'packages/simulation/dist/cli/main.js'),
-      '--scenario',
-      scenario,
-      '--count',
-      '20',
-      '--no-bug-search',
-    ];
+  for (const scenario of simulations) {
+    const options = `--scenario ${scenario} --count 20 --no-bug-search`.split(' ');
+    const line = [join(root, 'packages/simulation/dist/cli/main.js'), ...options];
     await follow(
       `simulation ${scenario}`,
       runChild(process.execPath, line, { cwd: root, output: 'inherit', ...limit }),
@@ -154,6 +139,7 @@ async function soak(argv, progress) {
     soakTests('test-e2e', 1, ['src/network-hosts', 'src/packages/packages.test.ts'], limit),
   );
   await follow('Next.js', soakTests('test-e2e', 1, ['src/embedded/installed'], limit));
+  await follow('transfers', soakTests('test-e2e', 1, ['src/transfers'], limit));
   await follow('upgrades', soakTests('test-e2e', 1, ['src/upgrade'], limit));
   await follow('Redis parser', soakTests('packages/resp', 1, ['src/protocol'], limit));
   await follow('Redis replies', soakTests('apps/node', 1, ['src/fronts/redis/differential'], limit));
@@ -182,6 +168,20 @@ export function listSoakFiles() {
 
 /** A long test that exceeds this limit is stuck, and must not hold up the others. */
 const limit = { limitMs: 30 * 60_000 };
+
+/** Each entry is a scenario of the simulator, followed by its options. */
+const simulations = [
+  'mixed',
+  'mixed --slowdown 10',
+  'membership',
+  'watch',
+  'strong-watch',
+  'centres',
+  'atomic',
+  'unattended',
+  'collections',
+  'overload',
+];
 
 /** Each entry is the folder of a program, followed by its options. */
 const longTests = [
