@@ -21,7 +21,7 @@ import { StartError } from './base/start-error.ts';
 import type { Founder } from './bootstrap/founder.ts';
 import { openFounder } from './bootstrap/open-founder.ts';
 import { type Origin, originOf } from './bootstrap/origin.ts';
-import { finishDeletions, removedFoldersIn } from './bootstrap/rejoin.ts';
+import { prepareRemovedFolders } from './bootstrap/rejoin.ts';
 import { scalingPorts } from './config/autoscaling.ts';
 import type { Config } from './config/config.ts';
 import { isLoopback, type ListenAddress } from './config/listen-address.ts';
@@ -251,7 +251,6 @@ class Node implements RunningNode {
     };
     await this.#founder.found(self, members, config.create);
     const { record } = this.#founder;
-    await finishDeletions(config.data, this.log);
     accelerateAllocation(allocateValue);
     const ports = {
       clock: systemClock,
@@ -262,7 +261,7 @@ class Node implements RunningNode {
       log: this.log,
       tracer: this.#tracer,
       ...serverDiskPorts(config.data),
-      removedFolders: await removedFoldersIn(config.data),
+      removedFolders: await prepareRemovedFolders(config.data, this.log),
       diskStalled: (reason: string | undefined) => {
         this.#stall = reason && `this node waits: ${reason}`;
         events.diskStalled?.(reason);

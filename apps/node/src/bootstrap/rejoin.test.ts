@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { successorOf } from '../security/successor.ts';
-import { finishDeletions, prepareRejoin, removedFoldersIn } from './rejoin.ts';
+import { prepareRejoin, prepareRemovedFolders } from './rejoin.ts';
 
 const formerly = '01234567-89ab-cdef-0123-456789abcdef';
 
@@ -30,9 +30,8 @@ it('deletes a removed folder with its subdirectories, and finishes a deletion th
     mkdirSync(join(data, name, 'checkpoints'), { recursive: true });
     writeFileSync(join(data, name, 'manifest.db'), '');
   }
-  const folders = await removedFoldersIn(data);
+  const folders = await prepareRemovedFolders(data, { warn: (event) => expect.unreachable(event) });
   expect(folders).toMatchObject([{ member: formerly }]);
-  await finishDeletions(data, { warn: (event) => expect.unreachable(event) });
   expect(readdirSync(data)).toEqual([`removed-${formerly}`]);
   await folders[0]?.delete?.();
   expect(readdirSync(data)).toEqual([]);

@@ -36,7 +36,8 @@ export function setAsideFolder(data: string, { formerly }: Pick<Rejoin, 'formerl
 }
 
 /** Returns the folders that were set aside in this data folder, also by earlier removals and releases. */
-export async function removedFoldersIn(data: string): Promise<RemovedFolder[]> {
+export async function prepareRemovedFolders(data: string, log: Pick<Log, 'warn'>): Promise<RemovedFolder[]> {
+  await finishDeletions(data, log);
   const names = (await readdir(data)).filter((name) => /^removed-[\da-f-]{36}$/.test(name));
   const paths = names.sort().map((name) => resolve(data, name));
   // A member that never started has left no storage. Opening the manifest would create one.
@@ -60,7 +61,7 @@ async function deleteFolder(data: string, path: string): Promise<void> {
 }
 
 /** Finishes the deletions that a crash has interrupted. A failure is logged, and does not stop the node. */
-export async function finishDeletions(data: string, log: Pick<Log, 'warn'>): Promise<void> {
+async function finishDeletions(data: string, log: Pick<Log, 'warn'>): Promise<void> {
   for (const name of await readdir(data)) {
     if (!/^removed-[\da-f-]{36}\.deleting$/.test(name)) continue;
     const folder = resolve(data, name);
