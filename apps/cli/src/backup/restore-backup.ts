@@ -23,6 +23,8 @@ import { makeTemporaryFolder } from './temporary-folder.ts';
 
 export interface RestoreOptions {
   readonly client: KvClient;
+  /** A second client, because one that holds a lock limits its writes in flight. */
+  readonly stateClient: KvClient;
   readonly endpoint: Endpoint;
   readonly backup: ChosenBackup;
   readonly keyspaces: readonly BackedUpKeyspace[];
@@ -100,14 +102,15 @@ class Restore {
   }
 
   async #restoreAll(): Promise<void> {
-    const { client, endpoint, keyspaces, as, stateName, source, stopped, isDry, ignoresRoom, show } = this.#options;
+    const { stateClient, endpoint, keyspaces, as, stateName, source, stopped, isDry, ignoresRoom, show } =
+      this.#options;
     const cluster = await readStatus(endpoint);
     const plans = await Promise.all(keyspaces.map((keyspace) => this.#plan(keyspace, cluster)));
     const awaitRoom = ignoresRoom ? undefined : await this.#checkDiskSpace(plans, cluster.members);
     const [mostReplicated] = plans.toSorted((a, b) => b.count - a.count);
     if (mostReplicated === undefined) return;
     const { replicas } = mostReplicated;
-    if (!isDry) this.#state = await RestoreState.open(client, { name: stateName, source, replicas, stopped });
+    if (!isDry) this.#state = await RestoreState.open(stateClient, { name: stateName, source, replicas, stopped });
     const sum = (field: 'bytes' | 'resumedBytes'): number => plans.reduce((total, plan) => total + plan[field], 0);
     const progress = new RestoreProgress(sum('bytes'), isDry ? 0 : sum('resumedBytes'), show);
     let doneBytes = 0;

@@ -140,14 +140,20 @@ export class RestoreWriter {
   }
 }
 
-/** Yields batches from several buckets in turn. */
+/** Yields batches from several buckets in turn, and reads one batch of each ahead. */
 async function* readInterleaved(reader: BucketReader, { start, end }: Checkpoint): AsyncGenerator<StoredEntry[]> {
+  const readAhead = (bucket: ReturnType<BucketReader['read']>) => {
+    const batch = bucket.next();
+    // A failure is thrown when its turn comes, and must not count as unhandled until then.
+    batch.catch(() => undefined);
+    return { bucket, batch };
+  };
   const waiting = Array.from({ length: end - start }, (_, index) => reader.read(start + index));
-  const active = waiting.splice(0, concurrentBuckets);
-  for (let bucket = active.shift(); bucket !== undefined; bucket = active.shift()) {
-    const { value: entries } = await bucket.next();
-    const next = entries === undefined ? waiting.shift() : bucket;
-    if (next !== undefined) active.push(next);
+  const reads = waiting.splice(0, concurrentBuckets).map(readAhead);
+  for (let read = reads.shift(); read !== undefined; read = reads.shift()) {
+    const { value: entries } = await read.batch;
+    const next = entries === undefined ? waiting.shift() : read.bucket;
+    if (next !== undefined) reads.push(readAhead(next));
     if (entries !== undefined) yield entries;
   }
 }

@@ -36,11 +36,12 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Repo
   const at = options.at === undefined ? undefined : readTime(options.at);
   const endpoint = findEndpoint(options.ca);
   const target = await openTarget(options.from, options);
-  let client: KvClient | undefined;
+  const connection = { nodes: endpoint.addresses, tls: endpoint.tls, token: endpoint.token };
   try {
     // A wrong --from or --name is reported even if no node answers.
     await findBackups(target, options.name);
-    const to = (client = await connect({ nodes: endpoint.addresses, tls: endpoint.tls, token: endpoint.token }));
+    await using to = await connect(connection);
+    await using stateClient = await connect(connection);
     const stateName = stateKeyspaceName(options.keyspace, as);
     const saved = await readState(to, stateName);
     const requested = { name: options.name, at: at?.toISOString() };
@@ -60,7 +61,7 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Repo
     }
     const plan = { backup, keyspaces, keys, as, present, stateName, source, resumed, isDry, ignoresRoom };
     const { damages, results } = await untilStopped((stopped) =>
-      withProgress((show) => restoreBackup(target, { ...plan, client: to, endpoint, stopped, show })),
+      withProgress((show) => restoreBackup(target, { ...plan, client: to, stateClient, endpoint, stopped, show })),
     );
     const left = (await to.keyspaces.list()).filter(isRestoring).map((each) => each.name);
     const hint = `an interrupted kv restore left these keyspaces; resume it, or drop them if it no longer runs: ${left.join(', ')}`;
@@ -72,7 +73,6 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Repo
     const json = { backup: backup.name, until, dryRun: isDry, keyspaces: results, warnings: [...warnings, ...damages] };
     return { text: lines.join('\n'), json };
   } finally {
-    await client?.close();
     await target.close();
   }
 }

@@ -66,7 +66,7 @@ export interface BucketReader {
 }
 
 /** The values of a batch are read concurrently, and are in memory together. */
-const keysPerBatch = 32;
+const keysPerBatch = 16;
 
 /** Yields all values. Siblings follow each other under the same key. @throws StorageError for damage */
 export async function* storedValues(from: StoredKeyspace): AsyncGenerator<StoredValue, undefined> {
