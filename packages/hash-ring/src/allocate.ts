@@ -12,7 +12,7 @@ import { RandomSequence } from './allocation/random-sequence.ts';
 import { idealsOf } from './ideal-copies.ts';
 import { type Copies, zoneCounts } from './ring/copies.ts';
 import { RingError } from './ring/errors.ts';
-import { checkPartitions, Ring } from './ring/ring.ts';
+import { checkPartitions, checkRing, Ring } from './ring/ring.ts';
 import { orderedServers, type Server } from './ring/server.ts';
 import { type SpreadRule, spreadRule } from './ring/spread-rule.ts';
 
@@ -43,12 +43,13 @@ export function allocate(options: AllocateOptions): Ring {
  * milliseconds.
  */
 export function* allocateInSteps(options: AllocateOptions): Generator<void, Ring, void> {
-  const servers = orderedServers(options.servers);
+  const servers = orderedServers(options?.servers);
   const partitions = options.partitions ?? options.previous?.partitions ?? 256;
   const copies = options.copies ?? 3;
   checkPartitions(partitions);
   zoneCounts(copies);
-  const previous = options.previous;
+  const previous = options.previous ?? undefined;
+  if (previous !== undefined) checkRing('previous', previous);
   if (previous !== undefined && !(previous.equal && previous.partitions === partitions)) {
     const got = `${previous.partitions} ${previous.equal ? 'equal' : 'hashed'} ones`;
     throw new RingError('RINGS_DIFFER', `the previous ring must have ${partitions} equal partitions, got ${got}`);

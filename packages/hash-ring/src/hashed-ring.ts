@@ -7,6 +7,7 @@ import { RingError } from './ring/errors.ts';
 import { type HashFunction, murmur3 } from './ring/hash.ts';
 import { Ring } from './ring/ring.ts';
 import { orderedServers, type Server } from './ring/server.ts';
+import { hashWith } from './ring/token.ts';
 
 export interface HashedRingOptions {
   readonly servers: readonly Server[];
@@ -20,11 +21,12 @@ const utf8 = new TextEncoder();
 const maxVnodes = 2 ** 24;
 
 /** The order of the servers does not matter. If two servers hash to the same token, the lower id gets it. */
-export function hashedRing({ servers, vnodesPerWeight = 100, hash = murmur3 }: HashedRingOptions): Ring {
+export function hashedRing(options: HashedRingOptions): Ring {
+  const ordered = orderedServers(options?.servers);
+  const { vnodesPerWeight = 100, hash = murmur3 } = options;
   if (!(Number.isFinite(vnodesPerWeight) && vnodesPerWeight > 0)) {
-    throw new RingError('INVALID_PARTITIONS', `vnodesPerWeight must be a number > 0, got ${vnodesPerWeight}`);
+    throw new RingError('INVALID_PARTITIONS', `vnodesPerWeight must be a number > 0, got ${String(vnodesPerWeight)}`);
   }
-  const ordered = orderedServers(servers);
   const ownerByToken = new Map<number, number>();
   ordered.forEach((server, index) => {
     const vnodes = Math.max(1, Math.round(server.weight * vnodesPerWeight));
@@ -35,7 +37,7 @@ export function hashedRing({ servers, vnodesPerWeight = 100, hash = murmur3 }: H
       );
     }
     for (let vnode = 0; vnode < vnodes; vnode++) {
-      const token = hash(utf8.encode(`${server.id}#${vnode}`)) >>> 0;
+      const token = hashWith(hash, utf8.encode(`${server.id}#${vnode}`));
       if (!ownerByToken.has(token)) ownerByToken.set(token, index);
     }
   });

@@ -4,6 +4,7 @@
  * as copies). If these bounds give a server or rack more or less than its share, the others divide the difference by
  * weight.
  */
+import { checkedNumber } from './ring/arguments.ts';
 import type { Copies } from './ring/copies.ts';
 import { orderedServers, type Server } from './ring/server.ts';
 import { type SpreadRule, spreadRule } from './ring/spread-rule.ts';
@@ -18,7 +19,7 @@ export function idealCopies(
   copies: Copies,
 ): ReadonlyMap<string, number> {
   const ordered = orderedServers(servers);
-  const ideals = idealsOf(ordered, partitions, copies);
+  const ideals = idealsOf(ordered, checkedNumber('partitions', partitions), copies);
   return new Map(ordered.map((server, index) => [server.id, ideals[index] ?? 0]));
 }
 

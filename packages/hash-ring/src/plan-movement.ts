@@ -4,7 +4,7 @@
  */
 import type { Copies } from './ring/copies.ts';
 import { RingError } from './ring/errors.ts';
-import type { Ring } from './ring/ring.ts';
+import { checkRing, type Ring } from './ring/ring.ts';
 import type { Server } from './ring/server.ts';
 import { rangeWidth, tokenCount, type TokenRange } from './ring/token.ts';
 
@@ -33,6 +33,8 @@ export interface MovementPlan {
  * tokens of both.
  */
 export function planMovement(from: Ring, to: Ring, copies: Copies): MovementPlan {
+  checkRing('from', from);
+  checkRing('to', to);
   if (from.equal !== to.equal || (from.equal && from.partitions !== to.partitions)) {
     const kind = (ring: Ring): string => `${ring.partitions} ${ring.equal ? 'equal' : 'hashed'} partitions`;
     throw new RingError('RINGS_DIFFER', `both rings must be cut alike, got ${kind(from)} and ${kind(to)}`);

@@ -1,6 +1,6 @@
 /** The load of each server of a ring, in primaries and in stored copies. */
 import type { Copies } from './ring/copies.ts';
-import type { Ring } from './ring/ring.ts';
+import { checkRing, type Ring } from './ring/ring.ts';
 import type { Server } from './ring/server.ts';
 import { rangeWidth, tokenCount } from './ring/token.ts';
 
@@ -17,6 +17,7 @@ export interface Share {
 
 /** One share per server, in the order of ids. */
 export function shares(ring: Ring, copies: Copies): readonly Share[] {
+  checkRing('the first argument', ring);
   const lists = ring.preferenceLists(copies);
   const byId = new Map(
     ring.servers.map((server) => [server.id, { server, primaries: 0, copies: 0, primaryShare: 0, copyShare: 0 }]),

@@ -15,7 +15,8 @@ export interface ZoneCount {
 
 /** Returns the counts sorted by data centre, so that the order of the record's keys does not matter. */
 export function zoneCounts(copies: Copies): readonly ZoneCount[] {
-  if (typeof copies === 'number') return [{ dataCentre: undefined, copies: checked(copies, 'copies') }];
+  if (typeof copies !== 'object' || copies === null)
+    return [{ dataCentre: undefined, copies: checked(copies, 'copies') }];
   const zones = Object.keys(copies)
     .sort()
     .map((name) => ({ dataCentre: name, copies: checked(copies[name], `copies in '${name}'`) }));

@@ -1,5 +1,6 @@
-/** Mistakes of a caller. Once a ring is made, it throws only for an argument out of range. */
+/** Mistakes of a caller. Once a ring is made, it throws only for an argument of a wrong type or out of range. */
 export type RingErrorCode =
+  | 'INVALID_ARGUMENT'
   | 'NO_SERVERS'
   | 'INVALID_SERVER'
   | 'DUPLICATE_SERVER'

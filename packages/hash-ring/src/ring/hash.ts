@@ -2,6 +2,7 @@
  * The default hash: MurmurHash3_x86_32 (Austin Appleby, public domain), seed 0. It reads bytes little-endian whatever
  * the machine, needs no table and no BigInt, and so gives the same token in Node, browsers and edge runtimes.
  */
+import { checkBytes } from './arguments.ts';
 
 /** Maps bytes to a uint32. Must be pure; every member of a cluster and every client must use the same one. */
 export type HashFunction = (bytes: Uint8Array) => number;
@@ -10,6 +11,7 @@ const c1 = 0xcc9e2d51;
 const c2 = 0x1b873593;
 
 export function murmur3(bytes: Uint8Array): number {
+  checkBytes(bytes);
   return murmur3Between(bytes, 0, bytes.length);
 }
 

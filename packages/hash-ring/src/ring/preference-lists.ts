@@ -1,4 +1,5 @@
 /** The preference list of every partition of a ring, for one count of copies: computed once, then looked up. */
+import { checkedNumber } from './arguments.ts';
 import { distinctClockwise, holdersOf, type Owners } from './clockwise-walk.ts';
 import { RingError } from './errors.ts';
 import type { Server } from './server.ts';
@@ -26,8 +27,8 @@ export class PreferenceLists {
    */
   of(partition: number): readonly Server[] {
     const list = this.#lists[partition];
-    if (list === undefined) {
-      throw new RingError('OUT_OF_RANGE', `partition must be 0 to ${this.#lists.length - 1}, got ${partition}`);
+    if (typeof list !== 'object') {
+      throw new RingError('OUT_OF_RANGE', `partition must be 0 to ${this.#lists.length - 1}, got ${String(partition)}`);
     }
     return list;
   }
@@ -35,7 +36,11 @@ export class PreferenceLists {
   /** All other servers in walk order. They replace a server of the list that is down. Computed lazily. */
   *fallbacks(partition: number): Generator<Server, void, undefined> {
     const list = this.of(partition);
-    for (const index of distinctClockwise(this.#owners, partition, this.#servers.length)) {
+    for (const index of distinctClockwise(
+      this.#owners,
+      checkedNumber('a partition', partition),
+      this.#servers.length,
+    )) {
       const server = serverAt(this.#servers, index);
       if (!list.includes(server)) yield server;
     }

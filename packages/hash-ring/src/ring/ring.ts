@@ -3,12 +3,13 @@
  * `allocate` makes one with equal partitions, and `hashedRing` one with a range per hashed token. Both have the same
  * interface.
  */
+import { wrongType } from './arguments.ts';
 import { type Copies, copiesKey } from './copies.ts';
 import { RingError } from './errors.ts';
 import { PreferenceLists, serverAt } from './preference-lists.ts';
 import { orderedServers, type Server } from './server.ts';
 import { type SpreadRule, spreadRule } from './spread-rule.ts';
-import { equalPartitionOf, type Token, tokenCount, type TokenRange } from './token.ts';
+import { checkedToken, equalPartitionOf, type Token, tokenCount, type TokenRange } from './token.ts';
 
 /** Storage keys name a partition in 16 bits. */
 export const maxPartitions = 65_536;
@@ -39,7 +40,7 @@ export class Ring {
   /** The partition in whose range the token lies: a shift, or a binary search over hashed tokens. */
   partitionOf(token: Token): number {
     if (this.#lasts === undefined) return equalPartitionOf(token, this.partitions);
-    return firstAtOrAfter(this.#lasts, token >>> 0) % this.partitions;
+    return firstAtOrAfter(this.#lasts, checkedToken(token)) % this.partitions;
   }
 
   rangeOf(partition: number): TokenRange {
@@ -85,7 +86,7 @@ export class Ring {
 
   #checkPartition(partition: number): void {
     if (Number.isInteger(partition) && partition >= 0 && partition < this.partitions) return;
-    throw new RingError('OUT_OF_RANGE', `partition must be 0 to ${this.partitions - 1}, got ${partition}`);
+    throw new RingError('OUT_OF_RANGE', `partition must be 0 to ${this.partitions - 1}, got ${String(partition)}`);
   }
 }
 
@@ -94,6 +95,7 @@ export class Ring {
  * given. This restores a stored ring exactly, whichever allocator made it.
  */
 export function ringOf(servers: readonly Server[], owners: ArrayLike<number>): Ring {
+  if (typeof owners?.length !== 'number') throw wrongType('owners must be an array', owners, 'INVALID_OWNERS');
   checkPartitions(owners.length);
   const ordered = orderedServers(servers);
   const indexById = new Map(ordered.map((server, index) => [server.id, index]));
@@ -102,7 +104,7 @@ export function ringOf(servers: readonly Server[], owners: ArrayLike<number>): R
     if (index === undefined) {
       throw new RingError(
         'INVALID_OWNERS',
-        `owner of partition ${partition} must be 0 to ${servers.length - 1}, got ${owners[partition]}`,
+        `owner of partition ${partition} must be 0 to ${servers.length - 1}, got ${String(owners[partition])}`,
       );
     }
     return index;
@@ -110,12 +112,17 @@ export function ringOf(servers: readonly Server[], owners: ArrayLike<number>): R
   return new Ring(ordered, table);
 }
 
+/** Avoids `instanceof`, because a program may have two copies of this package. */
+export function checkRing(name: string, ring: Ring): void {
+  if (typeof ring?.preferenceLists !== 'function') throw wrongType(`${name} must be a ring`, ring);
+}
+
 export function checkPartitions(partitions: number): void {
   const powerOfTwo = Number.isInteger(partitions) && partitions >= 1 && (partitions & (partitions - 1)) === 0;
   if (powerOfTwo && partitions <= maxPartitions) return;
   throw new RingError(
     'INVALID_PARTITIONS',
-    `partitions must be a power of two from 1 to ${maxPartitions}, got ${partitions}`,
+    `partitions must be a power of two from 1 to ${maxPartitions}, got ${String(partitions)}`,
   );
 }
 

@@ -1,4 +1,5 @@
 /** Tokens are the positions of keys on the ring of uint32 values. */
+import { checkBytes, checkedNumber, wrongType } from './arguments.ts';
 import { hashedPartOf, hashTag } from './hash-tag.ts';
 import { type HashFunction, murmur3, murmur3Between } from './hash.ts';
 
@@ -7,9 +8,19 @@ export type Token = number;
 
 export const tokenCount: number = 2 ** 32;
 
+/** Wraps a number into the ring, so that a signed hash is a token too. */
+export function checkedToken(token: Token, name = 'a token'): Token {
+  return checkedNumber(name, token) >>> 0;
+}
+
+export function hashWith(hash: HashFunction, bytes: Uint8Array): Token {
+  if (typeof hash !== 'function') throw wrongType('hash must be a function', hash);
+  return checkedToken(hash(bytes), 'the result of hash');
+}
+
 /** Returns the partition of a token on a ring of that many equal partitions. */
 export function equalPartitionOf(token: Token, partitions: number): number {
-  return Math.floor(((token >>> 0) / tokenCount) * partitions);
+  return Math.floor((checkedToken(token) / tokenCount) * checkedNumber('partitions', partitions));
 }
 
 /** The tokens from `first` to `last`, both included, clockwise: where `first > last` the range passes through 0. */
@@ -20,11 +31,14 @@ export interface TokenRange {
 
 /** How many tokens lie in the range, 1 to 2^32. */
 export function rangeWidth(range: TokenRange): number {
-  return ((range.last - range.first) >>> 0) + 1;
+  const first = checkedToken(range?.first, 'range.first');
+  const last = checkedToken(range.last, 'range.last');
+  return ((last - first) >>> 0) + 1;
 }
 
 export function rangeContains(range: TokenRange, token: Token): boolean {
-  return (token - range.first) >>> 0 <= (range.last - range.first) >>> 0;
+  const width = rangeWidth(range);
+  return (checkedToken(token) - range.first) >>> 0 < width;
 }
 
 const utf8 = new TextEncoder();
@@ -32,7 +46,8 @@ const utf8 = new TextEncoder();
 /** The token of a key: the hash of its hash tag, or of the whole key. Text is hashed as UTF-8. */
 export function tokenOf(key: Uint8Array | string, hash: HashFunction = murmur3): Token {
   const bytes = typeof key === 'string' ? utf8.encode(key) : key;
-  if (hash !== murmur3) return hash(hashTag(bytes)) >>> 0;
+  checkBytes(bytes, 'a key must be text or a Uint8Array');
+  if (hash !== murmur3) return hashWith(hash, hashTag(bytes));
   const { start, end } = hashedPartOf(bytes);
   return murmur3Between(bytes, start, end);
 }
