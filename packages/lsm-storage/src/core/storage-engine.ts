@@ -7,6 +7,7 @@
  */
 
 import { allSteps } from './base/all-steps.ts';
+import { checkedNumber } from './base/check-arguments.ts';
 import { StorageError } from './base/errors.ts';
 import { BlockCache } from './cache/block-cache.ts';
 import { type Checkpoint, type CheckpointOptions, Checkpoints } from './checkpoint/checkpoints.ts';
@@ -27,7 +28,7 @@ import { type ResolvedOptions, resolveOptions, type StorageOptions } from './opt
 import { monotonicMsOf, type StorageClock } from './ports/clock.ts';
 import type { FileLock } from './ports/file-system.ts';
 import { inlineJobs } from './ports/jobs.ts';
-import type { StoragePorts } from './ports/storage-ports.ts';
+import { checkPorts, type StoragePorts } from './ports/storage-ports.ts';
 import { Snapshot } from './read/snapshot.ts';
 import { StoreReads } from './read/store-reads.ts';
 import { recover, type RecoveredStore } from './recovery/recover.ts';
@@ -127,6 +128,7 @@ export class StorageEngine extends StoreReads {
    * `CORRUPTION`, `UNSUPPORTED_FORMAT` or a file system error, and then leaves nothing open.
    */
   static async open(ports: StoragePorts, options: StorageOptions = {}): Promise<StorageEngine> {
+    checkPorts(ports);
     let lock: FileLock | undefined;
     try {
       const resolved = resolveOptions(options);
@@ -293,8 +295,9 @@ export class StorageEngine extends StoreReads {
 
   /** Counts memory of the caller towards the budget: the cache shrinks by as much, but at most by half. Each call replaces the last. */
   setMemoryAside(bytes: number): void {
-    if (!(bytes >= 0)) throw new StorageError('INVALID_ARGUMENT', `bytes must be at least 0, got ${bytes}`);
-    this.#cache.setAside(bytes);
+    const aside = checkedNumber('bytes', bytes ?? 0);
+    if (aside < 0) throw new StorageError('INVALID_ARGUMENT', `bytes must be at least 0, got ${bytes}`);
+    this.#cache.setAside(aside);
   }
 
   stats(): StorageStats {

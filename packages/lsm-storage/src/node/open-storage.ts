@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { checkType } from '../core/base/check-arguments.ts';
 import {
   accelerateAllocation,
   inlineJobs,
@@ -15,6 +16,8 @@ import {
 } from '../core/index.ts';
 import { MANIFEST_FILE } from '../core/io/file-names.ts';
 import { refuseForeignStore } from '../core/io/foreign-store.ts';
+import { resolveOptions } from '../core/options/options.ts';
+import { checkClock, checkJobs } from '../core/ports/storage-ports.ts';
 import { codecOf, type Compression } from './compression.ts';
 import { NodeFileSystem } from './node-file-system.ts';
 import { openForReading } from './open-for-reading.ts';
@@ -57,14 +60,19 @@ export const systemClock: StorageClock = {
  * fails with an `IO_ERROR` that says so.
  */
 export async function openStorage(path: string, options: OpenStorageOptions = {}): Promise<StorageEngine> {
+  checkType('the path', path, 'string');
+  // Wrong options must not leave a new directory behind.
+  resolveOptions(options);
   const directory = resolve(path);
   const { clock = systemClock, ...engineOptions } = options;
   // The next steps report a directory that is missing or unreadable.
   refuseForeignStore(directory, await readdir(directory).catch(() => []));
+  checkClock(clock);
+  checkJobs(options.jobs ?? inlineJobs);
   checkExistence(directory, options);
   accelerateAllocation(allocateValue);
   const ports = { clock, ...compressionOf(directory, options) };
-  if (options.readOnly === true) return openForReading(directory, ports, engineOptions);
+  if (options.readOnly) return openForReading(directory, ports, engineOptions);
   await makeDirectory(directory);
   const disk = { fileSystem: new NodeFileSystem(directory), freeBytes: () => diskSpaceOf(directory).free };
   return StorageEngine.open({ ...ports, ...disk, manifest: openManifestFile(directory) }, engineOptions);

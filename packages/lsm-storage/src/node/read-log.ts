@@ -1,6 +1,7 @@
 /** Reads the commit log segments that a store has kept in a directory on disk. */
 
 import { resolve } from 'node:path';
+import { checkedNumber, checkOptions, checkType } from '../core/base/check-arguments.ts';
 import { type BatchOperation, readLogFiles } from '../core/index.ts';
 import { codecOf, type Compression } from './compression.ts';
 import { NodeFileSystem } from './node-file-system.ts';
@@ -13,9 +14,10 @@ export interface ReadLogOptions {
 }
 
 /** Reads a commit log that was kept; see {@link readLogFiles}. */
-export function readLog(
-  path: string,
-  { after = 0, compression = 'zstd' }: ReadLogOptions = {},
-): AsyncGenerator<BatchOperation[], void, undefined> {
+export function readLog(path: string, options: ReadLogOptions = {}): AsyncGenerator<BatchOperation[], void, undefined> {
+  checkType('the path', path, 'string');
+  checkOptions(options);
+  const { compression = 'zstd' } = options;
+  const after = checkedNumber('after', options.after ?? 0);
   return readLogFiles(new NodeFileSystem(resolve(path)), codecOf(compression), after);
 }

@@ -2,6 +2,7 @@
 
 import { readdir } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import { checkOptions, checkType } from '../core/base/check-arguments.ts';
 import { repair, type RepairReport } from '../core/index.ts';
 import { refuseForeignStore } from '../core/io/foreign-store.ts';
 import { codecOf, type Compression } from './compression.ts';
@@ -14,10 +15,10 @@ export interface RepairStorageOptions {
 }
 
 /** See {@link repair}. The directory must exist, and the store must not be open. */
-export async function repairStorage(
-  path: string,
-  { compression = 'zstd' }: RepairStorageOptions = {},
-): Promise<RepairReport> {
+export async function repairStorage(path: string, options: RepairStorageOptions = {}): Promise<RepairReport> {
+  checkType('the path', path, 'string');
+  checkOptions(options);
+  const { compression = 'zstd' } = options;
   const directory = resolve(path);
   refuseForeignStore(directory, await readdir(directory).catch(() => []));
   return repair({

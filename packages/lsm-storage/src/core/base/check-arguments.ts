@@ -1,11 +1,11 @@
-/** Validates the keys, values and names that callers pass. */
+/** Validates the arguments of public calls. A check that fails throws `INVALID_ARGUMENT`. */
 
 import { StorageError } from './errors.ts';
 
 /** Accepts a `Uint8Array` or a subclass such as `Buffer`. Otherwise throws `INVALID_ARGUMENT` with the actual type. */
 export function checkBytes(what: string, given: unknown): void {
   if (isBytes(given)) return;
-  throw new StorageError('INVALID_ARGUMENT', `a ${what} must be a Uint8Array, got ${nameOf(given)}`);
+  throw wrongType(`a ${what}`, 'a Uint8Array', given);
 }
 
 /** Some test runners give each file its own realm, which has another `Uint8Array` class. */
@@ -14,7 +14,44 @@ export function isBytes(given: unknown): given is Uint8Array {
   return Object.prototype.toString.call(given) === '[object Uint8Array]' && ArrayBuffer.isView(given);
 }
 
+export function checkType(name: string, given: unknown, type: 'function' | 'object' | 'string'): void {
+  if (typeof given !== type || given === null)
+    throw wrongType(name, type === 'object' ? 'an object' : `a ${type}`, given);
+}
+
+export function checkCallback(name: string, given: unknown): void {
+  if (given !== undefined && given !== null) checkType(name, given, 'function');
+}
+
+export function checkMethods(name: string, given: unknown, methods: readonly string[]): void {
+  for (const method of methods)
+    checkType(`${name}.${method}`, Reflect.get(Object(given) as object, method), 'function');
+}
+
+export function checkArray(name: string, given: unknown): void {
+  if (!Array.isArray(given)) throw wrongType(name, 'an array', given);
+}
+
+/** Also converts a BigInt, a date, and the text of a number. */
+export function checkedNumber(name: string, given: unknown): number {
+  const isNumeric = typeof given === 'number' || ['string', 'bigint', 'Date'].includes(nameOf(given));
+  const number = isNumeric ? Number(given) : NaN;
+  if (Number.isNaN(number)) throw wrongType(name, 'a number', given);
+  return number;
+}
+
+/** Refuses null, and a key in place of the options. The index from `map`, and `false` from `&&`, count as no options. */
+export function checkOptions(given: unknown): void {
+  const isKey = (typeof given === 'string' && given !== '') || ArrayBuffer.isView(given);
+  if (given === null || isKey) throw wrongType('the options', 'an object', given);
+}
+
+function wrongType(name: string, expected: string, given: unknown): StorageError {
+  return new StorageError('INVALID_ARGUMENT', `${name} must be ${expected}, got ${nameOf(given)}`);
+}
+
 function nameOf(given: unknown): string {
+  if (Number.isNaN(given)) return 'NaN';
   if (given === null || typeof given !== 'object') return given === null ? 'null' : typeof given;
   return Object.prototype.toString.call(given).slice('[object '.length, -1);
 }
@@ -28,7 +65,12 @@ export function isName(name: string): boolean {
 
 /** Throws `INVALID_ARGUMENT` unless {@link isName}. */
 export function checkName(what: string, name: string): void {
+  // A number, such as a timestamp, is a valid name.
+  if (!Number.isFinite(name) && typeof name !== 'bigint') checkType(`the name of a ${what}`, name, 'string');
   if (isName(name)) return;
   const needed = 'letters, digits, ".", "_" and "-", at most 100 of them and no "." or "-" in front';
-  throw new StorageError('INVALID_ARGUMENT', `the name of a ${what} has ${needed}, got ${JSON.stringify(name)}`);
+  throw new StorageError(
+    'INVALID_ARGUMENT',
+    `the name of a ${what} has ${needed}, got ${JSON.stringify(String(name))}`,
+  );
 }

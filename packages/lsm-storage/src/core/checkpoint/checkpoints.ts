@@ -6,7 +6,7 @@
  * unfinished checkpoint, the next open removes it, and so does a new checkpoint of the same name.
  */
 
-import { checkName } from '../base/check-arguments.ts';
+import { checkCallback, checkName, checkOptions } from '../base/check-arguments.ts';
 import { CorruptionError, StorageError } from '../base/errors.ts';
 import { sealedSegment } from '../commit-log/segment-file.ts';
 import {
@@ -83,6 +83,8 @@ export class Checkpoints {
    */
   async make(name: string, options: CheckpointOptions = {}): Promise<Checkpoint> {
     checkName('checkpoint', name);
+    checkOptions(options);
+    checkCallback('decided', options.decided);
     const making = this.#last.then(() => this.#make(name, options));
     this.#last = making.catch(() => undefined);
     return making;

@@ -1,6 +1,6 @@
 /** Archives the commit log for named consumers, such as backups, from `begin` until `end`. */
 
-import { checkName } from '../base/check-arguments.ts';
+import { checkArray, checkName, checkType } from '../base/check-arguments.ts';
 import type { CommitLog } from '../commit-log/commit-log.ts';
 import { KEPT_DIRECTORY, segmentFileName } from '../io/file-names.ts';
 import type { ReadsUnderWay } from '../io/reads-under-way.ts';
@@ -61,7 +61,12 @@ export class KeptLog {
 
   /** Removes kept segments by file name. Later segments are still kept. */
   drop(name: string, segments: readonly string[]): Promise<void> {
-    return this.#during(name, () => this.#use.log.kept.drop(name, segments));
+    return this.#during(name, async () => {
+      const files = typeof segments === 'string' ? [segments] : segments;
+      checkArray('the segments', files);
+      for (const file of files) checkType('the name of a segment', file, 'string');
+      await this.#use.log.kept.drop(name, files);
+    });
   }
 
   /** Removes all segments of this name and stops keeping the log for it. */

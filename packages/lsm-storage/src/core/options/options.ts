@@ -1,6 +1,8 @@
 /** The options of an engine, with their units, defaults and trade-offs. */
 
+import { checkedNumber, checkMethods, checkOptions, checkType } from '../base/check-arguments.ts';
 import { StorageError } from '../base/errors.ts';
+import { MAX_META_BYTES } from '../entries/entry.ts';
 import type { KeyRange } from '../entries/versioned-entry.ts';
 import type { PurgeRule, PurgeRules } from '../ports/job.ts';
 import type { CompactionProgress } from './compaction-progress.ts';
@@ -110,6 +112,9 @@ const GIB = 1024 * MIB;
 
 /** Fills in the defaults. Throws `INVALID_ARGUMENT` with the option, its range and the given value. */
 export function resolveOptions(options: StorageOptions): ResolvedOptions {
+  checkOptions(options);
+  if (options.onCompaction) checkType('onCompaction', options.onCompaction, 'function');
+  if (options.purge) checkPurge(options.purge);
   const budget = integer('memoryBudget', options.memoryBudget ?? 256 * MIB, MIB, 1024 * GIB);
   const memtableBytes = options.memtableBytes ?? Math.min(Math.floor(budget / 8), 128 * MIB);
   const slowdownRuns = integer('slowdownRuns', options.slowdownRuns ?? 24, 1, 10_000);
@@ -128,19 +133,26 @@ export function resolveOptions(options: StorageOptions): ResolvedOptions {
     syncEveryMs: integer('syncEveryMs', options.syncEveryMs ?? 1000, 1, 3_600_000),
     recovery: oneOf('recovery', options.recovery ?? 'tolerate-tail', ['tolerate-tail', 'point-in-time']),
     readOnly: options.readOnly ?? false,
-    ...(options.purge !== undefined && { purge: options.purge }),
-    ...(options.onCompaction !== undefined && { onCompaction: options.onCompaction }),
+    ...(options.purge && { purge: options.purge }),
+    ...(options.onCompaction && { onCompaction: options.onCompaction }),
   };
+}
+
+function checkPurge(purge: PurgeOptions): void {
+  checkMethods('purge', purge, ['rules']);
+  checkType('purge.versionAt', purge.versionAt, 'object');
+  for (const field of ['offset', 'length'] as const)
+    integer(`purge.versionAt.${field}`, purge.versionAt[field], 0, MAX_META_BYTES);
 }
 
 function integer(name: string, value: number, min: number, max: number): number {
   if (Number.isInteger(value) && value >= min && value <= max) return value;
-  throw new StorageError('INVALID_ARGUMENT', `${name} must be an integer from ${min} to ${max}, got ${value}`);
+  throw new StorageError('INVALID_ARGUMENT', `${name} must be an integer from ${min} to ${max}, got ${String(value)}`);
 }
 
 function between(name: string, value: number, min: number, max: number): number {
-  if (value >= min && value <= max) return value;
-  throw new StorageError('INVALID_ARGUMENT', `${name} must be from ${min} to ${max}, got ${value}`);
+  if (checkedNumber(name, value) >= min && value <= max) return value;
+  throw new StorageError('INVALID_ARGUMENT', `${name} must be from ${min} to ${max}, got ${String(value)}`);
 }
 
 function oneOf<T extends string>(name: string, value: T, allowed: readonly T[]): T {

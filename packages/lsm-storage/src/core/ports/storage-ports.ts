@@ -1,5 +1,6 @@
 /** The dependencies that the engine takes from outside. */
 
+import { checkCallback, checkMethods, checkType } from '../base/check-arguments.ts';
 import type { StorageClock } from './clock.ts';
 import type { Codec } from './codec.ts';
 import type { FileSystem } from './file-system.ts';
@@ -23,3 +24,22 @@ export interface StoragePorts {
 
 /** The ports needed to read and write runs and value files. */
 export type FilePorts = Pick<StoragePorts, 'fileSystem' | 'codec'>;
+
+/** Throws `INVALID_ARGUMENT` if a port is missing. */
+export function checkPorts(ports: StoragePorts): void {
+  checkType('the ports', ports, 'object');
+  checkMethods('fileSystem', ports.fileSystem, ['open']);
+  checkMethods('manifest', ports.manifest, ['close']);
+  checkMethods('codec', ports.codec, ['compress', 'decompress']);
+  checkClock(ports.clock);
+  checkJobs(ports.jobs);
+}
+
+export function checkClock(clock: StorageClock): void {
+  checkMethods('clock', clock, ['now', 'pause']);
+  for (const method of ['monotonicMs', 'nextTurn']) checkCallback(`clock.${method}`, Reflect.get(clock, method));
+}
+
+export function checkJobs(jobs: Jobs): void {
+  checkMethods('jobs', jobs, ['run', 'stop']);
+}

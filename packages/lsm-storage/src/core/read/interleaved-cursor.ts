@@ -4,6 +4,7 @@
  */
 
 import { compareBytes } from '../base/bytes.ts';
+import { checkArray, checkBytes, checkedNumber } from '../base/check-arguments.ts';
 import type { CursorStart, FoundEntry } from '../entries/versioned-entry.ts';
 import type { DiskReader } from '../io/read-queue.ts';
 import type { StoreVersion } from '../store/store-version.ts';
@@ -92,4 +93,13 @@ function compareFrom(start: number, left: Uint8Array, right: Uint8Array): number
     if (difference !== 0) return difference;
   }
   return left.length - right.length;
+}
+
+export function checkInterleaving(interleave: Interleaving): void {
+  checkArray('interleave.ranges', interleave?.ranges);
+  checkedNumber('interleave.headBytes', interleave.headBytes);
+  for (const range of interleave.ranges) {
+    checkBytes('key', range?.gte);
+    checkBytes('key', range.lt);
+  }
 }

@@ -22,8 +22,8 @@ export interface ScanBounds {
 /** Throws `INVALID_ARGUMENT` if a bound is not a byte string, or the limit is not a non-negative integer. */
 export function boundsOf({ gte, gt, lte, lt, prefix, limit = Infinity, reverse }: PrefixedRange): ScanBounds {
   for (const bound of [gte, gt, lte, lt, prefix]) if (bound !== undefined) checkBytes('key', bound);
-  if (!(limit >= 0 && (Number.isInteger(limit) || limit === Infinity))) {
-    throw new StorageError('INVALID_ARGUMENT', `limit must be an integer of at least 0, got ${limit}`);
+  if (!((Number.isInteger(limit) || limit === Infinity) && limit >= 0)) {
+    throw new StorageError('INVALID_ARGUMENT', `limit must be an integer of at least 0, got ${String(limit)}`);
   }
   let low = boundOf(gt, gte);
   let high = boundOf(lt, lte);

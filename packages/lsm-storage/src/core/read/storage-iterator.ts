@@ -9,7 +9,7 @@
  */
 
 import { compareBytes, copyBytes } from '../base/bytes.ts';
-import { checkBytes } from '../base/check-arguments.ts';
+import { checkBytes, checkCallback, checkedNumber } from '../base/check-arguments.ts';
 import { StorageError } from '../base/errors.ts';
 import type { MaybePromise } from '../base/maybe-promise.ts';
 import { BlockWindows } from '../block-file/block-window.ts';
@@ -19,7 +19,7 @@ import type { DiskReader, ReadOptions } from '../io/read-queue.ts';
 import type { ReadsUnderWay } from '../io/reads-under-way.ts';
 import type { StoreVersion } from '../store/store-version.ts';
 import { EntryBatch, ownedEntry } from './entry-batch.ts';
-import { InterleavedCursor, type Interleaving } from './interleaved-cursor.ts';
+import { checkInterleaving, InterleavedCursor, type Interleaving } from './interleaved-cursor.ts';
 import { MergeCursor } from './merge-cursor.ts';
 import { isTombstone, readValue } from './read-value.ts';
 import { boundsOf, isRunBeyond, type PrefixedRange } from './scan-range.ts';
@@ -84,10 +84,12 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
   /** The iterator holds the version until it is closed. */
   constructor(source: IteratorSource, options: IteratorOptions) {
     const { start, isBeyond } = boundsOf(options);
+    checkCallback('passes', options.passes);
+    if (options.interleave !== undefined) checkInterleaving(options.interleave);
     this.#source = source;
-    this.#values = options.values !== false;
-    this.#tombstones = options.tombstones === true;
-    this.#landmarks = options.landmarks ?? Infinity;
+    this.#values = Boolean(options.values ?? true);
+    this.#tombstones = Boolean(options.tombstones);
+    this.#landmarks = checkedNumber('landmarks', options.landmarks ?? Infinity);
     this.#passes = options.passes;
     this.#interleave = options.interleave;
     this.#start = start;
@@ -109,6 +111,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
    * Returns up to `count` entries, and stops early once keys and values reach `bytes`. An empty array marks the end.
    */
   nextv(count: number, bytes: number = Infinity): KeyedEntry[] {
+    checkBatchSize(count, bytes);
     const entries: KeyedEntry[] = [];
     for (let taken = 0; entries.length < count && (taken < bytes || entries.length === 0); ) {
       const entry = this.#take();
@@ -132,6 +135,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
   takeMany(count: number, bytes: number = Infinity): MaybePromise<KeyedEntry[]> {
     if (this.#closed) return [];
     this.#assertReady();
+    checkBatchSize(count, bytes);
     const batch = new EntryBatch(count, bytes, this.#values);
     if (this.#fill(batch) && batch.isWhole) return this.#done(batch);
     return this.#source.underWay.during(() => this.#complete(batch));
@@ -287,4 +291,10 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
     if (this.#closed) throw new StorageError('CLOSED', 'the iterator was closed');
     this.#source.assertOpen();
   }
+}
+
+/** A count that is not a number would give an empty batch, which marks the end. */
+function checkBatchSize(count: number, bytes: number): void {
+  checkedNumber('count', count);
+  checkedNumber('bytes', bytes ?? 0);
 }

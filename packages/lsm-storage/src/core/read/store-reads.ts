@@ -4,6 +4,7 @@
  */
 
 import { copyBytes } from '../base/bytes.ts';
+import { checkArray, checkBytes, checkedNumber, checkOptions } from '../base/check-arguments.ts';
 import type { MaybePromise } from '../base/maybe-promise.ts';
 import type { Entry, EntryMeta, KeyedEntry, KeyedMeta } from '../entries/entry.ts';
 import { hashKey } from '../entries/key-hash.ts';
@@ -77,6 +78,8 @@ export abstract class StoreReads {
   /** Estimates the bytes on disk of a key range, without memtables. Its reads give way to requests. */
   async estimateBytes(from: Uint8Array, to: Uint8Array | undefined): Promise<number> {
     this.assertOpen();
+    checkBytes('key', from);
+    if (to !== undefined) checkBytes('key', to);
     const { version } = this;
     const reader = this.readQueue.reader({ background: true });
     const sum = async (): Promise<number> => {
@@ -108,6 +111,7 @@ export abstract class StoreReads {
     now?: number,
     options?: LookupOptions,
   ): MaybePromise<(Uint8Array | undefined)[]> {
+    checkArray('the keys', keys);
     const values: (Uint8Array | undefined)[] = [];
     const waiting: Promise<void>[] = [];
     try {
@@ -128,7 +132,8 @@ export abstract class StoreReads {
   iterator(options: IteratorOptions = {}): StorageIterator {
     this.assertOpen();
     const { version, upTo, underWay } = this;
-    const now = options.now ?? this.clock.now();
+    checkOptions(options);
+    const now = this.#timeOf(options.now);
     const reader = this.readQueue.reader(options);
     return new StorageIterator({ version, upTo, now, underWay, reader, assertOpen: () => this.assertOpen() }, options);
   }
@@ -146,6 +151,7 @@ export abstract class StoreReads {
 
   /** Like `scan`, without reading values. */
   *scanMeta(options: IteratorOptions = {}): IterableIterator<KeyedMeta> {
+    checkOptions(options ?? {});
     const iterator = this.iterator({ ...options, values: false });
     try {
       for (const { key, meta, deadline, value } of iterator) {
@@ -207,7 +213,11 @@ export abstract class StoreReads {
   }
 
   #isLive(entry: FoundEntry | undefined, now: number | undefined): boolean {
-    return entry?.value !== undefined && (entry.deadline === 0 || !isTombstone(entry, now ?? this.clock.now()));
+    return entry?.value !== undefined && (entry.deadline === 0 || !isTombstone(entry, this.#timeOf(now)));
+  }
+
+  #timeOf(now: number | undefined): number {
+    return checkedNumber('now', now ?? this.clock.now());
   }
 }
 

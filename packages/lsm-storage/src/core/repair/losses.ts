@@ -3,6 +3,7 @@
  * them.
  */
 
+import { checkArray, checkType } from '../base/check-arguments.ts';
 import { readsWithoutDamage, StorageError, unreadable } from '../base/errors.ts';
 import { wholeBytes } from '../block-file/block.ts';
 import { planOf } from '../compaction/compaction-plan.ts';
@@ -34,6 +35,7 @@ export interface Loss {
 
 /** Reads the file and, for a value file, the runs that point to it. */
 export async function lossOf(use: VerifyDependencies, file: string, options: VerifyOptions): Promise<Loss> {
+  checkType('the file', file, 'string');
   const runs = await readAtPace(use, options, searchFor(file));
   return { file, ranges: mergeRanges(runs.map(({ ranges }) => ranges)), runs };
 }
@@ -42,7 +44,10 @@ export async function lossOf(use: VerifyDependencies, file: string, options: Ver
  * Rewrites each run of a loss without the lost entries. Range tombstones replace them, so that older versions stay
  * hidden. Fails with `NOT_FOUND` if one of the runs no longer exists.
  */
-export async function cutOut(store: Store, compactor: Compactor, { file, runs: losses }: Loss): Promise<void> {
+export async function cutOut(store: Store, compactor: Compactor, loss: Loss): Promise<void> {
+  checkArray('the runs of a loss', loss?.runs);
+  const { file, runs: losses } = loss;
+  for (const cut of losses) checkType('a run of a loss', cut, 'object');
   await compactor.exclusively(() => {
     const { runs } = store;
     return losses.map((cut) => {

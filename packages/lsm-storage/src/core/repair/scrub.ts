@@ -6,6 +6,7 @@
  * new files appear, and two numbers say how far it has come.
  */
 
+import { checkedNumber } from '../base/check-arguments.ts';
 import { CorruptionError, isDamage, StorageError } from '../base/errors.ts';
 import type { BlockFile, BlockFileName } from '../block-file/block-file.ts';
 import { BlockWalk } from '../block-file/block-walk.ts';
@@ -62,6 +63,7 @@ export class Scrub {
   async step(from?: ScrubPosition): Promise<ScrubStep> {
     const { assertOpen, store, underWay } = this.#use;
     assertOpen();
+    checkPosition(from);
     if (from === undefined) return underWay.during(() => this.#verifyLog());
     return underWay.during(() => store.current.heldDuring(this.#verifyPart(store.current, from)));
   }
@@ -69,6 +71,7 @@ export class Scrub {
   /** The size of the files that a pass has not read yet. @param from default: a new pass */
   bytesLeft(from?: ScrubPosition): number {
     const { log, store } = this.#use;
+    checkPosition(from);
     let bytes = from === undefined ? log.bytes : 0;
     for (const { blocks } of filesOf(store.current)) {
       if (from === undefined || blocks.number < from.file) bytes += blocks.bytes;
@@ -188,4 +191,10 @@ function queuedPrefix(file: StorageFile, bytes: number, reader: DiskReader): Rea
     size: async () => Math.min(bytes, await file.size()),
     read: (position, length, memory) => reader.read(file, position, length, memory),
   };
+}
+
+function checkPosition(position: ScrubPosition | undefined): void {
+  if (position === undefined) return;
+  checkedNumber('the file of a position', position?.file);
+  checkedNumber('the offset of a position', position.offset);
 }

@@ -4,6 +4,7 @@
  * can still replace the data.
  */
 
+import { checkedNumber, checkOptions } from '../base/check-arguments.ts';
 import { CorruptionError, StorageError } from '../base/errors.ts';
 import type { CommitLog, Segment } from '../commit-log/commit-log.ts';
 import { readSegment } from '../commit-log/segment-reader.ts';
@@ -55,12 +56,13 @@ const BYTES_PER_SECOND = 64 * 1024 * 1024;
  */
 export function readAtPace<T>(
   { store, clock, underWay, assertOpen }: VerifyDependencies,
-  { bytesPerSecond }: VerifyOptions,
+  options: VerifyOptions,
   read: (version: StoreVersion, pace: Pace) => Promise<T>,
 ): Promise<T> {
   return underWay.during(async () => {
-    const rate = bytesPerSecond ?? BYTES_PER_SECOND;
-    if (!(rate >= 0)) throw new StorageError('INVALID_ARGUMENT', `bytesPerSecond must be at least 0, got ${rate}`);
+    checkOptions(options);
+    const rate = checkedNumber('bytesPerSecond', options.bytesPerSecond ?? BYTES_PER_SECOND);
+    if (rate < 0) throw new StorageError('INVALID_ARGUMENT', `bytesPerSecond must be at least 0, got ${rate}`);
     const pause = (milliseconds: number): Promise<void> => Promise.race([clock.pause(milliseconds), underWay.stopping]);
     const pace = pacer(rate, { now: () => clock.now(), pause });
     const version = store.current;

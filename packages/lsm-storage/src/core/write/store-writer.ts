@@ -1,6 +1,7 @@
 /** Validates writes, runs `decide`, and adds each write to the memtable and to the next group of the log. */
 
 import { copyBytes } from '../base/bytes.ts';
+import { checkArray, checkCallback, checkOptions, checkType } from '../base/check-arguments.ts';
 import type { GroupCommit } from '../commit-log/group-commit.ts';
 import type { Applied, Decide, Entry, Merged, Offered } from '../entries/entry.ts';
 import { hashKey } from '../entries/key-hash.ts';
@@ -77,6 +78,8 @@ export class StoreWriter {
 
   apply(key: Uint8Array, offered: Offered, decide: Decide, options: ApplyOptions | undefined): Promise<Applied> {
     checkVersion(key, offered);
+    checkType('decide', decide, 'function');
+    checkCallback('alongside', options?.alongside);
     const { store, readQueue } = this.#use;
     const from = options === undefined ? 'disk' : readQueue.reader(options);
     const search = { key, hash: hashKey(key), needsValue: options?.needs === 'value', from } as const;
@@ -89,6 +92,7 @@ export class StoreWriter {
   }
 
   put(key: Uint8Array, value: Uint8Array, options: PutOptions): Promise<void> {
+    checkOptions(options);
     const { meta = NO_BYTES, deadline = 0 } = options;
     checkEntry(key, meta, value, deadline);
     const hash = hashKey(key);
@@ -111,6 +115,8 @@ export class StoreWriter {
   }
 
   applyBatch(keys: readonly Uint8Array[], decide: DecideBatch, options: ReadOptions): Promise<void> {
+    checkArray('the keys', keys);
+    checkType('decide', decide, 'function');
     const { store, readQueue } = this.#use;
     const from = readQueue.reader(options);
     const searches = keys.map((key): EntrySearch => {

@@ -1,7 +1,7 @@
 /** Defines the write operations, checks their limits, and adds them to a memtable. */
 
 import { copyBytes } from '../base/bytes.ts';
-import { checkBytes, isBytes } from '../base/check-arguments.ts';
+import { checkArray, checkBytes, checkType, isBytes } from '../base/check-arguments.ts';
 import { StorageError } from '../base/errors.ts';
 import { MAX_BATCH_BYTES } from '../commit-log/frame.ts';
 import { MAX_KEY_BYTES, MAX_META_BYTES, MAX_VALUE_BYTES, type Offered } from '../entries/entry.ts';
@@ -79,6 +79,7 @@ export function makesRoom(operations: readonly BatchOperation[]): boolean {
 
 /** Returns the size of the operations in the log, before packing. Throws `INVALID_ARGUMENT` if any limit is broken. */
 export function checkBatch(operations: readonly BatchOperation[]): number {
+  checkArray('the operations', operations);
   let bytes = 0;
   for (const operation of operations) bytes += checkOperation(operation);
   if (bytes <= MAX_BATCH_BYTES) return bytes;
@@ -86,6 +87,7 @@ export function checkBatch(operations: readonly BatchOperation[]): number {
 }
 
 function checkOperation(operation: BatchOperation): number {
+  checkType('an operation', operation, 'object');
   if (operation.type === 'delete-range') {
     checkRange(operation.from, operation.to);
     return logEntryBytes(operation.from, NO_BYTES, 0, operation.to ?? NO_BYTES);
@@ -113,7 +115,9 @@ export function checkRange(from: Uint8Array, to: Uint8Array | undefined): void {
 }
 
 /** Throws `INVALID_ARGUMENT` for a version that breaks a limit. */
-export function checkVersion(key: Uint8Array, { meta, value, deadline }: Offered): void {
+export function checkVersion(key: Uint8Array, version: Offered): void {
+  checkType('an offered or merged version', version, 'object');
+  const { meta, value, deadline } = version;
   checkEntry(key, meta, value === undefined ? NO_BYTES : value, deadline ?? 0);
 }
 
@@ -124,7 +128,10 @@ export function checkEntry(key: Uint8Array, meta: Uint8Array, value: Uint8Array,
   checkLength('value', value, MAX_VALUE_BYTES);
   if (Number.isInteger(deadline) && deadline >= 0 && deadline <= MAX_DEADLINE) return;
   const range = `an integer from 0 to ${MAX_DEADLINE}`;
-  throw new StorageError('INVALID_ARGUMENT', `a deadline is ${range} (milliseconds since 1970), got ${deadline}`);
+  throw new StorageError(
+    'INVALID_ARGUMENT',
+    `a deadline is ${range} (milliseconds since 1970), got ${String(deadline)}`,
+  );
 }
 
 function checkLength(what: string, bytes: Uint8Array, max: number): void {

@@ -1,16 +1,16 @@
 import { execFileSync } from 'node:child_process';
 import { statfsSync, type StatsFs } from 'node:fs';
 import { resolve } from 'node:path';
+import { checkType } from '../../core/base/check-arguments.ts';
 
 /** A larger `bsize` may be a transfer size, and not the unit of the block counts. */
 const usualBlockBytes = 4096;
 const blockBytesByFolder = new Map<string, number>();
 
 /** Returns the size of the disk on which the folder lies, and the bytes that this user may still fill. */
-export function diskSpaceOf(
-  folder: string,
-  stats: StatsFs = statfsSync(folder),
-): { readonly free: number; readonly total: number } {
+export function diskSpaceOf(folder: string, known?: StatsFs): { readonly free: number; readonly total: number } {
+  checkType('the path', folder, 'string');
+  const stats = known ?? statfsSync(folder);
   const blockBytes = blockBytesOf(resolve(folder), stats);
   return { free: stats.bavail * blockBytes, total: stats.blocks * blockBytes };
 }
