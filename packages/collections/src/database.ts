@@ -2,7 +2,7 @@
 import type { KvClient } from '@kv/client-sdk';
 import { checkInteger, checkName, checkOptions, checkType } from './base/checks.ts';
 import { CollectionError } from './base/errors.ts';
-import { maxDelayMs, type Ports } from './base/ports.ts';
+import { checkPorts, maxDelayMs, type Ports } from './base/ports.ts';
 import { resultKey } from './format/keys.ts';
 import { fromJson, toJson } from './format/values.ts';
 import type { Attempt } from './store/attempt.ts';
@@ -84,6 +84,7 @@ export async function openDatabase<Parts extends Declaration>(
   const { timeoutMs = 10_000, onError, ports } = options;
   checkInteger('timeoutMs', timeoutMs, 1, maxDelayMs);
   if (onError !== undefined) checkType('onError', onError, 'function');
+  if (ports !== undefined) checkPorts(ports);
   if (typeof (kv as Partial<KvClient> | undefined)?.keyspace !== 'function') {
     throw new CollectionError('INVALID_ARGUMENT', 'the first argument is a client: await connect() or openKv() first');
   }
@@ -91,7 +92,7 @@ export async function openDatabase<Parts extends Declaration>(
   checkType('the declaration', declaration, 'object', 'INVALID_DECLARATION');
   for (const [partName, part] of Object.entries<Partial<Part> | undefined>(declaration)) {
     checkName(partName, methods);
-    if (typeof part?.declare === 'function') continue;
+    if (typeof part?.declare === 'function' && typeof part.open === 'function') continue;
     throw new CollectionError('INVALID_DECLARATION', `declare ${partName} with collection(), counters() or queue()`);
   }
   await kv.keyspaces.ensure(name, { mode: 'strong' });

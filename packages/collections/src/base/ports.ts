@@ -1,5 +1,6 @@
 /** Time and randomness. A simulator replaces them. */
 import type { ClientPorts, KvClient } from '@kv/client-sdk';
+import { checkType } from './checks.ts';
 
 export type Ports = Pick<ClientPorts, 'clock' | 'timers' | 'random'>;
 
@@ -13,6 +14,14 @@ export const realPorts: Ports = {
   },
   random: { next: () => Math.random(), bytes: randomBytes },
 };
+
+/** @throws CollectionError INVALID_ARGUMENT */
+export function checkPorts(ports: Ports): void {
+  for (const [port, methods] of Object.entries(realPorts)) {
+    const given = Object(ports?.[port as keyof Ports]) as Record<string, unknown>;
+    for (const method of Object.keys(methods)) checkType(`ports.${port}.${method}`, given[method], 'function');
+  }
+}
 
 /** Returns the ports of a client, from an internal property. Their timers run even under the fake timers of a test. */
 export function portsOf(client: KvClient): Ports {

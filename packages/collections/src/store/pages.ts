@@ -39,7 +39,8 @@ export async function readPage<Item>(
   const { order = 'ascending', limit = 100 } = options;
   checkInteger('limit', limit, 1, 1000);
   const items: Item[] = [];
-  let { cursor } = options;
+  // `URLSearchParams.get` returns null for the first page.
+  let cursor = options.cursor ?? undefined;
   checkType('cursor', cursor ?? '', 'string');
   do {
     const page = await keyspace.scanPage({ ...bounds, order, cursor, limit: limit - items.length });
