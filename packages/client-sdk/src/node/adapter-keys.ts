@@ -4,6 +4,7 @@
  */
 import { type Keyspace, KvError, type ScanEntry } from '../core/index.ts';
 import { isBytes } from '../core/values/bytes.ts';
+import { wrongType } from '../core/values/option-names.ts';
 
 export interface KeyLocation {
   readonly key: string;
@@ -41,6 +42,7 @@ export class AdapterKeys {
    * @param mayDelete returns true if it certainly does; called only for locations with a note
    */
   constructor(keyspace: Keyspace, isOwn: IsOwn, mayDelete: MayDelete = () => false) {
+    if (typeof keyspace?.get !== 'function') throw wrongType('an adapter needs the result of kv.keyspace()', keyspace);
     this.#mayDelete = mayDelete;
     this.#keyspace = keyspace;
     this.#isOwn = isOwn;

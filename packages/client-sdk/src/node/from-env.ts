@@ -18,7 +18,7 @@ const files = { ca: 'KV_CA', certificate: 'KV_CLIENT_CERTIFICATE', key: 'KV_CLIE
 export function fromEnv(
   environment: Readonly<Record<string, string | undefined>> = process.env,
 ): ConnectOptions & { readonly tls?: (() => TlsOptions) | undefined; readonly token?: (() => string) | undefined } {
-  const url = environment['KV_URL'];
+  const url = environment?.['KV_URL'];
   if (!url) throw invalid('KV_URL is not set: it names the cluster, as in KV_URL=kv://127.0.0.1:7400');
   const tls = (): TlsOptions =>
     Object.fromEntries(Object.entries(files).map(([name, variable]) => [name, readNamed(variable, environment)]));

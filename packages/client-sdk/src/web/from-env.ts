@@ -10,7 +10,7 @@ const ofFiles = ['KV_CA', 'KV_CLIENT_CERTIFICATE', 'KV_CLIENT_KEY', 'KV_TOKEN_FI
  * @throws KvError INVALID_TARGET
  */
 export function fromEnv(environment: Readonly<Record<string, string | undefined>> = {}): ConnectOptions {
-  const { KV_URL: url, KV_TOKEN: token } = environment;
+  const { KV_URL: url, KV_TOKEN: token } = environment ?? {};
   if (!url)
     throw new KvError('INVALID_TARGET', 'KV_URL is not set: pass the variables of the worker, as in fromEnv(env)');
   const file = ofFiles.find((variable) => environment[variable]);

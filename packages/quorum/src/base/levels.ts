@@ -46,7 +46,7 @@ export function answersNeeded({ name, number, level }: RequestedQuorum, n: numbe
   }
   if (!isConsistencyLevel(level)) {
     const names = consistencyLevels.join(', ');
-    throw new QuorumError('INVALID_QUORUM', `a level is one of ${names}, got ${JSON.stringify(level)}`);
+    throw new QuorumError('INVALID_QUORUM', `a level is one of ${names}, got ${JSON.stringify(String(level))}`);
   }
   const needed = level === 'all' ? n : (fixedAnswers[level] ?? majority(n));
   if (needed <= n) return needed;

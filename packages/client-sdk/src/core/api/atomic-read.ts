@@ -5,6 +5,7 @@ import type { Entry, EntryReader } from '../operations/entry-reader.ts';
 import type { ReadAnswer } from '../operations/verdict.ts';
 import type { Outcome } from '../values/errors.ts';
 import { encodeKey, type Key, ownKey } from '../values/key.ts';
+import { checkArray } from '../values/option-names.ts';
 import type { ReadOptions } from '../values/options.ts';
 import type { PreparedCalls } from './calls.ts';
 
@@ -20,7 +21,8 @@ export async function getAtomically<Value>(
   given: readonly Key[],
   options: ReadOptions,
 ): Promise<Outcome<Entry<Value>>[]> {
-  const keys = given.map(ownKey);
+  checkArray(given);
+  const keys = Array.from(given, ownKey);
   if (keys.length === 0) return [];
   const answers = await calls.read<ReadAnswer[]>('getAtomic', options, () => {
     checkKeyCount(keys.length);

@@ -9,7 +9,7 @@ import type { ClientPorts } from '../transport/ports.ts';
 import { type ConnectOptions, parseTarget } from '../transport/target.ts';
 import { isWebSocketUrl } from '../transport/web-socket-url.ts';
 import { isPlain } from '../values/json-flaw.ts';
-import { checkOptions, optionNames } from '../values/option-names.ts';
+import { checkFunction, checkKeyspaceName, checkOptions, optionNames } from '../values/option-names.ts';
 import { checkTimeout } from '../values/options.ts';
 import type { SchemaInput, SchemaOutput, StandardSchema } from '../values/standard-schema.ts';
 import type { IsAltered, Stored } from '../values/stored.ts';
@@ -71,6 +71,7 @@ export class KvClient implements AsyncDisposable {
     options: KeyspaceOptions<SchemaOutput<Schema>> & { readonly schema: Schema },
   ): Keyspace<SchemaOutput<Schema>, SchemaInput<Schema>>;
   keyspace(name = 'default', options: KeyspaceOptions<unknown> = {}): Keyspace {
+    checkKeyspaceName(name);
     const cluster: ClusterView = this.#cluster;
     return new Keyspace(cluster, name, options);
   }
@@ -124,7 +125,18 @@ export function createClientWith(ports: ClientPorts, target: string | ConnectOpt
   return new KvClient(clusterAt(ports, target));
 }
 
+const portMethods = {
+  clock: ['wallMs', 'monotonicMs'],
+  timers: ['set'],
+  random: ['next', 'bytes'],
+  transport: ['open'],
+};
+
 export function clusterAt(ports: ClientPorts, given: string | ConnectOptions, Queue?: typeof SendQueue): Cluster {
+  for (const [port, methods] of Object.entries(portMethods)) {
+    const implementation = Object(ports?.[port as keyof ClientPorts]) as Record<string, unknown>;
+    for (const method of methods) checkFunction(`ports.${port}.${method}`, implementation[method]);
+  }
   const target = parseTarget(given);
   const place = target.nodes.some(isWebSocketUrl) ? atSeeds : onRing;
   return new Cluster(ports, target, { place, understoodWith, Queue });

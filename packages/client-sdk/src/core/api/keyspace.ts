@@ -5,13 +5,15 @@ import {
   type BatchOperation,
   type BatchResult,
   calledNow,
+  checkedOperation,
+  checkedPair,
   type Many,
   resultsOf,
   settleAll,
   writeAll,
 } from '../operations/batch.ts';
 import { type Change, type ChangesOptions, changesOf } from '../operations/prefix-watch.ts';
-import { type Entry, EntryReader, type WatchedEntry } from '../operations/entry-reader.ts';
+import { type Entry, EntryReader, valueIn, type WatchedEntry } from '../operations/entry-reader.ts';
 import { fetchedPage } from '../operations/fetched-page.ts';
 import { increment, type IncrementOptions, unreadableSum } from '../operations/increment.ts';
 import type { KeyspaceCall, Run } from '../operations/keyspace-call.ts';
@@ -25,7 +27,7 @@ import type { WatchOptions } from '../operations/watch.ts';
 import { asKvError, atCaller, KvError, type Outcome } from '../values/errors.ts';
 import { encodeKey, type Key, ownKey } from '../values/key.ts';
 import { KeyspaceValues, type MaybePromise, type StoredValue } from '../values/keyspace-values.ts';
-import { checkOptions, optionNames } from '../values/option-names.ts';
+import { checkFunction, checkOptions, optionNames } from '../values/option-names.ts';
 import type { CallOptions, DeleteOptions, ReadOptions, SetOptions } from '../values/options.ts';
 import type { WriteResult } from '../values/receipt.ts';
 import type { SiblingsEntry } from '../values/siblings.ts';
@@ -147,6 +149,7 @@ export class Keyspace<Value = unknown, Input = Value> {
       }
     };
     try {
+      checkFunction('the second argument', change);
       return await this.#update(key, noted, options);
     } catch (error) {
       throw error === thrown ? error : atCaller(error, 'rejected');
@@ -185,13 +188,13 @@ export class Keyspace<Value = unknown, Input = Value> {
   ): Promise<Outcome<Entry<Value>>[]>;
   async getMany(
     keys: readonly Key[],
-    { values = false, atomic = false, ...options }: GetManyOptions & { readonly values?: boolean | undefined } = {},
+    given?: GetManyOptions & { readonly values?: boolean | undefined },
   ): Promise<Outcome<Entry<Value>>[] | (Value | undefined)[]> {
+    const { values = false, atomic = false, ...options } = given ?? {};
     const outcomes = await (atomic
       ? getAtomically(this.#calls, this.#reader, keys, options)
       : settleAll(keys, (key) => this.#toGet(key, options)));
-    if (!values) return outcomes;
-    return resultsOf(outcomes, keys, false).map(valueIn);
+    return values ? resultsOf(outcomes, keys, false).map(valueIn) : outcomes;
   }
 
   /**
@@ -201,7 +204,8 @@ export class Keyspace<Value = unknown, Input = Value> {
    * @throws KvError `SOME_FAILED` once all writes have ended, with their `outcomes`; it is safe to retry them all
    */
   async setMany(entries: Many<readonly [Key, Input]>, options: SetOptions = {}): Promise<WriteResult[]> {
-    return await writeAll(entries, ([given, value]) => {
+    return await writeAll(entries, (entry) => {
+      const [given, value] = checkedPair(entry);
       const key = ownKey(given);
       const encode = calledNow(() => this.#values.encode(value, options.contentType));
       return { key, take: () => this.#toSet(key, encode, options) };
@@ -238,7 +242,8 @@ export class Keyspace<Value = unknown, Input = Value> {
    */
   scan(options: ScanOptions & { readonly values: false }): AsyncGenerator<ScanEntry<undefined>, void, undefined>;
   scan(options?: ScanOptions): AsyncGenerator<ScanEntry<Value>, void, undefined>;
-  scan({ limit, pageSize, ...rest }: ScanOptions = {}): AsyncGenerator<ScanEntry<Value | undefined>, void, undefined> {
+  scan(options?: ScanOptions): AsyncGenerator<ScanEntry<Value | undefined>, void, undefined> {
+    const { limit, pageSize, ...rest } = options ?? {};
     const fetch = (pageLimit: number, cursor: string | undefined): Promise<FetchedPage<Value | undefined>> =>
       this.#fetchPage({ ...rest, limit: pageLimit, cursor });
     return new ScanWalk(fetch, { limit, pageSize });
@@ -343,7 +348,7 @@ export class Keyspace<Value = unknown, Input = Value> {
   }
 
   #toRun(operation: BatchOperation<Input>, shared: CallOptions): () => Promise<BatchResult<Value>> {
-    const { type, key, ...rest } = operation;
+    const { type, key, ...rest } = checkedOperation(operation);
     const { value, ...own } = { value: undefined, ...rest };
     const options = { ...shared, ...own };
     if (type === 'get') {
@@ -391,8 +396,4 @@ export class Keyspace<Value = unknown, Input = Value> {
 /** A closure created inside the method would keep the caller's value in memory beside the encoded one. */
 function writing(key: Uint8Array, value: EncodedValue | undefined, options: SetOptions): Run<WriteResult> {
   return (call) => call.write(key, value, options);
-}
-
-function valueIn<Value>(entry: Entry<Value>): Value | undefined {
-  return entry.found ? entry.value : undefined;
 }

@@ -4,7 +4,7 @@ import type { KeyspaceChange, KeyspaceSettings } from '@kv/wire';
 import { checkChange } from '../operations/keyspace-change.ts';
 import type { KeyspaceInfo } from '../routing/topology-view.ts';
 import { KvError } from '../values/errors.ts';
-import { checkOptions } from '../values/option-names.ts';
+import { checkKeyspaceName, checkOptions, wrongType } from '../values/option-names.ts';
 import type { CallOptions } from '../values/options.ts';
 import type { Cluster } from './cluster.ts';
 
@@ -77,12 +77,12 @@ export class Keyspaces {
    * @throws KvError KEYSPACE_EXISTS, INVALID_KEYSPACE, TOO_MANY_KEYSPACES, TOO_FEW_VOTERS; WRITE_UNKNOWN if it may have
    *   been created
    */
-  create(
+  async create(
     name: string,
     settings: NewKeyspace = {},
     options: ChangeOptions = {},
   ): Promise<KeyspaceInfo & KeyspaceChangeSpread> {
-    return this.#change(creationOf(name, settings), options);
+    return await this.#change(creationOf(name, settings), options);
   }
 
   /**
@@ -120,12 +120,12 @@ export class Keyspaces {
    * @throws KvError UNKNOWN_KEYSPACE, INVALID_KEYSPACE, and as {@link create}; KEYSPACE_RESIZING, MEMBER_DOWN, MEMBERS_TOO_OLD, NO_ROOM where the number
    *   of replicas cannot change now
    */
-  alter(
+  async alter(
     name: string,
-    { replicas, ...settings }: ChangedKeyspace,
+    settings: ChangedKeyspace,
     options: ChangeOptions = {},
   ): Promise<KeyspaceInfo & KeyspaceChangeSpread> {
-    return this.#change({ kind: 'alter', name, ...copiesIn(replicas), settings }, options);
+    return await this.#change({ kind: 'alter', name, ...fieldsOf(settings) }, options);
   }
 
   /**
@@ -133,12 +133,15 @@ export class Keyspaces {
    * @param replace true drops a keyspace that already has the new name, with all its data. Default false.
    * @throws KvError UNKNOWN_KEYSPACE, KEYSPACE_EXISTS, INVALID_KEYSPACE, and as {@link create}
    */
-  rename(
+  async rename(
     name: string,
     to: string,
-    { replace: replaces = false, ...options }: ChangeOptions & { readonly replace?: boolean } = {},
+    given?: ChangeOptions & { readonly replace?: boolean },
   ): Promise<KeyspaceInfo & KeyspaceChangeSpread> {
-    return this.#change({ kind: 'rename', name, to, replaces }, options);
+    const { replace: replaces = false, ...options } = given ?? {};
+    // A truthy value such as 'false' must not drop a keyspace.
+    if (replaces && !['true', '1'].includes(String(replaces))) throw wrongType('replace is a boolean', replaces);
+    return await this.#change({ kind: 'rename', name, to, replaces }, options);
   }
 
   /**
@@ -147,10 +150,9 @@ export class Keyspaces {
    * @throws KvError CONFIRMATION_NEEDED, UNKNOWN_KEYSPACE, and as {@link create}
    */
   drop(name: string, options: ChangeOptions & { readonly confirm: string }): Promise<KeyspaceChangeSpread>;
-  async drop(
-    name: string,
-    { confirm, ...options }: ChangeOptions & { readonly confirm?: string } = {},
-  ): Promise<KeyspaceChangeSpread> {
+  async drop(name: string, given?: ChangeOptions & { readonly confirm?: string }): Promise<KeyspaceChangeSpread> {
+    checkKeyspaceName(name);
+    const { confirm, ...options } = given ?? {};
     if (confirm !== name) {
       throw new KvError(
         'CONFIRMATION_NEEDED',
@@ -188,11 +190,23 @@ function settingOf(keyspace: ListedKeyspace, setting: keyof NewKeyspace): unknow
   return (setting === 'replicas' ? keyspace.dataCentres : undefined) ?? keyspace[setting];
 }
 
-function creationOf(name: string, { replicas, ...settings }: NewKeyspace): KeyspaceChange {
-  return { kind: 'create', name, ...copiesIn(replicas), settings };
+function creationOf(name: string, settings: NewKeyspace): KeyspaceChange {
+  return { kind: 'create', name, ...fieldsOf(settings) };
 }
 
-function copiesIn(replicas: Copies | undefined): Pick<KeyspaceChange & { kind: 'create' }, 'replicas' | 'spread'> {
-  if (typeof replicas !== 'object' || replicas === null) return replicas === undefined ? {} : { replicas };
-  return { spread: Object.entries(replicas).map(([dataCentre, copies]) => ({ dataCentre, copies })) };
+function fieldsOf(given: NewKeyspace): Pick<KeyspaceChange & { kind: 'create' }, 'replicas' | 'spread' | 'settings'> {
+  if (given === undefined || given === null) throw wrongType('settings are an object', given, 'INVALID_KEYSPACE');
+  const { replicas, ...settings } = given;
+  if (replicas === undefined) return { settings };
+  if (typeof replicas !== 'object' || replicas === null) return { replicas: checkedReplicas(replicas), settings };
+  const spread = Object.entries(replicas).map(([dataCentre, count]) => ({
+    dataCentre,
+    copies: checkedReplicas(count),
+  }));
+  return { spread, settings };
+}
+
+function checkedReplicas(count: number): number {
+  if (typeof count === 'number') return count;
+  throw wrongType('replicas is a number', count, 'INVALID_KEYSPACE');
 }

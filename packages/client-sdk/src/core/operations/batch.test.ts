@@ -114,7 +114,7 @@ describe('many operations of which some make no sense', () => {
     expect(outcomes).toMatchObject([
       { ok: true },
       { ok: false, error: { code: 'KEY_INVALID', outcome: 'rejected' } },
-      { ok: false, error: { code: 'DEFECT', cause: expect.any(TypeError) as TypeError } },
+      { ok: false, error: { code: 'INVALID_OPTION' } },
       { ok: false, error: { code: 'INVALID_OPTION' } },
       { ok: true },
     ]);

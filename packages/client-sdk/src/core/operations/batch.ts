@@ -5,6 +5,7 @@
  */
 import { asKvError, atCaller, KvError, type Outcome } from '../values/errors.ts';
 import { type Key, keyText } from '../values/key.ts';
+import { checkArray, wrongType } from '../values/option-names.ts';
 import type { DeleteOptions, ReadOptions, SetOptions } from '../values/options.ts';
 import type { WriteResult } from '../values/receipt.ts';
 import type { Entry } from './entry-reader.ts';
@@ -19,11 +20,26 @@ export type BatchResult<Value> =
   | { readonly type: 'get'; readonly entry: Entry<Value> }
   | ({ readonly type: 'set' | 'delete' } & WriteResult);
 
+/** Programs of earlier releases may write a `set` as `put`, or without a type. */
+const operationTypes: readonly unknown[] = ['get', 'set', 'delete', 'put', undefined];
+
+/** @throws KvError INVALID_OPTION */
+export function checkedOperation<Input>(operation: BatchOperation<Input>): BatchOperation<Input> {
+  if (operation && operationTypes.includes(operation.type)) return operation;
+  throw new KvError('INVALID_OPTION', 'an operation has the type get, set or delete');
+}
+
+/** Refuses text too, whose first two characters would become a key and a value. @throws KvError INVALID_KEYS */
+export function checkedPair<Pair>(pair: Pair): Pair {
+  if (typeof pair === 'object' && Symbol.iterator in Object(pair)) return pair;
+  throw wrongType('an entry must be a [key, value] pair', pair, 'INVALID_KEYS');
+}
+
 /** Higher: fills the connections of large clusters better. Lower: less memory in flight. */
 const concurrency = 64;
 
 /**
- * Returns the outcomes of the operations, in their order. Never rejects: an unexpected error becomes the outcome of its
+ * Returns the outcomes of the operations, in their order. An unexpected error becomes the outcome of its
  * operation.
  * @param take called for all items at once; the functions that it returns run with limited concurrency
  */
@@ -31,7 +47,8 @@ export async function settleAll<Item, Result>(
   items: readonly Item[],
   take: (item: Item) => () => Promise<Result>,
 ): Promise<Outcome<Result>[]> {
-  const runs = items.map((item) => taken(() => take(item)));
+  checkArray(items);
+  const runs = Array.from(items, (item) => taken(() => take(item)));
   const outcomes: Outcome<Result>[] = [];
   let next = 0;
   const worker = async (): Promise<void> => {
@@ -72,6 +89,8 @@ function isAsync<Item>(items: Many<Item>): items is AsyncIterable<Item> {
 
 /** Not `Array.from`: it takes an object that is not iterable for an empty list. */
 function copied<Item, Copy>(items: Iterable<Item>, copy: (item: Item) => Copy): Copy[] {
+  if (!(Symbol.iterator in Object(items)))
+    throw wrongType('the first argument must be iterable', items, 'INVALID_KEYS');
   const copies: Copy[] = [];
   for (const item of items) copies.push(copy(item));
   return copies;

@@ -69,7 +69,7 @@ export class EntryReader<Value> {
   ) {
     this.#dateOffsetMs = dateOffsetMs;
     this.#values = values;
-    this.#resolve = resolve;
+    this.#resolve = resolve || undefined;
   }
 
   /** For keyspaces without siblings. @throws KvError as {@link KeyspaceValues.decode} */
@@ -110,7 +110,7 @@ export class EntryReader<Value> {
     for await (const watched of states) {
       const entry = await this.#watchedOf(key, watched).catch((error: unknown) => {
         if (!(error instanceof KvError)) throw error;
-        return onUnreadable === undefined ? this.#unreadable(key, watched, error) : void onUnreadable(error);
+        return onUnreadable ? void onUnreadable(error) : this.#unreadable(key, watched, error);
       });
       if (entry !== undefined) yield entry;
     }
@@ -234,4 +234,8 @@ function describedSibling({
 
 function fail(error: Error): never {
   throw error;
+}
+
+export function valueIn<Value>(entry: Entry<Value>): Value | undefined {
+  return entry.found ? entry.value : undefined;
 }

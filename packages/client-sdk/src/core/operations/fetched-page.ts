@@ -24,7 +24,7 @@ export function fetchedPage<Value>(
         const read = reader.scannedOf(entry, scanned.value, terms);
         made.push(read instanceof Promise ? await read : read);
       } catch (error) {
-        if (options.onUnreadable === undefined || !(error instanceof KvError)) throw error;
+        if (!options.onUnreadable || !(error instanceof KvError)) throw error;
         options.onUnreadable(error);
       }
     }

@@ -1,6 +1,7 @@
 /** Checks that a change of a keyspace is well formed before it is sent. The cluster decides whether it is allowed. */
 import { encodeFrame, type KeyspaceChange, WireError } from '@kv/wire';
 import { KvError } from '../values/errors.ts';
+import { checkKeyspaceName } from '../values/option-names.ts';
 
 const settingTypes: Readonly<Record<string, 'string' | 'number' | 'boolean'>> = {
   mode: 'string',
@@ -18,6 +19,8 @@ const anyId = '00000000-0000-7000-8000-000000000000';
 
 /** @throws KvError INVALID_KEYSPACE */
 export function checkChange(change: KeyspaceChange): void {
+  checkKeyspaceName(change.name);
+  if (change.kind === 'rename') checkKeyspaceName(change.to);
   if ('settings' in change) checkSettings(change.settings);
   try {
     encodeFrame(header, { type: 'change-keyspace', id: anyId, change });

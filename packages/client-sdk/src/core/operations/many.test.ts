@@ -50,8 +50,8 @@ describe('setMany and deleteMany', () => {
 
   it('refuse what is no list, such as an object or a promise', async () => {
     for (const wrong of [{ a: 1 }, Promise.resolve([])]) {
-      await expect(values.setMany(wrong as never)).rejects.toThrow(TypeError);
-      await expect(values.deleteMany(wrong as never)).rejects.toThrow(TypeError);
+      await expect(values.setMany(wrong as never)).rejects.toMatchObject({ code: 'INVALID_KEYS' });
+      await expect(values.deleteMany(wrong as never)).rejects.toMatchObject({ code: 'INVALID_KEYS' });
     }
   });
 

@@ -58,8 +58,8 @@ export async function* changesOf<Value>(
   const prefix = encodePrefix(options.prefix ?? '');
   // Any node serves equally well, so watchers spread over them.
   const poller = new Poller(dependencies, keyspace, ports.random.bytes(8));
-  const follower = new ChangesFollower({ prefix, cursor: options.cursor, encode: toBase64url, decode: decodeCursor });
-  let handedOut = options.cursor;
+  let handedOut = options.cursor ?? undefined;
+  const follower = new ChangesFollower({ prefix, cursor: handedOut, encode: toBase64url, decode: decodeCursor });
   for (;;) {
     const message = { ...follower.nextPoll(nowMs(), poller.waitMs), wantsUnreadable: true };
     const [reply] = await poller.ask({ message, judge, signal });
@@ -74,7 +74,7 @@ export async function* changesOf<Value>(
       try {
         change = await changeOf(reader, state, follower.cursorText ?? '');
       } catch (error) {
-        if (onUnreadable === undefined || !(error instanceof KvError)) throw error;
+        if (!onUnreadable || !(error instanceof KvError)) throw error;
         onUnreadable(error);
         continue;
       }
@@ -85,7 +85,7 @@ export async function* changesOf<Value>(
     const cursor = follower.cursorText;
     if (cursor === undefined) continue;
     if (event !== undefined) yield { type: event, cursor };
-    else if (cursor !== handedOut) await onCursor?.(cursor);
+    else if (cursor !== handedOut && onCursor) await onCursor(cursor);
     handedOut = cursor;
   }
 }

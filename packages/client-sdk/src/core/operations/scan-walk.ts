@@ -3,6 +3,7 @@
  * hand, because a generator function costs four times as much per entry.
  */
 import { atCaller } from '../values/errors.ts';
+import { wrongType } from '../values/option-names.ts';
 import type { ScanEntry, ScanOptions, ScanPage } from './scan.ts';
 
 /** Enough for a reader that wants a few keys, and little to waste. */
@@ -26,9 +27,11 @@ export interface FetchedPage<Value> extends Pick<ScanPage<Value>, 'cursor'> {
 
 async function* piecesOf<Value>(
   fetch: (limit: number, cursor: string | undefined) => Promise<FetchedPage<Value>>,
-  { limit: left = Number.POSITIVE_INFINITY, pageSize }: Pick<ScanOptions, 'limit' | 'pageSize'>,
+  options: Pick<ScanOptions, 'limit' | 'pageSize'>,
 ): AsyncGenerator<Entries<Value>, void, undefined> {
   let found = 0;
+  const left = countOf(options.limit) ?? Infinity;
+  const pageSize = countOf(options.pageSize);
   let next = left <= 0 ? undefined : fetch(Math.min(pageSize ?? firstPageEntries, left), undefined);
   while (next !== undefined) {
     const page = await next;
@@ -117,4 +120,11 @@ export class ScanWalk<Value> implements AsyncGenerator<ScanEntry<Value>, void, u
       if (this.#before === settled) this.#before = undefined;
     }
   }
+}
+
+/** Accepts what `URLSearchParams.get` returns: text, or null for the default. */
+function countOf(given: unknown): number | undefined {
+  if (given === undefined || given === null) return undefined;
+  if (typeof given === 'number' || typeof given === 'string') return Number(given);
+  throw wrongType('limit and pageSize are numbers', given, 'INVALID_LIMIT');
 }

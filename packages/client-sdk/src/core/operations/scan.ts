@@ -110,7 +110,7 @@ export function scanMessage({
   return {
     type: 'scan',
     ...narrowBounds({ prefix: encodePrefix(prefix) }, { gt, gte, lt, lte }),
-    ...(cursor !== undefined && { cursor: decodeCursor(cursor) }),
+    ...(cursor !== undefined && cursor !== null && { cursor: decodeCursor(cursor) }),
     limit,
     values,
     ...(order !== undefined && { siblings: false, order }),
@@ -119,7 +119,7 @@ export function scanMessage({
 
 /** The same text as over HTTP. @throws KvError INVALID_CURSOR */
 export function decodeCursor(text: string): Uint8Array {
-  const bytes = fromBase64url(text);
+  const bytes = typeof text === 'string' ? fromBase64url(text) : undefined;
   if (bytes !== undefined && bytes.length > 0) return bytes;
   throw new KvError('INVALID_CURSOR', 'pass the cursor unchanged');
 }

@@ -47,6 +47,7 @@ export class Observers {
   /** Calls each observer in a microtask. If one throws, that is an unhandled rejection, and no call fails. */
   notify<Event extends keyof Observer>(event: Event, report: Reports[Event]): void {
     for (const { observer } of this.#added) {
+      if (!observer[event]) continue;
       void Promise.resolve().then(() => (observer[event] as ((report: Reports[Event]) => void) | undefined)?.(report));
     }
   }

@@ -4,7 +4,7 @@
  */
 import type { Tracer } from '../telemetry/tracing.ts';
 import { KvError } from '../values/errors.ts';
-import { checkOptions, optionNames } from '../values/option-names.ts';
+import { checkOptions, optionNames, wrongType } from '../values/option-names.ts';
 import { isTimeout } from '../values/options.ts';
 import { hasToken, redacted } from '../values/redact.ts';
 import { readTls, type TlsOptions } from './tls-options.ts';
@@ -90,6 +90,7 @@ function optionsIn(target: string | ConnectOptions, { tls = true, token }: Crede
 
 /** @throws KvError INVALID_TARGET */
 export function splitAddress(address: string): { readonly host: string; readonly port: number } {
+  if (typeof address !== 'string') throw wrongType("a node's address is text", address, 'INVALID_TARGET');
   const match = /^(?:\[([^\]\s]+)\]|([^:\s[\]@/?#=]+))(?::(\d{1,5}))?$/.exec(address);
   const host = match?.[1] ?? match?.[2];
   const port = Number(match?.[3] ?? defaultPort);
@@ -117,7 +118,7 @@ function checkedTarget({ nodes, timeoutMs, tls = false, token, tracer }: Connect
     const remedy = usesUrls ? 'write wss://' : 'write kvs://, or pass tls';
     throw invalid(`a token needs an encrypted connection, or others could read it: ${remedy}`);
   }
-  if (tracer !== undefined && typeof tracer.startSpan !== 'function') {
+  if (tracer !== undefined && typeof tracer?.startSpan !== 'function') {
     throw new KvError('INVALID_OPTION', "tracer is what trace.getTracer('name') of @opentelemetry/api returns");
   }
   return { nodes: [...new Set(addresses)], timeoutMs, token: readToken(token), tracer };

@@ -32,7 +32,7 @@ export function conditionOf({ ifMatch, ifAbsent = false }: Conditions, name = 'i
 
 function parseCondition(ifMatch: string, name: string): Version {
   try {
-    return parseVersion(ifMatch);
+    return parseVersion(String(ifMatch));
   } catch (error) {
     if (!(error instanceof QuorumError)) throw error;
     // The text is not quoted: callers mistake ifMatch for the value that they expect.

@@ -2,6 +2,7 @@
 import { maxKeyBytes } from '@kv/wire';
 import { toBase64url } from './base64url.ts';
 import { KvError } from './errors.ts';
+import { wrongType } from './option-names.ts';
 import { encodeUtf8 } from './utf8.ts';
 
 export type Key = string | Uint8Array;
@@ -29,7 +30,7 @@ export function ownKey(key: Key): Key {
 function bytesOf(key: Key): Uint8Array {
   if (typeof key === 'string') return encodeText(key);
   if (isBytes(key)) return key;
-  throw new KvError('KEY_INVALID', `a key is text or a Uint8Array, got ${key === null ? 'null' : typeof key}`);
+  throw wrongType('a key is text or a Uint8Array', key, 'KEY_INVALID');
 }
 
 /** Avoids `instanceof`, because a test runner or an iframe has its own `Uint8Array`. */
@@ -48,7 +49,8 @@ export function decodeKey(key: Uint8Array): Key {
 
 /** Formats a key for an error message. */
 export function keyText(key: Key): string {
-  return typeof key === 'string' ? JSON.stringify(key) : `of the bytes ${toBase64url(key)} (base64url)`;
+  if (typeof key === 'string') return JSON.stringify(key);
+  return isBytes(key) ? `of the bytes ${toBase64url(key)} (base64url)` : 'of a wrong type';
 }
 
 /** UTF-8 encoding replaces lone surrogates, so two different keys would silently become one. */

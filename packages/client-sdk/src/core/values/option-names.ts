@@ -1,5 +1,5 @@
-/** Checks the names of options. A misspelt option would otherwise be ignored silently. */
-import { KvError } from './errors.ts';
+/** Checks the names of options and the types of arguments. A misspelt option would otherwise be ignored silently. */
+import { KvError, type KvErrorCode } from './errors.ts';
 
 const ofCalls = 'timeoutMs signal level r w sloppy ttlMs ifAbsent ifMatch context contentType';
 
@@ -43,6 +43,9 @@ export const optionNames: Readonly<
   driver: ['keyspace', 'prefix', 'ttl'],
 };
 
+/** A falsy value means no callback, as in `isVerbose && log`. */
+const callbacks = new Set(['resolve', 'onCursor', 'onUnreadable', ...optionNames.observer]);
+
 /** Names that users know from other stores, and the option that they probably mean. */
 const meant: readonly (readonly [RegExp, string])[] = [
   [/^(ttl|expir|maxage|ex$|px$)/, 'ttlMs'],
@@ -67,11 +70,14 @@ const meant: readonly (readonly [RegExp, string])[] = [
 /** @throws KvError INVALID_OPTION */
 export function checkOptions(options: unknown, names: readonly string[] = optionNames.call): void {
   if (typeof options !== 'object' || options === null) {
-    throw new KvError('INVALID_OPTION', `options are an object such as { timeoutMs: 1000 }, got ${kindOf(options)}`);
+    throw wrongType('options are an object such as { timeoutMs: 1000 }', options);
   }
   for (const name of Object.keys(options)) {
     const value = (options as Record<string, unknown>)[name];
     if (value !== undefined && name === 'signal') checkSignal(value);
+    // The later checks of each option could not print a symbol.
+    if (typeof value === 'symbol') throw wrongType(`${name} has a wrong type`, value);
+    if (value && callbacks.has(name)) checkFunction(name, value);
     if (value === undefined || names.includes(name)) continue;
     const plain = name.toLowerCase().replace(/[^a-z]/g, '');
     const guess =
@@ -79,6 +85,22 @@ export function checkOptions(options: unknown, names: readonly string[] = option
     const hint = guess !== undefined && names.includes(guess) ? `did you mean ${guess}? ` : '';
     throw new KvError('INVALID_OPTION', `there is no option ${name}: ${hint}there is ${names.join(', ')}`);
   }
+}
+
+export function checkFunction(name: string, given: unknown): void {
+  if (typeof given !== 'function') throw wrongType(`${name} must be a function`, given);
+}
+
+export function checkArray(given: unknown): void {
+  if (!Array.isArray(given)) throw wrongType('the first argument must be an array', given, 'INVALID_KEYS');
+}
+
+export function checkKeyspaceName(name: unknown): void {
+  if (typeof name !== 'string') throw wrongType('the name of a keyspace is text', name, 'INVALID_KEYSPACE');
+}
+
+export function wrongType(rule: string, given: unknown, code: KvErrorCode = 'INVALID_OPTION'): KvError {
+  return new KvError(code, `${rule}, got ${kindOf(given)}`);
 }
 
 /** Messages give only the type, because a misplaced argument may be a value or a secret. */

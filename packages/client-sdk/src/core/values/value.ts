@@ -6,6 +6,7 @@ import { maxContentTypeBytes, maxFrameBytes, maxKeyBytes, type Put, valueCodecs 
 import { type Bytes, copyOf, isBytes } from './bytes.ts';
 import { KvError } from './errors.ts';
 import { type JsonOptions, parseJson, toJson } from './json.ts';
+import { wrongType } from './option-names.ts';
 import { decodeText } from './text-encoding.ts';
 import { encodeUtf8 } from './utf8.ts';
 
@@ -87,6 +88,7 @@ function copied(bytes: Bytes): Uint8Array {
 }
 
 function checkedContentType(contentType: string): string {
+  if (typeof contentType !== 'string') throw wrongType('a content type is text', contentType, 'INVALID_CONTENT_TYPE');
   if (/^[\x20-\x7e]+$/.test(contentType) && contentType.length <= maxContentTypeBytes) return contentType;
   const message = `a content type has 1 to ${maxContentTypeBytes} printable ASCII characters`;
   throw new KvError('INVALID_CONTENT_TYPE', `${message}, got ${JSON.stringify(contentType.slice(0, 200))}`);

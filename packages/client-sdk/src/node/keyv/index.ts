@@ -6,6 +6,7 @@
 import { EventEmitter } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import { type Keyspace, KvError } from '../../core/index.ts';
+import { wrongType } from '../../core/values/option-names.ts';
 import { AdapterKeys, type FormerEntry, isMarked, type KeyLocation } from '../adapter-keys.ts';
 import { Users } from './users.ts';
 import { WriteOrder } from './write-order.ts';
@@ -34,6 +35,7 @@ export function createKeyv<Instance, Options>(
   keyspace: Keyspace,
   options?: Omit<NonNullable<Options>, 'store'>,
 ): Instance {
+  if (typeof Keyv !== 'function') throw wrongType('the first argument must be the class Keyv', Keyv);
   return new Keyv({ ...options, store: new KeyvKv(keyspace) } as Options);
 }
 

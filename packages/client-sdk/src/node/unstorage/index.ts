@@ -5,7 +5,7 @@
  */
 import type { Driver, TransactionOptions } from 'unstorage';
 import type { Keyspace } from '../../core/index.ts';
-import { checkOptions, optionNames } from '../../core/values/option-names.ts';
+import { checkOptions, optionNames, wrongType } from '../../core/values/option-names.ts';
 import { StorageKeys } from './storage-keys.ts';
 
 export interface KvDriverOptions {
@@ -24,6 +24,9 @@ export interface KvDriverOptions {
 export default function kvDriver(driverOptions: KvDriverOptions): Driver {
   checkOptions(driverOptions, optionNames.driver);
   const { keyspace, prefix = '', ttl } = driverOptions;
+  if (Object(prefix) === prefix) throw wrongType('prefix is text', prefix);
+  if (!['number', 'string'].includes(typeof (ttl || 0)))
+    throw wrongType('ttl is a number of seconds', ttl, 'INVALID_TTL');
   const keys = new StorageKeys(keyspace, prefix);
   const get = async (key: string): Promise<unknown> => (await keys.values.get(keys.locate(key))) ?? null;
   const set = async (key: string, value: unknown, options: TransactionOptions = {}): Promise<void> => {
