@@ -137,8 +137,14 @@ describe('writes to a key of a strong keyspace', () => {
     expect(failed).toBe(30);
   });
 
-  it('pass an update whose function waits for them', async () => {
-    const first = strong.update('k', () => strong.set('k', 1).then(() => 2));
+  it('wait for an update whose function is slow', async () => {
+    const slow = () => new Promise<number>((done) => cluster.time.set(1500, () => done(1)));
+    await all<unknown>([strong.update('k', slow), strong.update('k', () => 2), strong.delete('k')]);
+    expect(applied).toEqual(['1', '2', 'delete']);
+  });
+
+  it.each([{}, { timeoutMs: 80 }])('pass an update with the options %o that waits for them', async (options) => {
+    const first = strong.update('k', () => strong.set('k', 1).then(() => 2), options);
     await all([first, strong.update('k', () => 3)]);
     expect(applied).toEqual(['1', '2', '3']);
   });
@@ -247,6 +253,13 @@ describe('queued calls', () => {
     await cluster.time.pass(10);
     const calls = times(80, (n) => strong.set(`key${n % 70}`, n, options));
     expect(new Set(await outcomes(calls))).toEqual(new Set(['UNREACHABLE rejected']));
+  });
+
+  it('do not blame idle nodes for the slow function of an update', async () => {
+    const first = strong.update('k', () => new Promise<number>((done) => cluster.time.set(4000, () => done(1))));
+    const second = strong.update('k', () => 2, { timeoutMs: 3000 });
+    expect(await outcomes([first, second])).toEqual(['ok', 'TIMEOUT rejected']);
+    await expect(second).rejects.toThrow('earlier calls for the key');
   });
 
   it('fail as TIMEOUT if all nodes are frozen', async () => {

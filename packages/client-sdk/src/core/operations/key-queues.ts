@@ -214,7 +214,7 @@ export class Ticket {
         else resolve(this.#start(send));
       };
       const neededMs = bytes === undefined ? 0 : neededMsOf(call);
-      this.#wait = new QueueWait(keyPorts, { call, neededMs, late: () => ports.outage() ?? notBegun(), over });
+      this.#wait = new QueueWait(keyPorts, { call, neededMs, late: () => notBegun(ports.outage()), over });
     });
   }
 
@@ -277,7 +277,9 @@ export class Ticket {
   }
 }
 
-function notBegun(): KvError {
+/** Silence is no sign of an outage here: an earlier call may be waiting for its function or schema, not for a node. */
+function notBegun(outage: KvError | undefined): KvError {
+  if (outage?.code === 'UNREACHABLE') return outage;
   return new KvError('TIMEOUT', 'earlier calls for the key took too long, so the request was not sent');
 }
 

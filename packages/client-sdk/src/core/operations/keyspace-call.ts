@@ -37,8 +37,11 @@ import { WriteRequest } from './write-request.ts';
  * But replicas that have purged tombstones refuse stamps that are an hour old.
  */
 const maxReplicaLagMs = 15 * 60_000;
-/** How long later writes to a key wait for the function of an update. The function may itself wait for one of them. */
-const maxFunctionMs = 100;
+/**
+ * How long later writes to a key wait for the function of an update, which may itself wait for one of them. Higher:
+ * slower functions keep the call order. Lower: such a deadlock ends sooner.
+ */
+const maxFunctionMs = 2000;
 /** Ends a request whose new timestamp would break the call order. The caller never sees it. */
 const stampOutOfOrder = new Error();
 
@@ -226,7 +229,8 @@ export class KeyspaceCall {
     const letPass = (): void => this.ticket?.end();
     const next: typeof job.next = (read) => {
       const value = job.next(read);
-      const timer = ports.timers.set(maxFunctionMs, letPass);
+      const leftMs = Math.max(0, this.#callContext.deadline - ports.clock.monotonicMs());
+      const timer = ports.timers.set(Math.min(maxFunctionMs, leftMs / 2), letPass);
       return value.finally(() => timer.cancel());
     };
     const timed = { key: job.key, options: { ...job.options }, next };
