@@ -155,13 +155,13 @@ describe.runIf(process.platform === 'linux')('a node with a heap of 256 MiB (nee
     ['GETEX', zeroKeys.map((key) => ['GETEX', key, 'EX', '100000'])],
   ])('answers what fits of a pipeline of %s', async (_, commands) => {
     const { bytes, end } = await redis([...warmUp, ...commands, ['PING']]);
-    expect(bytes).toBeGreaterThan(100 * megabyte);
+    expect(bytes).toBeGreaterThan(64 * mebibyte);
     expect(end).toMatch(/\+PONG\r\n$/);
   });
 
   it('refuses the MGETs of 50 connections at once', async () => {
     const replies = await Promise.all(times(50, (index) => redis([['MGET', ...randomKeys.slice(10 * index)]])));
-    for (const { end } of replies) expect(end).toMatch(/BUSY|ANSWER_TOO_LARGE/);
+    for (const { end } of replies) expect(end).toMatch(/^-TRYAGAIN|ANSWER_TOO_LARGE/);
   });
 
   describe.each([
@@ -229,7 +229,7 @@ describe.runIf(process.platform === 'linux')('a node with a heap of 256 MiB (nee
   it('deletes exactly the keys whose GETDEL has returned a value', async () => {
     const { bytes } = await redis([...warmUp, ...zeroKeys.map((key) => ['GETDEL', key])]);
     const returned = Math.floor(bytes / megabyte);
-    expect(returned).toBeGreaterThan(100);
+    expect(returned).toBeGreaterThan(64);
     expect((await redis([['EXISTS', ...zeroKeys]])).end).toBe(`:${zeroKeys.length - returned}\r\n`);
   });
 

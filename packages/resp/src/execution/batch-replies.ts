@@ -2,10 +2,14 @@
  * Computes the replies of plans that share a commit. Each reply gets its memory before the commit, because afterwards
  * it must be sent. A plan whose reply cannot be built fails alone, and changes nothing.
  */
-import { asReply, type Reply, type ReplyError } from '../protocol/reply.ts';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { asReply, type Reply, ReplyError, valueBytesOf } from '../protocol/reply.ts';
 import { type CommandMemory, smallBytes } from './command-memory.ts';
 import type { Draft } from './draft.ts';
 import { needsThread, replyOf, runPlans, type Waiting } from './plan.ts';
+
+/** After replies of this size, other requests and the garbage collector get a turn. */
+const sliceBytes = 1024 * 1024;
 
 export class BatchReplies {
   readonly #batch: readonly Waiting[];
@@ -24,16 +28,13 @@ export class BatchReplies {
     return this.#hasFailedWrite;
   }
 
-  /** Returns a promise if a plan needs another thread. @throws ReplyError */
+  /** Returns a promise if a plan needs another thread, or the replies are large. @throws ReplyError */
   compute(draft: Draft): Promise<void> | undefined {
     this.#hasFailedWrite = false;
     this.#replies.clear();
     const remaining = this.#batch.filter((waiting) => !this.#failures.has(waiting));
     for (const { memory } of remaining) memory.release();
-    if (!remaining.some(({ plan }) => needsThread(plan))) {
-      for (const waiting of remaining) this.#keep(waiting, () => replyOf(waiting.plan, draft));
-      return undefined;
-    }
+    if (!remaining.some(({ plan }) => needsThread(plan))) return this.#computeInSlices(remaining, draft);
     // Each value and a copy of it wait for the thread.
     this.reserveDraft(2 * draft.loadedBytes);
     const plans = remaining.map(({ plan }) => plan);
@@ -65,6 +66,20 @@ export class BatchReplies {
   settle(): void {
     for (const [{ resolve }, reply] of this.#replies) resolve(reply);
     for (const [{ reject }, error] of this.#failures) reject(error);
+  }
+
+  #computeInSlices(batch: readonly Waiting[], draft: Draft): Promise<void> | undefined {
+    let bytes = 0;
+    for (const [index, waiting] of batch.entries()) {
+      if (bytes >= sliceBytes) return nextTurn().then(() => this.#computeInSlices(batch.slice(index), draft));
+      this.#keep(waiting, () => replyOf(waiting.plan, draft));
+      const reply = this.#replies.get(waiting);
+      const isFailedTransaction = reply instanceof ReplyError && waiting.plan.parts !== undefined;
+      // A reply may have been large before it failed. A stored value costs nothing to return.
+      if (reply === undefined || isFailedTransaction) bytes += sliceBytes;
+      else if (!(reply instanceof Uint8Array)) bytes += valueBytesOf(reply);
+    }
+    return undefined;
   }
 
   #keep(waiting: Waiting, build: () => Reply): void {

@@ -53,5 +53,7 @@ export class CommandMemory {
 function isCompact(reply: Reply): boolean {
   if (typeof reply === 'string' || reply instanceof Fixed) return valueBytesOf(reply) <= smallBytes;
   if (reply === null || typeof reply !== 'object') return true;
-  return reply instanceof Uint8Array || reply instanceof ReplyBuffer || reply instanceof ReplyError;
+  // A view keeps its whole buffer alive.
+  if (reply instanceof Uint8Array) return reply.buffer.byteLength - reply.length <= smallBytes;
+  return reply instanceof ReplyBuffer || reply instanceof ReplyError;
 }

@@ -128,7 +128,8 @@ export class ReplyBuffer {
   add(reply: Reply): this {
     const protocol = this.#protocol;
     if (reply === null) return this.#addText(protocol === 3 ? '_\r\n' : '$-1\r\n');
-    if (typeof reply === 'string') return this.#addText(bulk(reply));
+    if (typeof reply === 'string')
+      return reply.length < chunkBytes ? this.#addText(bulk(reply)) : this.#addValue(bytesOf(reply));
     if (typeof reply !== 'object') return this.#addText(`:${reply}\r\n`);
     if (reply instanceof Fixed) return this.#addText(reply[protocol]);
     if (reply instanceof Uint8Array) return this.#addValue(reply);

@@ -78,7 +78,9 @@ function jsonOf([field, value]: Pair): string {
 
 /** A client of another protocol can store anything under the content type of a hash. */
 function parse(value: Uint8Array): Pair[] {
-  const object = isUtf8(value) ? parseJson(Buffer.from(value).toString()) : undefined;
+  const object = isUtf8(value)
+    ? parseJson(Buffer.from(value.buffer, value.byteOffset, value.length).toString())
+    : undefined;
   if (typeof object === 'object' && object !== null && !Array.isArray(object)) {
     const pairs = Object.entries(object as Record<string, unknown>);
     if (pairs.every((pair): pair is Pair => typeof pair[1] === 'string')) return pairs;

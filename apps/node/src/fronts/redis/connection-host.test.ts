@@ -40,3 +40,20 @@ it('a second large reply is refused until the first one was sent, also across a 
   second.release();
   expect(admission.heldBytes).toBe(0);
 });
+
+it('a thousand connections have room for a reply of 100 kB each', () => {
+  const { admission, read } = startNode();
+  const reads = Array.from({ length: 1000 }, () => read());
+  for (const each of reads) each.grow(100_000);
+  for (const each of reads) each.release();
+  expect(admission.heldBytes).toBe(0);
+});
+
+it('a pipeline whose replies fill half of the limit has room for a value, but not for another large reply', () => {
+  const { connect, read } = startNode();
+  const host = connect();
+  const [first, second] = [read(host), read(host)];
+  first.grow(maxBytes / 2 + 1);
+  second.grow(1e6);
+  expect(() => second.grow(2e6)).toThrow(/BUSY/);
+});

@@ -10,6 +10,11 @@ import { ConnectionMemory, type Overflow } from './connection-memory.ts';
 import type { KeyspaceStore, RedisMember } from './keyspace-store.ts';
 import { asReplyError } from './refusals.ts';
 
+/** The commands of a connection may add this much without the budget, so that a crowd can read one hot key at once. */
+const freeBytes = 128 * 1024;
+/** A command that reads and replaces one value needs no more than this. */
+const largeCommandBytes = 2 * 1024 * 1024;
+
 export class ConnectionHost implements Guard, Budget {
   readonly #member: RedisMember;
   readonly #socket: Socket;
@@ -21,6 +26,8 @@ export class ConnectionHost implements Guard, Budget {
   #caller: Caller | undefined;
   #budget: ClientBudget;
   #bufferBytes = 0;
+  /** What all running commands have added to their reservations. */
+  #commandBytes = 0;
 
   /** @param gate undefined if the node has no certificate: then everybody may do everything */
   constructor(member: RedisMember, socket: Socket, gate: Pick<Gate, 'callerOf'> | undefined, overflow: Overflow) {
@@ -107,18 +114,30 @@ export class ConnectionHost implements Guard, Budget {
     let addedBytes = 0;
     const grow = (more: number): void => {
       if (addedBytes + more > this.#maxReplyBytes) throw asReplyError(tooLarge(this.#maxReplyBytes));
-      if (!this.#memory.tryAdd(more)) throw asReplyError(this.#member.entrance.admission.refuse());
+      const charge = this.#chargeFor(more);
+      // Large replies leave garbage of several times their size, so a pipeline of them may fill only half of the limit.
+      const otherBytes = this.#bufferBytes + this.#commandBytes - addedBytes;
+      const isPipelineFull = addedBytes + more > largeCommandBytes && otherBytes > this.#maxReplyBytes / 2;
+      if (isPipelineFull || (charge > 0 && !this.#memory.tryAdd(charge)))
+        throw asReplyError(this.#member.entrance.admission.refuse());
       addedBytes += more;
+      this.#commandBytes += more;
     };
     const shrink = (bytes: number): void => {
       addedBytes -= bytes;
-      this.#memory.add(-bytes);
+      this.#memory.add(this.#chargeFor(-bytes));
+      this.#commandBytes -= bytes;
     };
     const release = (): void => {
       admitted.giveBack();
       if (addedBytes > 0) shrink(addedBytes);
     };
     return { tenant: admitted.tenant, grow, shrink, release };
+  }
+
+  /** Returns the part of a change of `#commandBytes` that lies above `freeBytes`. */
+  #chargeFor(change: number): number {
+    return Math.max(freeBytes, this.#commandBytes + change) - Math.max(freeBytes, this.#commandBytes);
   }
 
   #become(caller: Caller | undefined): void {
