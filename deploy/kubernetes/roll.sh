@@ -20,14 +20,15 @@ while :; do
   sets=$(list statefulsets '{.metadata.namespace} {.metadata.name} {.spec.replicas} {.metadata.generation} {.status.observedGeneration} {.status.updateRevision}')
   [ -n "$sets" ] || { echo 'this namespace has no StatefulSet with the label app=kv' >&2 && exit 1; }
   pods=$(list pods '{.metadata.name} {.metadata.labels.controller-revision-hash} {.metadata.deletionTimestamp}{.status.conditions[?(@.type=="Ready")].status}')
+  # Inside a command substitution, the sh of macOS needs both parentheses of each pattern.
   left=$(echo "$sets" | while read -r namespace name replicas generation observed revision; do
     [ "$generation" = "$observed" ] || { printf ' %s (not updated yet)' "$name" && continue; }
     for number in $(seq 0 $((replicas - 1))); do
       pod=$name-$number
       case $(echo "$pods" | grep "^$pod " || true) in
-        "$pod $revision True") ;;
-        "$pod $revision "* | '') printf ' %s (not ready)' "$pod" ;;
-        *) evict "$namespace" "$pod" && printf ' %s (old)' "$pod" ;;
+        ("$pod $revision True") ;;
+        ("$pod $revision "* | '') printf ' %s (not ready)' "$pod" ;;
+        (*) evict "$namespace" "$pod" && printf ' %s (old)' "$pod" ;;
       esac
     done
   done)

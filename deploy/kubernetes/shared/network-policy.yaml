@@ -9,7 +9,8 @@ spec:
     - from:
         - podSelector: { matchLabels: { app: kv } }
         - { namespaceSelector: {}, podSelector: { matchLabels: { kv-client: 'true' } } }
-      ports: [{ port: 7400 }]
+      # Nodes listen on 6379 only with KV_REDIS.
+      ports: [{ port: 7400 }, { port: 6379 }]
   egress:
     - to: [{ podSelector: { matchLabels: { app: kv } } }]
       ports: [{ port: 7400 }]

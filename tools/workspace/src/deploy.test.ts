@@ -6,7 +6,7 @@ import { root } from './repository.ts';
 const checks = [
   'promtool check rules deploy/prometheus/rules.yaml',
   'promtool test rules deploy/prometheus/rules.test.yaml',
-  'promtool check config --syntax-only deploy/prometheus/prometheus.yaml',
+  'promtool check config --syntax-only deploy/prometheus/prometheus.yaml deploy/prometheus/kubernetes.yaml',
   'docker-compose --file deploy/compose.yaml config --quiet',
   'systemd-analyze verify deploy/systemd/kv.service',
   'systemd-analyze verify deploy/systemd/kv@.service',
