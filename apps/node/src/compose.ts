@@ -9,7 +9,7 @@ import {
   RecurringFaults,
   RequestError,
 } from '@kv/cluster-node';
-import { accelerateAllocation, allocateValue } from '@kv/lsm-storage';
+import { accelerateAllocation, allocateValue, ZstdCodec } from '@kv/lsm-storage';
 import { refuseForeignStore } from '@kv/lsm-storage/internal';
 import { makeFolder, systemClock, systemRandom, systemTimers, threadPool, whenReady } from '@kv/member-host';
 import { serverDiskPorts } from '@kv/member-host/disk';
@@ -81,6 +81,8 @@ const flushWithinMs = 250;
 
 /** @throws ConfigError, StartError, FolderError, ClusterNodeError, StorageError: nothing is left running */
 export async function startNode(config: Config, events: NodeEvents): Promise<RunningNode> {
+  // A node whose native modules are missing must fail before it asks to join a cluster.
+  new ZstdCodec();
   refuseForeignStore(config.data, await readdir(config.data).catch(() => []));
   const origin = await originOf(config);
   const { self, clusterId } = origin;

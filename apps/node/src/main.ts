@@ -4,7 +4,6 @@ import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { keepTicksFast } from './system/keep-ticks-fast.ts';
-import { explainLoadFailure } from './system/load-failure.ts';
 
 await keepTicksFast();
 
@@ -16,6 +15,7 @@ try {
   const { runProcess } = await import('./lifecycle.ts');
   runProcess(process);
 } catch (error) {
-  process.stderr.write(`node: ${explainLoadFailure(error)}\n`);
+  const [reason] = (error instanceof Error ? error.message : String(error)).split('\n');
+  process.stderr.write(`node: ${reason}\n`);
   process.exit(1);
 }

@@ -1,8 +1,10 @@
 /** The Zstandard codec (RFC 8878), through zstd-napi. Output buffers are sized by the engine's own checked lengths. */
 
-import zstd from 'zstd-napi/binding.js';
-import type { CCtx, DCtx } from 'zstd-napi/binding.js';
+import { join } from 'node:path';
+import type * as Zstd from 'zstd-napi/binding.js';
 import type { Codec } from '../core/index.ts';
+import { dependencyDirectory, requireOf } from './package-files.ts';
+import { nativeFailure } from './system/native-failure.ts';
 
 /**
  * A fast level that takes a third of the time of level 1: 12 µs against 33 µs for 10 kB, half random and half text, on
@@ -10,10 +12,25 @@ import type { Codec } from '../core/index.ts';
  */
 const DEFAULT_LEVEL = -1;
 
+let binding: typeof Zstd | undefined;
+
+/** A static import would fail before any of our code could explain why. */
+function loadZstd(): typeof Zstd {
+  if (binding !== undefined) return binding;
+  const file = join(dependencyDirectory('zstd-napi'), 'binding.js');
+  try {
+    binding = requireOf(file)(file) as typeof Zstd;
+    return binding;
+  } catch (cause) {
+    throw nativeFailure('zstd-napi', cause);
+  }
+}
+
 export class ZstdCodec implements Codec {
   readonly id = 1;
-  readonly #compressor: CCtx = new zstd.CCtx();
-  readonly #decompressor: DCtx = new zstd.DCtx();
+  readonly #zstd: typeof Zstd = loadZstd();
+  readonly #compressor: Zstd.CCtx = new this.#zstd.CCtx();
+  readonly #decompressor: Zstd.DCtx = new this.#zstd.DCtx();
   readonly #level: number;
   /** A buffer for the worst-case output of a compression. */
   #scratch: Uint8Array = new Uint8Array(0);
@@ -24,7 +41,7 @@ export class ZstdCodec implements Codec {
   }
 
   compress(bytes: Uint8Array): Uint8Array {
-    const max = zstd.compressBound(bytes.length);
+    const max = this.#zstd.compressBound(bytes.length);
     if (this.#scratch.length < max) this.#scratch = new Uint8Array(max);
     return this.#scratch.subarray(0, this.#compressor.compress(this.#scratch, bytes, this.#level));
   }

@@ -2,6 +2,7 @@
 
 import Database from 'better-sqlite3';
 import { StorageError } from '../../core/base/errors.ts';
+import { isLoadFailure, nativeFailure } from '../system/native-failure.ts';
 import type { SqliteDatabase } from './sqlite-manifest.ts';
 
 type NativeMethod = (...values: unknown[]) => object;
@@ -24,9 +25,13 @@ export function openSqlite(...[source, options]: ConstructorParameters<typeof Da
     const advice = 'use a newer Node, or pin better-sqlite3 to version 12';
     throw new StorageError('IO_ERROR', `better-sqlite3 13 crashes Node ${process.versions.node}: ${advice}`);
   }
-  const database = new Database(source, options);
-  if (isVersion12 && node > 20) keepNativeObjects(database);
-  return database;
+  try {
+    const database = new Database(source, options);
+    if (isVersion12 && node > 20) keepNativeObjects(database);
+    return database;
+  } catch (cause) {
+    throw isLoadFailure(cause) ? nativeFailure('better-sqlite3', cause) : cause;
+  }
 }
 
 /**

@@ -19,20 +19,7 @@ const CODES: Readonly<Record<string, StorageErrorCode>> = {
 export function fileError(cause: unknown, what: string): StorageError {
   if (cause instanceof StorageError) return cause;
   const errno = errnoOf(cause);
-  if (UNLOADABLE.test(errno)) return notCompiled(cause);
   return new StorageError(CODES[errno] ?? 'IO_ERROR', `${what} failed: ${errno}`, { cause });
-}
-
-/**
- * Matches the errors of a better-sqlite3 that was not compiled for this Node. They are unrelated to the file being
- * opened.
- */
-const UNLOADABLE = /^(ERR_DLOPEN_FAILED$|Could not locate the bindings file)/;
-
-function notCompiled(cause: unknown): StorageError {
-  const here = `Node ${process.versions.node} on ${process.platform}-${process.arch}`;
-  const why = `better-sqlite3 is not compiled for ${here}, as after a change of the Node version`;
-  return new StorageError('IO_ERROR', `${why}: run npm rebuild better-sqlite3`, { cause });
 }
 
 /**
