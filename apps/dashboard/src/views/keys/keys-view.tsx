@@ -17,6 +17,10 @@ import { KeyList } from './key-list.tsx';
 export function KeysView(props: ViewProps): VNode {
   const { session, route } = props;
   const keyspaces = props.keyspaces.filter(({ name }) => mayUse(session.caller, name));
+  const hasData = ({ name }: Keyspace): boolean =>
+    props.cluster?.status.estimatedSizes?.some((size) => size.keyspace === name && size.keys > 0) === true;
+  // Chosen once, so that a write to another keyspace does not switch the page.
+  const [initial] = useState(keyspaces.find(hasData)?.name);
   if (keyspaces.length === 0 && !session.caller.admin) {
     return (
       <Empty icon="lock" title="Your token may not use any keyspace">
@@ -25,7 +29,8 @@ export function KeysView(props: ViewProps): VNode {
     );
   }
   // A link to a keyspace that is gone must not open the same key of another one.
-  const keyspace = keyspaces.find(({ name }) => name === (route.keyspace ?? name));
+  const fallback = route.keyspace === undefined ? keyspaces[0] : undefined;
+  const keyspace = keyspaces.find(({ name }) => name === (route.keyspace ?? initial)) ?? fallback;
   if (keyspace === undefined) {
     return (
       <Empty

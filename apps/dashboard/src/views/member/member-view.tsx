@@ -119,7 +119,7 @@ function Storage({ figures }: FiguresProps): VNode {
     Data: orDash(figures?.storedBytes, formatBytes),
     'Free disk': orDash(figures?.disk?.free, formatBytes),
     'Hints for others': orDash(figures?.hints.count, formatCount),
-    'Repair debt': orDash(figures?.repairDebtMs, formatDuration),
+    'Replicas compared within': orDash(figures?.repairDebtMs, formatDuration),
   };
   return (
     <Card title="Storage">

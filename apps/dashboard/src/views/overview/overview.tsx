@@ -40,11 +40,11 @@ function Repair({ members }: { readonly members: readonly Member[] }): VNode {
     <Card title="Repair">
       <div class="body stack">
         <div class="figures">
-          <Facts of={{ Hints: formatCount(hints), 'Repair debt': debt ?? '–' }} />
+          <Facts of={{ Hints: formatCount(hints), 'Replicas compared within': debt ?? '–' }} />
         </div>
         <p class="muted">
           {hints === 0 ? 'No write waits for its owner.' : `${formatBytes(hintBytes)} of writes wait for their owners.`}{' '}
-          {debt !== undefined && `A difference between copies may have gone unnoticed for ${debt}.`}
+          {debt !== undefined && 'Nodes compare their replicas in the background, and repair any difference.'}
         </p>
       </div>
     </Card>
