@@ -282,3 +282,22 @@ it('the installed kv starts a cluster and has the client', { timeout: 900_000 },
   }
   expect(cluster.exitCode).toBe(0);
 });
+
+it('the installed kv starts a test cluster, restarts a killed node and cleans up', { timeout: 900_000 }, async () => {
+  const home = await installedKv;
+  const program = `
+    import { createRequire } from 'node:module';
+    import { startCluster } from 'kv/testing';
+
+    console.log(await startCluster(3).catch(({ code }) => code));
+    const cluster = await createRequire(import.meta.url)('kv/testing').startCluster({ nodes: 1 });
+    const node = cluster.node(1);
+    for (const step of [node.kill, node.restart, cluster.close]) {
+      await step();
+      console.log(await fetch('http://' + node.address + '/readyz').then(({ status }) => 'up ' + status, () => 'down'));
+    }`;
+  await writeFile(join(home, 'test-cluster.mjs'), program);
+  const { stdout } = await run(process.execPath, [join(home, 'test-cluster.mjs')], { env: { TMPDIR: home } });
+  expect(stdout).toBe('INVALID_OPTION\ndown\nup 200\ndown\n');
+  expect((await readdir(home)).filter((name) => name.startsWith('kv-test-'))).toEqual([]);
+});

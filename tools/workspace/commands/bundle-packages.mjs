@@ -52,6 +52,7 @@ export async function bundlePackages() {
 async function bundleAll(dashboard) {
   rmSync(join(root, 'dist'), { recursive: true, force: true });
   await bundleCommand();
+  await bundleTesting();
   cpSync(dashboard, join(root, 'dist/ui'), { recursive: true });
   for (const name of [...bundledLibraries, ...smallLibraries]) await bundleLibrary(name, dashboard);
 }
@@ -74,6 +75,21 @@ async function bundleCommand() {
   });
   copyFileSync(join(root, 'apps/cli/src/kv.cjs'), join(root, 'dist/cli/kv.cjs'));
   copyInterpreter();
+}
+
+/** `kv/testing` finds the node's program through the package.json of `kv`, so its CommonJS can have no package.json of its own. */
+async function bundleTesting() {
+  const { rolldown } = await import('rolldown');
+  const { isolatedDeclarationSync } = await import('rolldown/experimental');
+  const input = join(root, 'apps/cli/src/test-cluster.ts');
+  const target = join(root, 'dist/testing/index');
+  const bundle = await rolldown({ ...shared, input, treeshake: { moduleSideEffects: false } });
+  await bundle.write({ file: `${target}.js` });
+  await bundle.write({ file: `${target}.cjs`, format: 'cjs' });
+  const { code } = isolatedDeclarationSync(input, readFileSync(input, 'utf8'));
+  for (const extension of ['d.ts', 'd.cts']) {
+    writeFileSync(`${target}.${extension}`, `/// <reference lib="esnext.disposable" />\n${code}`);
+  }
 }
 
 /** The interpreter loads these files from the folder of its bundle. */

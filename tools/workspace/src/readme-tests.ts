@@ -15,6 +15,7 @@ export const sourcesOfKv: ReadonlyMap<string, string> = new Map([
   ['kv/collections', '@kv/collections'],
   ['kv/embedded', '@kv/embedded'],
   ['kv/keyv', '@kv/client-sdk/keyv'],
+  ['kv/testing', '@kv/cli/testing'],
   ['kv/unstorage', '@kv/client-sdk/unstorage'],
 ]);
 
