@@ -196,6 +196,16 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await shows('No key begins with this');
     });
 
+    it('opens a keyspace that has data, if the first one is empty', async () => {
+      const { page: other } = await openPage(browser);
+      const status = (await (await fetch(`${cluster.origin}/v1/cluster/status`)).json()) as object;
+      const estimatedSizes = [{ keyspace: 'carts', keys: 5, bytes: 500 }];
+      await other.route('**/v1/cluster/status*', (route) => route.fulfill({ json: { ...status, estimatedSizes } }));
+      await other.goto(`${cluster.dashboard}/#/keys`);
+      expect(await other.getByRole('combobox', { name: 'Keyspace' }).inputValue()).toBe('carts');
+      await other.close();
+    });
+
     it('shows JSON digit for digit, its time to live, and a receipt for the chosen R', async () => {
       await cluster.ask('PUT', `${pathOf('default', 'order')}?ttl=3h&w=3`, '{"id":9007199254740993}');
       await open('keys', { key: 'order' });

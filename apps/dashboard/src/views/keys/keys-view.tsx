@@ -18,7 +18,7 @@ export function KeysView(props: ViewProps): VNode {
   const { session, route } = props;
   const keyspaces = props.keyspaces.filter(({ name }) => mayUse(session.caller, name));
   const hasData = ({ name }: Keyspace): boolean =>
-    props.cluster?.status.estimatedSizes?.some((size) => size.keyspace === name && size.keys > 0) === true;
+    props.cluster.status?.estimatedSizes?.some((size) => size.keyspace === name && size.keys > 0) === true;
   // Chosen once, so that a write to another keyspace does not switch the page.
   const [initial] = useState(keyspaces.find(hasData)?.name);
   if (keyspaces.length === 0 && !session.caller.admin) {
@@ -28,9 +28,10 @@ export function KeysView(props: ViewProps): VNode {
       </Empty>
     );
   }
+  const preferred = route.key === undefined ? keyspaces.find(({ name }) => name === initial) : undefined;
+  const wanted = route.keyspace ?? preferred?.name;
   // A link to a keyspace that is gone must not open the same key of another one.
-  const fallback = route.keyspace === undefined ? keyspaces[0] : undefined;
-  const keyspace = keyspaces.find(({ name }) => name === (route.keyspace ?? initial)) ?? fallback;
+  const keyspace = keyspaces.find(({ name }) => name === (wanted ?? name));
   if (keyspace === undefined) {
     return (
       <Empty
