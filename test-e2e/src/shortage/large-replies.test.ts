@@ -77,13 +77,6 @@ async function drain({ body }: Response, maxBytes = Infinity): Promise<number> {
   return bytes;
 }
 
-afterEach(async ({ task }) => {
-  const peakMib = Math.round(peakResidentBytes(cluster.node(1).pid) / mebibyte);
-  process.stdout.write(`peak of ${peakMib} MiB after: ${task.name}\n`);
-  expect((await redis([['SET', 'alive', 'yes']])).end).toBe('+OK\r\n');
-  expect(peakMib).toBeLessThan(768);
-});
-
 describe.runIf(process.platform === 'linux')('a node with a heap of 256 MiB (needs Linux)', { timeout }, () => {
   beforeAll(async () => {
     await start({ NODE_OPTIONS: '--max-old-space-size=256', KV_MEMORY_BUDGET: '64', KV_WATCH_BUDGET: '64' });
@@ -94,6 +87,12 @@ describe.runIf(process.platform === 'linux')('a node with a heap of 256 MiB (nee
     await fill('redis', ['fields'], Object.fromEntries(times(80_000, (field) => [`f${field}`, ''])), hashType);
   }, timeout);
   afterAll(stop);
+  afterEach(async ({ task }) => {
+    const peakMib = Math.round(peakResidentBytes(cluster.node(1).pid) / mebibyte);
+    process.stdout.write(`peak of ${peakMib} MiB after: ${task.name}\n`);
+    expect((await redis([['SET', 'alive', 'yes']])).end).toBe('+OK\r\n');
+    expect(peakMib).toBeLessThan(768);
+  });
 
   it.each<[string, Command[], RegExp]>([
     ['MGET', [['MGET', ...randomKeys]], /^-ERR .*ANSWER_TOO_LARGE/],
