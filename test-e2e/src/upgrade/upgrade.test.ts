@@ -56,6 +56,7 @@ async function upgradeFrom(version: string): Promise<void> {
   await load.readBack();
   expect(load.complaints).toEqual([]);
   await expectCallsWithoutLocksWork(now);
+  await expect(restartAs(1, release.program)).rejects.toThrow('needed an identity file of version 1, got 2');
 }
 
 /** Runs `kv backup --follow` until `restore` replaces all keyspaces by what it has copied. */

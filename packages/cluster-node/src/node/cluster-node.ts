@@ -354,7 +354,7 @@ export class ClusterNode {
     this.#halt();
     await this.#parts.clocks.close().catch(() => undefined);
     await this.#parts.health.close();
-    await this.#parts.handBack.close();
+    await Promise.all([this.#parts.handBack.close(), this.#parts.upgrade.close()]);
     await this.#parts.engine.close().finally(() => this.#parts.disk.stop());
     if (isHealthy) await saveTrees(this.#ports, this.#parts);
   }
@@ -374,9 +374,9 @@ export class ClusterNode {
   }
 
   #tickLater(): void {
-    const { clock, timers, options, clocks, failures, faults, health, membership, store, peers } = this.#parts;
+    const { clock, timers, options, clocks, failures, faults, health, membership, store, peers, upgrade } = this.#parts;
     this.#ticking = timers.set(options.tickMs, () => {
-      for (const each of [clocks, faults, membership, store, failures.freeSpace, health]) each.tick();
+      for (const each of [clocks, faults, membership, store, failures.freeSpace, health, upgrade]) each.tick();
       peers.sweep(clock.monotonicMs());
       for (const service of this.#parts.services) if (this.ready) service.tick?.();
       if (this.#state === 'running') this.#tickLater();

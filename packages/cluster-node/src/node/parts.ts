@@ -33,6 +33,7 @@ import { TopologyChanger } from '../cluster/consensus/topology-changer.ts';
 import { TopologyFollower } from '../cluster/consensus/topology-follower.ts';
 import { Health } from '../cluster/health/health.ts';
 import { AddressBook } from '../cluster/membership/address-book.ts';
+import { FormatUpgrade } from '../cluster/membership/format-upgrade.ts';
 import { Incarnations } from '../cluster/membership/incarnations.ts';
 import { Membership } from '../cluster/membership/membership.ts';
 import { RedisAddresses } from '../cluster/membership/redis-addresses.ts';
@@ -148,6 +149,7 @@ export class Parts extends PartsBase implements Basics {
   readonly traffic: TrafficMeter = new TrafficMeter(this);
   readonly faults: RecurringFaults = new RecurringFaults(this);
   readonly handshake: Handshake = new Handshake(this.identity, this.codec, this.inputs.opened.founding);
+  readonly upgrade: FormatUpgrade = new FormatUpgrade(this);
   readonly alarm: Alarm = new Alarm(this);
   readonly latencies: LatencyTracker = new LatencyTracker();
   readonly hedges: HedgeBudget = new HedgeBudget(this.options.hedgeShare);

@@ -31,11 +31,17 @@ describe('identity file', () => {
     expect(encodeIdentity(identity)).toBe(file);
   });
 
+  it('of version 2 differs in one byte', () => {
+    const upgraded = file.replace('"version":1', '"version":2');
+    expect(encodeIdentity({ ...identity, version: 2 })).toBe(upgraded);
+    expect(decodeIdentity(upgraded)).toStrictEqual({ ...identity, version: 2 });
+  });
+
   it('of a later version is refused', () => {
-    expect(() => decodeIdentity(altered('version', 2))).toThrow(
+    expect(() => decodeIdentity(altered('version', 3))).toThrow(
       expect.objectContaining({
         code: 'UNSUPPORTED_VERSION',
-        message: 'needed an identity file of version 1, got 2',
+        message: 'needed an identity file up to version 2, got 3: a later release has upgraded this directory',
       }) as Error,
     );
   });

@@ -10,16 +10,19 @@ export interface Identity {
   readonly nodeId: string;
   /** Raised and made durable at every start, before the first message to a peer; an integer in [0, 2^53). */
   readonly generation: number;
+  /** The version of the file; absent for 1. With 2, the directory may have formats that release 0.5.0 cannot read. */
+  readonly version?: number;
 }
 
 /** The founding id of a cluster that has no random one: it was made with `--create`, or by release 0.2.0 or earlier. */
 export const defaultFounding = '00000000-0000-0000-0000-000000000000';
 
 const format = 'kv-identity';
-const version = 1;
+const latestVersion = 2;
 
 /** @throws WireError MALFORMED naming the field */
-export function encodeIdentity({ clusterId, nodeId, generation }: Identity): string {
+export function encodeIdentity({ clusterId, nodeId, generation, version = 1 }: Identity): string {
+  checkVersion(version);
   const identity = checkedIdentity({ clusterId, nodeId, generation });
   return `${JSON.stringify({ format, version, ...identity })}\n`;
 }
@@ -28,12 +31,16 @@ export function encodeIdentity({ clusterId, nodeId, generation }: Identity): str
 export function decodeIdentity(text: string): Identity {
   const file = parseObject(text);
   if (file['format'] !== format) throw wrong('format', JSON.stringify(format), file['format']);
-  const found = file['version'];
-  if (!isCount(found) || found < 1) throw wrong('version', 'a version number', found);
-  if (found > version) {
-    throw new WireError('UNSUPPORTED_VERSION', `needed an identity file of version ${version}, got ${found}`);
-  }
-  return checkedIdentity(file);
+  const { version } = file;
+  checkVersion(version);
+  return { ...checkedIdentity(file), ...(version > 1 && { version }) };
+}
+
+function checkVersion(version: unknown): asserts version is number {
+  if (!isCount(version) || version < 1) throw wrong('version', 'a version number', version);
+  if (version <= latestVersion) return;
+  const found = `needed an identity file up to version ${latestVersion}, got ${version}`;
+  throw new WireError('UNSUPPORTED_VERSION', `${found}: a later release has upgraded this directory`);
 }
 
 function checkedIdentity(fields: Readonly<Record<string, unknown>>): Identity {

@@ -24,6 +24,9 @@ const protocol = 1;
 /** This release knows all features. */
 const known = Object.values(features).reduce((bits, feature) => bits | feature, 0);
 
+/** The version of `identity.json` that permits the stored formats of this release. Earlier releases refuse it. */
+export const upgradedVersion = 2;
+
 const tooFarApart =
   'cannot run beside this one: upgrade all members to 0.4.0 first, or stop all members and start them on this release';
 
@@ -35,9 +38,11 @@ export class Handshake {
   readonly #codec: Codec;
   /** The features that each member named last. This member is included. */
   readonly #features = new Map<string, number>();
+  #isUpgraded: boolean;
 
-  constructor(identity: Identity, codec: Codec, founding?: string) {
+  constructor({ version, ...identity }: Identity, codec: Codec, founding?: string) {
     this.identity = identity;
+    this.#isUpgraded = version === upgradedVersion;
     this.#founding = founding;
     this.#codec = codec;
     this.#features.set(identity.nodeId, known);
@@ -134,11 +139,16 @@ export class Handshake {
   }
 
   /**
-   * True if every member has announced this release since this node started. Until then a node begins no new stored
-   * format, so that it can be rolled back.
+   * True once this node has stored that all members run this release: see format-upgrade.ts. Until then it writes no
+   * new stored format, so that it can be rolled back. It stays true in every later topology.
    */
-  isUpgraded({ members }: TopologyState): boolean {
-    return members.every(({ id }) => this.knowsFeature(id, features.release6));
+  isUpgraded(_state: TopologyState): boolean {
+    return this.#isUpgraded;
+  }
+
+  /** Call it only when {@link upgradedVersion} is durable. */
+  markUpgraded(): void {
+    this.#isUpgraded = true;
   }
 
   /**

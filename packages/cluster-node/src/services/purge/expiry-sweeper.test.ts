@@ -21,7 +21,7 @@ afterEach(async () => {
 /** Returns the owners of the range that all keys of these tests are in. */
 async function start(
   members: number,
-  more: Partial<TestClusterSettings> = {},
+  { isMixed = false, ...more }: Partial<TestClusterSettings> & { readonly isMixed?: boolean } = {},
 ): Promise<[TestMember, TestMember, TestMember]> {
   const defaultKeyspace = { mode: 'strong' } as const;
   cluster = await TestCluster.start({
@@ -32,8 +32,10 @@ async function start(
     defaultKeyspace,
     ...more,
   });
+  const owners = cluster.placesOf('{tag}').owners as [TestMember, TestMember, TestMember];
+  if (isMixed) announce(owners[1], 'last');
   await cluster.elapse(1000);
-  return cluster.placesOf('{tag}').owners as [TestMember, TestMember, TestMember];
+  return owners;
 }
 
 async function put(at: TestMember, name: string, keys: number, ttlMs = 0): Promise<void> {
@@ -197,11 +199,11 @@ it('expired siblings are purged without a read of other values', async () => {
 });
 
 it('values keep the old format beside a member of the last release, and a sweep still finds their deadlines', async () => {
-  const [first, second] = await start(3);
-  announce(second, 'last');
+  const [first, second] = await start(3, { isMixed: true });
   await put(first, 'old', 2);
   await put(first, 'session', 5, dayMs);
   announce(second, 'this');
+  await cluster.elapseUntil(() => first.logged.includes('formats-upgraded'));
   await put(first, 'new', 2);
   leap(2 * dayMs);
   expect(await valuesReadIn(3 * hourMs)).toEqual(['old', 'session']);

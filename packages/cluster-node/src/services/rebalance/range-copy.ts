@@ -18,6 +18,7 @@ import {
   type KeyRange,
   type Question,
 } from '@kv/wire';
+import { withoutRegisterDeadline } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { type Partitioning, partitioningOf } from '../../base/partitioning.ts';
 import { maxDeadlineMs } from '../../base/time-to-live.ts';
@@ -309,11 +310,13 @@ export class RangeCopy {
   }
 
   async #askPage(from: string, wanted: Pick<CopyRange, 'after' | 'keys' | 'maxBytes'>): Promise<CopiedRange> {
-    const { range, since } = this.#step;
+    const { counters, handshake, topology } = this.#dependencies;
+    const { range, records, since } = this.#step;
     const page = await this.#ask(from, { type: 'copy-range', partition: range.partition, since, ...wanted });
-    for (const { key, value } of page.entries)
-      this.#dependencies.counters.copiedBytes += key.length + (value?.length ?? 0);
-    return page;
+    for (const { key, value } of page.entries) counters.copiedBytes += key.length + (value?.length ?? 0);
+    if (!records.areRegisters || handshake?.isUpgraded(topology().state) === true) return page;
+    // The sender may have upgraded its formats before this node, which stores the metas as they arrive.
+    return { ...page, entries: page.entries.map(withoutRegisterDeadline) };
   }
 
   #ask<Asking extends Question>(to: string, message: Asking): Promise<AnswerTo<Asking>> {

@@ -1,0 +1,100 @@
+import { setImmediate } from 'node:timers/promises';
+import { StorageError } from '@kv/lsm-storage/core';
+import { decodeIdentity, decodeRegisterMeta, features } from '@kv/wire';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { TestCluster } from '../../testing/test-cluster.ts';
+import type { TestMember } from '../../testing/test-member.ts';
+
+let cluster: TestCluster;
+let first: TestMember;
+let second: TestMember;
+let third: TestMember;
+
+beforeEach(async () => {
+  cluster = await TestCluster.start({ turn: () => setImmediate(), partitions: 8, defaultKeyspace: { mode: 'strong' } });
+  [first, second, third] = cluster.members as [TestMember, TestMember, TestMember];
+});
+
+afterEach(() => cluster.close());
+
+function versionAt({ disk }: TestMember): number {
+  return decodeIdentity(new TextDecoder().decode(disk.contents('identity.json'))).version ?? 1;
+}
+
+function greetAsLastRelease(from: TestMember, to: TestMember): void {
+  const hello = from.node!.hello('node');
+  to.node!.checkHello({ ...hello, features: hello.features & ~features.release6 });
+}
+
+async function put(key: string): Promise<void> {
+  expect(await cluster.change(second, key, 'value', { keyspace: 'default' })).toMatchObject({ outcome: 'applied' });
+}
+
+/** Returns the formats of the member's registers. It leaves only that member and the second one running. */
+async function formatsAt(member: TestMember): Promise<string[]> {
+  for (const other of cluster.members) if (other !== member && other !== second) await cluster.kill(other);
+  const formats = new Set<string>();
+  cluster.tap((message) => {
+    if (message.type !== 'replica-scan-reply') return;
+    for (const { meta } of message.entries) formats.add('deadline' in decodeRegisterMeta(meta) ? 'new' : 'old');
+  });
+  await cluster.scan(second);
+  return [...formats];
+}
+
+it('a node marks its directory only when all members have announced this release', async () => {
+  greetAsLastRelease(third, first);
+  await cluster.elapse(1000);
+  expect(versionAt(first)).toBe(1);
+  first.node!.checkHello(third.node!.hello('node'));
+  await cluster.elapse(1000);
+  expect(versionAt(first)).toBe(2);
+});
+
+it('a node keeps the new formats after a restart while a member is down', async () => {
+  await cluster.elapse(1000);
+  await cluster.kill(third);
+  await cluster.kill(first);
+  await cluster.restart(first);
+  await cluster.elapseUntil(() => first.node!.ready);
+  await put('key');
+  expect(versionAt(first)).toBe(2);
+  expect(await formatsAt(first)).toEqual(['new']);
+});
+
+it('a node writes old formats until the mark is durable, and retries the mark', async () => {
+  first.disk.observe(({ operation, path }) => {
+    if (operation === 'sync' && path.startsWith('identity.json')) throw new StorageError('IO_ERROR', 'sync failed');
+    return undefined;
+  });
+  await cluster.elapse(1000);
+  await put('key');
+  expect(await formatsAt(first)).toEqual(['old']);
+  expect(first.warned).toContain('formats-not-upgraded');
+  first.disk.observe(undefined);
+  await cluster.elapse(2000);
+  expect(versionAt(first)).toBe(2);
+});
+
+it('a node marks its directory on a disk that has no space for a new file', async () => {
+  first.disk.observe(({ operation }) => {
+    if (operation === 'create') throw new StorageError('DISK_FULL', 'no space left');
+    return undefined;
+  });
+  await cluster.elapse(1000);
+  first.disk.observe(undefined);
+  expect(versionAt(first)).toBe(2);
+  expect(first.logged).toContain('formats-upgraded');
+});
+
+it('a node without the mark stores a moved range in the old format', async () => {
+  await cluster.elapse(1000);
+  await put('key');
+  await cluster.kill(third);
+  await cluster.elapseUntil(() => first.node!.members.some(({ state }) => state === 'down'));
+  const joined = await cluster.addMember({ name: 'node-3', instead: 'node-3' });
+  greetAsLastRelease(first, joined);
+  await cluster.elapseUntil(() => second.node!.plans.current().state === 'still');
+  expect(versionAt(joined)).toBe(1);
+  expect(await formatsAt(joined)).toEqual(['old']);
+});
