@@ -1,5 +1,4 @@
 /** Wires a node together: the member, its connections to peers, and its fronts. */
-import { readdir } from 'node:fs/promises';
 import type { Server } from 'node:net';
 import {
   ClusterNode,
@@ -9,8 +8,7 @@ import {
   RecurringFaults,
   RequestError,
 } from '@kv/cluster-node';
-import { accelerateAllocation, allocateValue, ZstdCodec } from '@kv/lsm-storage';
-import { refuseForeignStore } from '@kv/lsm-storage/internal';
+import { accelerateAllocation, allocateValue } from '@kv/lsm-storage';
 import { makeFolder, systemClock, systemRandom, systemTimers, threadPool, whenReady } from '@kv/member-host';
 import { serverDiskPorts } from '@kv/member-host/disk';
 import { KeptLog } from './backups/kept-log.ts';
@@ -18,6 +16,7 @@ import { LastBackup } from './backups/last-backup.ts';
 import { StorageCopy } from './backups/storage-copy.ts';
 import { measureProcess } from './base/measure-process.ts';
 import { StartError } from './base/start-error.ts';
+import { checkStorage } from './bootstrap/check-storage.ts';
 import type { Founder } from './bootstrap/founder.ts';
 import { openFounder } from './bootstrap/open-founder.ts';
 import { type Origin, originOf } from './bootstrap/origin.ts';
@@ -81,9 +80,7 @@ const flushWithinMs = 250;
 
 /** @throws ConfigError, StartError, FolderError, ClusterNodeError, StorageError: nothing is left running */
 export async function startNode(config: Config, events: NodeEvents): Promise<RunningNode> {
-  // A node whose native modules are missing must fail before it asks to join a cluster.
-  new ZstdCodec();
-  refuseForeignStore(config.data, await readdir(config.data).catch(() => []));
+  await checkStorage(config.data);
   const origin = await originOf(config);
   const { self, clusterId } = origin;
   const { address, redisAddress, credentials } = await checkSafety(config, { ...self, clusterId });

@@ -287,6 +287,14 @@ describe('a node that cannot start', () => {
     expect(failure).toMatch(/--what.*--topology.*--node/);
   });
 
+  it('refuses the directory of another database, and writes nothing into it', async () => {
+    const data = freshFolder();
+    mkdirSync(data, { recursive: true });
+    writeFileSync(join(data, 'data.mdb'), '');
+    expect(await failureOf(start({ data }))).toContain('holds a database of LMDB');
+    expect(readdirSync(data)).toEqual(['data.mdb']);
+  });
+
   it('refuses an empty folder unless it is its first start', async () => {
     expect(await failureOf(start({ data: freshFolder() }))).toMatch(
       /^node-1: .*no identity.*put the original folder back.*run kv invite --replace node-1,/,
