@@ -20,3 +20,11 @@ it('a shortage of file descriptors ends only when a write succeeds', () => {
   room.checkRecovery();
   expect(room.fullForMs).toBeUndefined();
 });
+
+it('the reserve grows with what compactions need, from 48 MiB up to a third of the disk', () => {
+  const reserveFor = (workingBytes: number): number => {
+    const engine = { stats: () => ({ memtableBytes: 0, workingBytes }) };
+    return new FreeSpace({ engine } as never).reserveOf({ free: 0, total: 900e9 });
+  };
+  expect([1e6, 12e9, 400e9].map(reserveFor)).toEqual([48 * 1024 * 1024, 12e9, 300e9]);
+});

@@ -36,8 +36,8 @@ const maxLogged = 1000;
 const quietMs = 10_000;
 /** How long a reading of the free space is cached. */
 const checkEveryMs = 100;
-/** The space that the storage engine needs for compaction. Only compaction frees the space of deleted values. */
-const mergeBytes = 48 * 1024 * 1024;
+/** The least space that is kept for compaction. Only compaction frees the space of deleted values. */
+const minCompactionBytes = 48 * 1024 * 1024;
 /** At most this share of the disk is reserved. */
 const maxReservedShare = 1 / 3;
 
@@ -152,7 +152,8 @@ export class FreeSpace {
 
   /** The free bytes below which this member refuses new data. */
   reserveOf({ total }: DiskSpace): number {
-    return Math.min(2 * this.#parts.engine.stats().memtableBytes + mergeBytes, total * maxReservedShare);
+    const { memtableBytes, workingBytes = 0 } = this.#parts.engine.stats();
+    return Math.min(2 * memtableBytes + Math.max(minCompactionBytes, workingBytes), total * maxReservedShare);
   }
 
   /**

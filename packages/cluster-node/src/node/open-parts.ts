@@ -57,6 +57,8 @@ export interface NodeParts {
   /** The port, with its calls timed by `disk`. */
   readonly fileSystem: FileSystem;
   readonly storageClock: ExpiryClock;
+  /** The engine asks this before it begins a new format. The member replaces the function once it exists. */
+  readonly upgrade: { isComplete: () => boolean };
   readonly options: ClusterNodeOptions;
   readonly dotActor: string;
   /** The member empties this array, so that a tree can be freed when its range moves away. */
@@ -94,8 +96,10 @@ export async function openParts<Member>(
   const { jobs, codec, diskSpace } = ports;
   const freeBytes = diskSpace && ((): number => diskSpace().free);
   const clock = storageClock(ports, options);
+  const upgrade = { isComplete: () => false };
+  const mayWriteFragments = (): boolean => upgrade.isComplete();
   const engine = await StorageEngine.open(
-    { fileSystem, manifest: await openManifest(), jobs, codec, clock, freeBytes },
+    { fileSystem, manifest: await openManifest(), jobs, codec, clock, freeBytes, mayWriteFragments },
     storage,
   );
   const removedFolders: OpenedFolder[] = [];
@@ -120,6 +124,7 @@ export async function openParts<Member>(
       disk,
       fileSystem,
       storageClock: clock,
+      upgrade,
       options,
       dotActor,
       savedTrees,

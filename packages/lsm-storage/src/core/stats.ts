@@ -22,6 +22,8 @@ export interface StorageStats {
   readonly memtableEntries: number;
   readonly memtableBytes: number;
   readonly runs: number;
+  /** The files of the runs. A large run has several. */
+  readonly runFiles?: number;
   /** Entries in runs, tombstones and replaced versions included. */
   readonly runEntries: number;
   readonly runBytes: number;
@@ -41,6 +43,8 @@ export interface StorageStats {
   readonly flushedSequence: number;
   /** The bytes reserved on disk, so that a full disk still accepts deletions. */
   readonly reserveBytes: number;
+  /** The free disk space that compactions need to free more, without using that reserve. */
+  readonly workingBytes?: number;
   /** True if the disk was found full. Until the reserve is refilled, only writes that make room are accepted. */
   readonly diskFull: boolean;
   /**
@@ -109,8 +113,8 @@ export interface StatsSources {
 
 export function statsOf(sources: StatsSources): StorageStats {
   const { state, store, log, commits, cache, readQueue, groupLog } = sources;
-  const { flusher, compactor, pressure, reserve } = sources.maintenance;
-  const writtenBytes = log.bytesWritten + flusher.counts.flushedBytes + compactor.counts.compactedBytes;
+  const { flusher, compactor, pressure, reserve, budget } = sources.maintenance;
+  const writtenBytes = log.bytesWritten + flusher.counts.flushedBytes + compactor.runner.counts.compactedBytes;
   const { memtables } = store.current;
   const { runs, valueFiles } = store;
   const valueBytes = sum(valueFiles.map((file) => file.bytes));
@@ -123,6 +127,7 @@ export function statsOf(sources: StatsSources): StorageStats {
     memtableEntries: sum(memtables.map((memtable) => memtable.size)),
     memtableBytes: sum(memtables.map((memtable) => memtable.bytes)),
     runs: runs.length,
+    runFiles: store.current.runFiles.length,
     runEntries: sum(runs.map((run) => run.entries)),
     runBytes: sum(runs.map((run) => run.bytes)),
     runsPerTier: runsPerTier(runs, sources.scaling),
@@ -134,6 +139,7 @@ export function statsOf(sources: StatsSources): StorageStats {
     durableSequence: commits.acknowledged,
     flushedSequence: store.position.flushedSequence,
     reserveBytes: reserve.bytes,
+    workingBytes: budget.workingBytes,
     diskFull: reserve.isReleased || isDiskFull(flusher.diskFull),
     spaceAmplification: spaceAmplification(runs, valueBytes),
     cacheBytes: cache.bytes,
@@ -148,9 +154,9 @@ export function statsOf(sources: StatsSources): StorageStats {
     loggedBytes: log.bytesWritten,
     writeAmplification: commits.bytes === 0 ? 0 : writtenBytes / commits.bytes,
     ...flusher.counts,
-    ...compactor.counts,
+    ...compactor.runner.counts,
     ...pressure.counts,
-    compactionUnderWay: compactor.underWay,
+    compactionUnderWay: compactor.runner.underWay,
     compactionFailure: compactor.failure,
   };
 }

@@ -83,7 +83,7 @@ export class StorageEngine extends StoreReads {
     this.#log = log;
     const commits = (): GroupCommit => this.#commits;
     const reader = readQueue.reader({ background: true });
-    this.#maintenance = new Maintenance({ ...ports, store, log, commits, reader }, options, opened.reserve);
+    this.#maintenance = new Maintenance({ ...ports, ...opened.recovered, commits, reader }, options, opened.reserve);
     const { underWay } = this;
     const assertOpen = (): void => this.assertOpen();
     this.#verifying = { ...ports, store, log, underWay, readOnly: options.readOnly, assertOpen };
@@ -240,8 +240,8 @@ export class StorageEngine extends StoreReads {
   approximateBytes(from: Uint8Array, to: Uint8Array | undefined): number {
     this.assertOpen();
     checkRange(from, to);
-    const { runs } = this.#store.current;
-    return runs.reduce((bytes, run) => bytes + (run.approximateBytes({ from, to }, 'disk') as number), 0);
+    const files = this.#store.current.runs.flatMap((run) => run.filesWithin({ from, to }));
+    return files.reduce((bytes, file) => bytes + (file.approximateBytes({ from, to }, 'disk') as number), 0);
   }
 
   /** Resolves when no flush or compaction is running or needed. */

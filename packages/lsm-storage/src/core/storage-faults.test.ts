@@ -121,12 +121,12 @@ describe('a full disk', { timeout: soak.timeout }, () => {
       await store.clock.until(store.engine.compact());
       await store.engine.close();
       expect(await store.found(), `call ${from}`).toEqual(store.acknowledged);
-      const { runs } = store.engine.stats();
+      const { runFiles = 0 } = store.engine.stats();
       const names = await store.disk.list('');
       expect(
         names.filter((name) => name.endsWith('.run')),
         `call ${from}: files of failed flushes`,
-      ).toHaveLength(runs);
+      ).toHaveLength(runFiles);
       if (store.fault.failed === 0) break;
     }
     expect(from).toBeGreaterThan(100);

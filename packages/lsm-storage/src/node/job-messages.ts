@@ -33,15 +33,17 @@ export const CANCELLED = 1;
 export type JobReply = { readonly result: JobResult } | { readonly error: ThreadError };
 
 /** Returns a result whose byte arrays own their buffers, and those buffers as a transfer list. */
-export function transferable({ added }: JobResult): { readonly result: JobResult; readonly memory: ArrayBuffer[] } {
-  if (added === undefined) return { result: { added }, memory: [] };
+export function transferable(result: JobResult): { readonly result: JobResult; readonly memory: ArrayBuffer[] } {
+  const { added, further } = result;
+  if (added === undefined) return { result, memory: [] };
   const memory = new Set<ArrayBuffer>();
   const own = (bytes: Uint8Array): Uint8Array => {
     const owned = owning(bytes);
     memory.add(owned.buffer);
     return owned;
   };
-  return { result: { added: mapBytes(added, own) }, memory: [...memory] };
+  const fragments = further && { further: further.map((fragment) => mapBytes(fragment, own)) };
+  return { result: { ...result, added: mapBytes(added, own), ...fragments }, memory: [...memory] };
 }
 
 /** Copies a partial view, because sending it would transfer or copy its whole buffer. */

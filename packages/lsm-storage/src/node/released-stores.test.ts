@@ -39,7 +39,7 @@ function expectContents(storage: StorageEngine, contents: Contents, now: number)
   expect(new Map([...storage.scan({ tombstones: true, now })].map(fromKeyed))).toEqual(expected);
 }
 
-describe.each(['store-0-1'])('%s', (name) => {
+describe.each(['store-0-1', 'store-0-6'])('%s', (name) => {
   it('opens whole, and stays so when all of it is rewritten', async () => {
     await using directory = await temporaryDirectory();
     const { now, stats, store } = await copiedSample(name, directory.path);

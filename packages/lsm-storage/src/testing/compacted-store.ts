@@ -161,7 +161,7 @@ export function runOf(given: Partial<RunDescription>, references: readonly Value
     entries: 10,
     tombstones: 0,
     ranges: 0,
-    firstSequence: 0,
+    firstSequence: 1,
     lastSequence: 0,
     smallestKey: NO_KEY,
     largestKey: NO_KEY,

@@ -316,9 +316,9 @@ function describe(found: Contents, allowed: readonly Moment[]): string {
 
 async function findOrphans(disk: CrashableFileSystem, engine: StorageEngine): Promise<string | undefined> {
   const names = await disk.list('');
-  const { runs, valueFiles, segments } = engine.stats();
+  const { runFiles, valueFiles, segments } = engine.stats();
   for (const [suffix, expected] of [
-    ['.run', runs],
+    ['.run', runFiles],
     ['.values', valueFiles],
     ['.log', segments],
   ] as const) {

@@ -75,9 +75,9 @@ export class ModelPair {
     this.#expectAll(engine, this.#followed(engine));
     await this.#expectPurged(engine);
     const names = await this.#disk.list('');
-    const { runs, valueFiles } = engine.stats();
+    const { runFiles, valueFiles } = engine.stats();
     const ofKind = (suffix: string): number => names.filter((name) => name.endsWith(suffix)).length;
-    expect([ofKind('.run'), ofKind('.values')]).toEqual([runs, valueFiles]);
+    expect([ofKind('.run'), ofKind('.values')]).toEqual([runFiles, valueFiles]);
     await this.#clock.until(engine.close());
   }
 

@@ -20,6 +20,7 @@ export interface StoreOverrides {
   readonly clock?: StorageClock;
   readonly jobs?: Jobs;
   readonly freeBytes?: () => number;
+  readonly mayWriteFragments?: () => boolean;
   readonly wrapFileSystem?: (fileSystem: FileSystem) => FileSystem;
   readonly wrapManifest?: (manifest: Manifest) => Manifest;
 }
@@ -39,6 +40,7 @@ export async function openOn(
       codec: overrides.codec ?? noCodec,
       clock: overrides.clock ?? new ManualClock(),
       freeBytes: overrides.freeBytes,
+      mayWriteFragments: overrides.mayWriteFragments,
     },
     options,
   );

@@ -19,16 +19,18 @@ export class BlockFileWriter {
   readonly #fileSystem: FileSystem;
   readonly #name: BlockFileName;
   readonly #codec: Codec;
+  readonly #version: number | undefined;
   readonly #buffer: ByteWriter = new ByteWriter();
   #file: StorageFile | undefined;
   /** Bytes written to the file so far. The buffered bytes follow them. */
   #written = 0;
 
-  constructor(fileSystem: FileSystem, name: BlockFileName, codec: Codec) {
+  constructor(fileSystem: FileSystem, name: BlockFileName, codec: Codec, version?: number) {
+    this.#version = version;
     this.#fileSystem = fileSystem;
     this.#name = name;
     this.#codec = codec;
-    this.#buffer.bytes(encodeFileHeader(name.kind, name.number));
+    this.#buffer.bytes(encodeFileHeader(name.kind, name.number, 0, version));
   }
 
   /** The offset of the next block in the file. */
@@ -61,7 +63,7 @@ export class BlockFileWriter {
 
   /** Writes the rest and the footer, and syncs the file. The caller must still sync the directory. */
   async finish(numbers: readonly number[]): Promise<RecordedFile> {
-    const footer = encodeFooter(this.#name.kind, this.#name.number, this.position, numbers);
+    const footer = encodeFooter(this.#name.kind, this.#name.number, this.position, numbers, this.#version);
     this.#buffer.bytes(footer);
     const file = await this.#writeOut();
     await file.sync();

@@ -39,8 +39,16 @@ export class BlockFile {
   readonly footer: readonly number[];
   readonly footerChecksum: number;
   readonly file: StorageFile;
+  /** The format version. `undefined` if the file was opened without reading its header. */
+  readonly version: number | undefined;
 
-  private constructor(file: StorageFile, number: number, { bytes, footerChecksum, footer }: KnownFile) {
+  private constructor(
+    file: StorageFile,
+    number: number,
+    { bytes, footerChecksum, footer }: KnownFile,
+    version?: number,
+  ) {
+    this.version = version;
     this.file = file;
     this.path = file.path;
     this.number = number;
@@ -74,7 +82,7 @@ export class BlockFile {
     { path, kind, number, footerNumbers }: BlockFileName,
     recorded: RecordedFile | undefined,
   ): Promise<BlockFile> {
-    checkFileHeader(await file.read(0, FILE_HEADER_BYTES), kind, number, path);
+    const version = checkFileHeader(await file.read(0, FILE_HEADER_BYTES), kind, number, path);
     const size = await file.size();
     if (recorded !== undefined && size !== recorded.bytes) {
       const what = `the manifest recorded ${recorded.bytes} bytes, the file has ${size}`;
@@ -84,7 +92,7 @@ export class BlockFile {
     if (size < FILE_HEADER_BYTES + length) throw new CorruptionError(path, size, 'the file ends before its footer');
     const bytes = await file.read(size - length, length);
     const footer = readFooter(bytes, number, size - length, path);
-    const found = new BlockFile(file, number, { bytes: size, footerChecksum: footerChecksum(bytes), footer });
+    const found = new BlockFile(file, number, { bytes: size, footerChecksum: footerChecksum(bytes), footer }, version);
     if (recorded !== undefined && found.footerChecksum !== recorded.footerChecksum) {
       throw new CorruptionError(path, found.end, 'this is not the file that the manifest recorded');
     }

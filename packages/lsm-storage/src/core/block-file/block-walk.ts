@@ -20,7 +20,7 @@ export interface WalkedBlock {
 
 export interface WalkOptions {
   /** The offset of the first block. Default: after the file header. */
-  readonly start?: number;
+  readonly start?: number | undefined;
   /** The offset at which the last block must end. Default: before the footer. */
   readonly end?: number;
   /** Limits the read rate. */

@@ -21,13 +21,18 @@ export function footerBytes(numbers: number): number {
   return (2 + numbers) * U64_BYTES + MAGIC_AND_VERSION_BYTES + CHECKSUM_BYTES;
 }
 
-export function encodeFooter(kind: FileKind, file: number, position: number, numbers: readonly number[]): Uint8Array {
+export function encodeFooter(
+  kind: FileKind,
+  file: number,
+  position: number,
+  numbers: readonly number[],
+  version: number = FORMAT_VERSIONS[kind],
+): Uint8Array {
   const writer = new ByteWriter(footerBytes(numbers.length));
   writer.u64(file);
   writer.u64(position);
   for (const number of numbers) writer.u64(number);
   for (let i = 0; i < kind.length; i++) writer.u8(kind.charCodeAt(i));
-  const version = FORMAT_VERSIONS[kind];
   writer.u8(version & 0xff);
   writer.u8(version >>> 8);
   writer.u32(checksumAt(file, position, writer.view()));

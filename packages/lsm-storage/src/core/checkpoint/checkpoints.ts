@@ -154,7 +154,7 @@ export class Checkpoints {
       await fileSystem.link(file, `${path}/${file}`);
       bytes += size;
     };
-    for (const { description } of version.runs) await link(runFileName(description.number), description.bytes);
+    for (const { description } of version.runFiles) await link(runFileName(description.number), description.bytes);
     for (const { description } of version.valueFiles.values()) {
       await link(valueFileName(description.number), description.bytes);
     }
@@ -164,7 +164,13 @@ export class Checkpoints {
     await createFile(home, segmentFileName(oldestSegment), log);
     await manifest.copyTo(`${path}/${NEW_MANIFEST_FILE}`, [opening]);
     await home.syncDirectory('');
-    return { path, sequence: flushedSequence, runs: version.runs.length, valueFiles: version.valueFiles.size, bytes };
+    return {
+      path,
+      sequence: flushedSequence,
+      runs: version.runFiles.length,
+      valueFiles: version.valueFiles.size,
+      bytes,
+    };
   }
 
   /** Opens the new checkpoint as a reader would, and verifies all blocks if requested. */

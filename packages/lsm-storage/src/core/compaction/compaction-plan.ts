@@ -1,13 +1,17 @@
 /** The plan of a compaction, and the parameters for choosing one. */
 
+import { compareBytes } from '../base/bytes.ts';
+import type { KeyRange } from '../entries/versioned-entry.ts';
+import { bytesOf, filesOf, type RunOutline } from '../manifest/run-outline.ts';
 import type { CompactionReason } from '../options/compaction-progress.ts';
 import type { RunDescription } from '../ports/manifest.ts';
 import type { RunLoss } from '../ports/run-damage.ts';
-import type { RangeDeleted } from './range-deleted.ts';
 
 export interface CompactionPlan {
   /** The numbers of the runs to merge, newest first. They are adjacent in age. */
   readonly inputs: readonly number[];
+  /** If present, nothing is merged: only these files of the inputs are rewritten, each within its run. */
+  readonly files?: readonly number[];
   /**
    * The value files whose live values move to a new file. No other run refers to them, unless the reason is `damage`.
    */
@@ -17,8 +21,17 @@ export interface CompactionPlan {
   readonly reason: CompactionReason;
   /** True for idle work, which is rate-limited even if other compactions are not. */
   readonly unhurried?: boolean;
+  /** True for work that is pointless while a checkpoint or a reader keeps its inputs. See `pinnedUpTo`. */
+  readonly optional?: boolean;
   /** The damaged part to remove from the single input. */
   readonly cut?: RunLoss;
+}
+
+export interface RangeDeleted {
+  /** The deleted bytes on disk, including those in value files. */
+  readonly bytes: number;
+  /** The index, counted from the newest run, of the first run with range tombstones. */
+  readonly since: number;
 }
 
 export interface CompactionTerms {
@@ -49,29 +62,65 @@ export interface CompactionTerms {
   readonly deadlineGraceMs?: number;
   /** For each run, in order, the part that newer range tombstones delete. Default: nothing. */
   readonly rangeDeleted?: readonly (RangeDeleted | undefined)[];
+  /** The same by the number of each run file: all deleted bytes, and those in the file itself. */
+  readonly deletedByFile?: ReadonlyMap<number, { readonly bytes: number; readonly runBytes: number }>;
+  /** The garbage in value files that comes from range deletions. Default 0. */
+  readonly droppedBytes?: number;
+  /** True if a busy store should free what range deletions gave up, as an idle one does. Default false. */
+  readonly overdue?: boolean;
+  /** True if disk space is short. Default false. */
+  readonly short?: boolean;
+  /** Optional work leaves the files up to this number alone. Default 0. */
+  readonly pinnedUpTo?: number;
+  /** The size of a fragment. Default: runs are not divided. */
+  readonly fragmentBytes?: number;
+  /** Limits the values that a plan relocates for one run file, to no less than twice its size. Default: no limit. */
+  readonly maxRelocatedPerFile?: number;
+  /** The large run files that a rewrite would not make smaller. */
+  readonly indivisible?: ReadonlySet<number>;
   /** True if the store is idle or the disk is full, which lowers the thresholds. Default false. */
   readonly idle?: boolean;
   /** True if the store is idle and gets almost no writes, or the disk is full. Default false. */
   readonly quiet?: boolean;
   /** The estimated bytes of values to which a run still points, although a newer run overwrites them. Default 0. */
   readonly hiddenBytes?: number;
+  /** The estimated bytes of the overwritten entries in the runs themselves. Default 0. */
+  readonly hiddenRunBytes?: number;
   /** The free space of the disk. Default: plenty. */
   readonly freeBytes?: number;
-  /** Limits the bytes that one step of idle work relocates, unless a single file has more. Default: no limit. */
-  readonly maxIdleStepBytes?: number;
-  /** Limits the output of the compaction when disk space is short. Default: no limit. */
+  /** Limits the bytes that one plan of idle work relocates, unless a single file has more. Default: no limit. */
+  readonly maxIdleBytes?: number;
+  /** Limits the disk space that the compaction needs, after another one filled the disk. Default: no limit. */
   readonly maxBytes?: number;
 }
 
 /** Returns an upper bound for the bytes that a compaction writes. */
-export function outputBytes({ inputs, relocate }: CompactionPlan, runs: readonly RunDescription[]): number {
-  let bytes = 0;
-  for (const run of runs) {
-    if (!inputs.includes(run.number)) continue;
-    bytes += run.bytes;
-    for (const reference of run.references) if (relocate.includes(reference.file)) bytes += reference.bytes;
-  }
-  return bytes;
+export function outputBytes(plan: CompactionPlan, runs: readonly RunOutline[]): number {
+  const files = inputFilesOf(plan, runs);
+  return bytesOf(files) + relocatedBytes(plan.relocate, files);
+}
+
+export function inputFilesOf(plan: CompactionPlan, runs: readonly RunOutline[]): RunDescription[] {
+  const files = runs.filter(({ number }) => plan.inputs.includes(number)).flatMap(filesOf);
+  const chosen = plan.files && new Set(plan.files);
+  return chosen === undefined ? files : files.filter(({ number }) => chosen.has(number));
+}
+
+/** The bytes that runs point to in the value files `relocate`. */
+export function relocatedBytes(relocate: readonly number[], runs: readonly RunDescription[]): number {
+  if (relocate.length === 0) return 0;
+  const moving = new Set(relocate);
+  return runs.reduce((sum, run) => sum + bytesOf(run.references.filter(({ file }) => moving.has(file))), 0);
+}
+
+/** True if a rewrite of this run alone may drop something. */
+export function mayShrink(run: RunDescription): boolean {
+  return run.tombstones + run.ranges > 0 || run.earliestDeadline !== 0;
+}
+
+export function overlaps({ smallestKey, largestKey }: RunDescription, { from, to }: KeyRange): boolean {
+  const beginsBefore = to === undefined || compareBytes(smallestKey, to) < 0;
+  return beginsBefore && (largestKey === undefined || compareBytes(largestKey, from) >= 0);
 }
 
 /** The bytes of the values that a run points to. */
@@ -79,7 +128,10 @@ export function referencedBytes({ references }: RunDescription): number {
   return references.reduce((sum, reference) => sum + reference.bytes, 0);
 }
 
-/** A plan for the runs from `start` to before `end`. */
+/**
+ * Plans to merge the runs from `start` to before `end`. It adds the newer runs that an interrupted merge has partly moved
+ * into them, because a file must have all entries of its sequences and keys.
+ */
 export function planOf(
   runs: readonly RunDescription[],
   start: number,
@@ -87,6 +139,28 @@ export function planOf(
   reason: CompactionReason,
   relocate: readonly number[] = [],
 ): CompactionPlan {
+  const lastSequence = Math.max(...runs.slice(start, end).map((run) => run.lastSequence));
+  const newer = runs[start - 1];
+  if (newer !== undefined && newer.firstSequence <= lastSequence) return planOf(runs, start - 1, end, reason, relocate);
   const inputs = runs.slice(start, end).map((run) => run.number);
   return { inputs, relocate, oldest: end === runs.length, reason };
+}
+
+/** Plans to rewrite run files without merging them. */
+export function rewriteOf(
+  runs: readonly RunOutline[],
+  files: readonly RunDescription[],
+  reason: CompactionReason,
+  relocate: readonly number[] = [],
+): CompactionPlan {
+  const numbers = new Set(files.map((file) => file.number));
+  const inputs = runs.filter((run) => filesOf(run).some((file) => numbers.has(file.number))).map((run) => run.number);
+  return { inputs, files: [...numbers], relocate, oldest: inputs.at(-1) === runs.at(-1)?.number, reason };
+}
+
+/** Plans to relocate value files by rewriting only the run files that point to them. */
+export function relocationOf(runs: readonly RunOutline[], relocate: readonly number[]): CompactionPlan {
+  const moving = new Set(relocate);
+  const files = runs.flatMap(filesOf).filter(({ references }) => references.some(({ file }) => moving.has(file)));
+  return rewriteOf(runs, files, 'garbage', relocate);
 }

@@ -9,7 +9,8 @@
 import { wholeBytes } from '../block-file/block.ts';
 import { hashKey } from '../entries/key-hash.ts';
 import type { DiskReader } from '../io/read-queue.ts';
-import type { SortedRun } from '../sorted-run/sorted-run.ts';
+import { bytesOf } from '../manifest/run-outline.ts';
+import type { Run } from '../sorted-run/run.ts';
 import { referencedBytes } from './compaction-plan.ts';
 import { MIN_HIDDEN_BYTES } from './plan-garbage.ts';
 
@@ -19,36 +20,58 @@ const MIN_SAMPLES = 32;
 /** The standard error of the overwritten share is then at most 3 percentage points. */
 const MAX_SAMPLES = 256;
 
+/** The size of overwritten entries in the runs, and of their values in value files. */
+export interface Overwritten {
+  readonly runBytes: number;
+  readonly valueBytes: number;
+}
+
+const NOTHING: Overwritten = { runBytes: 0, valueBytes: 0 };
+
 /** All lists of runs must be newest first. */
 export class Overwrites {
-  /** The bytes of older values that each run overwrites. */
-  readonly #bytes: WeakMap<SortedRun, number> = new WeakMap();
+  /** What each run overwrites in the older ones. */
+  readonly #bytes: WeakMap<Run, Overwritten> = new WeakMap();
+  readonly #isSpaceShort: () => boolean;
 
-  /** The hidden garbage, as far as the runs have been sampled. */
-  bytesIn(runs: readonly SortedRun[]): number {
-    return aboveValues(runs).reduce((bytes, run) => bytes + (this.#bytes.get(run) ?? 0), 0);
+  /** While space is short, it also samples the runs that have no value files below them. */
+  constructor(isSpaceShort: () => boolean) {
+    this.#isSpaceShort = isSpaceShort;
   }
 
-  lacksSample(runs: readonly SortedRun[]): boolean {
-    return aboveValues(runs).some((run) => !this.#bytes.has(run));
+  /** The hidden garbage, as far as the runs have been sampled. */
+  in(runs: readonly Run[]): Overwritten {
+    return {
+      runBytes: runs.slice(0, -1).reduce((sum, run) => sum + (this.#bytes.get(run)?.runBytes ?? 0), 0),
+      valueBytes: aboveValues(runs).reduce((sum, run) => sum + (this.#bytes.get(run)?.valueBytes ?? 0), 0),
+    };
+  }
+
+  lacksSample(runs: readonly Run[]): boolean {
+    return this.#worthSampling(runs).some((run) => !this.#bytes.has(run));
   }
 
   /**
    * Samples the new runs, until `cancelled` returns true. Counts nothing for a run if a read fails, and leaves damage to
    * readers and compactions to report.
    */
-  async sample(runs: readonly SortedRun[], reader: DiskReader, cancelled: () => boolean): Promise<void> {
-    for (const [i, run] of aboveValues(runs).entries()) {
+  async sample(runs: readonly Run[], reader: DiskReader, cancelled: () => boolean): Promise<void> {
+    for (const [i, run] of this.#worthSampling(runs).entries()) {
       if (this.#bytes.has(run)) continue;
-      const bytes = await overwrittenBy(run, runs.slice(i + 1), reader, cancelled).catch(() => 0);
+      const bytes = await overwrittenBy(run, runs.slice(i + 1), reader, cancelled).catch(() => NOTHING);
       if (bytes === undefined) return;
       this.#bytes.set(run, bytes);
     }
   }
+
+  #worthSampling(runs: readonly Run[]): readonly Run[] {
+    const olderBytes = bytesOf(runs.slice(1).map((run) => run.description));
+    return olderBytes >= MIN_HIDDEN_BYTES && this.#isSpaceShort() ? runs.slice(0, -1) : aboveValues(runs);
+  }
 }
 
 /** Returns the newest runs, down to the last one that has enough values below it to be worth sampling. */
-function aboveValues(runs: readonly SortedRun[]): readonly SortedRun[] {
+function aboveValues(runs: readonly Run[]): readonly Run[] {
   let below = 0;
   const end = runs.findLastIndex((run) => (below += referencedBytes(run.description)) >= MIN_HIDDEN_BYTES);
   return runs.slice(0, Math.max(0, end));
@@ -56,33 +79,39 @@ function aboveValues(runs: readonly SortedRun[]): readonly SortedRun[] {
 
 /** Resolves to `undefined` if it was cancelled. */
 async function overwrittenBy(
-  run: SortedRun,
-  older: readonly SortedRun[],
+  run: Run,
+  older: readonly Run[],
   reader: DiskReader,
   cancelled: () => boolean,
-): Promise<number | undefined> {
+): Promise<Overwritten | undefined> {
   const { entries } = run.description;
-  if (entries === 0) return 0;
+  if (entries === 0) return NOTHING;
   const count = Math.min(MAX_SAMPLES, Math.max(MIN_SAMPLES, Math.ceil(entries / ENTRIES_PER_SAMPLE)));
-  let weights = 0;
-  let bytes = 0;
+  let runBytes = 0;
+  let valueBytes = 0;
   for await (const { key, weight } of run.sampleKeys(count, reader)) {
     if (cancelled()) return undefined;
-    weights += weight;
-    if (!run.deletedByRange(key)) bytes += weight * (await separatedBytes(key, older, reader));
+    if (run.deletedByRange(key)) continue;
+    const found = await sizeOfNewest(key, older, reader);
+    const represented = (weight / count) * entries;
+    runBytes += represented * found.runBytes;
+    valueBytes += represented * found.valueBytes;
   }
   // One very large value in the sample must not stand for more than there is.
   const below = older.reduce((sum, { description }) => sum + referencedBytes(description), 0);
-  return Math.min(below, Math.round((bytes / weights) * entries));
+  return { runBytes, valueBytes: Math.min(below, Math.round(valueBytes)) };
 }
 
-/** The bytes that the newest entry of a key has in a value file. */
-async function separatedBytes(key: Uint8Array, runs: readonly SortedRun[], reader: DiskReader): Promise<number> {
+/** The size of the newest entry of a key. In the run it counts as an average entry. */
+async function sizeOfNewest(key: Uint8Array, runs: readonly Run[], reader: DiskReader): Promise<Overwritten> {
   const hash = hashKey(key);
   for (const run of runs) {
     const entry = await run.find(key, hash, reader);
-    if (entry !== undefined) return entry.value !== undefined && 'file' in entry.value ? wholeBytes(entry.value) : 0;
-    if (run.deletedByRange(key)) return 0;
+    if (entry !== undefined) {
+      const valueBytes = entry.value !== undefined && 'file' in entry.value ? wholeBytes(entry.value) : 0;
+      return { runBytes: run.description.bytes / run.description.entries, valueBytes };
+    }
+    if (run.deletedByRange(key)) return NOTHING;
   }
-  return 0;
+  return NOTHING;
 }

@@ -162,7 +162,7 @@ describe('compaction for garbage in large stores', () => {
   });
 
   it('takes smaller steps after one had to give way', () => {
-    expect(relocated({ idle: true, maxIdleStepBytes: 240 * MIB })).toBe(10);
+    expect(relocated({ idle: true, maxIdleBytes: 240 * MIB })).toBe(10);
   });
 });
 

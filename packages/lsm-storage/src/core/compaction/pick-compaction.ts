@@ -2,22 +2,36 @@
  * Picks the runs to merge. They are always adjacent in age. The first of these reasons that holds decides:
  *
  * - A tier has too many runs. All runs of the lowest such tier are merged.
+ * - Disk space is short, and there is garbage.
  * - The value files hold too much garbage.
  * - A run holds tombstones or expired entries that no other merge would reach.
+ * - Range deletions have left garbage.
  *
  * The choice reads no file. Each plan reduces the runs, the garbage or the tombstones, so repeated calls terminate.
  */
 
-import { compareBytes } from '../base/bytes.ts';
 import type { KeyRange } from '../entries/versioned-entry.ts';
 import type { RunDescription, ValueFileDescription } from '../ports/manifest.ts';
-import { type CompactionPlan, type CompactionTerms, outputBytes, planOf } from './compaction-plan.ts';
+import {
+  type CompactionPlan,
+  type CompactionTerms,
+  mayShrink,
+  outputBytes,
+  overlaps,
+  planOf,
+  relocatedBytes,
+  relocationOf,
+} from './compaction-plan.ts';
 import { garbageOf, planGarbage, planLeftGarbage, shareOf } from './plan-garbage.ts';
+import { planReclaim } from './plan-reclaim.ts';
 import { planTombstones } from './plan-tombstones.ts';
+import { spaceNeeded } from './steps.ts';
 import { tierShape, tiersOf } from './tiers.ts';
 
 /** A full compaction relocates the live values of a file with more than this share of garbage. */
 const WORTH_MOVING = 0.1;
+/** A relocation goes on while its remaining values fit into this share of the free space. */
+const MAX_REMAINING_SHARE = 2 / 3;
 
 /** `runs` must be newest first. Returns `undefined` if there is nothing to do. */
 export function pickCompaction(
@@ -25,15 +39,49 @@ export function pickCompaction(
   valueFiles: readonly ValueFileDescription[],
   terms: CompactionTerms,
 ): CompactionPlan | undefined {
-  const { maxBytes = Infinity, idle = false } = terms;
-  const fits = (plan: CompactionPlan | undefined): CompactionPlan | undefined => {
-    return plan === undefined || outputBytes(plan, runs) > maxBytes ? undefined : plan;
-  };
-  const plan =
+  const { idle = false, short = false, overdue = false } = terms;
+  const fits = (plan: CompactionPlan | undefined): CompactionPlan | undefined => fitted(plan, runs, terms);
+  return (
     fits(planTier(runs, terms.scaling)) ??
+    (short ? fits(planReclaim(runs, valueFiles, terms)) : undefined) ??
     fits(planGarbage(runs, valueFiles, terms)) ??
-    planTombstones(runs, terms, fits);
-  return plan ?? (idle ? fits(planLeftGarbage(runs, valueFiles, terms)) : undefined);
+    planTombstones(runs, terms, fits) ??
+    (idle ? fits(planLeftGarbage(runs, valueFiles, terms)) : undefined) ??
+    (!short && (idle || overdue) ? fits(planReclaim(runs, valueFiles, terms)) : undefined)
+  );
+}
+
+/**
+ * Reduces a merge that may not fit on the disk to its relocation, or to fewer runs. The smallest plan is tried even if it
+ * exceeds the free space, because it may drop most of its input. Returns `undefined` if it exceeds `maxBytes`.
+ */
+export function fitted(
+  plan: CompactionPlan | undefined,
+  runs: readonly RunDescription[],
+  limits: Pick<CompactionTerms, 'freeBytes' | 'maxBytes' | 'fragmentBytes'>,
+): CompactionPlan | undefined {
+  if (plan === undefined) return undefined;
+  const { freeBytes = Infinity, maxBytes = Infinity, fragmentBytes = Infinity } = limits;
+  const needed = spaceNeeded(plan, runs, fragmentBytes);
+  if (needed > Math.min(freeBytes, maxBytes) && plan.files === undefined && fragmentBytes < Infinity) {
+    if (plan.relocate.length > 0) return fitted({ ...plan, ...relocationOf(runs, plan.relocate) }, runs, limits);
+    if (plan.inputs.length > 2) return fitted({ ...plan, ...withoutOneRun(plan, runs) }, runs, limits);
+  }
+  return needed > maxBytes ? undefined : plan;
+}
+
+/** A tier gives up the larger of its outer runs. Other merges keep their newest, whose entries must move down. */
+function withoutOneRun({ inputs, reason }: CompactionPlan, runs: readonly RunDescription[]): CompactionPlan {
+  const start = runs.findIndex(({ number }) => number === inputs[0]);
+  const newer = planOf(runs, start, start + inputs.length - 1, reason);
+  const older = planOf(runs, start + 1, start + inputs.length, reason);
+  return reason === 'tier' && outputBytes(older, runs) < outputBytes(newer, runs) ? older : newer;
+}
+
+/** False if writes have taken the disk space of a running relocation. A new plan then finishes fewer of its files. */
+export function isWorthFinishing(plan: CompactionPlan, runs: readonly RunDescription[], freeBytes: number): boolean {
+  if (plan.reason !== 'garbage' || plan.relocate.length < 2) return true;
+  return relocatedBytes(plan.relocate, runs) <= MAX_REMAINING_SHARE * freeBytes;
 }
 
 /**
@@ -79,11 +127,6 @@ function planSpan(
 ): CompactionPlan | undefined {
   const [only, second] = runs.slice(start, end);
   if (only === undefined) return undefined;
-  const mayDrop = only.tombstones + only.ranges > 0 || only.earliestDeadline !== 0 || relocate.length > 0;
+  const mayDrop = mayShrink(only) || relocate.length > 0;
   return second === undefined && !mayDrop ? undefined : planOf(runs, start, end, 'manual', relocate);
-}
-
-function overlaps({ smallestKey, largestKey }: RunDescription, { from, to }: KeyRange): boolean {
-  const beginsBefore = to === undefined || compareBytes(smallestKey, to) < 0;
-  return beginsBefore && (largestKey === undefined || compareBytes(largestKey, from) >= 0);
 }

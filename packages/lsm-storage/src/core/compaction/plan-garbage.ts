@@ -5,8 +5,10 @@
  * An overwritten value is hidden garbage while an older run still points to it. A merge of both runs reveals it.
  */
 
-import type { RunDescription, ValueFileDescription } from '../ports/manifest.ts';
-import { type CompactionPlan, type CompactionTerms, outputBytes, planOf } from './compaction-plan.ts';
+import { bytesOf, filesOf, largestBytesOf, referencesByFile } from '../manifest/run-outline.ts';
+import type { RunDescription, ValueFileDescription, ValueReference } from '../ports/manifest.ts';
+import { type CompactionPlan, type CompactionTerms, planOf } from './compaction-plan.ts';
+import { spaceNeeded } from './steps.ts';
 
 /** Collects down to this fraction of the ratio, so that a little new garbage does not trigger it again. */
 const MARGIN = 0.8;
@@ -22,12 +24,14 @@ const WORTH_REVEALING = 0.05;
 const BYTES_PER_REVEALED = 8;
 
 /**
- * One step relocates at most this share of the live values, within the bounds below. Each step rewrites all entries, so
- * steps must be few. But a step needs space for its output, and no tier is merged while it runs.
+ * One pass relocates at most this share of the live values, within the bounds below. A pass may rewrite all entries, so
+ * passes must be few. But it frees its value files only at its end.
  */
-const STEP_SHARE = 1 / 4;
-const MIN_STEP_BYTES = 16 * 1024 * 1024;
-const MAX_STEP_BYTES = 4 * 1024 * 1024 * 1024;
+const PASS_SHARE = 1 / 4;
+const MIN_PASS_BYTES = 16 * 1024 * 1024;
+export const MAX_PASS_BYTES: number = 4 * 1024 * 1024 * 1024;
+/** The upper bound grows with the runs, so that the entries rewritten for each relocated byte do not. */
+const MAX_PASS_PER_RUN_BYTE = 16;
 /** Relocated values may fill this share of the free space. The rest is for the merged run, and for new writes. */
 const FREE_SHARE = 1 / 3;
 
@@ -40,11 +44,7 @@ export interface FileGarbage {
 
 /** Returns the garbage of each referenced file, emptiest first. Unreferenced files are simply removed. */
 export function garbageOf(runs: readonly RunDescription[], valueFiles: readonly ValueFileDescription[]): FileGarbage[] {
-  const counted = new Map<number, { readonly values: number; readonly bytes: number }>();
-  for (const { file, values, bytes } of runs.flatMap((run) => run.references)) {
-    const sum = counted.get(file) ?? { values: 0, bytes: 0 };
-    counted.set(file, { values: sum.values + values, bytes: sum.bytes + bytes });
-  }
+  const counted = referencesByFile(runs);
   const files = valueFiles.flatMap((file) => {
     const used = counted.get(file.number);
     if (used === undefined) return [];
@@ -70,7 +70,7 @@ export function planGarbage(
 ): CompactionPlan | undefined {
   const { garbageRatio, hiddenBytes = 0 } = terms;
   const files = garbageOf(runs, valueFiles);
-  const reveals = hiddenBytes >= Math.max(MIN_HIDDEN_BYTES, runBytes(downToValues(runs)));
+  const reveals = hiddenBytes >= Math.max(MIN_HIDDEN_BYTES, bytesOf(downToValues(runs)));
   let { bytes, garbage } = totalOf(files);
   if (reveals) garbage += hiddenBytes;
   if (garbage <= garbageRatio * bytes) return undefined;
@@ -82,12 +82,12 @@ export function planGarbage(
     garbage -= file.garbage;
     bytes -= file.garbage;
   }
-  const moved = upTo(stepBytes(runs, files, terms), emptiest);
+  const moved = upTo(passBytes(runs, files, terms), emptiest, runs, terms);
   return (reveals ? planReveal(runs, moved, terms) : undefined) ?? planMove(runs, moved);
 }
 
 /**
- * Plans one step of garbage collection for an idle store or a full disk. Hidden garbage waits until the store is quiet:
+ * Plans one pass of garbage collection for an idle store or a full disk. Hidden garbage waits until the store is quiet:
  * under steady overwrites, collecting it so early would double the writes.
  */
 export function planLeftGarbage(
@@ -95,27 +95,29 @@ export function planLeftGarbage(
   valueFiles: readonly ValueFileDescription[],
   terms: CompactionTerms,
 ): CompactionPlan | undefined {
-  const { quiet = false, hiddenBytes = 0, maxIdleStepBytes = Infinity } = terms;
+  const { quiet = false, hiddenBytes = 0, maxIdleBytes = Infinity } = terms;
   const files = garbageOf(runs, valueFiles);
   const worthMoving = files.filter((file) => shareOf(file) > WORTH_MOVING_IDLY);
-  const moved = upTo(Math.min(maxIdleStepBytes, stepBytes(runs, files, terms)), worthMoving);
+  const moved = upTo(Math.min(maxIdleBytes, passBytes(runs, files, terms)), worthMoving, runs, terms);
   const reveals =
     quiet &&
     hiddenBytes >= Math.max(MIN_HIDDEN_BYTES, WORTH_REVEALING * totalOf(files).bytes) &&
-    BYTES_PER_REVEALED * hiddenBytes >= runBytes(downToValues(runs));
+    BYTES_PER_REVEALED * hiddenBytes >= bytesOf(downToValues(runs));
   const plan = (reveals ? planReveal(runs, moved, terms) : undefined) ?? planMove(runs, moved);
   return plan && { ...plan, unhurried: true };
 }
 
-/** Returns the live bytes that one step may relocate. `files` are all value files. */
-export function stepBytes(
+/** Returns the live bytes that one pass may relocate. `files` are all value files. */
+export function passBytes(
   runs: readonly RunDescription[],
   files: readonly FileGarbage[],
-  { maxBytes = Infinity, freeBytes = Infinity }: Pick<CompactionTerms, 'maxBytes' | 'freeBytes'> = {},
+  { maxBytes = Infinity, freeBytes = Infinity, fragmentBytes = Infinity }: Partial<CompactionTerms> = {},
 ): number {
   const { bytes, garbage } = totalOf(files);
-  const wanted = Math.max(MIN_STEP_BYTES, runBytes(runs), Math.min(MAX_STEP_BYTES, STEP_SHARE * (bytes - garbage)));
-  return Math.min(wanted, FREE_SHARE * freeBytes, maxBytes - runBytes(runs));
+  const upperBound = Math.max(MAX_PASS_BYTES, MAX_PASS_PER_RUN_BYTE * bytesOf(runs));
+  const forRuns = Math.min(bytesOf(runs), fragmentBytes + largestBytesOf(runs.flatMap(filesOf)));
+  const wanted = Math.max(MIN_PASS_BYTES, bytesOf(runs), Math.min(upperBound, PASS_SHARE * (bytes - garbage)));
+  return Math.min(wanted, FREE_SHARE * freeBytes, maxBytes - forRuns);
 }
 
 /**
@@ -125,11 +127,11 @@ export function stepBytes(
 function planReveal(
   runs: readonly RunDescription[],
   files: readonly FileGarbage[],
-  { maxBytes = Infinity }: CompactionTerms,
+  { maxBytes = Infinity, fragmentBytes = Infinity }: CompactionTerms,
 ): CompactionPlan | undefined {
   const merge = planOf(runs, 0, downToValues(runs).length, 'garbage');
   const relocate = files.map(({ file }) => file);
-  return [{ ...merge, relocate }, merge].find((plan) => outputBytes(plan, runs) <= maxBytes);
+  return [{ ...merge, relocate }, merge].find((plan) => spaceNeeded(plan, runs, fragmentBytes) <= maxBytes);
 }
 
 /** Returns the runs from the newest to the oldest one that points to a value file. */
@@ -137,7 +139,7 @@ function downToValues(runs: readonly RunDescription[]): readonly RunDescription[
   return runs.slice(0, runs.findLastIndex((run) => run.references.length > 0) + 1);
 }
 
-function totalOf(files: readonly FileGarbage[]): Omit<FileGarbage, 'file'> {
+export function totalOf(files: readonly FileGarbage[]): Omit<FileGarbage, 'file'> {
   const sum = (name: keyof FileGarbage): number => files.reduce((total, file) => total + file[name], 0);
   return { bytes: sum('bytes'), garbage: sum('garbage') };
 }
@@ -149,13 +151,29 @@ function planMove(runs: readonly RunDescription[], files: readonly FileGarbage[]
   return planOf(runs, runs.findIndex(refers), runs.findLastIndex(refers) + 1, 'garbage', relocate);
 }
 
-/** Takes files from the front until their live bytes would exceed `bytes`. Takes at least one. */
-function upTo(bytes: number, files: readonly FileGarbage[]): readonly FileGarbage[] {
+/**
+ * Takes files from the front until their live bytes would exceed `bytes`. Leaves out those that would make the step of
+ * one run file too long. Takes at least one.
+ */
+export function upTo(
+  bytes: number,
+  files: readonly FileGarbage[],
+  runs: readonly RunDescription[],
+  { maxRelocatedPerFile = Infinity }: CompactionTerms,
+): readonly FileGarbage[] {
   let left = bytes;
   const end = files.findIndex((file, i) => (left -= file.bytes - file.garbage) < 0 && i > 0);
-  return end < 0 ? files : files.slice(0, end);
-}
-
-function runBytes(runs: readonly RunDescription[]): number {
-  return runs.reduce((bytes, run) => bytes + run.bytes, 0);
+  const taken = end < 0 ? files : files.slice(0, end);
+  if (taken.length < 2 || bytes <= maxRelocatedPerFile) return taken;
+  const ranks = new Map(taken.map(({ file }, rank) => [file, rank]));
+  const rankOf = ({ file }: ValueReference): number => ranks.get(file) as number;
+  for (const run of runs.flatMap(filesOf)) {
+    const moved = run.references.filter(({ file }) => ranks.has(file)).sort((a, b) => rankOf(a) - rankOf(b));
+    let allowed = Math.max(maxRelocatedPerFile, 2 * run.bytes);
+    for (const reference of moved) {
+      allowed -= reference.bytes;
+      if (allowed < 0 && rankOf(reference) > 0) ranks.delete(reference.file);
+    }
+  }
+  return taken.filter(({ file }) => ranks.has(file));
 }

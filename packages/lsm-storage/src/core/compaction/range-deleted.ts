@@ -1,81 +1,134 @@
-/** Estimates how much of each run the range tombstones of newer runs delete. */
+/**
+ * Measures how much of each run file range tombstones delete. An average would not do: a few keys can have most of the
+ * values. So this reads each deleted entry once, but no value, and nothing of a file that is deleted entirely.
+ */
 
-import { compareBytes } from '../base/bytes.ts';
-import type { MaybePromise } from '../base/maybe-promise.ts';
-import { mergeRanges, rangeCovering } from '../entries/key-ranges.ts';
-import type { KeyRange } from '../entries/versioned-entry.ts';
+import { wholeBytes } from '../block-file/block.ts';
+import {
+  clipRanges,
+  endsAfter,
+  mergeRanges,
+  rangeCovering,
+  subtractRanges,
+  successorOf,
+} from '../entries/key-ranges.ts';
+import type { KeyRange, ValuePointer } from '../entries/versioned-entry.ts';
 import type { DiskReader } from '../io/read-queue.ts';
-import type { RunDescription } from '../ports/manifest.ts';
+import { bytesOf } from '../manifest/run-outline.ts';
+import type { RunDescription, ValueReference } from '../ports/manifest.ts';
+import type { Run } from '../sorted-run/run.ts';
+import type { SortedRun } from '../sorted-run/sorted-run.ts';
 
-export interface RangeDeleted {
-  /** The estimated deleted bytes on disk, including those in value files. */
-  readonly bytes: number;
-  /** The index, counted from the newest run, of the first run with range tombstones. */
-  readonly since: number;
-}
+/** The deleted part of one run file. */
+export class DeletedPart {
+  readonly #file: SortedRun;
+  readonly #references: Map<number, ValueReference> = new Map();
+  #measured: readonly KeyRange[] = [];
+  #runBytes = 0;
+  #valueBytes = 0;
 
-/** The part of a run that the estimates need. */
-export interface RangedRun {
-  readonly description: RunDescription;
-  readonly ranges: readonly KeyRange[];
-  approximateBytes(range: KeyRange, reader: DiskReader): MaybePromise<number>;
-}
-
-/** An estimate samples at most this many ranges, because each may cost two block reads. */
-const MAX_SAMPLED_RANGES = 16;
-
-/**
- * Returns an estimate for each run, or `undefined` if no newer run has range tombstones. `runs` must be newest first.
- */
-export async function rangeDeletedOf(
-  runs: readonly RangedRun[],
-  reader: DiskReader,
-): Promise<(RangeDeleted | undefined)[]> {
-  const since = runs.findIndex((run) => run.ranges.length > 0);
-  const newer = newerRanges(runs);
-  return Promise.all(
-    runs.map(async (run, i) =>
-      since < 0 || i <= since ? undefined : { bytes: await bytesWithin(run, newer[i] ?? [], reader), since },
-    ),
-  );
-}
-
-/**
- * Returns the runs that newer range tombstones cover entirely, which can be dropped unread. `runs` must be newest
- * first.
- */
-export function whollyDeleted<Run extends RangedRun>(runs: readonly Run[]): Run[] {
-  const newer = newerRanges(runs);
-  return runs.filter(({ description: { smallestKey, largestKey } }, i) => {
-    const covering = rangeCovering(newer[i] ?? [], smallestKey);
-    if (covering === undefined) return false;
-    return covering.to === undefined || (largestKey !== undefined && compareBytes(covering.to, largestKey) > 0);
-  });
-}
-
-/**
- * Estimates the bytes on disk that a run has in disjoint ranges. Returns 0 on damage, and leaves it to readers and
- * compactions to report.
- */
-export async function bytesWithin(run: RangedRun, ranges: readonly KeyRange[], reader: DiskReader): Promise<number> {
-  const step = Math.max(1, ranges.length / MAX_SAMPLED_RANGES);
-  let bytes = 0;
-  try {
-    for (let at = 0; at < ranges.length; at += step) {
-      bytes += await run.approximateBytes(ranges[Math.floor(at)] as KeyRange, reader);
-    }
-  } catch {
-    return 0;
+  constructor(file: SortedRun) {
+    this.#file = file;
   }
-  return bytes * step;
+
+  /** Its size in the run file. It is 0 if no entry is deleted. */
+  get runBytes(): number {
+    return this.#runBytes;
+  }
+
+  /** Its size in the run file and in value files. */
+  get bytes(): number {
+    return this.#runBytes + this.#valueBytes;
+  }
+
+  /** The deleted values. None is counted twice. */
+  get references(): readonly ValueReference[] {
+    return [...this.#references.values()];
+  }
+
+  /**
+   * Adds the ranges that no earlier call has measured, until `cancelled` returns true. Calls must not overlap. Skips
+   * damaged ranges, and leaves them to readers and compactions to report.
+   */
+  async measure(ranges: readonly KeyRange[], reader: DiskReader, cancelled: () => boolean): Promise<void> {
+    const { description } = this.#file;
+    const { smallestKey, largestKey } = description;
+    const within = clipRanges(ranges, { from: smallestKey, to: largestKey && successorOf(largestKey) });
+    if (isCovered(description, within)) {
+      for (const reference of description.references) this.#references.set(reference.file, reference);
+      this.#runBytes = description.bytes;
+      this.#valueBytes = bytesOf(description.references);
+      this.#measured = within;
+      return;
+    }
+    const done: KeyRange[] = [];
+    for (const range of subtractRanges(within, this.#measured)) {
+      if (cancelled()) break;
+      done.push(await this.#add(range, reader, cancelled).catch(() => range));
+    }
+    this.#measured = mergeRanges([this.#measured, done]);
+  }
+
+  /** Returns the part of the range that it has measured. */
+  async #add(range: KeyRange, reader: DiskReader, cancelled: () => boolean): Promise<KeyRange> {
+    const hasValues = this.#file.description.references.length > 0;
+    const done = hasValues ? await this.#addValues(range, reader, cancelled) : range;
+    this.#runBytes += await this.#file.entriesBytesIn(done, true, reader);
+    return done;
+  }
+
+  async #addValues(range: KeyRange, reader: DiskReader, cancelled: () => boolean): Promise<KeyRange> {
+    const cursor = this.#file.cursor({ key: range.from, inclusive: true, reverse: false });
+    await cursor.supply(reader);
+    while (cursor.current !== undefined && endsAfter(range.to, cursor.current.key)) {
+      const { key, value } = cursor.current;
+      if (value !== undefined && 'file' in value) this.#addValue(value);
+      cursor.advance();
+      if (!cursor.needsData) continue;
+      if (cancelled()) return { from: range.from, to: successorOf(key) };
+      await cursor.supply(reader);
+    }
+    return range;
+  }
+
+  #addValue(pointer: ValuePointer): void {
+    const { file } = pointer;
+    const { values, bytes } = this.#references.get(file) ?? { values: 0, bytes: 0 };
+    this.#references.set(file, { file, values: values + 1, bytes: bytes + wholeBytes(pointer) });
+    this.#valueBytes += wholeBytes(pointer);
+  }
 }
 
-/** For each run, the range tombstones of all newer runs. */
-function newerRanges(runs: readonly RangedRun[]): (readonly KeyRange[])[] {
-  let ranges: readonly KeyRange[] = [];
-  return runs.map((run) => {
-    const newer = ranges;
-    if (run.ranges.length > 0) ranges = mergeRanges([ranges, run.ranges]);
-    return newer;
-  });
+/** Remembers the deleted part of each file for as long as the file is in use. */
+export class DeletedParts {
+  readonly #parts: WeakMap<SortedRun, DeletedPart> = new WeakMap();
+
+  of(file: SortedRun): DeletedPart {
+    let part = this.#parts.get(file);
+    if (part === undefined) this.#parts.set(file, (part = new DeletedPart(file)));
+    return part;
+  }
+}
+
+/** Returns the files that newer range tombstones cover entirely. They can be dropped unread. */
+export function whollyDeleted(runs: readonly Run[]): SortedRun[] {
+  return filesUnderRanges(runs).flatMap(({ file, ranges }) => (isCovered(file.description, ranges) ? [file] : []));
+}
+
+/** Returns each file that has newer range tombstones above it, with all of these. `runs` must be newest first. */
+export function filesUnderRanges(runs: readonly Run[]): { file: SortedRun; ranges: readonly KeyRange[] }[] {
+  let sum: readonly KeyRange[] = [];
+  const downTo = runs.map((run) => (sum = run.ranges.length === 0 ? sum : mergeRanges([sum, run.ranges])));
+  return runs
+    .flatMap((run) => run.files)
+    .flatMap((file) => {
+      // After an interrupted merge, a file may already include some of the runs above it.
+      const ranges = downTo[runs.findLastIndex((run) => run.description.firstSequence > file.description.lastSequence)];
+      return ranges === undefined || ranges.length === 0 ? [] : [{ file, ranges }];
+    });
+}
+
+function isCovered({ smallestKey, largestKey }: RunDescription, ranges: readonly KeyRange[]): boolean {
+  const covering = rangeCovering(ranges, smallestKey);
+  return covering !== undefined && (covering.to === undefined || endsAfter(covering.to, largestKey));
 }

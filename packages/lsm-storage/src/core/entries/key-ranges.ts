@@ -1,8 +1,11 @@
-/** Lists of key ranges: finds the range that covers a key, and merges several lists. */
+/** Searches, merges, clips and subtracts lists of key ranges. */
 
 import { compareBytes, copyBytes } from '../base/bytes.ts';
+import { firstIndexWhere } from '../base/search.ts';
 import { MAX_KEY_BYTES } from './entry.ts';
 import type { KeyRange } from './versioned-entry.ts';
+
+export const ALL_KEYS: KeyRange = { from: new Uint8Array(0), to: undefined };
 
 /** Finds the range that covers the key. `ranges` must be sorted and disjoint. */
 export function rangeCovering<R extends KeyRange>(ranges: readonly R[], key: Uint8Array): R | undefined {
@@ -34,6 +37,28 @@ export function mergeRanges(lists: readonly (readonly KeyRange[])[]): KeyRange[]
   return merged;
 }
 
+/** Returns the parts of `ranges` that lie within `bounds`. `ranges` must be sorted and disjoint. */
+export function clipRanges(ranges: readonly KeyRange[], bounds: KeyRange): KeyRange[] {
+  if (!endsAfter(bounds.to, bounds.from)) return [];
+  const start = firstIndexWhere(ranges, ({ to }) => endsAfter(to, bounds.from));
+  const end = firstIndexWhere(ranges, ({ from }) => !endsAfter(bounds.to, from));
+  return ranges.slice(start, end).map(({ from, to }) => ({
+    from: compareBytes(from, bounds.from) < 0 ? bounds.from : from,
+    to: earlierEnd(to, bounds.to),
+  }));
+}
+
+/** Returns the parts of `ranges` that `removed` does not cover. Both must be sorted and disjoint. */
+export function subtractRanges(ranges: readonly KeyRange[], removed: readonly KeyRange[]): KeyRange[] {
+  const gapStarts = [ALL_KEYS.from, ...removed.map(({ to }) => to)];
+  return gapStarts.flatMap((from, i) => (from === undefined ? [] : clipRanges(ranges, { from, to: removed[i]?.from })));
+}
+
+/** `undefined` stands for no end. */
+export function earlierEnd(left: Uint8Array | undefined, right: Uint8Array | undefined): Uint8Array | undefined {
+  return endsAfter(left, right) ? right : left;
+}
+
 /** Returns the immediate successor of a byte string. */
 export function successorOf(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);
@@ -56,7 +81,7 @@ export function keyAfter(key: Uint8Array): Uint8Array | undefined {
 }
 
 /** True if `to` is greater than `other`. `undefined` is greater than every key. */
-function endsAfter(to: Uint8Array | undefined, other: Uint8Array | undefined): boolean {
+export function endsAfter(to: Uint8Array | undefined, other: Uint8Array | undefined): boolean {
   if (other === undefined) return false;
   return to === undefined || compareBytes(to, other) > 0;
 }

@@ -14,6 +14,8 @@ export type FileKind = 'kv-log' | 'kv-run' | 'kv-val';
 
 /** The format versions that this engine reads and writes. Every change of a format raises its version. */
 export const FORMAT_VERSIONS: Readonly<Record<FileKind, number>> = { 'kv-log': 2, 'kv-run': 2, 'kv-val': 1 };
+/** A run file that is only a part of its run has this version, so that earlier releases refuse it. */
+export const FRAGMENT_VERSION = 3;
 export const FILE_HEADER_BYTES = 24;
 
 const MAGIC_BYTES = 6;
@@ -22,10 +24,14 @@ const FLAGS_AT = 16;
 const CHECKED_BYTES = 20;
 
 /** `flags` has 32 bits whose meaning depends on the kind. */
-export function encodeFileHeader(kind: FileKind, fileNumber: number, flags = 0): Uint8Array {
+export function encodeFileHeader(
+  kind: FileKind,
+  fileNumber: number,
+  flags = 0,
+  version: number = FORMAT_VERSIONS[kind],
+): Uint8Array {
   const writer = new ByteWriter(FILE_HEADER_BYTES);
   for (let i = 0; i < MAGIC_BYTES; i++) writer.u8(kind.charCodeAt(i));
-  const version = FORMAT_VERSIONS[kind];
   writer.u8(version & 0xff);
   writer.u8(version >>> 8);
   writer.u64(fileNumber);
@@ -57,8 +63,8 @@ export function flagsOf(header: Uint8Array): number {
   return readU32(header, FLAGS_AT);
 }
 
-/** Throws a `CorruptionError`, or `UNSUPPORTED_FORMAT` when the file has another format version. */
-export function checkFileHeader(bytes: Uint8Array, kind: FileKind, fileNumber: number, file: string): void {
+/** Returns the format version. Throws a `CorruptionError`, or `UNSUPPORTED_FORMAT` for an unknown version. */
+export function checkFileHeader(bytes: Uint8Array, kind: FileKind, fileNumber: number, file: string): number {
   const place: Place = { file, offset: 0 };
   const reader = new ByteReader(bytes, place);
   for (let i = 0; i < MAGIC_BYTES; i++) {
@@ -69,11 +75,13 @@ export function checkFileHeader(bytes: Uint8Array, kind: FileKind, fileNumber: n
   if (!isWhole(bytes)) {
     throw new CorruptionError(file, 0, 'the checksum of the file header is wrong');
   }
-  if (version !== FORMAT_VERSIONS[kind]) {
-    const message = `${file} has format version ${version}, this engine reads version ${FORMAT_VERSIONS[kind]}`;
+  const known = kind === 'kv-run' ? [FORMAT_VERSIONS[kind], FRAGMENT_VERSION] : [FORMAT_VERSIONS[kind]];
+  if (!known.includes(version)) {
+    const message = `${file} has format version ${version}, this engine reads version ${known.join(' or ')}`;
     throw new StorageError('UNSUPPORTED_FORMAT', message);
   }
   if (written !== fileNumber) {
     throw new CorruptionError(file, 0, `it was written as file ${written}, not ${fileNumber}`);
   }
+  return version;
 }

@@ -8,6 +8,8 @@ export const NEW_MANIFEST_FILE = 'manifest.db.new';
 export const RESERVE_FILE = '0000000000.reserve';
 /** The reserve of earlier versions. A file or a directory of an application may have this name too. */
 export const EARLIER_RESERVE_FILE = 'reserve';
+/** An empty marker file that says that the value files hold much garbage of range deletions. */
+export const DROPPED_FILE = '0000000000.dropped';
 export const CHECKPOINTS_DIRECTORY = 'checkpoints';
 /** Holds one subdirectory for each consumer of the kept log. */
 export const KEPT_DIRECTORY = 'kept';

@@ -88,7 +88,7 @@ class Bench {
       disposal: { ...RETAINING, ...disposal },
       bytesPerSecond: 0,
     };
-    const added = await mergeRuns(job, this.ports);
+    const { added } = await mergeRuns(job, this.ports);
     return added === undefined ? undefined : this.#named(added);
   }
 

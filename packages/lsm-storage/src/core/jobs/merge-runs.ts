@@ -1,30 +1,34 @@
 /**
- * Runs a compaction: writes the newest entry of each key to a new run. Values in value files stay there, unless the job
- * relocates their file. Relocated values are copied in their stored form, without decompression.
+ * Runs a compaction, or one step of it: writes the newest entry of each key to new run files. Values in value files stay
+ * there, unless the job relocates their file. Relocated values are copied in their stored form, without decompression.
  */
 
 import { compareBytes } from '../base/bytes.ts';
-import { StorageError, unreadable } from '../base/errors.ts';
+import { StorageError } from '../base/errors.ts';
 import { wholeBytes } from '../block-file/block.ts';
 import { BlockCache } from '../cache/block-cache.ts';
 import { disposed } from '../compaction/purge.ts';
-import { coversKey, mergeRanges } from '../entries/key-ranges.ts';
+import { ALL_KEYS, clipRanges, coversKey, endsAfter, mergeRanges } from '../entries/key-ranges.ts';
 import type { KeyRange, RunEntry, ValuePointer } from '../entries/versioned-entry.ts';
 import { runFileName, valueFileName } from '../io/file-names.ts';
 import type { ReadAhead } from '../io/read-ahead.ts';
-import type { CompactionJob } from '../ports/job.ts';
-import type { AddedRun } from '../ports/manifest.ts';
+import type { CompactionJob, JobResult, RunPlan } from '../ports/job.ts';
+import type { AddedRun, RunDescription } from '../ports/manifest.ts';
 import { RunScanner } from '../sorted-run/run-scanner.ts';
-import { type RunWriter, writeRun } from '../sorted-run/run-writer.ts';
+import { fileNamesOf, type RunWriter, writeRun } from '../sorted-run/run-writer.ts';
 import { ValueFile } from '../value-file/value-file.ts';
 import type { JobPorts } from './flush.ts';
+import { MergeInput, readingOf } from './merge-input.ts';
 
-/** Returns `undefined` if nothing is left of the inputs. Throws `CLOSED` once it is cancelled. */
-export async function mergeRuns(job: CompactionJob, ports: JobPorts): Promise<AddedRun | undefined> {
+/** Throws `CLOSED` once it is cancelled. A failed job leaves no file. */
+export async function mergeRuns(job: CompactionJob, ports: JobPorts): Promise<JobResult> {
   const merge = new RunMerge(job, ports);
   try {
     await merge.open();
-    return await writeRun(ports, job.plan, (writer) => merge.writeTo(writer));
+    return await merge.write();
+  } catch (error) {
+    await merge.abandon();
+    throw error;
   } finally {
     await merge.close();
   }
@@ -43,27 +47,45 @@ class RunMerge {
   readonly #job: CompactionJob;
   readonly #ports: JobPorts;
   /** Newest first. */
-  readonly #inputs: RunScanner[] = [];
+  readonly #inputs: MergeInput[] = [];
+  readonly #scanners: RunScanner[] = [];
+  readonly #written: AddedRun[] = [];
   readonly #relocated: Map<number, RelocatedFile> = new Map();
   /** The lost key ranges. Range tombstones replace their entries. */
   readonly #lost: readonly KeyRange[];
+  /** The entries under these ranges are lost, or deleted by a run that is no input. */
+  readonly #dropped: readonly KeyRange[];
+  /** The range tombstones of the output. */
+  #ranges: readonly KeyRange[] = [];
+  #droppedValueBytes = 0;
+  /** The size of the finished files. */
+  #bytesWritten = 0;
   #bytesRead = 0;
   #paced = 0;
 
   constructor(job: CompactionJob, ports: JobPorts) {
     this.#job = job;
     this.#ports = ports;
-    this.#lost = job.cut?.ranges ?? [];
+    this.#lost = clipRanges(job.cut?.ranges ?? [], job.step?.window ?? ALL_KEYS);
+    this.#dropped = mergeRanges([this.#lost, job.deleted ?? []]);
   }
 
   async open(): Promise<void> {
-    const { cut } = this.#job;
+    const { cut, inputs, step, plan, disposal } = this.#job;
     const uncached = { ...this.#ports, cache: new BlockCache(0) };
-    for (const run of this.#job.inputs) {
+    let runStart = 0;
+    for (const [i, run] of inputs.entries()) {
       const open = (): Promise<RunScanner> =>
-        cut === undefined ? RunScanner.open(uncached, run.number, run) : RunScanner.openDamaged(uncached, run, cut);
-      this.#inputs.push(await readingOf(runFileName(run.number), open));
+        cut === undefined
+          ? RunScanner.open(uncached, run.number, run, step?.starts[i])
+          : RunScanner.openDamaged(uncached, run, cut);
+      this.#scanners.push(await readingOf(runFileName(run.number), open));
+      if (step !== undefined && inputs[i + 1]?.firstSequence === run.firstSequence) continue;
+      const window = step === undefined || run.firstSequence === plan.firstSequence ? ALL_KEYS : step.window;
+      this.#inputs.push(new MergeInput(this.#scanners.slice(runStart), window));
+      runStart = i + 1;
     }
+    if (!disposal.oldest) this.#ranges = mergeRanges([...this.#inputs.map(({ ranges }) => ranges), this.#lost]);
     for (const description of this.#job.relocated) {
       const open = (): Promise<ValueFile> =>
         cut === undefined ? ValueFile.open(uncached, description) : ValueFile.openDamaged(uncached, description);
@@ -73,25 +95,69 @@ class RunMerge {
   }
 
   async close(): Promise<void> {
-    for (const input of this.#inputs) await input.close();
+    for (const scanner of this.#scanners) await scanner.close();
     for (const { file } of this.#relocated.values()) await file.close();
   }
 
-  async writeTo(writer: RunWriter): Promise<void> {
+  /** If a removal fails, the next open removes the file, because the manifest does not list it. */
+  async abandon(): Promise<void> {
+    for (const name of this.#written.flatMap(fileNamesOf))
+      await this.#ports.fileSystem.remove(name).catch(() => undefined);
+  }
+
+  async write(): Promise<JobResult> {
+    const { plan, step, inputs } = this.#job;
+    const numbers = [{ run: plan.run, valueFile: plan.valueFile }, ...(step?.numbers ?? [])];
+    const to = step?.window.to;
     await this.#supply();
+    let from: Uint8Array | undefined = ALL_KEYS.from;
+    while (from !== undefined) {
+      const isInWindow = endsAfter(to, from);
+      // Beyond the window lies only the rest of the last input. It gets no newer entry, so it keeps its sequences.
+      const { lastSequence } = isInWindow ? plan : (inputs.at(-1) as RunDescription);
+      const filePlan = { ...plan, ...numbers.shift(), lastSequence };
+      // The last numbers are kept for that rest.
+      const maxBytes = step !== undefined && numbers.length > 1 ? step.fragmentBytes : Infinity;
+      from = await this.#writeFile(filePlan, { from, to: isInWindow ? to : undefined }, maxBytes);
+    }
+    const [added, ...further] = this.#written;
+    return { added, further, droppedValueBytes: this.#droppedValueBytes };
+  }
+
+  /** Returns the key at which the next file begins. */
+  async #writeFile(plan: RunPlan, { from, to }: KeyRange, maxBytes: number): Promise<Uint8Array | undefined> {
+    let end = to;
+    const added = await writeRun(this.#ports, plan, async (writer) => {
+      end = await this.#writeEntries(writer, to, maxBytes);
+      for (const range of clipRanges(this.#ranges, { from, to: end })) writer.addRange(range);
+      this.#bytesWritten += writer.bytes;
+    });
+    if (added !== undefined) this.#written.push(added);
+    return end;
+  }
+
+  /** Returns `to`, or the next key if the file is full before that. */
+  async #writeEntries(
+    writer: RunWriter,
+    to: Uint8Array | undefined,
+    maxBytes: number,
+  ): Promise<Uint8Array | undefined> {
     for (let first = this.#first(); first >= 0; first = this.#first()) {
-      const entry = (this.#inputs[first] as RunScanner).current as RunEntry;
-      const kept = this.#isDropped(entry.key, first) ? undefined : disposed(entry, this.#job.disposal);
+      const entry = (this.#inputs[first] as MergeInput).current as RunEntry;
+      if (!endsAfter(to, entry.key)) break;
+      if (writer.hasReached(maxBytes)) return entry.key;
+      const isDropped = this.#isDropped(entry.key, first);
+      if (isDropped) this.#droppedValueBytes += separatedBytes(entry);
+      const kept = isDropped ? undefined : disposed(entry, this.#job.disposal);
       // Most entries need no `await`, which would cost as much as the rest of their work.
       const relocating = kept && this.#write(writer, kept);
       if (relocating !== undefined) await relocating;
       if (this.#advancePast(entry.key, first)) await this.#supply();
       if (writer.full) await writer.drain();
       // Count the bytes read too, because dropped entries also take time.
-      if (this.#bytesRead + writer.bytes - this.#paced >= PACE_BYTES) await this.#pause(writer);
+      if (this.#bytesRead + this.#bytesWritten + writer.bytes - this.#paced >= PACE_BYTES) await this.#pause(writer);
     }
-    if (this.#job.disposal.oldest) return;
-    for (const range of mergeRanges([...this.#inputs.map(({ ranges }) => ranges), this.#lost])) writer.addRange(range);
+    return to;
   }
 
   /** Returns the input with the smallest key, the newest on a tie, or -1 at the end. */
@@ -99,7 +165,7 @@ class RunMerge {
     let found = -1;
     let key: Uint8Array | undefined;
     for (let i = 0; i < this.#inputs.length; i++) {
-      const { current } = this.#inputs[i] as RunScanner;
+      const { current } = this.#inputs[i] as MergeInput;
       if (current === undefined || (key !== undefined && compareBytes(current.key, key) >= 0)) continue;
       found = i;
       key = current.key;
@@ -107,10 +173,10 @@ class RunMerge {
     return found;
   }
 
-  /** True if the entry is lost, or a range tombstone of a newer input covers it. */
+  /** True if the entry is lost, or a range tombstone of a newer run covers it. */
   #isDropped(key: Uint8Array, input: number): boolean {
-    if (this.#lost.length > 0 && coversKey(this.#lost, key)) return true;
-    for (let i = 0; i < input; i++) if (coversKey((this.#inputs[i] as RunScanner).ranges, key)) return true;
+    if (this.#dropped.length > 0 && coversKey(this.#dropped, key)) return true;
+    for (let i = 0; i < input; i++) if (coversKey((this.#inputs[i] as MergeInput).ranges, key)) return true;
     return false;
   }
 
@@ -118,7 +184,7 @@ class RunMerge {
   #advancePast(key: Uint8Array, first: number): boolean {
     let needsData = false;
     for (let i = first; i < this.#inputs.length; i++) {
-      const input = this.#inputs[i] as RunScanner;
+      const input = this.#inputs[i] as MergeInput;
       if (input.current === undefined || (i > first && compareBytes(input.current.key, key) !== 0)) continue;
       input.advance();
       needsData ||= input.needsData;
@@ -128,7 +194,7 @@ class RunMerge {
 
   async #supply(): Promise<void> {
     for (const input of this.#inputs) {
-      if (input.needsData) this.#bytesRead += await readingOf(input.file.path, () => input.supply());
+      if (input.needsData) this.#bytesRead += await input.supply();
     }
   }
 
@@ -151,19 +217,14 @@ class RunMerge {
   async #pause(writer: RunWriter): Promise<void> {
     const { control, pace } = this.#ports;
     if (control.cancelled()) throw new StorageError('CLOSED', 'the compaction was cancelled');
-    const done = this.#bytesRead + writer.bytes;
+    const done = this.#bytesRead + this.#bytesWritten + writer.bytes;
     const bytes = done - this.#paced;
     this.#paced = done;
-    control.progressed?.({ bytesRead: this.#bytesRead, bytesWritten: writer.bytes });
+    control.progressed?.({ bytesRead: this.#bytesRead, bytesWritten: this.#bytesWritten + writer.bytes });
     await pace(bytes);
   }
 }
 
-/** Turns an I/O error into a `CorruptionError` that names the file. */
-async function readingOf<T>(file: string, read: () => Promise<T>): Promise<T> {
-  try {
-    return await read();
-  } catch (error) {
-    throw unreadable(error, file);
-  }
+function separatedBytes({ value }: RunEntry): number {
+  return value === undefined || value instanceof Uint8Array ? 0 : wholeBytes(value);
 }

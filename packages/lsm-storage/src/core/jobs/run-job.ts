@@ -5,5 +5,5 @@ import { flushLog, type JobPorts } from './flush.ts';
 import { mergeRuns } from './merge-runs.ts';
 
 export async function runJob(job: Job, ports: JobPorts): Promise<JobResult> {
-  return { added: job.kind === 'flush' ? await flushLog(job, ports) : await mergeRuns(job, ports) };
+  return job.kind === 'flush' ? { added: await flushLog(job, ports) } : mergeRuns(job, ports);
 }

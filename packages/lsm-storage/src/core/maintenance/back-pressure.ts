@@ -9,7 +9,7 @@
 import { isDiskFull } from '../base/errors.ts';
 import type { CommitLog } from '../commit-log/commit-log.ts';
 import type { CompactionPlan } from '../compaction/compaction-plan.ts';
-import { garbageOf, stepBytes } from '../compaction/plan-garbage.ts';
+import { garbageOf, MAX_PASS_BYTES, passBytes } from '../compaction/plan-garbage.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { ResolvedOptions } from '../options/options.ts';
 import { monotonicMsOf } from '../ports/clock.ts';
@@ -19,8 +19,8 @@ import type { ReclaimerDependencies } from './reclaimer.ts';
 const WAITING_MEMTABLES = 2;
 /** Pause before each group, for each run above `slowdownRuns`. */
 const PAUSE_PER_RUN_MS = 1;
-/** During one step of garbage collection, writes may add this share of what a full step relocates. */
-const WRITES_PER_STEP = 1 / 4;
+/** During one pass of garbage collection, writes may add this share of what a full pass relocates. */
+const WRITES_PER_PASS = 1 / 4;
 /** Writes may lead the collection by one memtable, or by this many bytes if that is more. */
 const MIN_LEAD_BYTES = 2 * 1024 * 1024;
 /** Beyond that lead, this many bytes add one millisecond to the pause of each group. */
@@ -33,7 +33,7 @@ export interface BackPressureDependencies
   readonly log: Pick<CommitLog, 'bytesAppended'>;
 }
 
-/** The running step of garbage collection. The first write during the step records it. */
+/** The running pass of garbage collection. The first write during the pass records it. */
 interface Collection {
   readonly plan: CompactionPlan;
   readonly loggedBytes: number;
@@ -73,14 +73,17 @@ export class BackPressure {
   /** Milliseconds, or at most 0 if the writes are not ahead. Idle work never delays writes. */
   #pauseForCollection(): number {
     const { compactor, log, store } = this.#use;
-    const { plan, underWay } = compactor;
-    if (plan?.reason !== 'garbage' || plan.unhurried === true || underWay === undefined) return 0;
+    const { plan, shareDone } = compactor.runner;
+    if (plan?.reason !== 'garbage' || plan.unhurried === true) return 0;
     if (this.#collection?.plan !== plan) {
-      const allowance = WRITES_PER_STEP * stepBytes(store.runs, garbageOf(store.runs, store.valueFiles));
+      const fullPassBytes = passBytes(store.runs, garbageOf(store.runs, store.valueFiles));
+      // The limit for one run file may make a pass of a large store much smaller than a full one.
+      const maxBytes = Math.max(MAX_PASS_BYTES, compactor.runner.bytesTotal);
+      const allowance = WRITES_PER_PASS * Math.min(fullPassBytes, maxBytes);
       this.#collection = { plan, loggedBytes: log.bytesAppended, allowance };
     }
     const { loggedBytes, allowance } = this.#collection;
-    const earned = (allowance * underWay.bytesRead) / underWay.bytesTotal;
+    const earned = allowance * shareDone;
     const excess = log.bytesAppended - loggedBytes - earned - Math.max(MIN_LEAD_BYTES, this.#options.memtableBytes);
     return Math.min(MAX_COLLECTION_PAUSE_MS, Math.floor(excess / BYTES_PER_PAUSE_MS));
   }
@@ -127,6 +130,7 @@ export class BackPressure {
       if (!this.#use.flusher.isRunning) return;
       await this.#use.flusher.running();
     }
-    while (this.#tooManyRuns()) await this.#use.compactor.running;
+    const { compactor } = this.#use;
+    while (this.#tooManyRuns()) await Promise.race([compactor.running, compactor.runner.nextEdit()]);
   }
 }

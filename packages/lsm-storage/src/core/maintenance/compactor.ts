@@ -1,61 +1,58 @@
 /** Schedules compactions, one at a time, when the number of runs, their garbage or their tombstones require it. */
 
 import { isDiskFull, StorageError } from '../base/errors.ts';
-import type { GroupCommit } from '../commit-log/group-commit.ts';
-import { type CompactionPlan, outputBytes, planOf } from '../compaction/compaction-plan.ts';
+import {
+  type CompactionPlan,
+  type CompactionTerms,
+  inputFilesOf,
+  outputBytes,
+  planOf,
+} from '../compaction/compaction-plan.ts';
 import { Expiry } from '../compaction/expiry.ts';
-import { pickCompaction, planFull, planRange, planTier } from '../compaction/pick-compaction.ts';
+import { fitted, pickCompaction, planFull, planRange, planTier } from '../compaction/pick-compaction.ts';
+import { MIN_RECLAIMED_BYTES } from '../compaction/plan-reclaim.ts';
 import { isMostlyTombstones } from '../compaction/plan-tombstones.ts';
 import { whollyDeleted } from '../compaction/range-deleted.ts';
+import { MAX_RELOCATED_PER_FILE, spaceNeeded } from '../compaction/steps.ts';
+import { storeBytesOf } from '../compaction/working-space.ts';
 import type { KeyRange } from '../entries/versioned-entry.ts';
 import type { DiskReader } from '../io/read-queue.ts';
-import type { CompactionProgress } from '../options/compaction-progress.ts';
+import { largestBytesOf, type RunOutline } from '../manifest/run-outline.ts';
 import type { ResolvedOptions } from '../options/options.ts';
-import type { StorageClock } from '../ports/clock.ts';
-import type { CompactionJob } from '../ports/job.ts';
-import type { JobProgress } from '../ports/jobs.ts';
-import type { AddedRun } from '../ports/manifest.ts';
-import type { StoragePorts } from '../ports/storage-ports.ts';
-import type { SortedRun } from '../sorted-run/sorted-run.ts';
-import type { Store } from '../store/store.ts';
+import { monotonicMsOf, type StorageClock } from '../ports/clock.ts';
 import { Estimates } from './estimates.ts';
-import type { JobRunner } from './job-runner.ts';
+import { PlanRunner, type PlanRunnerDependencies } from './plan-runner.ts';
+
+/** A store that is never idle frees the space of range deletions this often. */
+const OVERDUE_MS = 30_000;
 
 /** `idle`: no flush for some seconds. `quiet`: also almost no writes. */
 export type Activity = 'busy' | 'idle' | 'quiet';
 
-export interface CompactorDependencies extends Pick<StoragePorts, 'freeBytes'> {
-  readonly store: Store;
-  readonly jobs: JobRunner;
+export interface CompactorDependencies extends PlanRunnerDependencies {
   readonly clock: StorageClock;
   readonly reader: DiskReader;
-  readonly commits: () => GroupCommit;
   /** Tries to free this many bytes on a full disk. Returns true if the compaction may be retried. Never fails. */
   readonly findRoom: (bytes: number) => Promise<boolean>;
-  /** Called after runs were merged or dropped, or the estimates changed. */
-  readonly done: () => void;
 }
 
 export class Compactor {
-  /** Counters for the statistics, under the same names. */
-  readonly counts: { compactions: number; compactedBytes: number } = { compactions: 0, compactedBytes: 0 };
+  readonly runner: PlanRunner;
   readonly estimates: Estimates;
   readonly #use: CompactorDependencies;
   readonly #options: ResolvedOptions;
   /** Never rejects: errors go to `#failure`. */
   #running: Promise<void> | undefined;
   #failure: Error | undefined;
-  #plan: CompactionPlan | undefined;
-  #underWay: CompactionProgress | undefined;
-  /** The error that `onCompaction` threw during the latest compaction. */
-  #listenerFailure: Error | undefined;
   #stopped = false;
-  /** Limits the output of compactions after a larger one ran out of space. */
+  /** Limits the disk space of compactions after a larger one ran out of space. */
   #maxBytes = Infinity;
-  /** Limits the steps of idle work after a larger one had to give way, until the store is quiet. */
-  #maxIdleStepBytes = Infinity;
-  /** Set while idle work runs. It gives way before it slows writes down. */
-  #step: 'running' | 'giving way' | undefined;
+  /** Limits the plans of idle work after a larger one had to give way, until the store is quiet. */
+  #maxIdleBytes = Infinity;
+  /** True if the running idle work is cancelled, because it would slow writes down. */
+  #isGivingWay = false;
+  /** The monotonic time at which even an idle store last had no garbage of range deletions to collect. */
+  #reclaimedAt: number;
   readonly #expiry: Expiry = new Expiry();
   /** Oldest runs that keep their tombstones because no purge rule releases them. */
   readonly #heldTombstones: Set<number> = new Set();
@@ -63,17 +60,9 @@ export class Compactor {
   constructor(dependencies: CompactorDependencies, options: ResolvedOptions) {
     this.#use = dependencies;
     this.#options = options;
-    this.estimates = new Estimates(dependencies.store, dependencies.reader);
-  }
-
-  /** The plan of the running compaction. */
-  get plan(): CompactionPlan | undefined {
-    return this.#plan;
-  }
-
-  /** The progress of the running compaction. */
-  get underWay(): CompactionProgress | undefined {
-    return this.#underWay;
+    this.runner = new PlanRunner(dependencies, options);
+    this.estimates = new Estimates(dependencies.store, dependencies.reader, () => dependencies.budget.isShort);
+    this.#reclaimedAt = monotonicMsOf(dependencies.clock);
   }
 
   /**
@@ -81,7 +70,7 @@ export class Compactor {
    * any.
    */
   get failure(): Error | undefined {
-    return this.#failure ?? this.#use.jobs.rulesFailure ?? this.#listenerFailure;
+    return this.#failure ?? this.#use.jobs.rulesFailure ?? this.runner.listenerFailure;
   }
 
   get running(): Promise<void> | undefined {
@@ -93,14 +82,20 @@ export class Compactor {
     return this.#expiry.nextAt(this.#use.store.current.runs);
   }
 
+  /** True if a change of the free space may create work, without any write. */
+  get dependsOnDisk(): boolean {
+    const { store, budget } = this.#use;
+    return this.#failure === undefined && storeBytesOf(store) > MIN_RECLAIMED_BYTES && budget.usableBytes < Infinity;
+  }
+
   /** Starts compacting if the runs require it. */
   keepUp(activity: Activity = 'busy'): void {
-    if (this.#step === 'running' && this.#delaysWrites()) this.#step = 'giving way';
+    if (this.runner.plan?.unhurried === true && this.#delaysWrites()) this.#isGivingWay = true;
     if (this.#stopped || this.#use.store.isBroken || this.#running !== undefined) return;
     this.#maxBytes = Infinity;
-    if (activity === 'quiet') this.#maxIdleStepBytes = Infinity;
+    if (activity === 'quiet') this.#maxIdleBytes = Infinity;
     const mayExpire = activity !== 'busy' && this.expiresAt <= this.#use.clock.now();
-    const mayHaveWork = mayExpire || this.estimates.areStale || this.#deletedRuns().length > 0;
+    const mayHaveWork = mayExpire || this.estimates.areStale || this.#hasDeletedFiles();
     if (mayHaveWork || this.#pick(activity) !== undefined) void this.#start(() => this.#compactWhileNeeded(activity));
   }
 
@@ -124,17 +119,18 @@ export class Compactor {
    * Runs the plans in order while no other compaction runs, so their input runs cannot disappear. Rejects if planning
    * throws, or at the first plan that fails.
    */
-  async exclusively(planned: () => readonly CompactionPlan[]): Promise<void> {
+  async exclusively(planners: readonly (() => CompactionPlan)[]): Promise<void> {
     await this.#idle();
-    const plans = planned();
+    // Fail before the first change. Each plan is made again in its turn, because a rewrite renumbers its run.
+    for (const planned of planners) planned();
     let done = 0;
     await this.#start(async () => {
-      for (const plan of plans) {
-        if (this.#stopped || !(await this.#attempt(plan))) return;
+      for (const planned of planners) {
+        if (this.#stopped || !(await this.#attempt(planned()))) return;
         done++;
       }
     });
-    if (done === plans.length) return;
+    if (done === planners.length) return;
     throw this.#stopped || this.#failure === undefined ? closed() : this.#failure;
   }
 
@@ -150,14 +146,6 @@ export class Compactor {
   async stop(): Promise<void> {
     this.#stopped = true;
     while (this.#running !== undefined) await this.#running;
-  }
-
-  cancelled(): boolean {
-    return this.#stopped || this.#step === 'giving way';
-  }
-
-  progressed(progress: JobProgress): void {
-    if (this.#underWay !== undefined) this.#report({ ...this.#underWay, ...progress, stage: 'running' });
   }
 
   async #manual(planned: () => CompactionPlan | undefined): Promise<void> {
@@ -182,9 +170,20 @@ export class Compactor {
 
   /** True if a tier must be merged, and the disk is not known to be too full for that. */
   #isTierDue(): boolean {
+    return this.#planTier() !== undefined;
+  }
+
+  /** Plans a tier merge among the runs that begin after a sequence. */
+  #planTier(afterSequence = -1): CompactionPlan | undefined {
     const { runs } = this.#use.store;
-    const plan = planTier(runs, this.#options.scaling);
-    return plan !== undefined && outputBytes(plan, runs) <= this.#maxBytes;
+    const newer = runs.filter((run) => run.firstSequence > afterSequence);
+    const plan = planTier(newer, this.#options.scaling);
+    return plan && fitted({ ...plan, oldest: plan.inputs.at(-1) === runs.at(-1)?.number }, runs, this.#limits());
+  }
+
+  #limits(): Pick<CompactionTerms, 'freeBytes' | 'maxBytes' | 'fragmentBytes'> {
+    const { usableBytes, fragmentBytes } = this.#use.budget;
+    return { freeBytes: usableBytes, maxBytes: this.#maxBytes, fragmentBytes };
   }
 
   /** Tier merges come first: they need no estimate, and replace the runs that it would read. */
@@ -203,37 +202,47 @@ export class Compactor {
     return this.#use.store.current.runs.length >= this.#options.slowdownRuns && this.#isTierDue();
   }
 
-  /** Returns the runs that range tombstones cover entirely, which can be dropped unread. */
-  #deletedRuns(): SortedRun[] {
-    return whollyDeleted(this.#use.store.current.runs);
+  #hasDeletedFiles(): boolean {
+    return whollyDeleted(this.#use.store.current.runs).length > 0 || this.#deletedValueFiles().length > 0;
   }
 
-  #pick(activity: Activity): CompactionPlan | undefined {
-    const { store, clock, jobs } = this.#use;
+  /** These files normally go when their runs are rewritten. That needs space, so they go first if it is short. */
+  #deletedValueFiles(): readonly number[] {
+    const { budget } = this.#use;
+    return budget.isShort && budget.fragmentBytes < Infinity ? this.estimates.deletedValueFiles : [];
+  }
+
+  #pick(activity: Activity, pinnedUpTo = 0): CompactionPlan | undefined {
+    const { store, clock, jobs, budget, dropped } = this.#use;
     if (jobs.purgeRulesChanged()) this.#heldTombstones.clear();
     const { scaling, garbageRatio } = this.#options;
-    return pickCompaction(store.runs, store.valueFiles, {
+    const idle = activity !== 'busy';
+    const overdue = monotonicMsOf(clock) - this.#reclaimedAt >= OVERDUE_MS;
+    const plan = pickCompaction(store.runs, store.valueFiles, {
+      ...this.estimates.terms,
+      ...this.#limits(),
       scaling,
       garbageRatio,
       now: clock.now(),
       heldTombstones: this.#heldTombstones,
-      rangeDeleted: this.estimates.rangeDeleted,
-      hiddenBytes: this.estimates.overwrittenBytes,
-      idle: activity !== 'busy',
+      indivisible: this.runner.indivisible,
+      droppedBytes: dropped.bytes,
+      idle,
+      overdue,
       quiet: activity === 'quiet',
-      freeBytes: store.current.valueFiles.size === 0 ? Infinity : this.#freeBytes(),
-      maxIdleStepBytes: this.#maxIdleStepBytes,
-      maxBytes: this.#maxBytes,
+      short: budget.isShort,
+      pinnedUpTo,
+      maxRelocatedPerFile: MAX_RELOCATED_PER_FILE,
+      maxIdleBytes: this.#maxIdleBytes,
     });
+    if (plan === undefined && (idle || overdue)) this.#reclaimedAt = monotonicMsOf(clock);
+    return plan;
   }
 
-  #freeBytes(): number {
-    try {
-      return this.#use.freeBytes?.() ?? Infinity;
-    } catch {
-      // The next write reports a disk that is broken.
-      return Infinity;
-    }
+  async #nextPlan(activity: Activity): Promise<CompactionPlan | undefined> {
+    let plan = this.#pick(activity);
+    if (plan?.optional === true) plan = this.#pick(activity, await this.#use.budget.pinnedUpTo());
+    return plan ?? (activity === 'busy' ? undefined : this.#planExpired());
   }
 
   async #compactWhileNeeded(initially: Activity): Promise<void> {
@@ -246,12 +255,15 @@ export class Compactor {
       // After a flush during the update, the next plan goes with stale estimates, so that compactions keep up.
       if (this.#isEstimateDue()) await this.#estimate();
       if (this.#stopped) return;
+      if (this.#hasDeletedFiles()) continue;
       // Writes may have begun again. The reclaimer starts the rest of the idle work when they pause.
       const activity = store.position.flushedSequence === flushedSequence ? initially : 'busy';
-      const plan = this.#pick(activity) ?? (activity === 'busy' ? undefined : await this.#planExpired());
-      if (plan === undefined && this.#isEstimateDue()) continue;
+      const { runs } = store.current;
+      const plan = await this.#nextPlan(activity);
+      if (plan === undefined && (store.current.runs !== runs || this.#isEstimateDue())) continue;
       if (plan === undefined) return;
-      if (!(await this.#attempt(plan)) && !(await this.#prepareRetry(plan))) return;
+      const before = store.runs;
+      if (!(await this.#attempt(plan)) && !(await this.#prepareRetry(plan, before))) return;
     }
   }
 
@@ -274,19 +286,22 @@ export class Compactor {
   /**
    * True if a compaction failed on a full disk. Then this frees space, or else halves the size limit for the next one.
    */
-  async #prepareRetry(plan: CompactionPlan): Promise<boolean> {
+  async #prepareRetry(plan: CompactionPlan, runs: readonly RunOutline[]): Promise<boolean> {
     if (this.#stopped || !isDiskFull(this.#failure)) return false;
-    const bytes = outputBytes(plan, this.#use.store.runs);
-    if (!(await this.#use.findRoom(bytes))) this.#maxBytes = bytes / 2;
+    const { fragmentBytes } = this.#use.budget;
+    const neededBytes = spaceNeeded(plan, runs, fragmentBytes);
+    // The estimate for a plan in steps is generous, so the reserve is worth a try if it has space for any one file.
+    const bytes = fragmentBytes < Infinity ? largestBytesOf(inputFilesOf(plan, runs)) : neededBytes;
+    if (!(await this.#use.findRoom(bytes))) this.#maxBytes = neededBytes / 2;
     return true;
   }
 
   /** Returns false if compacting should stop because of a failure. */
   async #dropDeleted(): Promise<boolean> {
-    const deleted = this.#deletedRuns();
-    if (deleted.length === 0) return true;
+    if (!this.#hasDeletedFiles()) return true;
     try {
-      await this.#replace(deleted, undefined);
+      const runFiles = whollyDeleted(this.#use.store.current.runs).map((file) => file.description);
+      await this.runner.drop(runFiles, this.#deletedValueFiles());
       return true;
     } catch (error) {
       this.#failure = error instanceof Error ? error : new Error(String(error));
@@ -294,86 +309,50 @@ export class Compactor {
     }
   }
 
-  /**
-   * Returns false on failure. The store is then unchanged, unless a manifest edit failed halfway. A step that gave way
-   * has changed nothing either, but does not count as a failure.
-   */
+  /** Returns false on failure. Idle work that gave way does not count as a failure. */
   async #attempt(plan: CompactionPlan): Promise<boolean> {
-    const { store, jobs } = this.#use;
-    const inputs = store.current.runs.filter((run) => plan.inputs.includes(run.description.number));
-    this.#plan = plan;
-    if (plan.unhurried === true) this.#step = 'running';
+    const { store, done } = this.#use;
+    const bytes = outputBytes(plan, store.runs);
+    const oldestSequence = store.runs.at(-1)?.firstSequence;
     try {
-      const job = jobs.planCompaction(plan, inputs);
-      this.#listenerFailure = undefined;
-      this.#report({
-        stage: 'begun',
-        reason: plan.reason,
-        inputs: inputs.length,
-        bytesRead: 0,
-        bytesTotal: bytesToRead(job),
-        bytesWritten: 0,
-      });
-      await this.#compact(plan, inputs, job);
+      const isComplete = await this.#run(plan);
+      if (isComplete && plan.oldest && plan.files === undefined) this.#noteHeldTombstones(oldestSequence);
       this.#failure = undefined;
+      done();
       return true;
     } catch (error) {
-      const gaveWay = this.#step === 'giving way' && error instanceof StorageError && error.code === 'CLOSED';
-      if (gaveWay) this.#maxIdleStepBytes = outputBytes(plan, store.runs) / 2;
+      const gaveWay = this.#isGivingWay && error instanceof StorageError && error.code === 'CLOSED';
+      if (gaveWay) this.#maxIdleBytes = bytes / 2;
       else if (!this.#stopped) this.#failure = error instanceof Error ? error : new Error(String(error));
-      if (this.#underWay !== undefined) this.#report({ ...this.#underWay, stage: 'failed' });
       return gaveWay;
     } finally {
-      this.#plan = undefined;
-      this.#step = undefined;
+      this.#isGivingWay = false;
     }
   }
 
-  async #compact(plan: CompactionPlan, inputs: readonly SortedRun[], job: CompactionJob): Promise<void> {
-    const added = await this.#use.jobs.run(job, this);
-    await this.#replace(inputs, added);
-    if (plan.oldest && added !== undefined && isMostlyTombstones(added.run)) this.#heldTombstones.add(added.run.number);
-    this.counts.compactions++;
-    const bytesWritten = (added?.run.bytes ?? 0) + (added?.valueFile?.bytes ?? 0);
-    this.counts.compactedBytes += bytesWritten;
-    const { underWay } = this;
-    if (underWay === undefined) return;
-    this.#report({ ...underWay, stage: 'ended', bytesRead: underWay.bytesTotal, bytesWritten });
+  /** Merges the tiers of newer runs between the steps of the plan, so that a long plan does not hold up flushes. */
+  #run(plan: CompactionPlan): Promise<boolean> {
+    const inputs = this.#use.store.runs.filter(({ number }) => plan.inputs.includes(number));
+    const lastSequence = Math.max(...inputs.map((run) => run.lastSequence));
+    const cancelled = (): boolean => this.#stopped || this.#isGivingWay;
+    const betweenSteps = async (): Promise<void> => {
+      while (!cancelled()) {
+        const tier = this.#planTier(lastSequence);
+        if (tier === undefined) return;
+        await this.#run(tier);
+      }
+    };
+    return this.runner.run(plan, { cancelled, betweenSteps });
   }
 
-  async #replace(removed: readonly SortedRun[], added: AddedRun | undefined): Promise<void> {
-    const { store, commits } = this.#use;
-    try {
-      await store.compacted(removed, added);
-    } catch (cause) {
-      if (store.isBroken) commits().poisonWith(cause);
-      throw cause;
-    }
-    for (const { description } of removed) this.#heldTombstones.delete(description.number);
-    this.#use.done();
-  }
-
-  /** An exception from `onCompaction` must not fail the compaction. */
-  #report(progress: CompactionProgress): void {
-    this.#underWay = progress.stage === 'begun' || progress.stage === 'running' ? progress : undefined;
-    try {
-      this.#options.onCompaction?.(progress);
-    } catch (cause) {
-      this.#listenerFailure = new StorageError('INVALID_ARGUMENT', 'onCompaction must not throw, and did', { cause });
-    }
+  #noteHeldTombstones(mergedSequence: number | undefined): void {
+    const oldest = this.#use.store.runs.at(-1);
+    this.#heldTombstones.clear();
+    if (oldest === undefined || oldest.firstSequence !== mergedSequence) return;
+    if (isMostlyTombstones(oldest)) this.#heldTombstones.add(oldest.number);
   }
 }
 
 function closed(): StorageError {
   return new StorageError('CLOSED', 'the engine was closed before the compaction was done');
-}
-
-function bytesToRead({ inputs, relocated }: CompactionJob): number {
-  const moving = new Set(relocated.map(({ number }) => number));
-  let bytes = 0;
-  for (const run of inputs) {
-    bytes += run.bytes;
-    for (const reference of run.references) if (moving.has(reference.file)) bytes += reference.bytes;
-  }
-  return bytes;
 }

@@ -1,24 +1,25 @@
 /** Estimates what newer runs delete and overwrite in older ones, for planning compactions and for the statistics. */
 
-import { referencedBytes } from '../compaction/compaction-plan.ts';
+import type { CompactionTerms } from '../compaction/compaction-plan.ts';
 import { Overwrites } from '../compaction/overwrites.ts';
-import { type RangeDeleted, rangeDeletedOf } from '../compaction/range-deleted.ts';
+import { type DeletedPart, DeletedParts, filesUnderRanges } from '../compaction/range-deleted.ts';
 import type { DiskReader } from '../io/read-queue.ts';
-import type { SortedRun } from '../sorted-run/sorted-run.ts';
+import { bytesOf, referencesByFile } from '../manifest/run-outline.ts';
+import type { Run } from '../sorted-run/run.ts';
 import type { Store } from '../store/store.ts';
 
 export class Estimates {
   readonly #store: Store;
   readonly #reader: DiskReader;
-  readonly #overwrites: Overwrites = new Overwrites();
-  #ranges: { readonly runs: readonly SortedRun[]; readonly deleted: readonly (RangeDeleted | undefined)[] } = {
-    runs: [],
-    deleted: [],
-  };
+  readonly #overwrites: Overwrites;
+  readonly #deleted: DeletedParts = new DeletedParts();
+  /** The last list of runs whose deleted parts were measured completely. */
+  #measuredRuns: readonly Run[] = [];
 
-  constructor(store: Store, reader: DiskReader) {
+  constructor(store: Store, reader: DiskReader, isSpaceShort: () => boolean) {
     this.#store = store;
     this.#reader = reader;
+    this.#overwrites = new Overwrites(isSpaceShort);
   }
 
   /** True if the current runs need an {@link update}. */
@@ -26,26 +27,40 @@ export class Estimates {
     return this.#lacksRanges() || this.#overwrites.lacksSample(this.#store.current.runs);
   }
 
-  /** For each current run, the part that newer range tombstones delete. Empty if that is not known yet. */
-  get rangeDeleted(): readonly (RangeDeleted | undefined)[] {
-    return this.#ranges.runs === this.#store.current.runs ? this.#ranges.deleted : [];
+  /** What is known so far about the current runs. */
+  get terms(): Required<Pick<CompactionTerms, 'rangeDeleted' | 'deletedByFile' | 'hiddenBytes' | 'hiddenRunBytes'>> {
+    const { runs, runFiles } = this.#store.current;
+    const since = runs.findIndex((run) => run.ranges.length > 0);
+    const overwritten = this.#overwrites.in(runs);
+    return {
+      rangeDeleted: runs.map(({ files }, i) => {
+        if (since < 0 || i <= since) return undefined;
+        return { since, bytes: bytesOf(files.map((file) => this.#deleted.of(file))) };
+      }),
+      deletedByFile: new Map(runFiles.map((file) => [file.description.number, this.#deleted.of(file)])),
+      hiddenBytes: overwritten.valueBytes,
+      hiddenRunBytes: overwritten.runBytes,
+    };
   }
 
   /** The bytes of values to which a run still points, although a newer entry has overwritten or deleted them. */
   get overwrittenBytes(): number {
-    return this.#overwrites.bytesIn(this.#store.current.runs);
+    return this.#overwrites.in(this.#store.current.runs).valueBytes;
   }
 
   /** The same for values that a newer range tombstone has deleted. */
   get rangeDeletedBytes(): number {
-    const { runs, deleted } = this.#ranges;
-    let bytes = 0;
-    for (const [i, run] of runs.entries()) {
-      if (!this.#store.current.runs.includes(run)) continue;
-      const referenced = referencedBytes(run.description);
-      bytes += ((deleted[i]?.bytes ?? 0) * referenced) / (referenced + run.description.bytes);
-    }
-    return Math.round(bytes);
+    return Math.round(this.#deletedParts().reduce((sum, part) => sum + part.bytes - part.runBytes, 0));
+  }
+
+  /** The value files to which only entries under a range tombstone point. No read can reach them. */
+  get deletedValueFiles(): number[] {
+    const deleted = referencesByFile(this.#deletedParts());
+    if (deleted.size === 0) return [];
+    const used = referencesByFile(this.#store.runs);
+    return [...this.#store.current.valueFiles.keys()].filter(
+      (file) => deleted.get(file)?.values === used.get(file)?.values,
+    );
   }
 
   /** Never fails. A flush may change the runs meanwhile, and leave the estimates stale again. */
@@ -54,13 +69,22 @@ export class Estimates {
     await version.heldDuring(this.#update(version.runs, cancelled));
   }
 
-  async #update(runs: readonly SortedRun[], cancelled: () => boolean): Promise<void> {
-    if (this.#lacksRanges()) this.#ranges = { runs, deleted: await rangeDeletedOf(runs, this.#reader) };
+  async #update(runs: readonly Run[], cancelled: () => boolean): Promise<void> {
+    if (this.#lacksRanges()) {
+      for (const { file, ranges } of filesUnderRanges(runs)) {
+        await this.#deleted.of(file).measure(ranges, this.#reader, cancelled);
+      }
+      if (!cancelled()) this.#measuredRuns = runs;
+    }
     await this.#overwrites.sample(runs, this.#reader, cancelled);
+  }
+
+  #deletedParts(): DeletedPart[] {
+    return this.#store.current.runFiles.map((file) => this.#deleted.of(file));
   }
 
   #lacksRanges(): boolean {
     const { runs } = this.#store.current;
-    return this.#ranges.runs !== runs && runs.slice(0, -1).some((run) => run.ranges.length > 0);
+    return this.#measuredRuns !== runs && runs.slice(0, -1).some((run) => run.ranges.length > 0);
   }
 }

@@ -193,7 +193,7 @@ export class Flusher {
   async #write(job: FlushJob, [memtable, ...older]: readonly Memtable[]): Promise<AddedRun | undefined> {
     const { jobs } = this.#use;
     try {
-      return await jobs.run(job, this);
+      return (await jobs.run(job, this)).added;
     } catch (error) {
       if (!isDamage(error) || memtable === undefined || older.length > 0) throw error;
       await this.#replaceNewest(memtable);

@@ -2,29 +2,32 @@
 
 import { copyBytes, equalBytes } from '../base/bytes.ts';
 import { isIoError, StorageError } from '../base/errors.ts';
-import type { CompactionPlan } from '../compaction/compaction-plan.ts';
-import type { KeyRange } from '../entries/versioned-entry.ts';
+import { type CompactionPlan, relocatedBytes } from '../compaction/compaction-plan.ts';
+import type { Step } from '../compaction/steps.ts';
+import { ALL_KEYS, clipRanges, mergeRanges } from '../entries/key-ranges.ts';
+import { FILE_HEADER_BYTES } from '../io/file-header.ts';
 import { runFileName, valueFileName } from '../io/file-names.ts';
 import { pacer } from '../io/pacer.ts';
+import type { DiskReader } from '../io/read-queue.ts';
 import type { JobPorts } from '../jobs/flush.ts';
 import { runJob } from '../jobs/run-job.ts';
+import { bytesOf, referencesByFile } from '../manifest/run-outline.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { ResolvedOptions } from '../options/options.ts';
-import type { CompactionJob, Disposal, FlushJob, Job, PurgeRule, RunPlan } from '../ports/job.ts';
+import type { CompactionJob, Disposal, FlushJob, Job, JobResult, PurgeRule, RunPlan, StepPlan } from '../ports/job.ts';
 import type { JobControl } from '../ports/jobs.ts';
-import type { AddedRun } from '../ports/manifest.ts';
+import type { RunDescription } from '../ports/manifest.ts';
 import type { StoragePorts } from '../ports/storage-ports.ts';
 import type { SortedRun } from '../sorted-run/sorted-run.ts';
 import type { Store } from '../store/store.ts';
 
 export interface JobRunnerDependencies extends Omit<StoragePorts, 'manifest'> {
   readonly store: Store;
+  readonly reader: DiskReader;
 }
 
 /** The rate limit of idle compactions, for reads and writes together. */
 const UNHURRIED_BYTES_PER_SECOND = 64 * 1024 * 1024;
-
-const WHOLE: KeyRange = { from: new Uint8Array(0), to: undefined };
 
 export class JobRunner {
   readonly #use: JobRunnerDependencies;
@@ -48,23 +51,47 @@ export class JobRunner {
     };
   }
 
-  /** `inputs` are the runs of the plan, newest first. */
-  planCompaction(plan: CompactionPlan, inputs: readonly SortedRun[]): CompactionJob {
-    const descriptions = inputs.map((run) => run.description);
-    const [only] = inputs;
+  /** With a `fragmentBytes` of `Infinity`, the step must have whole runs, and writes one file. */
+  async planCompaction(plan: CompactionPlan, step: Step, fragmentBytes: number): Promise<CompactionJob> {
+    const { store } = this.#use;
+    const { inputs, window, firstSequence, lastSequence } = step;
+    const first = this.#fileOf(inputs[0] as RunDescription);
+    const referenced = referencesByFile(inputs);
+    const moving = new Set(plan.relocate.filter((file) => referenced.has(file)));
+    const newer = store.current.runs.filter((run) => run.description.firstSequence > lastSequence);
+    const isFragment = fragmentBytes < Infinity;
     return {
       kind: 'compaction',
-      inputs: descriptions,
-      relocated: this.#use.store.valueFiles.filter(({ number }) => plan.relocate.includes(number)),
-      plan: this.#planRun(
-        Math.min(...descriptions.map((run) => run.firstSequence)),
-        Math.max(...descriptions.map((run) => run.lastSequence)),
-      ),
-      disposal: this.#disposal(plan.oldest),
+      inputs,
+      relocated: store.valueFiles.filter(({ number }) => moving.has(number)),
+      deleted: mergeRanges(newer.map((run) => clipRanges(run.ranges, window))),
+      plan: { ...this.#planRun(firstSequence, lastSequence), isFragment },
+      disposal: this.#disposal(step.oldest),
       bytesPerSecond: this.#rateOf(plan),
-      ...(plan.cut !== undefined &&
-        only !== undefined && { cut: { ...plan.cut, footer: only.footer, tombstones: only.ranges } }),
+      ...(plan.cut !== undefined && { cut: { ...plan.cut, footer: first.footer, tombstones: first.ranges } }),
+      ...(isFragment && { step: await this.#planStep(plan, step, fragmentBytes) }),
     };
+  }
+
+  async #planStep(
+    plan: CompactionPlan,
+    { inputs, window, firstSequence }: Step,
+    fragmentBytes: number,
+  ): Promise<StepPlan> {
+    const bytes = bytesOf(inputs) + relocatedBytes(plan.relocate, inputs);
+    const numbers = Array.from({ length: Math.ceil(bytes / fragmentBytes) + 1 }, () => this.#takeNumbers());
+    const starts: number[] = [];
+    for (const input of inputs) {
+      const from = input.firstSequence === firstSequence ? ALL_KEYS.from : window.from;
+      const position = this.#fileOf(input).positionOf(from, this.#use.reader);
+      // A damaged index must not stop the merge that replaces it. The job skips the keys before the window.
+      starts.push(await position.catch(() => FILE_HEADER_BYTES));
+    }
+    return { window, starts, fragmentBytes, numbers };
+  }
+
+  #fileOf({ number }: RunDescription): SortedRun {
+    return this.#use.store.current.runFiles.find((file) => file.description.number === number) as SortedRun;
   }
 
   /** Returns 0 for no limit. */
@@ -74,18 +101,21 @@ export class JobRunner {
     return max === 0 ? UNHURRIED_BYTES_PER_SECOND : Math.min(max, UNHURRIED_BYTES_PER_SECOND);
   }
 
-  async run(job: Job, control: JobControl): Promise<AddedRun | undefined> {
+  async run(job: Job, control: JobControl): Promise<JobResult> {
     const bytesPerSecond = job.kind === 'compaction' ? job.bytesPerSecond : 0;
     const here = () => runJob(job, this.portsFor(control, bytesPerSecond));
     const { fileSystem } = this.#use;
     // A worker thread has no lock, so it would not notice that the directory was replaced.
     if (fileSystem.assertLocked !== undefined) await fileSystem.assertLocked();
     try {
-      return (await this.#use.jobs.run(job, control, here)).added;
+      return await this.#use.jobs.run(job, control, here);
     } catch (error) {
       // A failed job removes its own files, but a crashed thread cannot. If the job failed because a name was taken,
       // which is not an `IO_ERROR`, the file is not the job's.
-      const files = isIoError(error) ? [runFileName(job.plan.run), valueFileName(job.plan.valueFile)] : [];
+      const outputs = [job.plan, ...(job.kind === 'compaction' ? (job.step?.numbers ?? []) : [])];
+      const files = isIoError(error)
+        ? outputs.flatMap(({ run, valueFile }) => [runFileName(run), valueFileName(valueFile)])
+        : [];
       for (const file of files) await fileSystem.remove(file).catch(() => undefined);
       throw error;
     }
@@ -111,15 +141,12 @@ export class JobRunner {
 
   #planRun(firstSequence: number, lastSequence: number): RunPlan {
     const { blockBytes, separateBytes } = this.#options;
+    return { ...this.#takeNumbers(), blockBytes, separateBytes, firstSequence, lastSequence };
+  }
+
+  #takeNumbers(): Pick<RunPlan, 'run' | 'valueFile'> {
     const { store } = this.#use;
-    return {
-      run: store.takeFileNumber(),
-      valueFile: store.takeFileNumber(),
-      blockBytes,
-      separateBytes,
-      firstSequence,
-      lastSequence,
-    };
+    return { run: store.takeFileNumber(), valueFile: store.takeFileNumber() };
   }
 
   #disposal(oldest: boolean): Disposal {
@@ -131,7 +158,7 @@ export class JobRunner {
   #rules(): readonly PurgeRule[] {
     this.#rulesFailure = undefined;
     try {
-      return (this.#options.purge?.rules(WHOLE) ?? []).map(copyRule);
+      return (this.#options.purge?.rules(ALL_KEYS) ?? []).map(copyRule);
     } catch (cause) {
       const message = 'purge.rules failed; tombstones with meta stay until it gives rules again';
       this.#rulesFailure = new StorageError('INVALID_ARGUMENT', message, { cause });

@@ -9,6 +9,8 @@ import type { StoragePorts } from '../ports/storage-ports.ts';
 import type { Store } from '../store/store.ts';
 import { BackPressure } from './back-pressure.ts';
 import { Compactor } from './compactor.ts';
+import { DiskBudget } from './disk-budget.ts';
+import { DroppedValues } from './dropped-values.ts';
 import { Flusher } from './flusher.ts';
 import { JobRunner } from './job-runner.ts';
 import { Reclaimer } from './reclaimer.ts';
@@ -21,6 +23,8 @@ const RESERVED_LOG_BYTES = 4 * 1024 * 1024;
 export interface MaintenanceDependencies extends Omit<StoragePorts, 'manifest'> {
   readonly store: Store;
   readonly log: CommitLog;
+  /** True if the last opening left garbage of range deletions. */
+  readonly hasDroppedValues: boolean;
   /** Reads the samples for planning compactions. */
   readonly reader: DiskReader;
   /** Called only after a write or before a flush. */
@@ -32,6 +36,7 @@ export class Maintenance {
   readonly compactor: Compactor;
   readonly pressure: BackPressure;
   readonly reserve: Reserve;
+  readonly budget: DiskBudget;
   readonly #use: MaintenanceDependencies;
   readonly #reclaimer: Reclaimer;
   /** The size of the log when the reserve was last resized. */
@@ -40,9 +45,13 @@ export class Maintenance {
   #jobsDone = 0;
 
   constructor(dependencies: MaintenanceDependencies, options: ResolvedOptions, reserve: Reserve) {
-    const { store, log, clock, commits, reader, freeBytes } = dependencies;
+    const { store, log, clock, commits, reader, fileSystem, hasDroppedValues } = dependencies;
+    const { memtableBytes } = options;
     this.#use = dependencies;
     this.reserve = reserve;
+    const budget = new DiskBudget({ ...dependencies, reserve, memtableBytes });
+    this.budget = budget;
+    const dropped = new DroppedValues(fileSystem, store, hasDroppedValues);
     const jobs = new JobRunner(dependencies, options);
     const findRoom = (bytes = 0): Promise<boolean> => this.findRoom(bytes);
     this.flusher = new Flusher({
@@ -54,20 +63,20 @@ export class Maintenance {
       },
     });
     const done = (): void => this.#changed();
-    this.compactor = new Compactor({ store, jobs, clock, commits, reader, freeBytes, findRoom, done }, options);
+    this.compactor = new Compactor({ store, jobs, clock, commits, reader, budget, dropped, findRoom, done }, options);
     const { flusher, compactor } = this;
     this.pressure = new BackPressure({ store, log, clock, flusher, compactor }, options);
     const switchMemtable = (): void => {
       this.switchMemtable();
       this.flusher.keepUp();
     };
-    const { memtableBytes } = options;
     this.#reclaimer = new Reclaimer({
       store,
       clock,
       flusher,
       compactor,
       reserve,
+      budget,
       reader,
       memtableBytes,
       switchMemtable,
@@ -135,7 +144,7 @@ export class Maintenance {
     const job = flusher.attempt ?? compactor.running;
     await job?.catch(() => undefined);
     const before = this.#jobsDone;
-    this.#jobsDone = flusher.counts.flushes + compactor.counts.compactions;
+    this.#jobsDone = flusher.counts.flushes + compactor.runner.counts.compactions;
     return job !== undefined || this.#jobsDone > before;
   }
 
@@ -148,9 +157,10 @@ export class Maintenance {
     await this.reserve.idle();
   }
 
-  /** Called when the size of the store changes. The reserve does not grow while a pending flush needs the space. */
+  /** Called when the size of the store changes. The reserve does not grow while a flush or compaction needs the space. */
   #changed(): void {
-    const isNeeded = this.flusher.diskFull !== undefined || (this.reserve.isReleased && this.flusher.isBehind);
+    const hasWork = this.flusher.isBehind || this.compactor.runner.plan !== undefined;
+    const isNeeded = this.flusher.diskFull !== undefined || (this.reserve.isReleased && hasWork);
     if (!isNeeded) this.#keepReserve();
     this.#reclaimer.changed();
   }

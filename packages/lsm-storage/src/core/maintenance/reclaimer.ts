@@ -3,12 +3,15 @@
  * much, and starts the compactions that a busy store defers.
  */
 
-import { bytesWithin } from '../compaction/range-deleted.ts';
+import { SHORT_SHARE } from '../compaction/plan-reclaim.ts';
+import { DeletedParts } from '../compaction/range-deleted.ts';
 import type { DiskReader } from '../io/read-queue.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { StorageClock } from '../ports/clock.ts';
+import type { StoreVersion } from '../store/store-version.ts';
 import type { Store } from '../store/store.ts';
 import type { Activity, Compactor } from './compactor.ts';
+import type { DiskBudget } from './disk-budget.ts';
 import type { Flusher } from './flusher.ts';
 import type { Reserve } from './reserve.ts';
 
@@ -19,6 +22,7 @@ export interface ReclaimerDependencies {
   readonly flusher: Flusher;
   readonly compactor: Compactor;
   readonly reserve: Reserve;
+  readonly budget: DiskBudget;
   /** The size at which a memtable is full. */
   readonly memtableBytes: number;
   /** Makes the active memtable immutable, so that it is flushed. */
@@ -33,6 +37,8 @@ const MAX_DELAYS = 9;
 const IDLE_MS = 5000;
 /** An idle store counts as quiet if it gets fewer bytes than this between two checks. */
 const QUIET_BYTES = 512 * 1024;
+/** Nothing tells the engine when another program fills the disk or deletes a checkpoint. */
+const DISK_CHECK_MS = 10_000;
 /** The longest delay that a timer accepts. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
@@ -65,6 +71,8 @@ export class Reclaimer {
   #memtableBytes = 0;
   /** Settles when the pending estimates of range deletions are done. */
   #estimating: Promise<unknown> = Promise.resolve();
+  /** What the range deletions of a memtable delete in the runs. */
+  readonly #deleted: WeakMap<Memtable, DeletedParts> = new WeakMap();
 
   constructor(dependencies: ReclaimerDependencies) {
     this.#use = dependencies;
@@ -106,7 +114,7 @@ export class Reclaimer {
   }
 
   #check(pause: number): void {
-    const { store, clock, reserve, reader } = this.#use;
+    const { store, clock, reserve } = this.#use;
     const isDeleting = clock.now() - this.#deletedAt < DELETIONS_MS && !reserve.isReleased;
     this.#deletedAt = -Infinity;
     if (isDeleting && this.#delays < MAX_DELAYS) {
@@ -115,18 +123,26 @@ export class Reclaimer {
     }
     this.#delays = 0;
     const version = store.current;
-    const ranges = version.active.ranges.fragments();
-    if (ranges.length === 0) return this.#reclaim(pause, isDeleting, 0);
-    const estimates = version.heldDuring(Promise.all(version.runs.map((run) => bytesWithin(run, ranges, reader))));
-    const reclaimed = estimates.then((bytes) => {
-      if (!this.#stopped)
-        this.#reclaim(
-          pause,
-          isDeleting,
-          bytes.reduce((sum, each) => sum + each, 0),
-        );
+    if (version.active.ranges.isEmpty) return this.#reclaim(pause, isDeleting, 0);
+    const measuring = version.heldDuring(this.#estimating.then(() => this.#measureRanges(version)));
+    this.#estimating = measuring.then((bytes) => {
+      if (!this.#stopped) this.#reclaim(pause, isDeleting, bytes);
     });
-    this.#estimating = Promise.all([this.#estimating, reclaimed]).then(() => undefined);
+  }
+
+  /** Returns the bytes that the active memtable's range deletions free in runs. Stops at enough for any flush. */
+  async #measureRanges({ active, runFiles }: StoreVersion): Promise<number> {
+    const ranges = active.ranges.fragments();
+    const parts = this.#deleted.get(active) ?? new DeletedParts();
+    this.#deleted.set(active, parts);
+    const enough = Math.max(MIN_FREED_BYTES, this.#use.memtableBytes, active.bytes);
+    let bytes = 0;
+    for (const file of runFiles) {
+      const part = parts.of(file);
+      await part.measure(ranges, this.#use.reader, () => this.#stopped || bytes + part.bytes >= enough);
+      bytes += part.bytes;
+    }
+    return bytes;
   }
 
   /** `rangeBytes` estimates the bytes that the memtable's range deletions free in runs. */
@@ -151,17 +167,17 @@ export class Reclaimer {
     return store.current.active.bytes - this.#memtableBytes < QUIET_BYTES ? 'quiet' : 'idle';
   }
 
-  /** Sleeps until something changes or expires. */
+  /** Sleeps until something changes or expires, or until it is time to look at the free space again. */
   #sleep(): void {
     this.#changed = false;
     const now = this.#use.clock.now();
     const { earliestDeadline } = this.#use.store.current.active;
     // Back off exponentially, in case entries expire one by one.
     const memtableAt = earliestDeadline > now ? earliestDeadline : 2 * now - earliestDeadline;
-    const expiresIn = Math.min(this.#use.compactor.expiresAt, memtableAt) - now;
+    const { expiresAt, dependsOnDisk } = this.#use.compactor;
+    const dueIn = Math.min(expiresAt, memtableAt, dependsOnDisk ? now + DISK_CHECK_MS : Infinity) - now;
     // Do not reschedule if the clock stands still: it would never reach the deadline.
-    if (expiresIn < Infinity && now > this.#sleptAt)
-      this.#scheduleCheck(Math.min(MAX_TIMER_MS, Math.max(IDLE_MS, expiresIn)));
+    if (dueIn < Infinity && now > this.#sleptAt) this.#scheduleCheck(Math.min(MAX_TIMER_MS, Math.max(IDLE_MS, dueIn)));
     this.#sleptAt = now;
   }
 
@@ -182,6 +198,8 @@ export class Reclaimer {
     // Assume that each deletion frees one average entry. This upper bound needs no lookups.
     if (entries > 0) freed += Math.min(1, deletions / entries) * stored;
     const minBytes = Math.max(MIN_FREED_BYTES, isDeleting ? BUSY_SHARE * this.#use.memtableBytes : 0);
-    return freed >= minBytes && freed >= Math.min(memtable.bytes, LARGE_SHARE * (stored + memtable.bytes));
+    const isThorough = rangeBytes >= minBytes || this.#use.budget.isShort;
+    const share = isThorough ? SHORT_SHARE : LARGE_SHARE;
+    return freed >= minBytes && freed >= Math.min(memtable.bytes, share * (stored + memtable.bytes));
   }
 }

@@ -1,6 +1,6 @@
 /**
  * A ballast file that reserves disk space, so that a full disk still allows the work that frees space: deletions,
- * flushes, compactions and opening the store. Its size is a share of the store, up to what a flush may need. Small
+ * flushes, compactions and opening the store. Its size is a share of the store, up to what this work needs. Small
  * stores have none.
  *
  * From its release until it is refilled, other writes are refused, because they would use up the released space.
@@ -10,6 +10,7 @@ import { equalBytes } from '../base/bytes.ts';
 import { isDiskFull } from '../base/errors.ts';
 import type { CommitLog } from '../commit-log/commit-log.ts';
 import { KeptSegments } from '../commit-log/kept-segments.ts';
+import { minWorkingBytesOf } from '../compaction/working-space.ts';
 import { EARLIER_RESERVE_FILE, RESERVE_FILE } from '../io/file-names.ts';
 import { sizeOf, withFile } from '../io/with-file.ts';
 import type { ResolvedOptions } from '../options/options.ts';
@@ -118,7 +119,7 @@ export class Reserve {
     const bytes = files.reduce((sum, file) => sum + file.bytes, log.bytes);
     if (bytes < MIN_STORE_BYTES) return 0;
     const first = Math.min(bytes * FIRST_SHARE, memtableBytes);
-    return Math.floor(Math.max(MIN_BYTES, first, Math.min(bytes * SHARE, 2 * memtableBytes)));
+    return Math.floor(Math.max(MIN_BYTES, first, Math.min(bytes * SHARE, minWorkingBytesOf(store, memtableBytes))));
   }
 
   async #resize(): Promise<void> {

@@ -2,7 +2,7 @@
 
 export type CompactionReason = 'tier' | 'garbage' | 'tombstones' | 'manual' | 'damage';
 
-/** The progress of a compaction. */
+/** The progress of a compaction. A large one has several steps, and each step is reported like a compaction. */
 export interface CompactionProgress {
   /** `begun` once, `running` periodically, then `ended` or `failed`. A failed or cancelled one has changed nothing. */
   readonly stage: 'begun' | 'running' | 'ended' | 'failed';

@@ -15,6 +15,8 @@ export interface RunPlan {
   readonly separateBytes: number;
   readonly firstSequence: number;
   readonly lastSequence: number;
+  /** True if the file may be only a part of its run. Default false. */
+  readonly isFragment?: boolean;
 }
 
 /**
@@ -49,6 +51,18 @@ export interface FlushJob {
   readonly disposal: Disposal;
 }
 
+/** Makes a job one step of a larger compaction. Its inputs with the same first sequence are files of one run. */
+export interface StepPlan {
+  /** The job takes only these keys from the newer runs, and all keys from the files of the run that it writes to. */
+  readonly window: KeyRange;
+  /** For each input, the position of the first block to read. */
+  readonly starts: readonly number[];
+  /** A fragment ends at this size, or when its value file has twice this size. */
+  readonly fragmentBytes: number;
+  /** The file numbers for the fragments after the first. At least one pair. */
+  readonly numbers: readonly Pick<RunPlan, 'run' | 'valueFile'>[];
+}
+
 /** Merges runs that are adjacent in age. */
 export interface CompactionJob {
   readonly kind: 'compaction';
@@ -58,6 +72,10 @@ export interface CompactionJob {
   readonly relocated: readonly ValueFileDescription[];
   /** The damage in the single input. The job drops the lost entries and writes range tombstones in their place. */
   readonly cut?: RunCut;
+  /** The range tombstones of the runs that are newer than all inputs. The job drops the entries under them. */
+  readonly deleted?: readonly KeyRange[];
+  /** Default: each input is a whole run, and the output is one file. */
+  readonly step?: StepPlan;
   readonly plan: RunPlan;
   readonly disposal: Disposal;
   /** Bytes read and written per second; 0 means no limit. */
@@ -69,4 +87,8 @@ export type Job = FlushJob | CompactionJob;
 export interface JobResult {
   /** `undefined` if nothing was left to write. */
   readonly added: AddedRun | undefined;
+  /** The fragments after the first, in key order. */
+  readonly further?: readonly AddedRun[];
+  /** The bytes in value files whose entries a compaction dropped because of range tombstones. */
+  readonly droppedValueBytes?: number;
 }

@@ -6,7 +6,7 @@
  * holds only entries, and a run of any size needs little memory.
  */
 
-/** A live sorted run. Sequence ranges of live runs never overlap: a run with higher sequences is newer as a whole. */
+/** A live run file. Files with the same first sequence form one run, and a run with a higher one is newer as a whole. */
 export interface RunDescription {
   /** The run's file number; never used again after the run is gone. */
   readonly number: number;

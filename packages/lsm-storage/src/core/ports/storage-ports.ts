@@ -16,10 +16,15 @@ export interface StoragePorts {
   readonly codec: Codec;
   readonly clock: StorageClock;
   /**
-   * Returns the free space of the disk. A step of garbage collection relocates at most a third of it. Without this
-   * function, or if it throws, the engine takes smaller steps only after one has filled the disk.
+   * Returns the free space of the disk. Compactions adapt their size to it, and collect more garbage when it is short.
+   * Without this function, or if it throws, they do so only after the disk was full.
    */
   readonly freeBytes?: (() => number) | undefined;
+  /**
+   * While this returns false, the engine does not begin to divide runs into fragments, so releases before 0.6.0 can still
+   * open the store. A store that has fragments goes on writing them. Default: true.
+   */
+  readonly mayWriteFragments?: (() => boolean) | undefined;
 }
 
 /** The ports needed to read and write runs and value files. */

@@ -7,7 +7,7 @@ import { hashKey } from '../entries/key-hash.ts';
 import { detached, type FoundEntry } from '../entries/versioned-entry.ts';
 import type { ReadFrom } from '../io/read-queue.ts';
 import { RANGE_DELETED, UNKNOWN } from '../memtable/memtable.ts';
-import type { SortedRun } from '../sorted-run/sorted-run.ts';
+import type { Run } from '../sorted-run/run.ts';
 import type { StoreVersion } from '../store/store-version.ts';
 
 /** The memtables have no entry for the key, so the runs must be searched. */
@@ -50,13 +50,13 @@ export function findInMemtables(
 
 /** A synchronous result points into the cache and is valid until the next lookup. A promise resolves to a copy. */
 export function findInRuns(
-  runs: readonly SortedRun[],
+  runs: readonly Run[],
   key: Uint8Array,
   hash: number,
   from: ReadFrom,
 ): MaybePromise<FoundEntry | undefined> {
   for (let i = 0; i < runs.length; i++) {
-    const run = runs[i] as SortedRun;
+    const run = runs[i] as Run;
     const entry = run.find(key, hash, from);
     if (entry instanceof Promise) return findAfter(entry, runs.slice(i), copyBytes(key), hash, from);
     if (entry !== undefined) return entry;
@@ -68,7 +68,7 @@ export function findInRuns(
 /** Continues the search after `finding`, the pending lookup in the first run. */
 async function findAfter(
   finding: Promise<FoundEntry | undefined>,
-  [run, ...older]: readonly SortedRun[],
+  [run, ...older]: readonly Run[],
   key: Uint8Array,
   hash: number,
   from: ReadFrom,

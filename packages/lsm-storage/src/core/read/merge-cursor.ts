@@ -10,16 +10,19 @@ import type { CursorStart, FoundEntry, KeyRange } from '../entries/versioned-ent
 import type { DiskReader } from '../io/read-queue.ts';
 import { MemtableCursor } from '../memtable/memtable-cursor.ts';
 import type { RunDescription } from '../ports/manifest.ts';
+import type { FragmentsCursor } from '../sorted-run/fragments-cursor.ts';
 import type { RunCursor } from '../sorted-run/run-cursor.ts';
 import type { StoreVersion } from '../store/store-version.ts';
 
 /** Returns the range tombstone of a source that covers the key, or `undefined`. */
 type Covers = ((key: Uint8Array) => KeyRange | undefined) | undefined;
 
+type Source = MemtableCursor | RunCursor | FragmentsCursor;
+
 export class MergeCursor {
   /** Newest source first. All move in the same direction. */
-  readonly #cursors: readonly (MemtableCursor | RunCursor)[];
-  readonly #runs: readonly RunCursor[];
+  readonly #cursors: readonly Source[];
+  readonly #runs: readonly (RunCursor | FragmentsCursor)[];
   readonly #covers: readonly Covers[];
   readonly #hasRanges: boolean;
   readonly #direction: 1 | -1;
@@ -70,12 +73,12 @@ export class MergeCursor {
   next(): FoundEntry | undefined {
     const first = this.#first();
     if (first === undefined) return undefined;
-    const source = this.#cursors[first] as MemtableCursor | RunCursor;
+    const source = this.#cursors[first] as Source;
     const entry = source.current as FoundEntry;
     source.advance();
     // Older sources may have the key too.
     for (let i = first + 1; i < this.#cursors.length; i++) {
-      const cursor = this.#cursors[i] as MemtableCursor | RunCursor;
+      const cursor = this.#cursors[i] as Source;
       const { key } = cursor;
       if (key !== undefined && compareBytes(key, entry.key) === 0) cursor.advance();
     }
@@ -89,7 +92,7 @@ export class MergeCursor {
     let found: number | undefined;
     let key: Uint8Array | undefined;
     for (let i = 0; i < this.#cursors.length; i++) {
-      const candidate = (this.#cursors[i] as MemtableCursor | RunCursor).key;
+      const candidate = (this.#cursors[i] as Source).key;
       if (candidate === undefined) continue;
       if (key !== undefined && compareBytes(candidate, key) * this.#direction >= 0) continue;
       found = i;

@@ -4,7 +4,7 @@ import { copyBytes } from '../base/bytes.ts';
 import { andThen, type MaybePromise } from '../base/maybe-promise.ts';
 import type { FoundEntry } from '../entries/versioned-entry.ts';
 import type { ReadFrom } from '../io/read-queue.ts';
-import type { SortedRun } from '../sorted-run/sorted-run.ts';
+import type { Run } from '../sorted-run/run.ts';
 import type { StoreVersion } from '../store/store-version.ts';
 import { ASK_RUNS, findEntry, findInMemtables, findInRuns } from './find-entry.ts';
 import { readValue } from './read-value.ts';
@@ -20,7 +20,7 @@ export interface PresentEntry {
 
 /** The result of reading a key from a list of runs. It is valid until the runs of the store change. */
 export interface RunsRead {
-  readonly runs: readonly SortedRun[];
+  readonly runs: readonly Run[];
   readonly entry: PresentEntry | undefined;
 }
 

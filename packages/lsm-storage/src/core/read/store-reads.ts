@@ -84,7 +84,8 @@ export abstract class StoreReads {
     const reader = this.readQueue.reader({ background: true });
     const sum = async (): Promise<number> => {
       let bytes = 0;
-      for (const run of version.runs) bytes += await run.approximateBytes({ from, to }, reader);
+      const files = version.runs.flatMap((run) => run.filesWithin({ from, to }));
+      for (const file of files) bytes += await file.approximateBytes({ from, to }, reader);
       return bytes;
     };
     return this.underWay.during(() => version.heldDuring(sum()));

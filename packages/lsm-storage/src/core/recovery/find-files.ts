@@ -7,6 +7,7 @@ import type { BlockFileName } from '../block-file/block-file.ts';
 import { originOf } from '../commit-log/segment-file.ts';
 import { beginsAs, FILE_HEADER_BYTES, type FileKind, isWhole, numberIn } from '../io/file-header.ts';
 import {
+  DROPPED_FILE,
   fileNumberOf,
   runFileName,
   runNumbers,
@@ -31,6 +32,8 @@ export interface FoundFiles {
   readonly orphans: readonly string[];
   /** No new file may have a number below this one. */
   readonly nextFileNumber: number;
+  /** True if {@link DROPPED_FILE} exists. */
+  readonly hasDroppedValues: boolean;
 }
 
 /** Numbers from here on are probably an application's timestamps in seconds. No store creates this many files. */
@@ -46,7 +49,12 @@ export async function findFiles(fileSystem: FileSystem, state: ManifestState): P
     if (mayBeOwn(kind, number, await readHeader(fileSystem, name))) orphans.push(name);
     else nextFileNumber = Math.max(nextFileNumber, number + 1);
   }
-  return { ...(await findSegments(fileSystem, state, segmentNumbers(names))), orphans, nextFileNumber };
+  return {
+    ...(await findSegments(fileSystem, state, segmentNumbers(names))),
+    orphans,
+    nextFileNumber,
+    hasDroppedValues: names.includes(DROPPED_FILE),
+  };
 }
 
 /** True if a damaged run or value file belongs to the store: its header still has the right kind or number. */

@@ -11,6 +11,7 @@ import { Memtable } from '../memtable/memtable.ts';
 import type { ResolvedOptions } from '../options/options.ts';
 import type { FileSystem } from '../ports/file-system.ts';
 import type { ManifestState } from '../ports/manifest.ts';
+import { runsOf } from '../sorted-run/run.ts';
 import { SortedRun } from '../sorted-run/sorted-run.ts';
 import { Store, type StoreDependencies } from '../store/store.ts';
 import { ValueFile } from '../value-file/value-file.ts';
@@ -18,7 +19,7 @@ import { findFiles, type FoundFiles } from './find-files.ts';
 import type { RecoveryReport } from './recovery-report.ts';
 import { replayLog } from './replay-log.ts';
 
-export interface RecoveredStore {
+export interface RecoveredStore extends Pick<FoundFiles, 'hasDroppedValues'> {
   readonly store: Store;
   readonly log: CommitLog;
   /** Sequence of the newest entry, flushed or replayed. */
@@ -41,7 +42,7 @@ export async function recover(use: StoreDependencies, options: ResolvedOptions):
     const orphansRemoved = stays ? 0 : await removeOrphans(fileSystem, found.orphans);
     const { recovered } = replayed;
     const opening = nextOpening(state.openings ?? [], recovered.nextSegment, use.clock.now());
-    const parts = { memtables: [memtable], codec: use.codec, ...files };
+    const parts = { memtables: [memtable], codec: use.codec, runs: runsOf(files.runs), valueFiles: files.valueFiles };
     const store = new Store(use, parts, state, found.nextFileNumber, opening);
     // The manifest must know that the log is shorter now. Otherwise the next opening misses the segments that were set aside.
     if (replayed.report.stoppedAt !== undefined && !options.readOnly) await store.recordOpening();
@@ -54,6 +55,7 @@ export async function recover(use: StoreDependencies, options: ResolvedOptions):
     return {
       store,
       log,
+      hasDroppedValues: found.hasDroppedValues,
       lastSequence: replayed.lastSequence,
       report: { ...replayed.report, orphansRemoved },
     };

@@ -1,10 +1,11 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runOf } from '../../testing/compacted-store.ts';
+import { ALL_KEYS } from '../entries/key-ranges.ts';
 import { chooseRuns, type FoundRun } from './choose-runs.ts';
 
 function found(number: number, firstSequence: number, lastSequence: number, complete = true): FoundRun {
-  return { run: runOf({ number, firstSequence, lastSequence }), complete };
+  return { run: runOf({ number, firstSequence, lastSequence }), complete, keys: ALL_KEYS, isFragment: false };
 }
 
 function chosen(runs: readonly FoundRun[]): Record<'live' | 'superseded' | 'misfits', number[]> {

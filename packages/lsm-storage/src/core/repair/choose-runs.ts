@@ -1,19 +1,29 @@
 /**
- * Chooses which of the run files in a directory form the store. Live runs never overlap in their sequences, and a
- * compaction replaces several runs by one. So overlapping runs are the inputs and the output of a compaction. The
- * output has all their data, whether or not the manifest ever listed it.
+ * Chooses which of the run files in a directory form the store. If the sequences of one file cover those of another,
+ * they are an output and an input of a compaction. The output has all data of the input, whether or not the manifest
+ * ever listed it. If the output is a fragment, that holds only within its own keys.
  */
 
+import { ALL_KEYS, clipRanges, mergeRanges, subtractRanges } from '../entries/key-ranges.ts';
+import type { KeyRange } from '../entries/versioned-entry.ts';
 import type { RunDescription } from '../ports/manifest.ts';
 
 export interface FoundRun {
   readonly run: RunDescription;
   /** True if all value files that it points to exist. */
   readonly complete: boolean;
+  /** The smallest range with all its entries and range tombstones. */
+  readonly keys: KeyRange;
+  readonly isFragment: boolean;
+}
+
+export interface LiveRun extends FoundRun {
+  /** The parts of it that no fragment has replaced. Absent if that is all of it. */
+  readonly remaining?: readonly KeyRange[];
 }
 
 export interface ChosenRuns {
-  readonly live: readonly FoundRun[];
+  readonly live: readonly LiveRun[];
   /** Runs whose data is all in other runs. */
   readonly superseded: readonly FoundRun[];
   /** Runs that overlap live ones in a way that the engine never produces. */
@@ -21,6 +31,25 @@ export interface ChosenRuns {
 }
 
 export function chooseRuns(found: readonly FoundRun[]): ChosenRuns {
+  const whole = chooseWholeRuns(found.filter((file) => !file.isFragment));
+  const candidates = [...whole.live, ...found.filter((file) => file.isFragment)];
+  const live: LiveRun[] = [];
+  const superseded = [...whole.superseded];
+  for (const candidate of candidates) {
+    const outputs = candidates.filter((other) => replaces(other.run, candidate.run));
+    const replaced = outputs.flatMap((other) => clipRanges([other.isFragment ? other.keys : ALL_KEYS], candidate.keys));
+    const remaining = subtractRanges([candidate.keys], mergeRanges([replaced]));
+    if (remaining.length === 0) superseded.push(candidate);
+    else live.push(replaced.length === 0 ? candidate : { ...candidate, remaining });
+  }
+  return { live, superseded, misfits: whole.misfits };
+}
+
+function replaces(output: RunDescription, input: RunDescription): boolean {
+  return covers(output, input) && (lengthOf(output) > lengthOf(input) || output.number > input.number);
+}
+
+function chooseWholeRuns(found: readonly FoundRun[]): ChosenRuns {
   const live: FoundRun[] = [];
   const superseded: FoundRun[] = [];
   const misfits: FoundRun[] = [];

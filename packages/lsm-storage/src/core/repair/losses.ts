@@ -6,12 +6,13 @@
 import { checkArray, checkType } from '../base/check-arguments.ts';
 import { readsWithoutDamage, StorageError, unreadable } from '../base/errors.ts';
 import { wholeBytes } from '../block-file/block.ts';
-import { planOf } from '../compaction/compaction-plan.ts';
+import { type CompactionPlan, rewriteOf } from '../compaction/compaction-plan.ts';
 import { keyAfter, mergeRanges } from '../entries/key-ranges.ts';
 import type { KeyRange, ValuePointer } from '../entries/versioned-entry.ts';
 import { runFileName, runNumbers, valueFileNumbers } from '../io/file-names.ts';
 import type { Pace } from '../io/pacer.ts';
 import type { Compactor } from '../maintenance/compactor.ts';
+import { filesOf } from '../manifest/run-outline.ts';
 import type { RunLoss } from '../ports/run-damage.ts';
 import type { SortedRun } from '../sorted-run/sorted-run.ts';
 import type { StoreVersion } from '../store/store-version.ts';
@@ -48,15 +49,14 @@ export async function cutOut(store: Store, compactor: Compactor, loss: Loss): Pr
   checkArray('the runs of a loss', loss?.runs);
   const { file, runs: losses } = loss;
   for (const cut of losses) checkType('a run of a loss', cut, 'object');
-  await compactor.exclusively(() => {
-    const { runs } = store;
-    return losses.map((cut) => {
-      const at = runs.findIndex(({ number }) => number === cut.run);
-      if (at >= 0) return { ...planOf(runs, at, at + 1, 'damage', cut.valueFiles), cut };
-      const what = `run ${cut.run}, from which the damage of ${file} was to be cut out, was compacted away meanwhile`;
-      throw new StorageError('NOT_FOUND', `${what}: call lossOf again`);
-    });
-  });
+  const planFor = (cut: RunLoss): CompactionPlan => {
+    const damaged = store.runs.flatMap(filesOf).find(({ number }) => number === cut.run);
+    if (damaged !== undefined) return { ...rewriteOf(store.runs, [damaged], 'damage', cut.valueFiles), cut };
+    const what = `run ${cut.run}, from which the damage of ${file} was to be cut out, was compacted away meanwhile`;
+    throw new StorageError('NOT_FOUND', `${what}: call lossOf again`);
+  };
+  const cuts = new Map(losses.map((cut) => [cut.run, cut]));
+  await compactor.exclusively([...cuts.values()].map((cut) => () => planFor(cut)));
   // Compactions that failed on the damage may succeed now.
   compactor.keepUp();
   await store.removals();
@@ -67,16 +67,16 @@ type Search = (version: StoreVersion, pace: Pace) => Promise<RunLoss[]>;
 function searchFor(file: string): Search {
   const [run] = runNumbers([file]);
   if (run !== undefined) {
-    return async ({ runs }, pace) => {
-      const loss = await runs.find(({ description }) => description.number === run)?.loss(pace);
+    return async ({ runFiles }, pace) => {
+      const loss = await runFiles.find(({ description }) => description.number === run)?.loss(pace);
       return loss === undefined ? [] : [loss];
     };
   }
   const [number] = valueFileNumbers([file]);
   if (number !== undefined) {
-    return async ({ runs, valueFiles }, pace) => {
+    return async ({ runFiles, valueFiles }, pace) => {
       const values = valueFiles.get(number);
-      return values === undefined || !(await values.isDamaged(pace)) ? [] : lossOfValues(values, runs, pace);
+      return values === undefined || !(await values.isDamaged(pace)) ? [] : lossOfValues(values, runFiles, pace);
     };
   }
   const what = 'only runs and value files can be cut out of a store; log and manifest need a repair or a restore';

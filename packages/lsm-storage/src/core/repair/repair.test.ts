@@ -148,7 +148,7 @@ describe('repair', { timeout: soak.timeout }, () => {
 
   it('touches nothing of a store of another format version', async () => {
     const { disk } = await closedStore();
-    giveVersion(disk, runFileName(3), 3);
+    giveVersion(disk, runFileName(3), 4);
     const before = await disk.list('');
     expect(await codeOf(() => repairOn(disk))).toBe('UNSUPPORTED_FORMAT');
     expect((await disk.list('')).filter((name) => !name.startsWith('manifest.db.new'))).toEqual(before);

@@ -10,6 +10,8 @@
 import { isDamage, isIoError, StorageError } from '../base/errors.ts';
 import type { BlockFileName } from '../block-file/block-file.ts';
 import { sealedSegment } from '../commit-log/segment-file.ts';
+import { endsAfter, keyAfter } from '../entries/key-ranges.ts';
+import { FRAGMENT_VERSION } from '../io/file-header.ts';
 import {
   companionsOf,
   highestFileNumber,
@@ -24,7 +26,14 @@ import {
   valueFileNumbers,
 } from '../io/file-names.ts';
 import { replaceFile } from '../io/with-file.ts';
-import type { Manifest, ManifestEdit, ManifestPosition, ValueFileDescription } from '../ports/manifest.ts';
+import type {
+  AddedRun,
+  Manifest,
+  ManifestEdit,
+  ManifestPosition,
+  RunDescription,
+  ValueFileDescription,
+} from '../ports/manifest.ts';
 import type { FilePorts } from '../ports/storage-ports.ts';
 import { isOwn } from '../recovery/find-files.ts';
 import { freeLostName } from '../recovery/set-aside.ts';
@@ -32,7 +41,7 @@ import { describeRun } from '../sorted-run/describe-run.ts';
 import { runFile } from '../sorted-run/run-footer.ts';
 import { RunScanner } from '../sorted-run/run-scanner.ts';
 import { describeValueFile, valueFile } from '../value-file/value-file.ts';
-import { chooseRuns, type ChosenRuns, type FoundRun } from './choose-runs.ts';
+import { chooseRuns, type ChosenRuns, type FoundRun, type LiveRun } from './choose-runs.ts';
 import { findLogPosition } from './log-position.ts';
 import { rewriteRun } from './rewrite-run.ts';
 
@@ -107,7 +116,7 @@ class Repair {
     await this.#findValueFiles();
     const chosen = chooseRuns(await this.#findRuns());
     const live = await this.#completed(chosen);
-    const referenced = new Set(live.flatMap(({ run }) => run.references.map(({ file }) => file)));
+    const referenced = new Set(live.flatMap((run) => run.references.map(({ file }) => file)));
     const valueFiles = [...this.#valueFiles.values()].filter(({ number }) => referenced.has(number));
     // A value file that no live run points to may belong to a lost run.
     const others = [...this.#valueFiles.keys()].filter((number) => !referenced.has(number));
@@ -122,7 +131,7 @@ class Repair {
     return {
       runs: live.length,
       valueFiles: valueFiles.length,
-      entries: live.reduce((sum, { run }) => sum + run.entries, 0),
+      entries: live.reduce((sum, run) => sum + run.entries, 0),
       lostFiles: [...this.#lost.keys()],
       reasons: Object.fromEntries(this.#lost),
       entriesDropped: this.#entriesDropped,
@@ -140,27 +149,34 @@ class Repair {
   async #findRuns(): Promise<FoundRun[]> {
     const found: FoundRun[] = [];
     for (const number of runNumbers(this.#names)) {
-      const added = await this.#ifSound(runFile(number), () => this.#describe(number));
+      const described = await this.#ifSound(runFile(number), () => this.#describe(number));
       // An application's file is not a lost run.
       this.#runLost ||= this.#damaged.has(runFileName(number));
-      if (added === undefined) continue;
-      await this.#commit({ addedRuns: [added] });
-      found.push({ run: added.run, complete: added.run.references.every(({ file }) => this.#valueFiles.has(file)) });
+      if (described === undefined) continue;
+      await this.#commit({ addedRuns: [described.added] });
+      found.push(described.found);
     }
     return found;
   }
 
-  async #describe(number: number): ReturnType<typeof describeRun> {
+  async #describe(number: number): Promise<{ readonly added: AddedRun; readonly found: FoundRun }> {
     const scanner = await RunScanner.open(this.#ports, number);
     try {
-      return await describeRun(scanner);
+      const added = await describeRun(scanner);
+      const { run } = added;
+      const { lastKey, file } = scanner;
+      // The largest key is either that of an entry, or the exclusive end of a range tombstone.
+      const to = lastKey === undefined || endsAfter(run.largestKey, lastKey) ? run.largestKey : keyAfter(lastKey);
+      const complete = run.references.every((reference) => this.#valueFiles.has(reference.file));
+      const isFragment = file.version === FRAGMENT_VERSION;
+      return { added, found: { run, complete, isFragment, keys: { from: run.smallestKey, to } } };
     } finally {
       await scanner.close();
     }
   }
 
-  /** Returns the live runs, after rewriting those that point to lost value files without the affected entries. */
-  async #completed({ live, superseded, misfits }: ChosenRuns): Promise<FoundRun[]> {
+  /** Returns the live run files, after rewriting those that have replaced parts or point to lost value files. */
+  async #completed({ live, superseded, misfits }: ChosenRuns): Promise<RunDescription[]> {
     for (const { run, complete } of superseded) {
       if (!complete)
         this.#damaged.set(runFileName(run.number), 'it points into lost value files, and others have all of it');
@@ -168,26 +184,33 @@ class Repair {
     for (const { run } of misfits)
       this.#damaged.set(runFileName(run.number), 'its sequences overlap with those of others');
     this.#runLost ||= misfits.length > 0;
-    const completed: FoundRun[] = [];
-    for (const found of live) completed.push(...(found.complete ? [found] : await this.#rewrite(found)));
+    const completed: RunDescription[] = [];
+    for (const found of live) {
+      const isIntact = found.complete && found.remaining === undefined;
+      completed.push(...(isIntact ? [found.run] : await this.#rewrite(found)));
+    }
     return completed;
   }
 
-  async #rewrite({ run }: FoundRun): Promise<FoundRun[]> {
-    const number = this.#nextFileNumber++;
+  async #rewrite({ run, keys, isFragment, complete, remaining }: LiveRun): Promise<RunDescription[]> {
     const hasValues = (file: number): boolean => this.#valueFiles.has(file);
-    const { added, entriesDropped } = await rewriteRun(this.#ports, run, number, hasValues);
-    this.#entriesDropped += entriesDropped;
-    const why = `${entriesDropped} of its values lay in lost value files; the rest of it was written anew`;
-    this.#damaged.set(runFileName(run.number), why);
-    const addedRuns = added === undefined ? [] : [added];
+    const addedRuns: AddedRun[] = [];
+    let dropped = 0;
+    for (const part of remaining ?? [isFragment ? keys : undefined]) {
+      const { added, entriesDropped } = await rewriteRun(this.#ports, run, this.#nextFileNumber++, hasValues, part);
+      if (added !== undefined) addedRuns.push(added);
+      dropped += entriesDropped;
+    }
+    this.#entriesDropped += dropped;
+    const why = `${dropped} of its values lay in lost value files; the rest of it was written anew`;
+    if (!complete) this.#damaged.set(runFileName(run.number), why);
     await this.#commit({ addedRuns, removedRuns: [run.number], forgottenRuns: [run.number] });
-    return addedRuns.map((rewritten) => ({ run: rewritten.run, complete: true }));
+    return addedRuns.map((added) => added.run);
   }
 
-  async #findPosition(live: readonly FoundRun[]): Promise<ManifestPosition & Pick<ManifestEdit, 'openings'>> {
+  async #findPosition(live: readonly RunDescription[]): Promise<ManifestPosition & Pick<ManifestEdit, 'openings'>> {
     const { fileSystem } = this.#ports;
-    const inRuns = Math.max(0, ...live.map(({ run }) => run.lastSequence));
+    const inRuns = Math.max(0, ...live.map((run) => run.lastSequence));
     const found = await findLogPosition(fileSystem, segmentNumbers(this.#names), inRuns);
     const { oldestSegment = 1, flushedSequence } = found;
     if (found.oldestSegment === undefined && flushedSequence > 0) {

@@ -1,5 +1,7 @@
-/** Rewrites a run without the entries whose values are lost. */
+/** Rewrites a run file, or a part of it, without the entries whose values are lost. */
 
+import { ALL_KEYS, clipRanges, coversKey } from '../entries/key-ranges.ts';
+import type { KeyRange } from '../entries/versioned-entry.ts';
 import type { RunPlan } from '../ports/job.ts';
 import type { AddedRun, RunDescription } from '../ports/manifest.ts';
 import type { FilePorts } from '../ports/storage-ports.ts';
@@ -14,19 +16,25 @@ export interface RewrittenRun {
   readonly entriesDropped: number;
 }
 
-/** The new run gets `number` and covers the same sequences. `hasValues` says if a value file exists. */
+/**
+ * The new file gets `number` and covers the same sequences. `hasValues` says if a value file exists. With `part`, the
+ * new file is a fragment that has only these keys.
+ */
 export async function rewriteRun(
   ports: FilePorts,
   run: RunDescription,
   number: number,
   hasValues: (valueFile: number) => boolean,
+  part?: KeyRange,
 ): Promise<RewrittenRun> {
   const scanner = await RunScanner.open(ports, run.number, run);
+  const plan = { ...planFor(run, number), isFragment: part !== undefined };
+  const keys = part ?? ALL_KEYS;
   let entriesDropped = 0;
   try {
-    const added = await writeRun(ports, planFor(run, number), async (writer) => {
-      entriesDropped = await copyEntries(scanner, writer, hasValues);
-      for (const range of scanner.ranges) writer.addRange(range);
+    const added = await writeRun(ports, plan, async (writer) => {
+      entriesDropped = await copyEntries(scanner, writer, keys, hasValues);
+      for (const range of clipRanges(scanner.ranges, keys)) writer.addRange(range);
     });
     return { added, entriesDropped };
   } finally {
@@ -38,12 +46,14 @@ export async function rewriteRun(
 async function copyEntries(
   scanner: RunScanner,
   writer: RunWriter,
+  keys: KeyRange,
   hasValues: (valueFile: number) => boolean,
 ): Promise<number> {
   let dropped = 0;
   for (let scanned = await scanner.nextBlock(); scanned !== undefined; scanned = await scanner.nextBlock()) {
     for (let i = 0; i < scanned.entries.count; i++) {
       const entry = scanned.entries.entryAt(i);
+      if (!coversKey([keys], entry.key)) continue;
       const { value } = entry;
       const lost = value !== undefined && !(value instanceof Uint8Array) && !hasValues(value.file);
       if (lost) dropped++;

@@ -157,9 +157,9 @@ interface Part {
   readonly bytes: number;
 }
 
-function filesOf({ runs, valueFiles }: StoreVersion): ScrubbedFile[] {
+function filesOf({ runFiles, valueFiles }: StoreVersion): ScrubbedFile[] {
   return [
-    ...runs.map(({ file, pages }) => ({ name: runFile(file.number), blocks: file, pages })),
+    ...runFiles.map(({ file, pages }) => ({ name: runFile(file.number), blocks: file, pages })),
     ...Array.from(valueFiles.values(), ({ file }) => ({ name: valueFile(file.number), blocks: file, pages: 0 })),
   ];
 }

@@ -105,7 +105,7 @@ export function verifyStore(use: VerifyDependencies, options: VerifyOptions): Pr
 
   return readAtPace(use, options, async (version, pace) => {
     const { skip } = options;
-    const runs = version.runs.filter(({ description }) => !skip?.has(runFileName(description.number)));
+    const runs = version.runFiles.filter(({ description }) => !skip?.has(runFileName(description.number)));
     const valueFiles = [...version.valueFiles.values()].filter(
       ({ description }) => !skip?.has(valueFileName(description.number)),
     );

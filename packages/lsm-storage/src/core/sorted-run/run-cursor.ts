@@ -53,6 +53,10 @@ export class RunCursor {
     return this.#block === undefined && !this.#hasEnded;
   }
 
+  get hasEnded(): boolean {
+    return this.#hasEnded;
+  }
+
   /** Loads the needed data synchronously. */
   supplySync(): void {
     while (this.needsData) {

@@ -30,12 +30,18 @@ export class RunScanner {
   readonly #codec: Codec;
   readonly #walk: BlockWalk;
   #block: EntriesBlock | undefined;
+  #lastBlock: EntriesBlock | undefined;
   #at = 0;
   #ended = false;
   #current: RunEntry | undefined;
 
   /** Takes the run's range tombstones instead of reading them. `pace` limits the read rate. */
-  constructor(file: BlockFile, ranges: readonly KeyRange[], codec: Codec, options: Pick<WalkOptions, 'pace' | 'gaps'>) {
+  constructor(
+    file: BlockFile,
+    ranges: readonly KeyRange[],
+    codec: Codec,
+    options: Pick<WalkOptions, 'pace' | 'gaps' | 'start'>,
+  ) {
     this.file = file;
     this.footer = runFooterOf(file);
     this.ranges = ranges;
@@ -43,11 +49,19 @@ export class RunScanner {
     this.#walk = new BlockWalk(file, { end: this.footer.entriesEnd, ...options });
   }
 
-  /** Checks the file against `recorded`. Without it, accepts any complete run of this number. */
-  static async open({ fileSystem, codec }: FilePorts, number: number, recorded?: RecordedFile): Promise<RunScanner> {
+  /**
+   * Checks the file against `recorded`. Without it, accepts any complete run of this number. `start` is the position of
+   * the first block to read.
+   */
+  static async open(
+    { fileSystem, codec }: FilePorts,
+    number: number,
+    recorded?: RecordedFile,
+    start?: number,
+  ): Promise<RunScanner> {
     const file = await BlockFile.open(fileSystem, runFile(number), recorded);
     try {
-      return await RunScanner.over(file, codec);
+      return new RunScanner(file, await readRanges(file, codec), codec, { start });
     } catch (error) {
       await file.close();
       throw error;
@@ -103,7 +117,13 @@ export class RunScanner {
     const { pointer, kind, block } = walked;
     const place = { file: this.file.path, offset: pointer.position };
     if (kind !== 'entries') throw new CorruptionError(place.file, place.offset, 'this is no block of entries');
-    return { pointer, entries: new EntriesBlock(openBlock(block, this.#codec, place), place) };
+    this.#lastBlock = new EntriesBlock(openBlock(block, this.#codec, place), place);
+    return { pointer, entries: this.#lastBlock };
+  }
+
+  /** The greatest key of the blocks read so far. */
+  get lastKey(): Uint8Array | undefined {
+    return this.#lastBlock?.keyAt(this.#lastBlock.count - 1);
   }
 
   async close(): Promise<void> {

@@ -6,6 +6,8 @@
 import { copyBytes } from '../base/bytes.ts';
 import { BlockFileWriter } from '../block-file/block-file-writer.ts';
 import { type KeyRange, PackedValue, type RunEntry, type VersionedEntry } from '../entries/versioned-entry.ts';
+import { FRAGMENT_VERSION } from '../io/file-header.ts';
+import { runFileName, valueFileName } from '../io/file-names.ts';
 import type { RunPlan } from '../ports/job.ts';
 import type { AddedRun, RunPage } from '../ports/manifest.ts';
 import type { FilePorts } from '../ports/storage-ports.ts';
@@ -33,12 +35,20 @@ export async function writeRun(
   plan: RunPlan,
   fill: (writer: RunWriter) => Promise<void>,
 ): Promise<AddedRun | undefined> {
-  const run = new BlockFileWriter(fileSystem, runFile(plan.run), codec);
+  const run = new BlockFileWriter(
+    fileSystem,
+    runFile(plan.run),
+    codec,
+    plan.isFragment === true ? FRAGMENT_VERSION : undefined,
+  );
   const values = new ValueFileWriter(fileSystem, codec, plan.valueFile);
   try {
     const writer = new RunWriter(run, values, plan);
     await fill(writer);
-    const added = await writer.finish();
+    const valueFile = await values.finish();
+    // A repair prefers a finished fragment to its inputs, so no crash may leave one without its value file.
+    if (valueFile !== undefined && plan.isFragment === true) await fileSystem.syncDirectory('');
+    const added = await writer.finish(valueFile);
     if (added !== undefined) await fileSystem.syncDirectory('');
     return added;
   } catch (error) {
@@ -46,6 +56,10 @@ export async function writeRun(
     await values.abandon();
     throw error;
   }
+}
+
+export function fileNamesOf({ run, valueFile }: AddedRun): string[] {
+  return [runFileName(run.number), ...(valueFile === undefined ? [] : [valueFileName(valueFile.number)])];
 }
 
 /** Made by {@link writeRun}. The bytes that it is given must not change before the run is finished. */
@@ -78,6 +92,11 @@ export class RunWriter {
     return this.#run.position + this.#values.bytes;
   }
 
+  /** True if the run file has this size, or the value file twice this size. */
+  hasReached(fragmentBytes: number): boolean {
+    return this.#run.position >= fragmentBytes || this.#values.bytes >= 2 * fragmentBytes;
+  }
+
   /** True if the caller should call `drain`. */
   get full(): boolean {
     return this.#run.full || this.#values.full;
@@ -107,8 +126,8 @@ export class RunWriter {
     await this.#run.drain();
   }
 
-  /** Syncs both files, but not their directory. */
-  async finish(): Promise<AddedRun | undefined> {
+  /** Syncs the run file, but not its directory. The value file must be finished. */
+  async finish(valueFile: AddedRun['valueFile']): Promise<AddedRun | undefined> {
     if (this.#summary.size === 0) return undefined;
     if (this.#block.count > 0) this.#finishBlock();
     this.#pagesWriter.finish();
@@ -116,7 +135,6 @@ export class RunWriter {
     const summary = this.#summary.describe();
     const entriesEnd = this.#run.position;
     for (const raw of encodeRanges(this.#ranges)) this.#run.append('ranges', raw);
-    const valueFile = await this.#values.finish();
     const file = await this.#run.finish(numbersOfFooter({ entriesEnd, ...summary, firstSequence, lastSequence }));
     return { run: { number, ...file, ...summary, firstSequence, lastSequence }, pages: this.#pages, valueFile };
   }

@@ -413,7 +413,7 @@ describe('a damaged run', () => {
     await expect(opening()).rejects.toThrow('not the file that the manifest recorded');
     disk.place(runFileName(1), original);
     giveVersion(disk, runFileName(1), 1);
-    const message = `${runFileName(1)} has format version 1, this engine reads version 2`;
+    const message = `${runFileName(1)} has format version 1, this engine reads version 2 or 3`;
     await expect(opening()).rejects.toMatchObject({ code: 'UNSUPPORTED_FORMAT', message });
     await disk.remove(runFileName(1));
     await expect(opening()).rejects.toThrow('it is missing');

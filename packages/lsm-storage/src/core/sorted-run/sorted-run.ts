@@ -1,4 +1,4 @@
-/** Reads a sorted run (an SSTable): an immutable file of entries, with its index and filters in the manifest. */
+/** Reads one file of a run (an SSTable). It is immutable, and has its index and filters in the manifest. */
 
 import { compareBytes, copyBytes } from '../base/bytes.ts';
 import { CorruptionError } from '../base/errors.ts';
@@ -7,10 +7,12 @@ import { BlockFile } from '../block-file/block-file.ts';
 import type { BlockCache } from '../cache/block-cache.ts';
 import { coversKey } from '../entries/key-ranges.ts';
 import { type CursorStart, detached, type FoundEntry, type KeyRange } from '../entries/versioned-entry.ts';
+import { FILE_HEADER_BYTES, FRAGMENT_VERSION } from '../io/file-header.ts';
 import { MANIFEST_FILE } from '../io/file-names.ts';
 import type { Pace } from '../io/pacer.ts';
 import type { DiskReader, ReadFrom } from '../io/read-queue.ts';
 import { checksumOfDescription, checksumOfPage } from '../manifest/manifest-checksum.ts';
+import { bytesOf } from '../manifest/run-outline.ts';
 import type { RunDescription, RunPage } from '../ports/manifest.ts';
 import type { RunFooter, RunLoss } from '../ports/run-damage.ts';
 import type { StoragePorts } from '../ports/storage-ports.ts';
@@ -106,20 +108,29 @@ export class SortedRun {
    * Estimates the bytes on disk of a key range, counting values in value files by their average. It is exact to a
    * block, or to an entry if the run has such values, because one block may point to many megabytes.
    */
-  approximateBytes({ from, to }: KeyRange, source: ReadFrom): MaybePromise<number> {
-    const { smallestKey, largestKey, references } = this.description;
+  approximateBytes(range: KeyRange, source: ReadFrom): MaybePromise<number> {
+    const { references } = this.description;
     const { entriesBytes } = this.#blocks;
     if (entriesBytes === 0) return 0;
-    const before = (key: Uint8Array): MaybePromise<number> =>
-      this.#blocks.bytesBefore(key, references.length > 0, source);
+    return andThen(this.entriesBytesIn(range, references.length > 0, source), (bytes) => {
+      return bytes + Math.round((bytesOf(references) * bytes) / entriesBytes);
+    });
+  }
+
+  /** Estimates the bytes that a key range has in this file. With `byEntry` it reads the blocks at both ends. */
+  entriesBytesIn({ from, to }: KeyRange, byEntry: boolean, source: ReadFrom): MaybePromise<number> {
+    const { smallestKey, largestKey } = this.description;
+    const before = (key: Uint8Array): MaybePromise<number> => this.#blocks.bytesBefore(key, byEntry, source);
     const endsBehind = to === undefined || (largestKey !== undefined && compareBytes(to, largestKey) > 0);
-    const apart = references.reduce((sum, reference) => sum + reference.bytes, 0);
     return andThen(compareBytes(from, smallestKey) <= 0 ? 0 : before(from), (start) =>
-      andThen(endsBehind ? entriesBytes : before(to), (end) => {
-        const bytes = Math.max(0, end - start);
-        return bytes + Math.round((apart * bytes) / entriesBytes);
-      }),
+      andThen(endsBehind ? this.#blocks.entriesBytes : before(to), (end) => Math.max(0, end - start)),
     );
+  }
+
+  /** Returns the position of the first block that can have this key or a greater one. */
+  async positionOf(key: Uint8Array, reader: DiskReader): Promise<number> {
+    if (compareBytes(key, this.description.smallestKey) <= 0) return FILE_HEADER_BYTES;
+    return FILE_HEADER_BYTES + (await this.#blocks.bytesBefore(key, false, reader));
   }
 
   /** Estimates the share of expired entries, from 0 to 1, from the first entries of a few blocks. */
@@ -176,6 +187,11 @@ export class SortedRun {
 
   get file(): BlockFile {
     return this.#file;
+  }
+
+  /** True if it was written as a part of a run. */
+  get isFragment(): boolean {
+    return this.#file.version === FRAGMENT_VERSION;
   }
 
   /** The number of pages of its index. */

@@ -6,6 +6,7 @@
 
 import type { Memtable } from '../memtable/memtable.ts';
 import type { Codec } from '../ports/codec.ts';
+import type { Run } from '../sorted-run/run.ts';
 import type { SortedRun } from '../sorted-run/sorted-run.ts';
 import type { ValueFile } from '../value-file/value-file.ts';
 import type { EmptyStretches } from './empty-stretches.ts';
@@ -16,7 +17,7 @@ export interface StoreParts {
   /** Newest first: the active memtable, then the immutable ones that wait for their flush. */
   readonly memtables: readonly Memtable[];
   /** Newest first. */
-  readonly runs: readonly SortedRun[];
+  readonly runs: readonly Run[];
   readonly valueFiles: ReadonlyMap<number, ValueFile>;
   /** The codec of the packed values in the memtables. */
   readonly codec: Codec;
@@ -53,9 +54,11 @@ export class Lifetimes {
 
 export class StoreVersion implements StoreParts {
   readonly memtables: readonly Memtable[];
-  readonly runs: readonly SortedRun[];
+  readonly runs: readonly Run[];
   readonly valueFiles: ReadonlyMap<number, ValueFile>;
   readonly codec: Codec;
+  /** The files of all runs, newest run first. */
+  readonly runFiles: readonly SortedRun[];
   /** Shared by all versions of the store. */
   readonly emptyStretches: EmptyStretches;
   readonly #lifetimes: Lifetimes;
@@ -65,6 +68,7 @@ export class StoreVersion implements StoreParts {
   constructor(parts: StoreParts, lifetimes: Lifetimes, emptyStretches: EmptyStretches) {
     this.memtables = parts.memtables;
     this.runs = parts.runs;
+    this.runFiles = parts.runs.flatMap((run) => run.files);
     this.valueFiles = parts.valueFiles;
     this.codec = parts.codec;
     this.emptyStretches = emptyStretches;
@@ -97,7 +101,8 @@ export class StoreVersion implements StoreParts {
 
   *#parts(): IterableIterator<StorePart> {
     yield* this.memtables;
-    yield* this.runs;
+    // Older files are removed first, so that a repair after a crash finds no entry without its tombstone.
+    yield* this.runFiles.toReversed();
     yield* this.valueFiles.values();
   }
 }

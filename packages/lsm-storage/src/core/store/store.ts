@@ -8,6 +8,7 @@ import { isShortage } from '../base/errors.ts';
 import type { BlockCache } from '../cache/block-cache.ts';
 import { runFileName, valueFileName } from '../io/file-names.ts';
 import { openingsFrom } from '../manifest/openings.ts';
+import { bytesOf, type RunOutline } from '../manifest/run-outline.ts';
 import { Memtable } from '../memtable/memtable.ts';
 import type { SlabPool } from '../memtable/slab-pool.ts';
 import type {
@@ -20,6 +21,8 @@ import type {
   ValueFileDescription,
 } from '../ports/manifest.ts';
 import type { StoragePorts } from '../ports/storage-ports.ts';
+import { fileNamesOf } from '../sorted-run/run-writer.ts';
+import { type Run, runsOf } from '../sorted-run/run.ts';
 import { SortedRun } from '../sorted-run/sorted-run.ts';
 import { ValueFile } from '../value-file/value-file.ts';
 import { EmptyStretches } from './empty-stretches.ts';
@@ -32,8 +35,10 @@ export interface StoreDependencies extends Omit<StoragePorts, 'jobs'> {
 
 /** The changes of one edit. */
 interface Change {
-  readonly added: AddedRun | undefined;
-  readonly removed: readonly SortedRun[];
+  readonly added: readonly AddedRun[];
+  readonly removed: readonly RunDescription[];
+  /** Value files to remove although runs point to them. */
+  readonly deletedValueFiles?: readonly number[];
   /** The new flush position of the log. Default: unchanged. */
   readonly position?: Pick<ManifestPosition, 'flushedSequence' | 'oldestSegment'>;
   /** The memtables that the added run replaces. */
@@ -117,12 +122,18 @@ export class Store {
     return this.#position;
   }
 
-  get runs(): readonly RunDescription[] {
+  get runs(): readonly RunOutline[] {
     return this.#current.runs.map((run) => run.description);
   }
 
   get valueFiles(): readonly ValueFileDescription[] {
     return [...this.#current.valueFiles.values()].map((file) => file.description);
+  }
+
+  /** The size of the obsolete files that readers still use. */
+  get heldBytes(): number {
+    const files = this.#lifetimes.parts().flatMap((part) => (part instanceof Memtable ? [] : part.description));
+    return bytesOf(files) - bytesOf(this.runs) - bytesOf(this.valueFiles);
   }
 
   /** Returns a number that no file has had. */
@@ -154,12 +165,16 @@ export class Store {
     added: AddedRun | undefined,
     position: Pick<ManifestPosition, 'flushedSequence' | 'oldestSegment'>,
   ): Promise<void> {
-    return this.#commit({ added, removed: [], position, flushed: memtables });
+    return this.#commit({ added: added === undefined ? [] : [added], removed: [], position, flushed: memtables });
   }
 
-  /** Installs a compaction: its output replaces its inputs, which must be adjacent. */
-  compacted(inputs: readonly SortedRun[], added: AddedRun | undefined): Promise<void> {
-    return this.#commit({ added, removed: inputs });
+  /** Installs a step of a compaction. Range tombstones must cover all entries that point to `deletedValueFiles`. */
+  compacted(
+    removed: readonly RunDescription[],
+    added: readonly AddedRun[],
+    deletedValueFiles: readonly number[],
+  ): Promise<void> {
+    return this.#commit({ added, removed, deletedValueFiles });
   }
 
   /** Closes all files, even those of versions that are still held. Nothing may be read afterwards. */
@@ -240,77 +255,56 @@ export class Store {
   }
 
   async #apply(change: Change): Promise<void> {
-    const { added } = change;
-    const position = change.position ?? this.#position;
-    const removedValueFiles = this.#unreferenced(this.#runsAfter(change), added);
+    const { added, removed, deletedValueFiles = [], flushed = [], position = this.#position } = change;
     const forgottenRuns = this.#forgotten.splice(0);
-    const edit: ManifestEdit = {
-      ...position,
-      nextFileNumber: this.#nextFileNumber,
-      addedRuns: added === undefined ? [] : [added],
-      removedRuns: change.removed.map((run) => run.description.number),
-      forgottenRuns,
-      removedValueFiles,
-      openings: this.openingsFrom(position.oldestSegment),
-    };
-    let run: SortedRun | undefined;
-    let valueFile: ValueFile | undefined;
+    const removedRuns = new Set(removed.map(({ number }) => number));
+    const newRunFiles: SortedRun[] = [];
+    const newValueFiles: ValueFile[] = [];
+    let runs: readonly Run[];
+    let removedValueFiles: readonly number[];
     try {
       await this.#recordOpening();
       // Open the files before the edit. If that fails, the same entries go to other files later, and the manifest must
       // not list both.
-      if (added !== undefined) run = await SortedRun.open(this.#use, added.run, added.pages);
-      if (added?.valueFile !== undefined && !removedValueFiles.includes(added.valueFile.number)) {
-        valueFile = await ValueFile.open(this.#use, added.valueFile);
+      for (const { run, pages, valueFile } of added) {
+        newRunFiles.push(await SortedRun.open(this.#use, run, pages));
+        if (valueFile !== undefined) newValueFiles.push(await ValueFile.open(this.#use, valueFile));
       }
-      await this.#edit(edit);
+      const kept = this.#current.runFiles.filter((file) => !removedRuns.has(file.description.number));
+      runs = runsOf([...kept, ...newRunFiles], this.#current.runs);
+      removedValueFiles = [...new Set([...this.#unreferenced(runs), ...deletedValueFiles])];
+      await this.#edit({
+        ...position,
+        nextFileNumber: this.#nextFileNumber,
+        addedRuns: added,
+        removedRuns: [...removedRuns],
+        forgottenRuns,
+        removedValueFiles,
+        openings: this.openingsFrom(position.oldestSegment),
+      });
     } catch (error) {
-      for (const file of [run, valueFile]) await file?.close().catch(() => undefined);
+      for (const file of [...newRunFiles, ...newValueFiles]) await file.close().catch(() => undefined);
       if (!this.#isBroken) await this.#rollBack(added, forgottenRuns);
       throw error;
     }
     this.#position = position;
-    this.#install(change, removedValueFiles, run, valueFile);
-  }
-
-  #install(
-    { removed, flushed = [] }: Change,
-    removedValueFiles: readonly number[],
-    run: SortedRun | undefined,
-    valueFile: ValueFile | undefined,
-  ): void {
     const valueFiles = new Map(this.#current.valueFiles);
     for (const number of removedValueFiles) valueFiles.delete(number);
-    if (valueFile !== undefined) valueFiles.set(valueFile.description.number, valueFile);
-    const { memtables, runs } = this.#current;
-    this.#become({
-      memtables: memtables.filter((memtable) => !flushed.includes(memtable)),
-      runs: replaced(runs, removed, run),
-      valueFiles,
-      codec: this.#use.codec,
-    });
+    for (const file of newValueFiles) valueFiles.set(file.description.number, file);
+    const memtables = this.#current.memtables.filter((memtable) => !flushed.includes(memtable));
+    this.#become({ memtables, runs, valueFiles, codec: this.#use.codec });
   }
 
   /** Removes the files of a failed edit. */
-  async #rollBack(added: AddedRun | undefined, forgottenRuns: readonly number[]): Promise<void> {
+  async #rollBack(added: readonly AddedRun[], forgottenRuns: readonly number[]): Promise<void> {
     this.#forgotten.unshift(...forgottenRuns);
-    if (added === undefined) return;
-    const files = [runFileName(added.run.number)];
-    if (added.valueFile !== undefined) files.push(valueFileName(added.valueFile.number));
-    for (const file of files) await this.#use.fileSystem.remove(file);
+    for (const file of added.flatMap(fileNamesOf)) await this.#use.fileSystem.remove(file);
   }
 
-  #runsAfter({ added, removed }: Change): RunDescription[] {
-    const left = this.#current.runs.filter((run) => !removed.includes(run)).map((run) => run.description);
-    return added === undefined ? left : [added.run, ...left];
-  }
-
-  /** Returns the value files that none of the runs points to. */
-  #unreferenced(runs: readonly RunDescription[], added: AddedRun | undefined): number[] {
-    const referenced = new Set(runs.flatMap((run) => run.references.map(({ file }) => file)));
-    const files = [...this.#current.valueFiles.keys()];
-    if (added?.valueFile !== undefined) files.push(added.valueFile.number);
-    return files.filter((number) => !referenced.has(number));
+  /** Returns the current value files that none of the runs points to. */
+  #unreferenced(runs: readonly Run[]): number[] {
+    const referenced = new Set(runs.flatMap((run) => run.description.references.map(({ file }) => file)));
+    return [...this.#current.valueFiles.keys()].filter((number) => !referenced.has(number));
   }
 
   #become(parts: StoreParts): void {
@@ -334,18 +328,4 @@ export class Store {
       .then(() => this.#use.fileSystem.remove(path))
       .catch(() => {});
   }
-}
-
-/** A run that replaces others takes their position in the age order. A run that replaces none is the newest. */
-function replaced(
-  runs: readonly SortedRun[],
-  removed: readonly SortedRun[],
-  added: SortedRun | undefined,
-): readonly SortedRun[] {
-  const at = Math.max(
-    0,
-    runs.findIndex((run) => removed.includes(run)),
-  );
-  const rest = runs.filter((run) => !removed.includes(run));
-  return added === undefined ? rest : rest.toSpliced(at, 0, added);
 }

@@ -98,7 +98,8 @@ async function fillUnderCompaction(engine: StorageEngine): Promise<void> {
   ballast.remove();
   assert.equal(await write(engine, 10_000), undefined);
   await engine.compact();
-  assert.equal(runs().length, 1);
+  assert.equal(engine.stats().runs, 1);
+  assert.equal(runs().length, engine.stats().runFiles);
   assert.equal(engine.stats().compactionFailure, undefined);
   await engine.close();
 }

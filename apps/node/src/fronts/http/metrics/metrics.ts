@@ -25,7 +25,7 @@ const counterMetrics = entriesOf(countedBy).flatMap(([field, [name, help, outcom
   field === 'hintsDropped' ? [] : [{ field, name, help, ...(outcome !== undefined && { outcome }) }],
 );
 
-type NumericField<T> = { [Field in keyof T]: T[Field] extends number ? Field : never }[keyof T];
+type NumericField<T> = { [Field in keyof T]-?: T[Field] extends number ? Field : never }[keyof T];
 
 const storageMetrics: Readonly<Record<NumericField<NodeStatus['storage']>, MetricName & { readonly total?: true }>> = {
   pendingEntries: { name: 'kv_storage_pending_entries', help: 'Entries decided but not yet durable.' },

@@ -1,0 +1,121 @@
+/**
+ * Plans the work that is too costly for ordinary overwrites: it frees what range deletions gave up, and all garbage when
+ * disk space is short. The best yield comes first, and no plan begins with a file that the disk has no space for.
+ */
+
+import { bytesOf, filesOf, largestBytesOf, type RunOutline } from '../manifest/run-outline.ts';
+import type { RunDescription, ValueFileDescription } from '../ports/manifest.ts';
+import { type CompactionPlan, type CompactionTerms, planOf, relocationOf, rewriteOf } from './compaction-plan.ts';
+import { type FileGarbage, garbageOf, passBytes, totalOf, upTo } from './plan-garbage.ts';
+
+/** The share of the live data that may stay as garbage. */
+const AMPLE_SHARE = 0.05;
+export const SHORT_SHARE = 0.01;
+/** Garbage is deleted by ranges, overwritten, or unreferenced in value files. Each kind gets an equal part of the share. */
+const KINDS = 3;
+/** A relocation rewrites many keys, so it aims this far below its limit. */
+const MARGIN = 1 / 2;
+/** Less is left to other compactions. */
+export const MIN_RECLAIMED_BYTES: number = 256 * 1024;
+/** Flushes and steps write no file of this many fragments. */
+const OVERSIZED_FRAGMENTS = 4;
+
+/** `runs` must be newest first. */
+export function planReclaim(
+  runs: readonly RunOutline[],
+  valueFiles: readonly ValueFileDescription[],
+  terms: CompactionTerms,
+): CompactionPlan | undefined {
+  const { short = false, droppedBytes = 0, hiddenBytes = 0, hiddenRunBytes = 0, deletedByFile } = terms;
+  const files = garbageOf(runs, valueFiles);
+  const { bytes: valueBytes, garbage } = totalOf(files);
+  const deleted = bytesOf([...(deletedByFile?.values() ?? [])]);
+  const overwritten = hiddenBytes + hiddenRunBytes;
+  const live = bytesOf(runs) + valueBytes - garbage - deleted - overwritten;
+  const limit = Math.max(MIN_RECLAIMED_BYTES, ((short ? SHORT_SHARE : AMPLE_SHARE) * live) / KINDS);
+  const collectable = short ? garbage : Math.min(garbage, droppedBytes);
+  const plan =
+    (deleted > limit ? planDeleted(runs, terms) : undefined) ??
+    (short && overwritten > Math.max(limit, garbage) ? planOverwritten(runs, terms) : undefined) ??
+    (collectable > limit ? planRelocation(runs, files, collectable - MARGIN * limit, terms) : undefined) ??
+    planSplit(runs, terms);
+  return plan && { ...plan, optional: true, unhurried: !short };
+}
+
+/** Rewrites the file of which range tombstones delete the most for its size. */
+function planDeleted(runs: readonly RunOutline[], terms: CompactionTerms): CompactionPlan | undefined {
+  const { deletedByFile, pinnedUpTo = 0 } = terms;
+  let best: RunDescription | undefined;
+  let bestYield = 0;
+  for (const file of runs.flatMap(filesOf)) {
+    const deleted = deletedByFile?.get(file.number);
+    if (deleted === undefined || file.number <= pinnedUpTo || deleted.bytes / file.bytes <= bestYield) continue;
+    if (file.bytes - deleted.runBytes > usableBytes(terms)) continue;
+    best = file;
+    bestYield = deleted.bytes / file.bytes;
+  }
+  return best && rewriteOf(runs, [best], 'tombstones');
+}
+
+function planOverwritten(runs: readonly RunOutline[], terms: CompactionTerms): CompactionPlan | undefined {
+  const blocked = runs.findIndex((run) => !filesOf(run).every((file) => isRewritable(file, terms)));
+  const end = blocked < 0 ? runs.length : blocked;
+  // Otherwise garbage in a blocked run would cause a merge after each flush.
+  const reachesMost = 2 * bytesOf(runs.slice(0, end)) > bytesOf(runs);
+  return end > 1 && reachesMost ? planOf(runs, 0, end, 'garbage') : undefined;
+}
+
+/** Relocates the emptiest value files until they yield `wantedBytes`. */
+function planRelocation(
+  runs: readonly RunOutline[],
+  files: readonly FileGarbage[],
+  wantedBytes: number,
+  terms: CompactionTerms,
+): CompactionPlan | undefined {
+  const { pinnedUpTo = 0, maxIdleBytes = Infinity, short = false } = terms;
+  const referring = runs.flatMap(filesOf).filter((file) => file.references.length > 0);
+  const blocking = referring.filter((file) => !isRewritable(file, terms));
+  const blocked = new Set(blocking.flatMap(({ references }) => references.map(({ file }) => file)));
+  const space = usableBytes(terms) - largestBytesOf(referring.filter((file) => isRewritable(file, terms)));
+  const emptiest: FileGarbage[] = [];
+  let missing = wantedBytes;
+  for (const file of files) {
+    if (missing <= 0) break;
+    // A file that must wait counts too, so that fuller files are not copied in its place.
+    missing -= file.garbage;
+    if (file.file > pinnedUpTo && !blocked.has(file.file) && file.bytes - file.garbage <= space) emptiest.push(file);
+  }
+  const maxBytes = Math.min(space, passBytes(runs, files, terms), short ? Infinity : maxIdleBytes);
+  const moved = upTo(maxBytes, ofOneRun(runs, emptiest), runs, terms);
+  const relocate = moved.map(({ file }) => file);
+  return relocate.length === 0 ? undefined : relocationOf(runs, relocate);
+}
+
+/** Keeps the files that share a run with the first one, so that the other runs need no rewrite. */
+function ofOneRun(runs: readonly RunOutline[], files: readonly FileGarbage[]): FileGarbage[] {
+  const run = runs.findLast(({ references }) => references.some(({ file }) => file === files[0]?.file));
+  const referenced = new Set(run?.references.map(({ file }) => file));
+  return files.filter(({ file }) => referenced.has(file));
+}
+
+/**
+ * Splits a file that was written without fragments, or when the store was much larger. That takes one long step, so it
+ * waits for an idle store, unless the disk will soon be too full for it.
+ */
+function planSplit(runs: readonly RunOutline[], terms: CompactionTerms): CompactionPlan | undefined {
+  const { fragmentBytes = Infinity, indivisible, idle = false } = terms;
+  const oversized = runs.flatMap(filesOf).find((file) => {
+    if (file.bytes < Math.max(MIN_RECLAIMED_BYTES, OVERSIZED_FRAGMENTS * fragmentBytes)) return false;
+    const isDue = idle || usableBytes(terms) < 2 * file.bytes;
+    return isDue && file.entries > 1 && indivisible?.has(file.number) !== true && isRewritable(file, terms);
+  });
+  return oversized && rewriteOf(runs, [oversized], 'tier');
+}
+
+function isRewritable(file: RunDescription, terms: CompactionTerms): boolean {
+  return file.number > (terms.pinnedUpTo ?? 0) && file.bytes <= usableBytes(terms);
+}
+
+function usableBytes({ freeBytes = Infinity, maxBytes = Infinity }: CompactionTerms): number {
+  return Math.min(freeBytes, maxBytes);
+}

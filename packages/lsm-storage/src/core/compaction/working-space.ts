@@ -1,0 +1,61 @@
+/** Derives from the size of a store how large its fragments are, and how much disk space it needs to free more. */
+
+import { bytesOf, filesOf, largestBytesOf, type RunOutline } from '../manifest/run-outline.ts';
+import type { ValueFileDescription } from '../ports/manifest.ts';
+import { maxStepBytes } from './steps.ts';
+
+/** Fragments grow with the store beyond this count, because each has its own references to the value files. */
+const FRAGMENTS_PER_STORE = 4096;
+/** Enough to rewrite two neighbours and the value file of one. */
+const MIN_FRAGMENTS = 4;
+/**
+ * A relocation frees its files only after it has rewritten all runs that point to them. Its cost stays linear if it has
+ * space for a fixed share of the values, or for a multiple of the runs.
+ */
+const RELOCATED_SHARE = 1 / 64;
+const RELOCATED_PER_RUN_BYTE = 2;
+/** One very large file of an earlier release must not make a store with plenty of space count as full. */
+const MAX_WORKING_SHARE = 1 / 16;
+/** Space is short below this share of the store, plus the next two. That is before a node pauses moves or writes. */
+const SHORT_SHARE = 1 / 6;
+const SHORT_BYTES = 64 * 1024 * 1024;
+const SHORT_MEMTABLES = 6;
+
+export interface StoreFiles {
+  /** Newest first. */
+  readonly runs: readonly RunOutline[];
+  readonly valueFiles: readonly ValueFileDescription[];
+}
+
+export function storeBytesOf({ runs, valueFiles }: StoreFiles): number {
+  return bytesOf(runs) + bytesOf(valueFiles);
+}
+
+/** The size at which a compaction ends a fragment. */
+export function fragmentBytesOf(store: StoreFiles, memtableBytes: number): number {
+  return Math.ceil(Math.max(memtableBytes / 2, storeBytesOf(store) / FRAGMENTS_PER_STORE));
+}
+
+/** The least disk space with which a store can remove dropped ranges and relocate values. */
+export function minWorkingBytesOf(store: StoreFiles, memtableBytes: number): number {
+  return Math.max(MIN_FRAGMENTS * fragmentBytesOf(store, memtableBytes), relocationBytesOf(store));
+}
+
+/** The disk space with which a store can run every kind of compaction. */
+export function workingBytesOf(store: StoreFiles, memtableBytes: number): number {
+  const { runs, valueFiles } = store;
+  const largest = largestBytesOf(runs.flatMap(filesOf));
+  // Two runs are the least that a merge takes. One file of the newer run has begun before the window.
+  const stepBytes = maxStepBytes(1, fragmentBytesOf(store, memtableBytes), largest) + largest;
+  const forRuns = Math.min(bytesOf(runs), stepBytes);
+  const forValues = Math.max(largestBytesOf(valueFiles), relocationBytesOf(store));
+  return Math.ceil(Math.min(forRuns + forValues, MAX_WORKING_SHARE * storeBytesOf(store)));
+}
+
+export function isSpaceShort(store: StoreFiles, memtableBytes: number, freeBytes: number): boolean {
+  return freeBytes < SHORT_SHARE * storeBytesOf(store) + SHORT_BYTES + SHORT_MEMTABLES * memtableBytes;
+}
+
+function relocationBytesOf({ runs, valueFiles }: StoreFiles): number {
+  return Math.min(RELOCATED_SHARE * bytesOf(valueFiles), RELOCATED_PER_RUN_BYTE * bytesOf(runs));
+}

@@ -1,0 +1,197 @@
+/** Runs of several files, and the compactions that write them step by step. */
+
+import { describe, expect, it } from 'vitest';
+import { CrashableFileSystem, type Random, seededRandom } from '../contract/index.ts';
+import { carryOut } from '../testing/carry-out.ts';
+import { corruptInPlace, filesOf, repairOn } from '../testing/filled-store.ts';
+import { soak } from '../testing/soak.ts';
+import { bytes, codeOf, contentsOf, openOn, type StoreOverrides, text, valueAt } from '../testing/store.ts';
+import { coversKey } from './entries/key-ranges.ts';
+import { type BatchOperation, inlineJobs, type Jobs, type StorageEngine, StorageError } from './index.ts';
+
+const OPTIONS = { memtableBytes: 2048, blockBytes: 256, separateBytes: 150, slowdownRuns: 1000 };
+const KEYS = 300;
+const VERSION_AT = 6;
+
+const keyOf = (n: number): Uint8Array => bytes(`key${1000 + Math.floor(n)}`);
+
+interface Scene {
+  readonly disk: CrashableFileSystem;
+  readonly engine: StorageEngine;
+  readonly contents: Map<string, string>;
+  readonly random: Random;
+}
+
+/** Some batches keep to a part of the keys, so that the runs differ in their bounds. */
+async function writeBatch({ engine, contents, random }: Scene): Promise<void> {
+  const width = random() < 0.5 ? KEYS : KEYS / 6;
+  const start = random() * (KEYS - width);
+  const batch = Array.from({ length: 30 }, (): BatchOperation => {
+    const n = start + random() * width;
+    const chance = random();
+    if (chance < 0.015) return { type: 'delete-range', from: keyOf(n), to: keyOf(n + 1 + 40 * random()) };
+    if (chance < 0.15) return { type: 'delete', key: keyOf(n) };
+    return { type: 'put', key: keyOf(n), value: bytes(`${random()}`.repeat(chance < 0.3 ? 10 : 3)) };
+  });
+  for (const write of batch) carryOut(write, contents);
+  await engine.batch(batch);
+  await engine.flush();
+}
+
+async function filled(seed: number, batches: number, overrides: StoreOverrides = {}): Promise<Scene> {
+  const disk = new CrashableFileSystem();
+  const engine = await openOn(disk, OPTIONS, overrides);
+  const scene = { disk, engine, contents: new Map<string, string>(), random: seededRandom(seed) };
+  for (let i = 0; i < batches; i++) await writeBatch(scene);
+  await engine.settled();
+  return scene;
+}
+
+function beforeEachStep(work: () => unknown): Jobs {
+  return {
+    ...inlineJobs,
+    run: async (job, _control, here) => {
+      if (job.kind === 'compaction') await work();
+      return here();
+    },
+  };
+}
+
+function expectReads({ engine, contents, random }: Scene): void {
+  const sorted = [...contents.keys()].sort();
+  const start = keyOf(random() * KEYS);
+  const upwards = [...engine.scan({ gt: start })].map(({ key }) => text(key));
+  const downwards = [...engine.scan({ lte: start, reverse: true })].map(({ key }) => text(key));
+  expect([...downwards.reverse(), ...upwards]).toEqual(sorted);
+  const keys = Array.from({ length: KEYS }, (_, n) => text(keyOf(n)));
+  expect(keys.filter((key) => valueAt(engine, key) !== contents.get(key))).toEqual([]);
+}
+
+async function repairedContents(disk: CrashableFileSystem): Promise<Record<string, string>> {
+  await repairOn(disk);
+  await using engine = await openOn(disk, OPTIONS);
+  return Object.fromEntries(contentsOf(engine));
+}
+
+async function versionsOn(disk: CrashableFileSystem): Promise<Set<number | undefined>> {
+  return new Set((await filesOf(disk, '.run')).map((name) => disk.contents(name)[VERSION_AT]));
+}
+
+describe('a compaction in steps', { timeout: soak.timeout }, () => {
+  it('may end after any step: reads, later compactions and a repair find the same contents', async () => {
+    for (let seed = 1; seed <= soak.times(10, 1); seed++) {
+      const chance = seededRandom(-seed);
+      let interruptions = 0;
+      const jobs = beforeEachStep(() => {
+        if (chance() > 0.25) return;
+        interruptions++;
+        throw new StorageError('IO_ERROR', 'interrupted');
+      });
+      // Too little space makes the planner choose other runs than the interrupted merge had.
+      const scene = await filled(seed, 0, { jobs, freeBytes: () => (chance() < 0.5 ? 3000 : 1e9) });
+      for (let round = 1; round <= (soak.on ? 60 : 35); round++) {
+        await writeBatch(scene);
+        const code = await codeOf(() => (round % 7 === 0 ? scene.engine.compact() : scene.engine.settled()));
+        expect([undefined, 'IO_ERROR']).toContain(code);
+        expectReads(scene);
+        if (round % 5 === 0)
+          expect(await repairedContents(scene.disk.clone())).toEqual(Object.fromEntries(scene.contents));
+      }
+      expect(interruptions).toBeGreaterThan(5);
+      await scene.engine.close();
+    }
+  });
+
+  it.each([
+    ['fragments', true],
+    ['the undivided runs of an earlier release', false],
+  ])(
+    'loses nothing at a power loss while it merges and relocates %s',
+    { tags: 'thorough' },
+    async (_name, hasFragments) => {
+      let isAllowed = hasFragments;
+      const { disk, engine, contents, random } = await filled(2, 23, { mayWriteFragments: () => isAllowed });
+      await writeBatch({ disk, engine, contents, random });
+      isAllowed = true;
+      const images: CrashableFileSystem[] = [];
+      disk.observe(({ operation }) => {
+        if (operation !== 'read' && (soak.on || random() < 0.06)) images.push(disk.afterPowerLoss(random));
+        return undefined;
+      });
+      await engine.compact();
+      expect(engine.stats().runFiles).toBeGreaterThan(5);
+      await engine.close();
+      for (const image of images) {
+        // Obsolete files may bring back a deleted key.
+        expect(await repairedContents(image.clone())).toMatchObject(Object.fromEntries(contents));
+        await using reopened = await openOn(image, OPTIONS);
+        expectReads({ disk: image, engine: reopened, contents, random });
+        await reopened.compact();
+        expectReads({ disk: image, engine: reopened, contents, random });
+        expect((await filesOf(image, '.run')).length).toBe(reopened.stats().runFiles);
+      }
+    },
+  );
+
+  it('lets newer runs merge between its steps', async () => {
+    let onStep = (): unknown => undefined;
+    const scene = await filled(3, 10, { jobs: beforeEachStep(() => onStep()) });
+    await scene.engine.compact();
+    await writeBatch(scene);
+    const reasons: unknown[] = [];
+    onStep = async () => {
+      reasons.push(scene.engine.stats().compactionUnderWay?.reason);
+      for (let i = 0; i < 4 && reasons.length === 1; i++) await writeBatch(scene);
+    };
+    await scene.engine.compactRange(keyOf(0), undefined);
+    expect(reasons.join()).toMatch(/^manual,(tier,)+manual/);
+    expectReads(scene);
+    await scene.engine.close();
+  });
+});
+
+describe('fragments', () => {
+  it('begin only when they are allowed, and go on after that', async () => {
+    let isAllowed = false;
+    const scene = await filled(4, 10, { mayWriteFragments: () => isAllowed });
+    const versionsAfterMerge = async (): Promise<unknown> => {
+      await writeBatch(scene);
+      await scene.engine.compact();
+      expectReads(scene);
+      return versionsOn(scene.disk);
+    };
+    expect(await versionsAfterMerge()).toEqual(new Set([2]));
+    isAllowed = true;
+    expect(await versionsAfterMerge()).toEqual(new Set([3]));
+    isAllowed = false;
+    expect(await versionsAfterMerge()).toEqual(new Set([3]));
+    await scene.engine.close();
+  });
+
+  it('are all in a checkpoint', async () => {
+    const { disk, engine } = await filled(5, 10);
+    const { path } = await engine.checkpoint('copy');
+    expect((await filesOf(disk, '.run', path)).length).toBe(engine.stats().runFiles);
+    expect(engine.stats().runFiles).toBeGreaterThan(engine.stats().runs);
+    await engine.close();
+  });
+
+  it('are scrubbed, and a corrupt one is cut out without a rewrite of the others', async () => {
+    const scene = await filled(6, 10);
+    const { disk, engine, contents } = scene;
+    await engine.compact();
+    const files = await filesOf(disk, '.run');
+    const [corrupt = ''] = files.splice(2, 1);
+    await corruptInPlace(disk, corrupt, 50);
+    let step = await engine.scrub.step();
+    while (step.next !== undefined && step.damage.length === 0) step = await engine.scrub.step(step.next);
+    expect(step.damage.map(({ file }) => file)).toEqual([corrupt]);
+    const loss = await engine.lossOf(corrupt);
+    await engine.cutOut(loss);
+    for (const key of contents.keys()) if (coversKey(loss.ranges, bytes(key))) contents.delete(key);
+    expectReads(scene);
+    expect(await filesOf(disk, '.run')).toEqual(expect.arrayContaining(files));
+    expect((await engine.verify()).damage).toEqual([]);
+    await engine.close();
+  });
+});

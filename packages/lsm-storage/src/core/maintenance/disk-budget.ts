@@ -1,0 +1,67 @@
+/** Tells compactions how much disk space they have, and how large their files may be. */
+
+import { fragmentBytesOf, isSpaceShort, workingBytesOf } from '../compaction/working-space.ts';
+import { CHECKPOINTS_DIRECTORY, highestFileNumber } from '../io/file-names.ts';
+import type { StoragePorts } from '../ports/storage-ports.ts';
+import type { Store } from '../store/store.ts';
+import type { Reserve } from './reserve.ts';
+
+export interface DiskBudgetDependencies extends Pick<StoragePorts, 'fileSystem' | 'freeBytes' | 'mayWriteFragments'> {
+  readonly store: Store;
+  readonly reserve: Reserve;
+  readonly memtableBytes: number;
+}
+
+/** Readers may keep obsolete files of this share of the usable space before optional work waits for them. */
+const MAX_HELD_SHARE = 1 / 4;
+
+export class DiskBudget {
+  readonly #use: DiskBudgetDependencies;
+
+  constructor(dependencies: DiskBudgetDependencies) {
+    this.#use = dependencies;
+  }
+
+  /** The free space, or the reserve if that is larger: a compaction that fills the disk releases it. */
+  get usableBytes(): number {
+    return Math.max(this.#freeBytes(), this.#use.reserve.bytes);
+  }
+
+  get isShort(): boolean {
+    const { store, reserve, memtableBytes } = this.#use;
+    return reserve.isReleased || isSpaceShort(store, memtableBytes, this.#freeBytes());
+  }
+
+  get workingBytes(): number {
+    return workingBytesOf(this.#use.store, this.#use.memtableBytes);
+  }
+
+  /** `Infinity` while the store must stay readable for earlier releases. */
+  get fragmentBytes(): number {
+    const { store, mayWriteFragments, memtableBytes } = this.#use;
+    const isAllowed = mayWriteFragments?.() !== false || store.current.runFiles.some((file) => file.isFragment);
+    return isAllowed ? fragmentBytesOf(store, memtableBytes) : Infinity;
+  }
+
+  /** Returns the highest number of a file whose removal frees nothing, because a checkpoint or a reader keeps it. */
+  async pinnedUpTo(): Promise<number> {
+    const { fileSystem, store } = this.#use;
+    if (store.heldBytes > MAX_HELD_SHARE * this.usableBytes) return Infinity;
+    let highest = 0;
+    // The directory may not exist, and a checkpoint may be deleted at any time.
+    const list = (path: string): Promise<readonly string[]> => fileSystem.list(path).catch(() => []);
+    for (const name of await list(CHECKPOINTS_DIRECTORY)) {
+      highest = Math.max(highest, highestFileNumber(await list(`${CHECKPOINTS_DIRECTORY}/${name}`)));
+    }
+    return highest;
+  }
+
+  #freeBytes(): number {
+    try {
+      return this.#use.freeBytes?.() ?? Infinity;
+    } catch {
+      // The next write reports a disk that is broken.
+      return Infinity;
+    }
+  }
+}

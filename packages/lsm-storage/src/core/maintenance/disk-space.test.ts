@@ -1,0 +1,227 @@
+// @module-tag thorough
+import { setImmediate as turn } from 'node:timers/promises';
+import { describe, expect, it } from 'vitest';
+import { CrashableFileSystem, seededRandom } from '../../contract/index.ts';
+import { ManualClock } from '../../testing/manual-clock.ts';
+import { soak } from '../../testing/soak.ts';
+import { openOn } from '../../testing/store.ts';
+import { wrapFileSystem } from '../../testing/wrapped-file-system.ts';
+import { type BatchOperation, type FileSystem, type StorageEngine, StorageError } from '../index.ts';
+import { DROPPED_FILE } from '../io/file-names.ts';
+
+const OPTIONS = { memtableBytes: 256 * 1024, separateBytes: 4096, scaling: 8 };
+const PARTITIONS = 23;
+const KEYSPACES = 7;
+const MB = 1e6;
+
+const keyOf = (n: number): Uint8Array => Uint8Array.of(n % PARTITIONS, n % KEYSPACES, n >>> 8, n);
+const isDropped = (n: number): boolean => n % KEYSPACES === 0;
+
+/** A store on a disk that has limited space for runs and value files. */
+class Scene {
+  readonly disk = new CrashableFileSystem();
+  readonly clock = new ManualClock();
+  engine!: StorageEngine;
+  mayWriteFragments = true;
+  #capacity = 1e12;
+  readonly #sizes = new Map<string, number>();
+
+  get bytes(): number {
+    return [...this.#sizes.values()].reduce((sum, size) => sum + size, 0);
+  }
+
+  async open(): Promise<void> {
+    this.engine = await openOn(this.disk, OPTIONS, {
+      clock: this.clock,
+      freeBytes: () => this.#capacity - this.bytes,
+      mayWriteFragments: () => this.mayWriteFragments,
+      wrapFileSystem: () => this.#limited(),
+    });
+  }
+
+  /** Puts a value of this size for each key. 0 skips the key. */
+  async put(keys: number, sizeOf: (n: number) => number): Promise<void> {
+    for (let first = 0; first < keys; first += 20) {
+      const numbers = Array.from({ length: 20 }, (_, i) => first + i).filter((n) => sizeOf(n) > 0);
+      const puts = numbers.map((n) => this.engine.put(keyOf(n), new Uint8Array(sizeOf(n))));
+      await this.clock.until(Promise.all(puts));
+      await this.engine.settled();
+    }
+    await this.engine.flush();
+  }
+
+  drop(): Promise<void> {
+    const rangeOf = (_: unknown, partition: number): BatchOperation => {
+      return { type: 'delete-range', from: Uint8Array.of(partition, 0), to: Uint8Array.of(partition, 1) };
+    };
+    return this.engine.batch(Array.from({ length: PARTITIONS }, rangeOf));
+  }
+
+  leaveFree(bytes: number): void {
+    this.#capacity = this.bytes + bytes;
+  }
+
+  async pass(seconds: number): Promise<void> {
+    for (let step = 0; step < 20 * seconds; step++) {
+      this.clock.advance(50);
+      await turn();
+    }
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.clock.until(this.engine.close());
+  }
+
+  #limited(): FileSystem {
+    const remove = (path: string): Promise<void> => {
+      this.#sizes.delete(path);
+      return this.disk.remove(path);
+    };
+    const grow = (path: string, chunks: readonly Uint8Array[]): void => {
+      const length = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
+      if (this.bytes + length > this.#capacity) throw new StorageError('DISK_FULL', path);
+      this.#sizes.set(path, (this.#sizes.get(path) ?? 0) + length);
+    };
+    return wrapFileSystem(
+      this.disk,
+      (file) => ({
+        write: async (position, chunks) => {
+          if (/\.(run|values)$/.test(file.path)) grow(file.path, chunks);
+          await file.write(position, chunks);
+        },
+      }),
+      { remove },
+    );
+  }
+}
+
+async function filled(keys: number, sizeOf: (n: number) => number, mayWriteFragments = true): Promise<Scene> {
+  const scene = new Scene();
+  scene.mayWriteFragments = mayWriteFragments;
+  await scene.open();
+  await scene.put(keys, sizeOf);
+  await scene.engine.compact();
+  return scene;
+}
+
+function valueBytesOf(engine: StorageEngine): number {
+  return [...engine.scan()].reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
+}
+
+/** Each has about 8.4 MB, of which the dropped keyspace has 1.2 MB. */
+const MIXES: [name: string, keys: number, sizeOf: (n: number) => number][] = [
+  ['large values', 840, () => 10_000],
+  ['small values', 2800, () => 3000],
+  ['small values among large ones', 2100, (n) => (isDropped(n) ? 4000 : n % 2 === 0 ? 8000 : 0)],
+  ['a few huge values among small ones', 2800, (n) => (isDropped(n) ? (n % 700 === 0 ? 300_000 : 0) : 3000)],
+];
+
+describe('the space of a dropped seventh', () => {
+  describe.each([
+    ['with ample space', 1e12],
+    ['on a full disk', 0.6 * MB],
+  ])('%s', (_disk, freeBytes) => {
+    it.each(MIXES)('comes back: %s', async (_name, keys, sizeOf) => {
+      await using scene = await filled(keys, sizeOf);
+      scene.leaveFree(freeBytes);
+      await scene.drop();
+      await scene.pass(20);
+      expect(valueBytesOf(scene.engine)).toBe(7.2 * MB);
+      expect(scene.bytes).toBeLessThan(1.05 * 7.2 * MB);
+      expect(scene.engine.stats().compactionFailure).toBeUndefined();
+    });
+  });
+
+  it('comes back after a restart that follows the removal of its keys', async () => {
+    await using scene = await filled(840, () => 10_000);
+    await scene.drop();
+    await scene.engine.compactRange(new Uint8Array(0), undefined);
+    await scene.engine.close();
+    expect(scene.bytes).toBeGreaterThan(8.4 * MB);
+    await scene.open();
+    await scene.pass(20);
+    expect(scene.bytes).toBeLessThan(1.05 * 7.2 * MB);
+    expect(await scene.disk.exists(DROPPED_FILE)).toBe(false);
+  });
+
+  it('comes back in a store that is never idle', async () => {
+    await using scene = await filled(840, () => 10_000);
+    await scene.drop();
+    for (let second = 0; second < 45; second++) {
+      await scene.engine.put(keyOf(1), new Uint8Array(1));
+      await scene.engine.flush();
+      await scene.pass(1);
+    }
+    expect(scene.bytes).toBeLessThan(1.05 * 7.2 * MB);
+  });
+
+  it('waits for the removal of a checkpoint, instead of filling the disk with copies', async () => {
+    await using scene = await filled(840, () => 10_000);
+    const { path } = await scene.clock.until(scene.engine.checkpoint('copy'));
+    const { compactedBytes } = scene.engine.stats();
+    scene.leaveFree(MB);
+    await scene.drop();
+    await scene.pass(20);
+    expect(scene.engine.stats().compactedBytes - compactedBytes).toBeLessThan(0.3 * MB);
+    for (const name of await scene.disk.list(path)) await scene.disk.remove(`${path}/${name}`);
+    await scene.pass(20);
+    expect(scene.bytes).toBeLessThan(1.05 * 7.2 * MB);
+  });
+});
+
+describe('the garbage of a few overwrites', () => {
+  it.each(MIXES.slice(0, 2))('stays until space is short: %s', async (_name, keys, sizeOf) => {
+    await using scene = await filled(keys, sizeOf);
+    await scene.put(keys, (n) => (n % 10 === 0 ? sizeOf(n) : 0));
+    await scene.pass(60);
+    expect(scene.bytes).toBeGreaterThan(1.1 * 8.4 * MB);
+    scene.leaveFree(MB);
+    await scene.pass(20);
+    expect(scene.bytes).toBeLessThan(1.04 * 8.4 * MB);
+  });
+});
+
+describe('one large run of an earlier release', { timeout: soak.timeout }, () => {
+  /** Lets time pass, and checks that a power loss meanwhile changes no contents. */
+  async function passWithPowerLosses(scene: Scene, every: number): Promise<void> {
+    const random = seededRandom(1);
+    const expected = valueBytesOf(scene.engine);
+    const images: CrashableFileSystem[] = [];
+    let syncs = 0;
+    scene.disk.observe(({ operation }) => {
+      const isPoint = operation === 'sync' || operation === 'remove';
+      if (isPoint && syncs++ % (soak.on ? 1 : every) === 0) images.push(scene.disk.afterPowerLoss(random));
+      return undefined;
+    });
+    await scene.pass(20);
+    scene.disk.observe(undefined);
+    for (const image of images) {
+      await using reopened = await openOn(image, OPTIONS);
+      expect(valueBytesOf(reopened)).toBe(expected);
+    }
+  }
+
+  it('is split while there is space, so that a full disk recovers later', async () => {
+    await using scene = await filled(2800, (n) => (n % 2 === 0 ? 1000 : 5000), false);
+    expect(scene.engine.stats().runFiles).toBe(1);
+    scene.mayWriteFragments = true;
+    await passWithPowerLosses(scene, 6);
+    scene.leaveFree(0.6 * MB);
+    await scene.drop();
+    await passWithPowerLosses(scene, 101);
+    expect(scene.bytes).toBeLessThan(1.05 * 7.2 * MB);
+  });
+
+  it('gives up the value files of a dropped keyspace, although the disk has no space to rewrite it', async () => {
+    await using scene = await filled(1400, (n) => (isDropped(n) ? 6000 : 3000), false);
+    scene.leaveFree(0.3 * MB);
+    scene.mayWriteFragments = true;
+    await scene.drop();
+    await passWithPowerLosses(scene, 4);
+    expect(scene.engine.stats().valueBytes).toBe(0);
+    expect((await scene.engine.verify({ bytesPerSecond: 0 })).damage).toEqual([]);
+    scene.leaveFree(1e12);
+    await scene.engine.compact();
+    expect(valueBytesOf(scene.engine)).toBe(3.6 * MB);
+  });
+});

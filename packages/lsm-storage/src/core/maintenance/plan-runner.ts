@@ -1,0 +1,206 @@
+/** Carries out the plan of a compaction step by step, and reports the progress of each step. */
+
+import { StorageError } from '../base/errors.ts';
+import type { GroupCommit } from '../commit-log/group-commit.ts';
+import { type CompactionPlan, outputBytes, referencedBytes, relocatedBytes } from '../compaction/compaction-plan.ts';
+import { isWorthFinishing } from '../compaction/pick-compaction.ts';
+import { type Step, stepsOf } from '../compaction/steps.ts';
+import { bytesOf } from '../manifest/run-outline.ts';
+import type { CompactionProgress } from '../options/compaction-progress.ts';
+import type { ResolvedOptions } from '../options/options.ts';
+import type { JobProgress } from '../ports/jobs.ts';
+import type { AddedRun, RunDescription } from '../ports/manifest.ts';
+import type { Store } from '../store/store.ts';
+import type { DiskBudget } from './disk-budget.ts';
+import type { DroppedValues } from './dropped-values.ts';
+import type { JobRunner } from './job-runner.ts';
+
+export interface PlanRunnerDependencies {
+  readonly store: Store;
+  readonly jobs: JobRunner;
+  readonly budget: DiskBudget;
+  readonly dropped: DroppedValues;
+  readonly commits: () => GroupCommit;
+  /** Called after runs were merged or dropped, or the estimates changed. */
+  readonly done: () => void;
+}
+
+export interface PlanControl {
+  cancelled(): boolean;
+  /** May run other plans, on runs that are newer than all inputs of this one. */
+  betweenSteps(): Promise<void>;
+}
+
+/** A plan that has begun. */
+interface Pass {
+  readonly plan: CompactionPlan;
+  readonly control: PlanControl;
+  readonly fragmentBytes: number;
+  readonly bytesTotal: number;
+  /** Of the finished steps. */
+  bytesRead: number;
+  freedValueBytes: number;
+}
+
+/** A compaction up to this many fragments writes one file, as a flush of that size does. */
+const UNDIVIDED_FRAGMENTS = 2;
+
+export class PlanRunner {
+  /** Counters for the statistics, under the same names. */
+  readonly counts: { compactions: number; compactedBytes: number } = { compactions: 0, compactedBytes: 0 };
+  /** The fragments that came out far too large, because of one large entry or many range tombstones. */
+  readonly indivisible: Set<number> = new Set();
+  readonly #use: PlanRunnerDependencies;
+  readonly #options: ResolvedOptions;
+  #pass: Pass | undefined;
+  #underWay: CompactionProgress | undefined;
+  #listenerFailure: Error | undefined;
+  #nextEdit: Promise<void> | undefined;
+  #edited: (() => void) | undefined;
+
+  constructor(dependencies: PlanRunnerDependencies, options: ResolvedOptions) {
+    this.#use = dependencies;
+    this.#options = options;
+  }
+
+  /** The running plan. */
+  get plan(): CompactionPlan | undefined {
+    return this.#pass?.plan;
+  }
+
+  /** The bytes that the running plan reads. */
+  get bytesTotal(): number {
+    return this.#pass?.bytesTotal ?? 0;
+  }
+
+  /** The finished share of the running plan, from 0 to about 1. */
+  get shareDone(): number {
+    if (this.#pass === undefined) return 0;
+    return (this.#pass.bytesRead + (this.#underWay?.bytesRead ?? 0)) / this.#pass.bytesTotal;
+  }
+
+  /** The progress of the running step. */
+  get underWay(): CompactionProgress | undefined {
+    return this.#underWay;
+  }
+
+  /** The error that `onCompaction` threw during the latest step. */
+  get listenerFailure(): Error | undefined {
+    return this.#listenerFailure;
+  }
+
+  /** Resolves when a step has next changed the runs. */
+  nextEdit(): Promise<void> {
+    return (this.#nextEdit ??= new Promise((resolve) => (this.#edited = resolve)));
+  }
+
+  /** Returns false if the plan ended early, to make way for a smaller one. After a failure, its finished steps stay. */
+  async run(plan: CompactionPlan, control: PlanControl): Promise<boolean> {
+    const { store, budget, dropped } = this.#use;
+    const bytesTotal = outputBytes(plan, store.runs);
+    const fragmentBytes = this.#fragmentBytesFor(plan, bytesTotal);
+    const pass: Pass = { plan, control, fragmentBytes, bytesTotal, bytesRead: 0, freedValueBytes: 0 };
+    const outer = this.#pass;
+    this.#pass = pass;
+    try {
+      let isFirst = true;
+      for (const step of stepsOf(plan, () => store.runs, fragmentBytes)) {
+        if (!isFirst) {
+          await control.betweenSteps();
+          if (control.cancelled()) throw new StorageError('CLOSED', 'the compaction was cancelled');
+          if (!isWorthFinishing(plan, store.runs, budget.usableBytes)) return false;
+        }
+        isFirst = false;
+        await this.#runStep(pass, step);
+      }
+      return true;
+    } finally {
+      this.#pass = outer;
+      await dropped.subtract(Math.max(0, pass.freedValueBytes));
+    }
+  }
+
+  /** Removes files that range tombstones have deleted entirely. No plan may be running. */
+  async drop(runFiles: readonly RunDescription[], valueFiles: readonly number[]): Promise<void> {
+    const { dropped, store } = this.#use;
+    await dropped.add(runFiles.reduce((sum, file) => sum + referencedBytes(file), 0));
+    await dropped.subtract(await this.#replace(runFiles, [], valueFiles));
+    await store.removals();
+  }
+
+  #fragmentBytesFor(plan: CompactionPlan, bytesTotal: number): number {
+    const { store, budget } = this.#use;
+    const { fragmentBytes } = budget;
+    const inputs = store.current.runs.filter((run) => plan.inputs.includes(run.description.number));
+    const hasFragments = inputs.some((run) => run.files.some((file) => file.isFragment));
+    return hasFragments || bytesTotal > UNDIVIDED_FRAGMENTS * fragmentBytes ? fragmentBytes : Infinity;
+  }
+
+  async #runStep(pass: Pass, step: Step): Promise<void> {
+    const { jobs, dropped, store } = this.#use;
+    const { plan, control, fragmentBytes } = pass;
+    const bytesTotal = bytesOf(step.inputs) + relocatedBytes(plan.relocate, step.inputs);
+    const inputs = new Set(step.inputs.map((file) => file.firstSequence)).size;
+    let progress = { reason: plan.reason, inputs, bytesTotal, bytesRead: 0, bytesWritten: 0 };
+    const progressed = (latest: JobProgress): void => {
+      progress = { ...progress, ...latest };
+      this.#report({ ...progress, stage: 'running' });
+    };
+    this.#listenerFailure = undefined;
+    this.#report({ ...progress, stage: 'begun' });
+    try {
+      const job = await jobs.planCompaction(plan, step, fragmentBytes);
+      const result = await jobs.run(job, { cancelled: () => control.cancelled(), progressed });
+      const added = result.added === undefined ? [] : [result.added, ...(result.further ?? [])];
+      await dropped.add(result.droppedValueBytes ?? 0);
+      pass.freedValueBytes += await this.#replace(step.removed, added);
+      pass.bytesRead += progress.bytesRead || bytesTotal;
+      for (const { run } of added)
+        if (run.bytes > UNDIVIDED_FRAGMENTS * fragmentBytes) this.indivisible.add(run.number);
+      const bytesWritten = bytesOf(added.map(({ run }) => run)) + valueBytesOf(added);
+      this.counts.compactions++;
+      this.counts.compactedBytes += bytesWritten;
+      this.#report({ ...progress, stage: 'ended', bytesRead: bytesTotal, bytesWritten });
+    } catch (error) {
+      this.#report({ ...progress, stage: 'failed' });
+      throw error;
+    }
+    // The next step may need the space.
+    await store.removals();
+  }
+
+  /** Returns the bytes by which the value files have shrunk. */
+  async #replace(
+    removed: readonly RunDescription[],
+    added: readonly AddedRun[],
+    deletedValueFiles: readonly number[] = [],
+  ): Promise<number> {
+    const { store, commits, done } = this.#use;
+    const before = store.valueFiles;
+    try {
+      await store.compacted(removed, added, deletedValueFiles);
+    } catch (cause) {
+      if (store.isBroken) commits().poisonWith(cause);
+      throw cause;
+    }
+    for (const { number } of removed) this.indivisible.delete(number);
+    this.#nextEdit = undefined;
+    this.#edited?.();
+    done();
+    return bytesOf(before.filter(({ number }) => !store.current.valueFiles.has(number))) - valueBytesOf(added);
+  }
+
+  /** An exception from `onCompaction` must not fail the compaction. */
+  #report(progress: CompactionProgress): void {
+    this.#underWay = progress.stage === 'begun' || progress.stage === 'running' ? progress : undefined;
+    try {
+      this.#options.onCompaction?.(progress);
+    } catch (cause) {
+      this.#listenerFailure = new StorageError('INVALID_ARGUMENT', 'onCompaction must not throw, and did', { cause });
+    }
+  }
+}
+
+function valueBytesOf(added: readonly AddedRun[]): number {
+  return bytesOf(added.flatMap(({ valueFile }) => valueFile ?? []));
+}

@@ -1,0 +1,76 @@
+/**
+ * A large run consists of several files with disjoint keys, its fragments. The manifest lists files, and those with the
+ * same first sequence form one run. See docs/formats/sorted-run.md.
+ */
+
+import { compareBytes } from '../base/bytes.ts';
+import type { RunDescription, ValueReference } from '../ports/manifest.ts';
+
+/** Describes a whole run. Its number is the highest number of its files. */
+export interface RunOutline extends RunDescription {
+  /** In key order. Absent if the run has one file. */
+  readonly files?: readonly RunDescription[];
+}
+
+export function filesOf(run: RunOutline): readonly RunDescription[] {
+  return run.files ?? [run];
+}
+
+/** Returns the runs newest first, each with its files in key order. */
+export function groupIntoRuns<File extends { readonly description: RunDescription }>(files: readonly File[]): File[][] {
+  const sorted = files.toSorted(({ description: left }, { description: right }) => {
+    return right.firstSequence - left.firstSequence || compareBytes(left.smallestKey, right.smallestKey);
+  });
+  const runs: File[][] = [];
+  for (const file of sorted) {
+    const run = runs.at(-1);
+    if (run?.[0]?.description.firstSequence === file.description.firstSequence) run.push(file);
+    else runs.push([file]);
+  }
+  return runs;
+}
+
+/** `files` are all files of one run, in key order. */
+export function outlineOf(files: readonly RunDescription[]): RunOutline {
+  const first = files[0] as RunDescription;
+  if (files.length === 1) return first;
+  const deadlines = files.map((file) => file.earliestDeadline).filter((deadline) => deadline !== 0);
+  return {
+    files,
+    number: Math.max(...files.map((file) => file.number)),
+    bytes: bytesOf(files),
+    footerChecksum: 0,
+    entries: files.reduce((sum, file) => sum + file.entries, 0),
+    tombstones: files.reduce((sum, file) => sum + file.tombstones, 0),
+    ranges: files.reduce((sum, file) => sum + file.ranges, 0),
+    firstSequence: first.firstSequence,
+    lastSequence: Math.max(...files.map((file) => file.lastSequence)),
+    smallestKey: first.smallestKey,
+    largestKey: files.at(-1)?.largestKey,
+    earliestDeadline: deadlines.length === 0 ? 0 : Math.min(...deadlines),
+    references: [...referencesByFile(files).values()].sort((left, right) => left.file - right.file),
+  };
+}
+
+/** Adds up the references to each value file. */
+export function referencesByFile(runs: readonly Pick<RunDescription, 'references'>[]): Map<number, ValueReference> {
+  const sums = new Map<number, { file: number; values: number; bytes: number }>();
+  for (const { references } of runs) {
+    for (const { file, values, bytes } of references) {
+      let sum = sums.get(file);
+      if (sum === undefined) sums.set(file, (sum = { file, values: 0, bytes: 0 }));
+      sum.values += values;
+      sum.bytes += bytes;
+    }
+  }
+  return sums;
+}
+
+export function bytesOf(parts: readonly { readonly bytes: number }[]): number {
+  return parts.reduce((sum, part) => sum + part.bytes, 0);
+}
+
+/** Returns the size of the largest file, or 0. */
+export function largestBytesOf(files: readonly { readonly bytes: number }[]): number {
+  return files.reduce((largest, file) => Math.max(largest, file.bytes), 0);
+}

@@ -1,0 +1,96 @@
+/** Reads a run that may have several files, each a {@link SortedRun}, as if it had one. */
+
+import { compareBytes } from '../base/bytes.ts';
+import type { MaybePromise } from '../base/maybe-promise.ts';
+import { firstIndexWhere } from '../base/search.ts';
+import { coversKey, mergeRanges } from '../entries/key-ranges.ts';
+import type { CursorStart, FoundEntry, KeyRange } from '../entries/versioned-entry.ts';
+import type { DiskReader, ReadFrom } from '../io/read-queue.ts';
+import { groupIntoRuns, outlineOf, type RunOutline } from '../manifest/run-outline.ts';
+import { FragmentsCursor } from './fragments-cursor.ts';
+import type { RunCursor } from './run-cursor.ts';
+import type { SampledKey } from './sample-keys.ts';
+import type { SortedRun } from './sorted-run.ts';
+
+const SAMPLED_FILES = 16;
+
+/** Groups files into runs, newest first. Reuses each of the `known` runs whose files are unchanged. */
+export function runsOf(files: readonly SortedRun[], known: readonly Run[] = []): Run[] {
+  return groupIntoRuns(files).map((group) => {
+    const isSame = (run: Run): boolean =>
+      run.files.length === group.length && run.files.every((file, i) => file === group[i]);
+    return known.find(isSame) ?? new Run(group);
+  });
+}
+
+export class Run {
+  /** In key order; at least one. */
+  readonly files: readonly SortedRun[];
+  readonly description: RunOutline;
+  /** Its range tombstones, sorted and disjoint. They apply only to older runs. */
+  readonly ranges: readonly KeyRange[];
+
+  constructor(files: readonly SortedRun[]) {
+    this.files = files;
+    this.description = outlineOf(files.map((file) => file.description));
+    this.ranges = mergeRanges(files.map((file) => file.ranges));
+  }
+
+  /** See {@link SortedRun.find}. */
+  find(key: Uint8Array, hash: number, from: ReadFrom): MaybePromise<FoundEntry | undefined> {
+    const index = this.files.length === 1 ? 0 : this.#indexFor(key);
+    return (this.files[index] as SortedRun).find(key, hash, from);
+  }
+
+  /** True if a range tombstone of this run deletes older entries of this key. */
+  deletedByRange(key: Uint8Array): boolean {
+    return this.ranges.length > 0 && coversKey(this.ranges, key);
+  }
+
+  cursor(start: CursorStart): RunCursor | FragmentsCursor {
+    if (this.files.length === 1) return (this.files[0] as SortedRun).cursor(start);
+    return new FragmentsCursor(this.files, (key) => this.#indexFor(key), start);
+  }
+
+  /** Returns the files that may have keys of the range. */
+  filesWithin({ from, to }: KeyRange): readonly SortedRun[] {
+    return this.files.slice(this.#indexFor(from), to === undefined ? undefined : this.#indexFor(to) + 1);
+  }
+
+  /** Estimates the share of expired entries, from 0 to 1. */
+  async expiredShare(now: number, reader: DiskReader): Promise<number> {
+    let share = 0;
+    for (const [file, samples] of this.#spread(SAMPLED_FILES)) {
+      share += (samples / SAMPLED_FILES) * (await file.expiredShare(now, reader));
+    }
+    return share;
+  }
+
+  /** Draws keys from all parts of the run. Their weights add up to `count`. */
+  async *sampleKeys(count: number, reader: DiskReader): AsyncGenerator<SampledKey> {
+    for (const [file, samples] of this.#spread(count)) {
+      const drawn: SampledKey[] = [];
+      for await (const sample of file.sampleKeys(samples, reader)) drawn.push(sample);
+      const weights = drawn.reduce((sum, { weight }) => sum + weight, 0);
+      for (const { key, weight } of drawn) yield { key, weight: (samples * weight) / weights };
+    }
+  }
+
+  /** Divides samples among the files in proportion to their entries. */
+  *#spread(count: number): Generator<[file: SortedRun, samples: number]> {
+    let entries = 0;
+    let given = 0;
+    for (const file of this.files) {
+      entries += file.description.entries;
+      const due = Math.round((count * entries) / this.description.entries);
+      if (due > given) yield [file, due - given];
+      given = due;
+    }
+  }
+
+  /** Returns the only file that can have the key: the last one that begins at or before it, or else the first. */
+  #indexFor(key: Uint8Array): number {
+    const next = firstIndexWhere(this.files, (file) => compareBytes(file.description.smallestKey, key) > 0);
+    return Math.max(0, next - 1);
+  }
+}

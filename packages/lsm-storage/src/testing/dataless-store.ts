@@ -1,0 +1,239 @@
+/**
+ * A store that has only the descriptions of its files, and runs the real plans and steps on them. Keys are spread evenly,
+ * and each overwrite, drop or expiry hits all files alike. That is the worst case, because no file becomes empty.
+ */
+
+import { type CompactionPlan, type CompactionTerms, referencedBytes } from '../core/compaction/compaction-plan.ts';
+import { isWorthFinishing, pickCompaction } from '../core/compaction/pick-compaction.ts';
+import { MAX_RELOCATED_PER_FILE, type Step, stepsOf } from '../core/compaction/steps.ts';
+import { fragmentBytesOf, isSpaceShort, storeBytesOf } from '../core/compaction/working-space.ts';
+import {
+  bytesOf,
+  filesOf,
+  groupIntoRuns,
+  outlineOf,
+  referencesByFile,
+  type RunOutline,
+} from '../core/manifest/run-outline.ts';
+import type { RunDescription, ValueFileDescription, ValueReference } from '../core/ports/manifest.ts';
+import { runOf } from './compacted-store.ts';
+
+export interface Shape {
+  /** What one pair takes in a run, and in a value file. */
+  readonly entryBytes: number;
+  readonly valueBytes: number;
+  readonly memtableBytes: number;
+}
+
+interface ModelFile extends RunDescription {
+  readonly from: number;
+  readonly to: number;
+  /** The shares of all pairs that had survived drops and expiry when the file was written. */
+  readonly undropped: number;
+  readonly unexpired: number;
+}
+
+type Contents = Pick<RunDescription, 'entries' | 'references'>;
+type Place = Pick<ModelFile, 'from' | 'to' | 'firstSequence' | 'lastSequence'>;
+
+const KEY_BYTES = 6;
+const KEY_END = 2 ** 47;
+const MAX_PLANS = 10_000;
+
+export class DatalessStore {
+  runs: RunOutline[] = [];
+  valueFiles: ValueFileDescription[] = [];
+  diskBytes: number = Infinity;
+  /** The totals of flushes and compactions, and the most that one step wrote. */
+  writtenBytes = 0;
+  writtenEntries = 0;
+  maxStepBytes = 0;
+  readonly #shape: Shape;
+  /** By sequence: the share of the first pairs that no flush up to it has overwritten. */
+  readonly #survived: number[] = [1];
+  #pairs = 0;
+  #undropped = 1;
+  #unexpired = 1;
+  #droppedBytes = 0;
+  #nextNumber = 1;
+
+  constructor(shape: Shape) {
+    this.#shape = shape;
+  }
+
+  get bytes(): number {
+    return storeBytesOf(this);
+  }
+
+  get liveBytes(): number {
+    return this.#pairs * (this.#shape.entryBytes + this.#shape.valueBytes);
+  }
+
+  write(bytes: number, keys: 'new' | 'existing'): void {
+    const { entryBytes, valueBytes, memtableBytes } = this.#shape;
+    const entries = memtableBytes / (entryBytes + valueBytes);
+    for (let written = 0; written < bytes; written += memtableBytes) {
+      const sequence = this.#survived.length;
+      this.#survived.push((this.#survived.at(-1) as number) * (keys === 'new' ? 1 : 1 - entries / this.#pairs));
+      if (keys === 'new') this.#pairs += entries;
+      const place = { from: 0, to: KEY_END, firstSequence: sequence, lastSequence: sequence };
+      this.#replace([], [this.#newFile(place, { entries, references: [] }, entries * valueBytes)]);
+      this.#settle(false);
+    }
+  }
+
+  drop(share: number): void {
+    this.#undropped *= 1 - share;
+    this.#pairs *= 1 - share;
+    this.#settle(true);
+  }
+
+  expire(share: number): void {
+    this.#unexpired *= 1 - share;
+    this.#pairs *= 1 - share;
+    const files = this.#files();
+    this.#replace(
+      files,
+      files.map((file) => ({ ...file, earliestDeadline: 1 })),
+    );
+    this.#settle(true);
+  }
+
+  #files(): ModelFile[] {
+    return this.runs.flatMap(filesOf) as ModelFile[];
+  }
+
+  #settle(idle: boolean): void {
+    for (let plans = 0; plans < MAX_PLANS; plans++) {
+      const fragmentBytes = fragmentBytesOf(this, this.#shape.memtableBytes);
+      const plan = pickCompaction(this.runs, this.valueFiles, { ...this.#terms(), fragmentBytes, idle, quiet: idle });
+      if (plan === undefined) return;
+      const before = bytesOf(this.valueFiles);
+      for (const step of stepsOf(plan, () => this.runs, fragmentBytes)) {
+        this.#runStep(plan, step, fragmentBytes);
+        if (!isWorthFinishing(plan, this.runs, this.diskBytes - this.bytes)) break;
+      }
+      this.#droppedBytes = Math.max(0, this.#droppedBytes - (before - bytesOf(this.valueFiles)));
+    }
+    throw new Error('the plans do not end');
+  }
+
+  #terms(): CompactionTerms {
+    const deletedByFile = new Map<number, { bytes: number; runBytes: number }>();
+    let hiddenBytes = 0;
+    let hiddenRunBytes = 0;
+    for (const file of this.#files()) {
+      const valueBytes = referencedBytes(file);
+      const dropped = 1 - this.#undropped / file.undropped;
+      const overwritten = 1 - this.#survivingShare(file, this.#survived.length - 1);
+      if (dropped > 0)
+        deletedByFile.set(file.number, { bytes: dropped * (file.bytes + valueBytes), runBytes: dropped * file.bytes });
+      hiddenBytes += overwritten * valueBytes;
+      hiddenRunBytes += overwritten * file.bytes;
+    }
+    const freeBytes = this.diskBytes - this.bytes;
+    const short = isSpaceShort(this, this.#shape.memtableBytes, freeBytes);
+    const defaults = { scaling: 2, garbageRatio: 0.25, now: Infinity, heldTombstones: new Set<number>() };
+    return {
+      ...defaults,
+      maxRelocatedPerFile: MAX_RELOCATED_PER_FILE,
+      deletedByFile,
+      hiddenBytes,
+      hiddenRunBytes,
+      freeBytes,
+      short,
+      droppedBytes: this.#droppedBytes,
+    };
+  }
+
+  #survivingShare({ lastSequence }: ModelFile, upToSequence: number): number {
+    return (this.#survived[upToSequence] as number) / (this.#survived[lastSequence] as number);
+  }
+
+  #runStep({ relocate }: CompactionPlan, step: Step, fragmentBytes: number): void {
+    const { window, firstSequence, lastSequence } = step;
+    const inputs = step.inputs as readonly ModelFile[];
+    const last = inputs.at(-1) as ModelFile;
+    const from = window.from.length === 0 ? 0 : numberOf(window.from);
+    const to = window.to === undefined ? KEY_END : numberOf(window.to);
+    const before = this.writtenBytes;
+    const added = this.#merge(inputs, { from, to, firstSequence, lastSequence }, relocate, fragmentBytes);
+    if (last.firstSequence === firstSequence && last.to > to) {
+      const rest = { from: to, to: last.to, firstSequence, lastSequence: last.lastSequence };
+      added.push(...this.#merge([last], rest, relocate, fragmentBytes));
+    }
+    this.maxStepBytes = Math.max(this.maxStepBytes, this.writtenBytes - before);
+    this.#replace(step.removed, added);
+  }
+
+  #merge(inputs: readonly ModelFile[], place: Place, relocate: readonly number[], fragmentBytes: number): ModelFile[] {
+    const parts = inputs.map((file) => {
+      const within = (Math.min(place.to, file.to) - Math.max(place.from, file.from)) / (file.to - file.from);
+      const newest = within * this.#survivingShare(file, place.lastSequence);
+      const undropped = this.#undropped / file.undropped;
+      this.#droppedBytes += newest * (1 - undropped) * referencedBytes(file);
+      return scaled(file, newest * undropped * (this.#unexpired / file.unexpired));
+    });
+    const entries = parts.reduce((sum, part) => sum + part.entries, 0);
+    const references = referencesByFile(parts);
+    const movedBytes = bytesOf(relocate.flatMap((file) => references.get(file) ?? []));
+    for (const file of relocate) references.delete(file);
+    const merged = { entries, references: [...references.values()] };
+    const fragments = Math.max(entries * this.#shape.entryBytes, movedBytes / 2) / fragmentBytes;
+    const width = place.to - place.from;
+    const fragmentWidth = Math.ceil(width / fragments);
+    const files: ModelFile[] = [];
+    for (let { from } = place; from < place.to; from += fragmentWidth) {
+      const to = Math.min(place.to, from + fragmentWidth);
+      const share = (to - from) / width;
+      files.push(this.#newFile({ ...place, from, to }, scaled(merged, share), share * movedBytes));
+    }
+    return files;
+  }
+
+  #newFile(place: Place, { entries, references }: Contents, valueBytes: number): ModelFile {
+    const number = this.#nextNumber++;
+    const bytes = Math.ceil(entries * this.#shape.entryBytes);
+    const own: ValueReference[] = [];
+    if (valueBytes > 0) {
+      const size = { values: valueBytes / this.#shape.valueBytes, bytes: valueBytes };
+      this.valueFiles.push({ number, footerChecksum: 0, ...size });
+      own.push({ file: number, ...size });
+    }
+    this.writtenBytes += bytes + valueBytes;
+    this.writtenEntries += entries;
+    const keys = { smallestKey: keyOf(place.from), largestKey: keyOf(place.to - 1) };
+    const description = runOf({ number, bytes, entries, ...keys }, [...references, ...own]);
+    return Object.assign(description, place, { undropped: this.#undropped, unexpired: this.#unexpired });
+  }
+
+  #replace(removed: readonly RunDescription[], added: readonly ModelFile[]): void {
+    if (this.bytes + bytesOf(added) > this.diskBytes) throw new Error('the disk has no space for a step');
+    const changed = new Set([...removed, ...added].map((file) => file.firstSequence));
+    const gone = new Set(removed);
+    const kept = this.runs.filter((run) => changed.has(run.firstSequence)).flatMap(filesOf);
+    const groups = groupIntoRuns(
+      [...kept.filter((file) => !gone.has(file)), ...added].map((description) => ({ description })),
+    );
+    this.runs = this.runs.filter((run) => !changed.has(run.firstSequence));
+    this.runs.push(...groups.map((group) => outlineOf(group.map(({ description }) => description))));
+    this.runs.sort((left, right) => right.firstSequence - left.firstSequence);
+    const referenced = referencesByFile(this.runs);
+    this.valueFiles = this.valueFiles.filter(({ number }) => referenced.has(number));
+  }
+}
+
+function scaled({ entries, references }: Contents, share: number): Contents {
+  return {
+    entries: share * entries,
+    references: references.map(({ file, values, bytes }) => ({ file, values: share * values, bytes: share * bytes })),
+  };
+}
+
+function keyOf(number: number): Uint8Array {
+  return Uint8Array.from({ length: KEY_BYTES }, (_, i) => Math.floor(number / 256 ** (KEY_BYTES - 1 - i)) % 256);
+}
+
+function numberOf(key: Uint8Array): number {
+  return key.reduce((number, byte) => 256 * number + byte, 0);
+}

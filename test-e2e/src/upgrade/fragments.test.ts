@@ -1,0 +1,51 @@
+// @module-tag thorough
+import { randomBytes } from 'node:crypto';
+import { join } from 'node:path';
+import { connect } from '@kv/client-sdk';
+import { LocalCluster } from '@kv/local-cluster';
+import { expect, it } from 'vitest';
+import { makeTemporaryFolder } from '../temporary-folder.ts';
+import { install, presentProgram, unpackRelease } from './release.ts';
+
+it('a node divides its runs only when all nodes are upgraded, and can be rolled back until then', {
+  timeout: 600_000,
+}, async () => {
+  await using folder = await makeTemporaryFolder();
+  const release = await unpackRelease('0.5.0', folder.path);
+  const program = join(folder.path, 'node.js');
+  await install(release.program, program);
+  const data = join(folder.path, 'data');
+  const environment = { KV_MEMORY_BUDGET: '16' };
+  await using cluster = await LocalCluster.start({ nodes: 2, port: 'free', data, program, environment });
+  await cluster.waitReady();
+  const restartAs = async (number: number, wanted: string): Promise<void> => {
+    await install(wanted, program);
+    await cluster.node(number).restart();
+    await cluster.waitReady();
+  };
+  const { address } = cluster.node(1);
+  const storage = async (): Promise<Record<'runs' | 'runFiles' | 'compactedBytes', number>> => {
+    const response = await fetch(`http://${address}/v1/cluster/status`);
+    return ((await response.json()) as { storage: Awaited<ReturnType<typeof storage>> }).storage;
+  };
+
+  await restartAs(1, presentProgram);
+  await using kv = await connect(`kv://${address}?timeout=60s`);
+  const keyspace = kv.keyspace('default');
+  // Long keys make large runs with few writes.
+  const keys: string[] = [];
+  while ((await storage()).compactedBytes < 5e6) {
+    const more = Array.from({ length: 100 }, () => randomBytes(2700).toString('base64url'));
+    await Promise.all(more.map((key) => keyspace.set(key, 'value')));
+    keys.push(...more.slice(0, 1));
+  }
+  const expectKeys = async (): Promise<void> => {
+    for (const key of keys) expect(await keyspace.has(key)).toBe(true);
+  };
+  await restartAs(1, release.program);
+  await expectKeys();
+
+  for (const number of [1, 2]) await restartAs(number, presentProgram);
+  await expect.poll(() => storage().then(({ runFiles, runs }) => runFiles - runs)).toBeGreaterThan(0);
+  await expectKeys();
+});
