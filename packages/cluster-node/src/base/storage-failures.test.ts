@@ -21,10 +21,15 @@ it('a shortage of file descriptors ends only when a write succeeds', () => {
   expect(room.fullForMs).toBeUndefined();
 });
 
+function reserveFor(workingBytes: number, borrowedBytes: number): number {
+  const engine = { stats: () => ({ memtableBytes: 0, workingBytes, borrowedBytes }) };
+  return new FreeSpace({ engine } as never).reserveOf({ free: 0, total: 900e9 });
+}
+
 it('the reserve grows with what compactions need, from 48 MiB up to a third of the disk', () => {
-  const reserveFor = (workingBytes: number): number => {
-    const engine = { stats: () => ({ memtableBytes: 0, workingBytes }) };
-    return new FreeSpace({ engine } as never).reserveOf({ free: 0, total: 900e9 });
-  };
-  expect([1e6, 12e9, 400e9].map(reserveFor)).toEqual([48 * 1024 * 1024, 12e9, 300e9]);
+  expect([1e6, 12e9, 400e9].map((bytes) => reserveFor(bytes, 0))).toEqual([48 * 1024 * 1024, 12e9, 300e9]);
+});
+
+it('a running compaction may use half of the reserve before writes are refused', () => {
+  expect([4e9, 9e9].map((bytes) => reserveFor(12e9, bytes))).toEqual([8e9, 6e9]);
 });

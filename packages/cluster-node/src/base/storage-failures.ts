@@ -40,6 +40,8 @@ const checkEveryMs = 100;
 const minCompactionBytes = 48 * 1024 * 1024;
 /** At most this share of the disk is reserved. */
 const maxReservedShare = 1 / 3;
+/** The rest of the reserve stays free for flushes. */
+const maxBorrowedShare = 1 / 2;
 
 export class StorageFailures {
   readonly freeSpace: FreeSpace;
@@ -152,8 +154,11 @@ export class FreeSpace {
 
   /** The free bytes below which this member refuses new data. */
   reserveOf({ total }: DiskSpace): number {
-    const { memtableBytes, workingBytes = 0 } = this.#parts.engine.stats();
-    return Math.min(2 * memtableBytes + Math.max(minCompactionBytes, workingBytes), total * maxReservedShare);
+    const { memtableBytes, workingBytes = 0, borrowedBytes = 0 } = this.#parts.engine.stats();
+    const wanted = 2 * memtableBytes + Math.max(minCompactionBytes, workingBytes);
+    const reserve = Math.min(wanted, total * maxReservedShare);
+    // The reserve exists for compactions, so one that uses it must not stop writes.
+    return reserve - Math.min(borrowedBytes, reserve * maxBorrowedShare);
   }
 
   /**

@@ -45,6 +45,8 @@ export interface StorageStats {
   readonly reserveBytes: number;
   /** The free disk space that compactions need to free more, without using that reserve. */
   readonly workingBytes?: number;
+  /** The disk space that the running compaction has taken, and gives back when it ends. */
+  readonly borrowedBytes?: number;
   /** True if the disk was found full. Until the reserve is refilled, only writes that make room are accepted. */
   readonly diskFull: boolean;
   /**
@@ -140,6 +142,7 @@ export function statsOf(sources: StatsSources): StorageStats {
     flushedSequence: store.position.flushedSequence,
     reserveBytes: reserve.bytes,
     workingBytes: budget.workingBytes,
+    borrowedBytes: compactor.runner.borrowedBytes,
     diskFull: reserve.isReleased || isDiskFull(flusher.diskFull),
     spaceAmplification: spaceAmplification(runs, valueBytes),
     cacheBytes: cache.bytes,

@@ -73,6 +73,12 @@ export class PlanRunner {
     return this.#pass?.bytesTotal ?? 0;
   }
 
+  /** The disk space that the running plan has taken, and gives back when it ends. */
+  get borrowedBytes(): number {
+    const copiedValueBytes = Math.max(0, -(this.#pass?.freedValueBytes ?? 0));
+    return copiedValueBytes + (this.#underWay?.bytesWritten ?? 0);
+  }
+
   /** The finished share of the running plan, from 0 to about 1. */
   get shareDone(): number {
     if (this.#pass === undefined) return 0;

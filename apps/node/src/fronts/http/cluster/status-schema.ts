@@ -65,6 +65,7 @@ const storageSchema = z.object({
   garbageBytes: count,
   reserveBytes: count,
   workingBytes: count.optional(),
+  borrowedBytes: count.optional(),
   diskFull: z.boolean(),
   segments: count,
   segmentBytes: count,
