@@ -6,6 +6,7 @@
  */
 
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { codeOf } from '../../testing/store.ts';
@@ -68,7 +69,9 @@ for (let sample = 0; sample < SAMPLED_KEYS; sample++) {
   assert.deepEqual(found && Buffer.from(found), isDropped ? undefined : valueOf(n), `key ${n}`);
 }
 await engine.close();
-const memoryBytes = process.resourceUsage().maxRSS * 1024 - memoryBefore;
+// Linux starts `maxRSS` at the size of the parent process.
+const peakKiB = Number(/VmHWM:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1]);
+const memoryBytes = peakKiB * 1024 - memoryBefore;
 const result: FillAndDrop = { keys, fullBytes, freedBytes, rewrittenBytes, laterKeys, memoryBytes };
 process.stdout.write(`${JSON.stringify(result)}\n`);
 
