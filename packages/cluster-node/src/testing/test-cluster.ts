@@ -2,7 +2,7 @@
  * Runs real members in one process, in memory. Frames arrive at once or not at all, and time moves only when a test
  * advances it.
  */
-import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
+import { type Codec, inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
 import { decodeFrame, type KeyspaceChange, type Message } from '@kv/wire';
 import { ClusterNodeError, type RequestError } from '../base/errors.ts';
 import type { ClusterNodeOptions } from '../base/options.ts';
@@ -40,6 +40,7 @@ export interface TestClusterSettings {
   readonly racks?: readonly string[];
   readonly weights?: readonly number[];
   readonly options?: Partial<ClusterNodeOptions>;
+  readonly codec?: Codec;
   readonly strategies?: Strategies;
   /** The space that each member's disk reports. The disk accepts writes regardless. */
   readonly diskSpace?: (member: TestMember) => DiskSpace;
@@ -329,7 +330,7 @@ export class TestCluster {
         delete: async () => void (member.predecessors = member.predecessors.filter((each) => each.id !== id)),
       })),
       jobs: inlineJobs,
-      codec: noCodec,
+      codec: this.#settings.codec ?? noCodec,
       measureProcess: () => ({ processorMs: 1, memoryBytes: 2, memoryLimitBytes: 3 }),
       fatal: (error) => (member.fatal = error),
     };

@@ -10,7 +10,6 @@ import {
   isTombstoneMeta,
   plainMeta,
   type ScannedEntry,
-  WireError,
 } from '@kv/wire';
 import type { KeyspaceKind } from '../../base/keyspace-kind.ts';
 import { isDeletion, isDropped, isExpired, plainRecord, type StoredRecord } from '../../base/record.ts';
@@ -46,9 +45,9 @@ export function stateOf(entry: MergedEntry, options: EntryOptions): KeyState {
   if (entry.contested) return 'unsettled';
   try {
     return kind === 'strong' ? registerState(entry, options) : setState(entry, options);
-  } catch (error) {
-    if (error instanceof WireError) return 'unsettled';
-    throw error;
+  } catch {
+    // The record cannot be decoded or decompressed. The get finds a readable replica, or fails the page.
+    return 'unsettled';
   }
 }
 

@@ -3,7 +3,14 @@ import { type Codec, noCodec } from '@kv/lsm-storage/core';
 import type { Version } from '@kv/quorum';
 import { type Change, type ChangeTo, deadlineOfMeta, isTombstoneMeta, type TopologyKeyspace } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
-import { isDropped, openRecord, type StoredRecord, tombstoneRecord, valueRecords } from '../../base/record.ts';
+import {
+  isDropped,
+  openRecord,
+  type StoredRecord,
+  tombstoneRecord,
+  valueBytesIn,
+  valueRecords,
+} from '../../base/record.ts';
 import type { ChangeRequest } from '../../base/requests.ts';
 import { deadlineOf } from '../../base/time-to-live.ts';
 import { checkContentType, checkValue, checkVersion } from '../request/request-checks.ts';
@@ -105,9 +112,10 @@ const maxNumberLength = 64;
  */
 function numberIn(held: StoredRecord | undefined, codec: Codec, isInteger = false): number | undefined {
   if (held !== undefined && isDropped(held)) return undefined;
+  // Only longer values are compressed, so no decompression can fail in the middle of a round.
+  if (held !== undefined && valueBytesIn(held) > maxNumberLength) return undefined;
   const value = held && openRecord(held, codec, Number.NEGATIVE_INFINITY)?.value;
   if (value === undefined) return 0;
-  if (value.length > maxNumberLength) return undefined;
   if (isInteger && !/^(?:0|-?[1-9]\d*)$/.test(String.fromCharCode(...value))) return undefined;
   try {
     const found: unknown = JSON.parse(decoder.decode(value));

@@ -19,6 +19,7 @@ import { maxTimeoutMs } from '../../base/options.ts';
 import { isExpired, openRecord, tombstoneRecord } from '../../base/record.ts';
 import type { ChangeResult } from '../../base/requests.ts';
 import type { InboundRequest, Reply } from '../../cluster/calls/handler.ts';
+import { decodeOrFail } from '../request/get-result.ts';
 import type { StoredReadResult } from '../request/read-driver.ts';
 import type { RequestPlan } from '../request/request-plan.ts';
 import { appliedResult, conflictReceipt } from './change-messages.ts';
@@ -252,8 +253,10 @@ export class StrongCoordinator {
       } else report(made, receipt);
     };
     const report = ({ current, ...conflict }: ConflictOutcome, receipt: Receipt): void => {
-      const opened = current && openRecord(current, codec, nowMs);
-      answer({ receipt: conflictReceipt(receipt), ...conflict, ...(opened !== undefined && { current: opened }) });
+      const opened = current && decodeOrFail(this.#dependencies, () => openRecord(current, codec, nowMs));
+      // The conflict is final even if its value is unreadable. A client that needs the value reads the key.
+      const hasValue = opened !== undefined && 'value' in opened;
+      answer({ receipt: conflictReceipt(receipt), ...conflict, ...(hasValue && { current: opened }) });
     };
     let withdraw: Withdraw | undefined;
     const withdrawFirst = this.proposer.propose<Made>({

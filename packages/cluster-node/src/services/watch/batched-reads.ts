@@ -121,10 +121,16 @@ export class BatchedReads implements Reads<KeyState> {
     if (tally.missing > 1) return void (tally.missing -= 1);
     const record = { meta: tally.meta, value: tally.value as Uint8Array };
     if (isLiveWithoutBytes({ version: undefined, value: record }, nowMs)) return this.#leaveToGet(tally);
+    let opened: ReturnType<typeof openRecord>;
+    try {
+      opened = openRecord(record, this.#parts.codec, nowMs);
+    } catch {
+      // The get logs the error, and fails only this key.
+      return this.#leaveToGet(tally);
+    }
     tally.missing = 0;
     this.#parts.counters.watchReads += 1;
     const { key, done } = tally.read;
-    const opened = openRecord(record, this.#parts.codec, nowMs);
     if (opened === undefined) return done({ key, values: [], version: versionOfMeta(record.meta) });
     const { version, contentType, deadline } = opened.meta;
     const { value } = opened;
