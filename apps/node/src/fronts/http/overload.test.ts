@@ -38,6 +38,26 @@ describe('a node with too much under way', () => {
   // A request that is still open would count in the next test.
   afterEach(() => eventually(() => requestBytes() === 0));
 
+  it('refuses a page whose JSON has no room, and sends it once there is room', async () => {
+    const headers = { 'content-type': 'text/plain' };
+    await send({ port, path: `${keys}/zeros`, method: 'PUT', headers, body: Buffer.alloc(200_000) });
+    const { admission } = cluster.node(0).member;
+    // Another request arrives after the scan was admitted.
+    const other = admission.client().take(0);
+    const admit = admission.scan.bind(admission);
+    vi.spyOn(admission, 'scan').mockImplementationOnce((client) => {
+      const share = admit(client);
+      other?.force(1);
+      return share;
+    });
+    const path = `${keys}?prefix=zeros&values=true&order=ascending`;
+    const refused = await send({ port, path });
+    other?.giveBack();
+    expect(problemOf(refused)).toMatchObject({ code: 'BUSY' });
+    await eventually(() => requestBytes() === 0);
+    expect((await send({ port, path })).body.length).toBeGreaterThan(1_200_000);
+  });
+
   it('refuses writes as BUSY, certainly not done and worth another try, until there is room again', async () => {
     const slow = await beginPut(`content-length: ${bytes}`, 'x');
     await eventually(() => requestBytes() > 4 * bytes);

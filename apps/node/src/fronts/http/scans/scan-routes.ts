@@ -31,7 +31,7 @@ export function addScanRoutes(app: Hono<{ Bindings: HttpBindings }>, dependencie
     const headers = { 'content-type': 'application/json', 'cache-control': 'no-cache' };
     // JSON can be six times as long as its values. It waits for a slow client outside the heap.
     const body = Buffer.from(pageAnswer(result, encoding, nameOf));
-    share.force(Math.max(share.bytes, body.length));
+    entrance.admission.grow(share, Math.max(0, body.length - share.bytes));
     return new Response(body, { headers });
   });
 }

@@ -1,6 +1,6 @@
 /** Answers a request with server-sent events. */
 import type { UnderlyingSource } from 'node:stream/web';
-import type { BudgetShare } from '@kv/cluster-node';
+import { type BudgetShare, RequestError } from '@kv/cluster-node';
 import type { Problem } from '../../../base/problem-details.ts';
 
 export interface ServerEvent {
@@ -17,6 +17,12 @@ export interface EventBatch {
   /** The memory that the stream keeps until its next batch. */
   readonly heldBytes?: number;
 }
+
+/**
+ * A batch up to this size is always sent, so that a full budget ends no quiet stream. A larger batch needs this much
+ * room. So only one large batch can exceed the budget, and none is too large to be ever sent.
+ */
+const smallBatchBytes = 16 * 1024;
 
 const headers = {
   'content-type': 'text/event-stream',
@@ -38,25 +44,32 @@ export async function eventStream(
   problemOf: (error: unknown) => Problem,
 ): Promise<Response> {
   const { bytes } = share;
-  const first = await poll();
   let isCancelled = false;
-  let heldBytes = first.heldBytes ?? 0;
-  const send = (stream: ReadableStreamDefaultController<Uint8Array>, text: string): void => {
-    const chunk = Buffer.from(text);
+  let heldBytes = 0;
+  const nextChunk = async (): Promise<Buffer> => {
+    share.force(bytes + heldBytes);
+    const batch = await poll();
+    const chunk = Buffer.from(batchText(batch));
+    heldBytes = batch.heldBytes ?? 0;
+    if (chunk.length > smallBatchBytes && !share.resize(bytes + heldBytes + smallBatchBytes)) {
+      throw new RequestError('BUSY', 'unread events fill the memory for watches: resume with Last-Event-ID');
+    }
     share.force(bytes + heldBytes + chunk.length);
-    if (!isCancelled) stream.enqueue(chunk);
+    return chunk;
   };
+  // `start` removes the chunk, because its closure lives as long as the stream.
+  const unsent = [await nextChunk()];
   const source: UnderlyingSource<Uint8Array> = {
-    start: (stream) => send(stream, batchText(first)),
+    start: (stream) => stream.enqueue(unsent.pop() as Buffer),
     async pull(stream) {
-      share.force(bytes + heldBytes);
       try {
-        const batch = await poll();
-        heldBytes = batch.heldBytes ?? 0;
-        send(stream, batchText(batch));
+        const chunk = await nextChunk();
+        if (!isCancelled) stream.enqueue(chunk);
       } catch (error) {
-        send(stream, errorText(problemOf(error)));
-        if (!isCancelled) stream.close();
+        const text = errorText(problemOf(error));
+        if (isCancelled) return;
+        stream.enqueue(Buffer.from(text));
+        stream.close();
       }
     },
     cancel: () => void (isCancelled = true),
