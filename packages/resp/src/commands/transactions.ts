@@ -13,6 +13,8 @@ import { checkSizes, jobOf, maxAtomicKeys } from './jobs.ts';
 const queued = status('QUEUED');
 /** The memory that a queued command takes beside its arguments. */
 const planOverhead = 256;
+/** A longer transaction yields to the event loop between large replies, at the cost of a few promises. */
+const maxSynchronousCommands = 4;
 
 /** A step of a transaction that uses no key. */
 export function keyless(run: () => Reply): Plan {
@@ -55,11 +57,12 @@ function exec(_: Arguments, client: Client): Job {
   const holds = (draft: Draft): boolean => watched.every(([key, { state }]) => draft.isUnchanged(key, state));
   const keys = [...new Set(parts.flatMap((part) => part.keys))];
   const effect = plans.every((plan) => plan.effect === 'read') ? 'read' : 'update';
+  const mayWait = plans.length > maxSynchronousCommands || plans.some(needsThread);
   const outline = { keys, effect, rights: [], parts } as const;
   return jobOf(store, outline, bytes, (memory) => ({
     run: (draft) => (holds(draft) ? new TransactionRun(plans, draft, memory).run() : nullArray),
-    runTogether: plans.some(needsThread)
-      ? async (_, draft) => [holds(draft) ? await new TransactionRun(plans, draft, memory).runWithScripts() : nullArray]
+    runTogether: mayWait
+      ? async (_, draft) => [holds(draft) ? await new TransactionRun(plans, draft, memory).runAsync() : nullArray]
       : undefined,
     ...outline,
   }));

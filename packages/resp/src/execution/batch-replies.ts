@@ -6,10 +6,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { asReply, type Reply, ReplyError, valueBytesOf } from '../protocol/reply.ts';
 import { type CommandMemory, smallBytes } from './command-memory.ts';
 import type { Draft } from './draft.ts';
-import { needsThread, replyOf, runPlans, type Waiting } from './plan.ts';
-
-/** After replies of this size, other requests and the garbage collector get a turn. */
-const sliceBytes = 1024 * 1024;
+import { isAsync, needsThread, replyOf, runPlans, sliceBytes, type Waiting } from './plan.ts';
 
 export class BatchReplies {
   readonly #batch: readonly Waiting[];
@@ -28,16 +25,16 @@ export class BatchReplies {
     return this.#hasFailedWrite;
   }
 
-  /** Returns a promise if a plan needs another thread, or the replies are large. @throws ReplyError */
+  /** Returns a promise if a plan is asynchronous, or the replies are large. @throws ReplyError */
   compute(draft: Draft): Promise<void> | undefined {
     this.#hasFailedWrite = false;
     this.#replies.clear();
     const remaining = this.#batch.filter((waiting) => !this.#failures.has(waiting));
     for (const { memory } of remaining) memory.release();
-    if (!remaining.some(({ plan }) => needsThread(plan))) return this.#computeInSlices(remaining, draft);
-    // Each value and a copy of it wait for the thread.
-    this.reserveDraft(2 * draft.loadedBytes);
+    if (!remaining.some(({ plan }) => isAsync(plan))) return this.#computeInSlices(remaining, draft);
     const plans = remaining.map(({ plan }) => plan);
+    // Each value and a copy of it wait for the thread.
+    if (plans.some(needsThread)) this.reserveDraft(2 * draft.loadedBytes);
     return runPlans(plans, draft, (reply, index) => this.#keep(remaining[index] as Waiting, () => reply));
   }
 

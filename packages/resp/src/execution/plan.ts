@@ -1,5 +1,6 @@
 /** A command on keys is a pure function of their values. So it can be repeated, batched, and be part of a transaction. */
-import { asReply, type Reply } from '../protocol/reply.ts';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { asReply, type Reply, valueBytesOf } from '../protocol/reply.ts';
 import type { Right } from '../store/host.ts';
 import type { CommandMemory } from './command-memory.ts';
 import type { Draft } from './draft.ts';
@@ -24,8 +25,9 @@ export interface Plan {
   /** @throws ReplyError, but only before its first write */
   run(draft: Draft): Reply;
   /**
-   * Replaces `run` for a plan that needs another thread. It gets this plan and the next ones that have the same function,
-   * because each trip to the thread waits for the event loop. It returns the replies of the first plans, at least one.
+   * Replaces `run` for a plan that needs another thread, or may run long. It gets this plan and the next ones that have
+   * the same function, because each trip to the thread waits for the event loop. It returns the replies of the first
+   * plans, at least one.
    */
   readonly runTogether?: ((plans: readonly Plan[], draft: Draft) => Promise<Reply[]>) | undefined;
 }
@@ -45,7 +47,12 @@ export interface Waiting {
 /** The most plans that share a commit. This many additions of safe integers cannot overflow 64 bits on the way to their sum. */
 export const maxBatch = 512;
 
-export const needsThread = (plan: Plan): boolean => plan.runTogether !== undefined;
+/** After replies of this size, other requests and the garbage collector get a turn. */
+export const sliceBytes: number = 1024 * 1024;
+
+export const isAsync = (plan: Plan): boolean => plan.runTogether !== undefined;
+
+export const needsThread = (plan: Plan): boolean => plan.parts?.some(needsThread) ?? isAsync(plan);
 
 /** Runs plans of any kind in their order. `take` gets each reply as soon as it exists, and throws to stop. */
 export async function runPlans(
@@ -54,12 +61,18 @@ export async function runPlans(
   take: (reply: Reply, index: number) => void,
 ): Promise<void> {
   let done = 0;
+  let bytes = 0;
   for (let plan = plans[0]; plan !== undefined; plan = plans[done]) {
+    if (bytes >= sliceBytes) {
+      await nextTurn();
+      bytes = 0;
+    }
     const { runTogether } = plan;
     let end = done + 1;
     while (runTogether !== undefined && plans[end]?.runTogether === runTogether) end += 1;
     const replies = runTogether ? await runTogether(plans.slice(done, end), draft) : [replyOf(plan, draft)];
     for (const reply of replies) take(reply, done++);
+    bytes += valueBytesOf(replies);
   }
 }
 

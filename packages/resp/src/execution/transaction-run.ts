@@ -37,7 +37,8 @@ export class TransactionRun {
     }
   }
 
-  runWithScripts(): Promise<Reply> {
+  /** Can run scripts, and lets other requests run between large replies. */
+  runAsync(): Promise<Reply> {
     return runPlans(this.#plans, this.#draft, (reply, index) => this.#add(this.#plans[index] as Plan, reply))
       .then(() => this.#replies)
       .catch((error: unknown) => this.#abort(error))

@@ -1,8 +1,9 @@
-import { expect, it, vi } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { ReplyError } from '../protocol/reply.ts';
 import type { Budget } from '../store/host.ts';
 import { MemoryStore } from '../store/memory-store.ts';
 import { open } from '../testing/open-session.ts';
+import { HashFields } from '../values/hash-fields.ts';
 
 const valueBytes = 20_000;
 const value = 'v'.repeat(valueBytes);
@@ -68,6 +69,21 @@ it.each([
 ])('commits nothing of a transaction that %s too much', async (_, commands) => {
   const replies = await open(undefined, { budget }).run('MULTI', `SET a ${value}`, ...commands, 'EXEC', 'DBSIZE');
   expect(replies.slice(-2)).toEqual([refused, ':0']);
+});
+
+it('yields to the event loop between the large replies of a transaction', async () => {
+  const { run } = open();
+  await run(`HSET h f ${value}`);
+  const reads = vi.spyOn(HashFields.prototype, 'pairs');
+  onTestFinished(() => reads.mockRestore());
+  let readsInFirstTurn = Infinity;
+  reads.mockImplementationOnce(() => {
+    setImmediate(() => (readsInFirstTurn = reads.mock.calls.length));
+    return [['f', value]];
+  });
+  const replies = await run('MULTI', ...times(100, () => 'HGETALL h'), 'EXEC');
+  expect(replies.filter((reply) => reply === value)).toHaveLength(100);
+  expect(readsInFirstTurn).toBeLessThan(100);
 });
 
 it.each([
