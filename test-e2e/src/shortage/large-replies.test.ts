@@ -23,6 +23,7 @@ const hashKeys = times(1000, (index) => `hash:${index}`);
 const transaction = (commands: readonly Command[]): Command[] => [['MULTI'], ...commands, ['EXEC']];
 /** After small replies, a connection runs as many commands at once as it may. */
 const warmUp = times(200, () => ['GET', 'none']);
+const logPath = `backups/${randomUUID()}/log`;
 
 let folder: TemporaryFolder;
 let cluster: LocalCluster;
@@ -80,6 +81,7 @@ async function drain({ body }: Response, maxBytes = Infinity): Promise<number> {
 describe.runIf(process.platform === 'linux')('a node with a heap of 256 MiB (needs Linux)', { timeout }, () => {
   beforeAll(async () => {
     await start({ NODE_OPTIONS: '--max-old-space-size=256', KV_MEMORY_BUDGET: '64', KV_WATCH_BUDGET: '64' });
+    expect((await http(logPath, 'POST')).status).toBe(204);
     await fill('redis', randomKeys, randomBytes(megabyte));
     await fill('redis', zeroKeys, '\0'.repeat(megabyte));
     const hashType = 'application/vnd.kv.hash+json';
@@ -211,6 +213,40 @@ describe.runIf(process.platform === 'linux')('a node with a heap of 256 MiB (nee
     });
   });
 
+  it('serves the largest sets of siblings', async () => {
+    await kv.keyspaces.create('siblings', { conflict: 'siblings', replicas: 1, changesKeptMs: 3_600_000 });
+    const keys = zeroKeys.slice(0, 250);
+    const put = async (key: string): Promise<number> => {
+      const url = `http://${cluster.node(1).address}/v1/keyspaces/siblings/keys/${key}?timeout=60s`;
+      const response = await fetch(url, { method: 'PUT', body: '\0'.repeat(megabyte) });
+      await response.arrayBuffer();
+      return response.status;
+    };
+    const siblings = 4;
+    for (const key of keys) for (let count = 0; count < siblings; count++) expect(await put(key)).toBe(204);
+    expect(await put('zeros:0')).toBe(409);
+    const setBytes = siblings * megabyte;
+    const paths = ['keys/zeros:0', 'keys?values=true', 'keys?values=true&order=ascending', 'watch/zeros:0'];
+    for (const path of paths) {
+      expect(await drain(await http(`keyspaces/siblings/${path}`), setBytes), path).toBeGreaterThanOrEqual(setBytes);
+    }
+    const operations = keys.slice(0, 128).map((key) => ({ type: 'get', key }));
+    const batch = await http('keyspaces/siblings/batch?timeout=60s', 'POST', { operations });
+    expect(batch.status).toBe(200);
+    await drain(batch);
+    const scanned = new Set<unknown>();
+    for await (const { key } of kv.keyspace('siblings').scan({ pageSize: 1000 })) scanned.add(key);
+    expect(scanned).toEqual(new Set(keys));
+  });
+
+  it('streams the log segments of a backup', async () => {
+    const { segments } = (await (await http(logPath)).json()) as { segments: { name: string }[] };
+    let bytes = 0;
+    for (const { name } of segments) bytes += await drain(await http(`${logPath}/${name}`));
+    await http(logPath, 'DELETE');
+    expect(bytes).toBeGreaterThan(gigabyte);
+  });
+
   it('streams the files of a backup', async () => {
     const path = `backups/${randomUUID()}`;
     await http(path, 'PUT');
@@ -223,6 +259,14 @@ describe.runIf(process.platform === 'linux')('a node with a heap of 256 MiB (nee
     for (const { name } of await list()) bytes += await drain(await http(`${path}/files/${encodeURIComponent(name)}`));
     await http(path, 'DELETE');
     expect(bytes).toBeGreaterThan(gigabyte);
+  });
+
+  it('bounds the event streams of clients that do not read', async () => {
+    const streams: Response[] = [];
+    for (const key of zeroKeys.slice(0, 150)) streams.push(await http(`keyspaces/redis/changes?prefix=${key}`));
+    expect(streams.filter(({ status }) => status !== 200 && status !== 503)).toEqual([]);
+    expect(await drain(await http('keyspaces/redis/keys/random:0'))).toBe(megabyte);
+    await Promise.allSettled(streams.map(async ({ body }) => body?.cancel()));
   });
 
   it('deletes exactly the keys whose GETDEL has returned a value', async () => {
