@@ -1,5 +1,6 @@
 /** Runs of several files, and the compactions that write them step by step. */
 
+import { setImmediate as turn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem, type Random, seededRandom } from '../contract/index.ts';
 import { carryOut } from '../testing/carry-out.ts';
@@ -146,6 +147,31 @@ describe('a compaction in steps', { timeout: soak.timeout }, () => {
     await scene.engine.compactRange(keyOf(0), undefined);
     expect(reasons.join()).toMatch(/^manual,(tier,)+manual/);
     expectReads(scene);
+    await scene.engine.close();
+  });
+
+  it('delays a deletion on a full disk only until a step has freed space', async () => {
+    let onStep = (): unknown => undefined;
+    let isFull = false;
+    const scene = await filled(3, 10, { jobs: beforeEachStep(() => onStep()) });
+    scene.disk.observe(({ operation, path }) => {
+      if (isFull && operation === 'write') throw new StorageError('DISK_FULL', path);
+      return undefined;
+    });
+    await scene.engine.compact();
+    await writeBatch(scene);
+    const events: string[] = [];
+    let deletion: Promise<unknown> | undefined;
+    onStep = async () => {
+      isFull = deletion === undefined;
+      deletion ??= scene.engine.delete(keyOf(0)).then(() => events.push('deleted'));
+      await turn();
+      isFull = false;
+      events.push('step');
+    };
+    await scene.engine.compactRange(keyOf(0), undefined);
+    await deletion;
+    expect(events.slice(0, 3)).toEqual(['step', 'deleted', 'step']);
     await scene.engine.close();
   });
 });

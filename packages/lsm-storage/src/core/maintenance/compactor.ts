@@ -20,6 +20,7 @@ import type { DiskReader } from '../io/read-queue.ts';
 import { largestBytesOf, type RunOutline } from '../manifest/run-outline.ts';
 import type { ResolvedOptions } from '../options/options.ts';
 import { monotonicMsOf, type StorageClock } from '../ports/clock.ts';
+import type { Run } from '../sorted-run/run.ts';
 import { Estimates } from './estimates.ts';
 import { PlanRunner, type PlanRunnerDependencies } from './plan-runner.ts';
 
@@ -134,11 +135,15 @@ export class Compactor {
     throw this.#stopped || this.#failure === undefined ? closed() : this.#failure;
   }
 
-  /** Resolves when no compaction is needed any more. */
+  /** Resolves when no compaction is needed any more, except those that wait for a checkpoint or a reader. */
   async settled(): Promise<void> {
+    const { store } = this.#use;
+    let runs: readonly Run[] | undefined;
     for (this.keepUp(); this.#running !== undefined; this.keepUp()) {
       await this.#running;
       if (this.#failure !== undefined) throw this.#failure;
+      if (store.current.runs === runs) return;
+      runs = store.current.runs;
     }
   }
 

@@ -162,6 +162,7 @@ describe('the space of a dropped seventh', () => {
     scene.leaveFree(MB);
     await scene.drop();
     await scene.pass(20);
+    await scene.engine.settled();
     expect(scene.engine.stats().compactedBytes - compactedBytes).toBeLessThan(0.3 * MB);
     for (const name of await scene.disk.list(path)) await scene.disk.remove(`${path}/${name}`);
     await scene.pass(20);

@@ -141,8 +141,11 @@ export class Maintenance {
   async findRoomForLog(): Promise<boolean> {
     if (await this.findRoom(0)) return true;
     const { flusher, compactor } = this;
-    const job = flusher.attempt ?? compactor.running;
+    // A whole compaction can take hours, but each of its steps may free space.
+    const job =
+      flusher.attempt ?? (compactor.running && Promise.race([compactor.running, compactor.runner.nextEdit()]));
     await job?.catch(() => undefined);
+    await this.#use.store.removals();
     const before = this.#jobsDone;
     this.#jobsDone = flusher.counts.flushes + compactor.runner.counts.compactions;
     return job !== undefined || this.#jobsDone > before;
