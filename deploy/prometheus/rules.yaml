@@ -155,7 +155,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} cannot read a part of its data'
-          runbook: docs/operations/failure-modes.md#data-on-a-disk-is-damaged
+          runbook: docs/operations/failure-modes.md#data-on-a-disk-is-corrupted
       - alert: KvScrubOverdue
         expr: kv_scrub_age_seconds > 2 * (kv_scrub_interval_seconds > 0)
         for: 15m
@@ -169,7 +169,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $value }} damaged ranges of {{ $labels.instance }} do not come back from their other owners'
-          runbook: docs/operations/failure-modes.md#data-on-a-disk-is-damaged
+          runbook: docs/operations/failure-modes.md#data-on-a-disk-is-corrupted
       - alert: KvHandBackIncomplete
         expr: kv_hand_back_folders{state="incomplete"} > 0
         labels: { severity: critical }
