@@ -196,7 +196,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'deletions fill the disk of {{ $labels.instance }}, because of {{ $labels.member }}'
-          runbook: docs/operations/failure-modes.md#a-member-is-down-for-weeks
+          runbook: docs/operations/failure-modes.md#a-node-is-down-for-weeks
 
       - alert: KvClockOff
         expr: abs(kv_clock_correction_seconds) > 0.5
