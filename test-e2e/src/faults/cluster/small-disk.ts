@@ -4,7 +4,7 @@
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, open, rm, statfs } from 'node:fs/promises';
+import { mkdir, open, realpath, rm, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 
 interface Namespace {
@@ -58,7 +58,8 @@ export class SmallDisk implements AsyncDisposable {
     const holder = spawn(command, args, { stdio: ['pipe', 'pipe', 'inherit'] });
     const said: unknown[] = await Promise.race([once(holder.stdout, 'data'), once(holder, 'close')]);
     if (String(said[0]).trim() !== 'mounted') throw new Error(`could not mount a disk at ${directory}`);
-    return new SmallDisk(usable, holder, directory);
+    // An absolute link would lead out of the holder's namespace, and `fill` would fill the real disk.
+    return new SmallDisk(usable, holder, await realpath(directory));
   }
 
   /** Takes up what is left, to the last block. */

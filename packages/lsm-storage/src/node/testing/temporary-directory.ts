@@ -1,7 +1,7 @@
 /** Directories that tests may fill, and that are gone afterwards. */
 
 import { existsSync } from 'node:fs';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, realpath, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { soak } from '../../testing/soak.ts';
@@ -11,7 +11,8 @@ export interface TemporaryDirectory extends AsyncDisposable {
 }
 
 export async function temporaryDirectory(parent: string = tmpdir()): Promise<TemporaryDirectory> {
-  const path = await mkdtemp(join(parent, 'lsm-storage-'));
+  // Tests compare this path with those of open files, which have no links.
+  const path = await mkdtemp(join(await realpath(parent), 'lsm-storage-'));
   return { path, [Symbol.asyncDispose]: () => rm(path, { recursive: true, force: true }) };
 }
 
