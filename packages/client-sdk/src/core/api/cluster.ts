@@ -61,8 +61,11 @@ const refreshEveryMs = 1000;
  * gets less extra load.
  */
 const hedgedShare = 0.05;
-/** Enough for the requests that a busy client has at a node that falls silent. */
-const maxHedgeBurst = 100;
+/**
+ * A burst of calls can make all nodes seem unresponsive, and hedges then repeat its work. So this is far below the
+ * initial send limit. Further requests at a frozen node hedge once a ping has shown that the next node answers.
+ */
+const maxHedgeBurst = 10;
 
 export class Cluster implements ClusterView {
   readonly observers: Observers = new Observers();

@@ -280,7 +280,7 @@ describe('many calls at once', () => {
     for (let round = 0; round < 10; round += 1) {
       await outcomes(Array.from({ length: 30 }, (_, n) => values.get(`${n}`, { timeoutMs: 300 })));
     }
-    expect(cluster.nodes.flatMap((node) => node.got('get')).length).toBeLessThanOrEqual(300 + 100 + 0.05 * 300);
+    expect(cluster.nodes.flatMap((node) => node.got('get')).length).toBeLessThanOrEqual(300 + 10 + 0.05 * 300);
   });
 
   it('are fewer at a time where most run out of their time, however short that is', async () => {
