@@ -272,7 +272,7 @@ function entriesOf(name) {
     posix.join('packages', name, path.replace(/^\.\/dist\/(.*)\.js$/, 'src/$1.ts'));
   return Object.entries(manifestOf(name).exports).flatMap(([subpath, conditions]) => {
     const source = conditions['@kv/source'];
-    if (source === undefined || subpath === './internal') return [];
+    if (source === undefined) return [];
     const runtimes = Object.entries(conditions)
       .filter(([condition]) => !['@kv/source', 'types', 'import', 'default'].includes(condition))
       .map(([condition, path]) => ({ condition, source: sourceOf(path) }));
