@@ -122,7 +122,7 @@ export class ClusterNode {
     this.watches = new WatchEntrance(this.entrance, parts.watches);
     this.#clientServer = new ClientServer(parts, this.entrance);
     inputs.opened.storageClock.certain = parts.clocks.certain;
-    inputs.opened.upgrade.isComplete = () => parts.handshake.isUpgraded(parts.topology().state);
+    inputs.opened.upgrade.isComplete = () => parts.handshake.isUpgraded();
     let { partitions } = parts.topology().state;
     parts.store.onChange = (current, changed) => {
       parts.log.info('topology-changed', { epoch: current.epoch });

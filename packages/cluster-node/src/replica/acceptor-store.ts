@@ -314,10 +314,10 @@ export function storedAs(value: Accept['value']): Stored {
 
 /** Returns the `deadline` of the register meta for an offered value. It lets the expiry sweep skip the value. */
 export function deadlineForMeta(
-  { handshake, topology }: Pick<AcceptorStoreDependencies, 'handshake' | 'topology'>,
+  { handshake }: Pick<AcceptorStoreDependencies, 'handshake'>,
   { deleted, deadline = Infinity }: Stored,
 ): number | undefined {
-  return !deleted && handshake?.isUpgraded(topology().state) === true ? deadline : undefined;
+  return !deleted && handshake?.isUpgraded() === true ? deadline : undefined;
 }
 
 /**

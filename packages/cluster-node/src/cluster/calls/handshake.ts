@@ -142,7 +142,7 @@ export class Handshake {
    * True once this node has stored that all members run this release: see format-upgrade.ts. Until then it writes no
    * new stored format, so that it can be rolled back. It stays true in every later topology.
    */
-  isUpgraded(_state: TopologyState): boolean {
+  isUpgraded(): boolean {
     return this.#isUpgraded;
   }
 

@@ -30,7 +30,7 @@ export class FormatUpgrade {
   tick(): void {
     const { clock, handshake, topology } = this.#parts;
     const { state } = topology();
-    if (handshake.isUpgraded(state) || this.#storing !== undefined || clock.monotonicMs() < this.#retryAt) return;
+    if (handshake.isUpgraded() || this.#storing !== undefined || clock.monotonicMs() < this.#retryAt) return;
     if (handshake.membersWithout(state.members, features.release6).length === 0) this.#storing = this.#store();
   }
 

@@ -185,11 +185,11 @@ export class FolderMerge {
 
   /** A failure only makes the next start repeat more keys. */
   async #storeCheckpoint(): Promise<void> {
-    const { clock, handshake, topology } = this.#parts;
+    const { clock, handshake } = this.#parts;
     // The checkpoint stays before the first unreadable key, so that the next start reads that key again.
     if (this.#unreadable !== undefined) return;
     // After a rollback, release 0.5.0 would rewrite the list and leave the checkpoint.
-    if (!this.isResumed && !handshake.isUpgraded(topology().state)) return;
+    if (!this.isResumed && !handshake.isUpgraded()) return;
     await this.#tryWrite(async () => {
       await this.#list.sync();
       await writeCheckpoint(this.#folder.fileSystem, {

@@ -310,11 +310,11 @@ export class RangeCopy {
   }
 
   async #askPage(from: string, wanted: Pick<CopyRange, 'after' | 'keys' | 'maxBytes'>): Promise<CopiedRange> {
-    const { counters, handshake, topology } = this.#dependencies;
+    const { counters, handshake } = this.#dependencies;
     const { range, records, since } = this.#step;
     const page = await this.#ask(from, { type: 'copy-range', partition: range.partition, since, ...wanted });
     for (const { key, value } of page.entries) counters.copiedBytes += key.length + (value?.length ?? 0);
-    if (!records.areRegisters || handshake?.isUpgraded(topology().state) === true) return page;
+    if (!records.areRegisters || handshake?.isUpgraded() === true) return page;
     // The sender may have upgraded its formats before this node, which stores the metas as they arrive.
     return { ...page, entries: page.entries.map(withoutRegisterDeadline) };
   }
