@@ -33,11 +33,13 @@ interface ModelFile extends RunDescription {
   readonly unexpired: number;
 }
 
-type Contents = Pick<RunDescription, 'entries' | 'references'>;
+type Contents = Pick<RunDescription, 'entries' | 'ranges' | 'references'>;
 type Place = Pick<ModelFile, 'from' | 'to' | 'firstSequence' | 'lastSequence'>;
 
 const KEY_BYTES = 6;
 const KEY_END = 2 ** 47;
+/** A drop writes one range tombstone for each partition that it gives up. */
+const PARTITIONS = 1024;
 const MAX_PLANS = 10_000;
 
 export class DatalessStore {
@@ -73,11 +75,8 @@ export class DatalessStore {
     const { entryBytes, valueBytes, memtableBytes } = this.#shape;
     const entries = memtableBytes / (entryBytes + valueBytes);
     for (let written = 0; written < bytes; written += memtableBytes) {
-      const sequence = this.#survived.length;
-      this.#survived.push((this.#survived.at(-1) as number) * (keys === 'new' ? 1 : 1 - entries / this.#pairs));
       if (keys === 'new') this.#pairs += entries;
-      const place = { from: 0, to: KEY_END, firstSequence: sequence, lastSequence: sequence };
-      this.#replace([], [this.#newFile(place, { entries, references: [] }, entries * valueBytes)]);
+      this.#flush({ entries, ranges: 0, references: [] }, keys === 'new' ? 0 : entries / this.#pairs);
       this.#settle(false);
     }
   }
@@ -85,6 +84,7 @@ export class DatalessStore {
   drop(share: number): void {
     this.#undropped *= 1 - share;
     this.#pairs *= 1 - share;
+    this.#flush({ entries: 0, ranges: share * PARTITIONS, references: [] }, 0);
     this.#settle(true);
   }
 
@@ -97,6 +97,13 @@ export class DatalessStore {
       files.map((file) => ({ ...file, earliestDeadline: 1 })),
     );
     this.#settle(true);
+  }
+
+  #flush(contents: Contents, overwrittenShare: number): void {
+    const sequence = this.#survived.length;
+    this.#survived.push((this.#survived.at(-1) as number) * (1 - overwrittenShare));
+    const place = { from: 0, to: KEY_END, firstSequence: sequence, lastSequence: sequence };
+    this.#replace([], [this.#newFile(place, contents, contents.entries * this.#shape.valueBytes)]);
   }
 
   #files(): ModelFile[] {
@@ -131,12 +138,18 @@ export class DatalessStore {
       hiddenBytes += overwritten * valueBytes;
       hiddenRunBytes += overwritten * file.bytes;
     }
+    const since = this.runs.findIndex((run) => run.ranges > 0);
+    const rangeDeleted = this.runs.map((run, i) => {
+      if (since < 0 || i <= since) return undefined;
+      return { since, bytes: bytesOf(filesOf(run).flatMap(({ number }) => deletedByFile.get(number) ?? [])) };
+    });
     const freeBytes = this.diskBytes - this.bytes;
     const short = isSpaceShort(this, this.#shape.memtableBytes, freeBytes);
     const defaults = { scaling: 2, garbageRatio: 0.25, now: Infinity, heldTombstones: new Set<number>() };
     return {
       ...defaults,
       maxRelocatedPerFile: MAX_RELOCATED_PER_FILE,
+      rangeDeleted,
       deletedByFile,
       hiddenBytes,
       hiddenRunBytes,
@@ -178,7 +191,9 @@ export class DatalessStore {
     const references = referencesByFile(parts);
     const movedBytes = bytesOf(relocate.flatMap((file) => references.get(file) ?? []));
     for (const file of relocate) references.delete(file);
-    const merged = { entries, references: [...references.values()] };
+    const isOldest = place.firstSequence === this.runs.at(-1)?.firstSequence;
+    const ranges = isOldest ? 0 : parts.reduce((sum, part) => sum + part.ranges, 0);
+    const merged = { entries, ranges, references: [...references.values()] };
     const fragments = Math.max(entries * this.#shape.entryBytes, movedBytes / 2) / fragmentBytes;
     const width = place.to - place.from;
     const fragmentWidth = Math.ceil(width / fragments);
@@ -191,9 +206,9 @@ export class DatalessStore {
     return files;
   }
 
-  #newFile(place: Place, { entries, references }: Contents, valueBytes: number): ModelFile {
+  #newFile(place: Place, { entries, ranges, references }: Contents, valueBytes: number): ModelFile {
     const number = this.#nextNumber++;
-    const bytes = Math.ceil(entries * this.#shape.entryBytes);
+    const bytes = Math.ceil((entries + ranges) * this.#shape.entryBytes);
     const own: ValueReference[] = [];
     if (valueBytes > 0) {
       const size = { values: valueBytes / this.#shape.valueBytes, bytes: valueBytes };
@@ -203,7 +218,7 @@ export class DatalessStore {
     this.writtenBytes += bytes + valueBytes;
     this.writtenEntries += entries;
     const keys = { smallestKey: keyOf(place.from), largestKey: keyOf(place.to - 1) };
-    const description = runOf({ number, bytes, entries, ...keys }, [...references, ...own]);
+    const description = runOf({ number, bytes, entries, ranges, ...keys }, [...references, ...own]);
     return Object.assign(description, place, { undropped: this.#undropped, unexpired: this.#unexpired });
   }
 
@@ -223,9 +238,10 @@ export class DatalessStore {
   }
 }
 
-function scaled({ entries, references }: Contents, share: number): Contents {
+function scaled({ entries, ranges, references }: Contents, share: number): Contents {
   return {
     entries: share * entries,
+    ranges: share * ranges,
     references: references.map(({ file, values, bytes }) => ({ file, values: share * values, bytes: share * bytes })),
   };
 }
