@@ -123,8 +123,7 @@ describe('a compaction in steps', { timeout: soak.timeout }, () => {
       expect(engine.stats().runFiles).toBeGreaterThan(5);
       await engine.close();
       for (const image of images) {
-        // Obsolete files may bring back a deleted key.
-        expect(await repairedContents(image.clone())).toMatchObject(Object.fromEntries(contents));
+        expect(await repairedContents(image.clone())).toEqual(Object.fromEntries(contents));
         await using reopened = await openOn(image, OPTIONS);
         expectReads({ disk: image, engine: reopened, contents, random });
         await reopened.compact();
@@ -192,6 +191,38 @@ describe('fragments', () => {
     isAllowed = false;
     expect(await versionsAfterMerge()).toEqual(new Set([3]));
     await scene.engine.close();
+  });
+
+  it.each([
+    ['first', 0, 150],
+    ['middle', 70, 230],
+    ['last', 150, KEYS],
+  ])('keep the %s keys deleted in a repair that finds obsolete files', async (_name, from, to) => {
+    const dropRange: BatchOperation[] = [{ type: 'delete-range', from: keyOf(from), to: keyOf(to) }];
+    const deleteEach = Array.from(
+      { length: to - from },
+      (_, n): BatchOperation => ({ type: 'delete', key: keyOf(from + n) }),
+    );
+    for (const batch of [dropRange, deleteEach]) {
+      const { disk, engine, contents } = await filled(7, 15);
+      await engine.compact();
+      // The snapshot keeps the old files on disk, but not the tombstones.
+      const snapshot = engine.snapshot();
+      for (const write of batch) carryOut(write, contents);
+      await engine.batch(batch);
+      await engine.compact();
+      expect(await repairedContents(disk.clone())).toEqual(Object.fromEntries(contents));
+      snapshot.release();
+      await engine.close();
+    }
+  });
+
+  it('are all removed when every key is deleted', async () => {
+    const { disk, engine } = await filled(7, 10);
+    await engine.batch(Array.from({ length: KEYS }, (_, n) => ({ type: 'delete', key: keyOf(n) })));
+    await engine.compact();
+    expect(await filesOf(disk, '.run')).toEqual([]);
+    await engine.close();
   });
 
   it('are all in a checkpoint', async () => {

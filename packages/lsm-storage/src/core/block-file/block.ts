@@ -22,9 +22,9 @@ const AT = { checksum: 0, kind: 4, codec: 5, storedLength: 8, rawLength: 12 } as
 /** The maximum raw size of a block: the largest value, or a block of entries that ends with the largest entry. */
 export const MAX_RAW_BYTES: number = MAX_VALUE_BYTES + 4 * MAX_KEY_BYTES;
 
-export type BlockKind = 'entries' | 'value' | 'ranges';
+export type BlockKind = 'entries' | 'value' | 'ranges' | 'window';
 
-const KINDS: readonly (BlockKind | undefined)[] = [undefined, 'entries', 'value', 'ranges'];
+const KINDS: readonly (BlockKind | undefined)[] = [undefined, 'entries', 'value', 'ranges', 'window'];
 
 /** The size of a block, including its header. */
 export function wholeBytes(pointer: BlockPointer): number {

@@ -108,17 +108,19 @@ class RunMerge {
   async write(): Promise<JobResult> {
     const { plan, step, inputs } = this.#job;
     const numbers = [{ run: plan.run, valueFile: plan.valueFile }, ...(step?.numbers ?? [])];
-    const to = step?.window.to;
+    const { from: start, to } = step?.outputWindow ?? ALL_KEYS;
     await this.#supply();
-    let from: Uint8Array | undefined = ALL_KEYS.from;
-    while (from !== undefined) {
-      const isInWindow = endsAfter(to, from);
-      // Beyond the window lies only the rest of the last input. It gets no newer entry, so it keeps its sequences.
-      const { lastSequence } = isInWindow ? plan : (inputs.at(-1) as RunDescription);
-      const filePlan = { ...plan, ...numbers.shift(), lastSequence };
-      // The last numbers are kept for that rest.
+    let from: Uint8Array | undefined = start;
+    while (from !== undefined && endsAfter(to, from)) {
+      const filePlan = { ...plan, ...numbers.shift() };
+      // The last numbers are kept for the rest of the last input.
       const maxBytes = step !== undefined && numbers.length > 1 ? step.fragmentBytes : Infinity;
-      from = await this.#writeFile(filePlan, { from, to: isInWindow ? to : undefined }, maxBytes);
+      from = await this.#writeFile(filePlan, { from, to }, maxBytes);
+    }
+    if (to !== undefined) {
+      // That rest gets no newer entry, so it keeps its sequences.
+      const { lastSequence } = inputs.at(-1) as RunDescription;
+      await this.#writeFile({ ...plan, ...numbers.shift(), lastSequence }, { from: to, to: step?.restEnd }, Infinity);
     }
     const [added, ...further] = this.#written;
     return { added, further, droppedValueBytes: this.#droppedValueBytes };
@@ -127,13 +129,25 @@ class RunMerge {
   /** Returns the key at which the next file begins. */
   async #writeFile(plan: RunPlan, { from, to }: KeyRange, maxBytes: number): Promise<Uint8Array | undefined> {
     let end = to;
-    const added = await writeRun(this.#ports, plan, async (writer) => {
+    const window = this.#job.step && { from, to };
+    const added = await writeRun(this.#ports, { ...plan, window }, async (writer) => {
       end = await this.#writeEntries(writer, to, maxBytes);
-      for (const range of clipRanges(this.#ranges, { from, to: end })) writer.addRange(range);
+      writer.endWindowAt(end);
+      const ranges = writer.isEmpty && this.#job.disposal.oldest ? this.#placeholder() : this.#ranges;
+      for (const range of clipRanges(ranges, { from, to: end })) writer.addRange(range);
       this.#bytesWritten += writer.bytes;
     });
     if (added !== undefined) this.#written.push(added);
     return end;
+  }
+
+  /**
+   * Returns the range tombstone for a fragment of the oldest run that has no entry left. Without a file, a repair could
+   * not know that the keys of its window are deleted.
+   */
+  #placeholder(): KeyRange[] {
+    const { step } = this.#job;
+    return step === undefined ? [] : clipRanges([step.window], step.outputWindow);
   }
 
   /** Returns `to`, or the next key if the file is full before that. */

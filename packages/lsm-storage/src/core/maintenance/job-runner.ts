@@ -1,10 +1,11 @@
 /** Builds flush and compaction jobs from the options, and runs them through the `Jobs` port. */
 
-import { copyBytes, equalBytes } from '../base/bytes.ts';
+import { compareBytes, copyBytes, equalBytes } from '../base/bytes.ts';
 import { isIoError, StorageError } from '../base/errors.ts';
 import { type CompactionPlan, relocatedBytes } from '../compaction/compaction-plan.ts';
 import type { Step } from '../compaction/steps.ts';
 import { ALL_KEYS, clipRanges, mergeRanges } from '../entries/key-ranges.ts';
+import type { KeyRange } from '../entries/versioned-entry.ts';
 import { FILE_HEADER_BYTES } from '../io/file-header.ts';
 import { runFileName, valueFileName } from '../io/file-names.ts';
 import { pacer } from '../io/pacer.ts';
@@ -65,7 +66,7 @@ export class JobRunner {
       inputs,
       relocated: store.valueFiles.filter(({ number }) => moving.has(number)),
       deleted: mergeRanges(newer.map((run) => clipRanges(run.ranges, window))),
-      plan: { ...this.#planRun(firstSequence, lastSequence), isFragment },
+      plan: this.#planRun(firstSequence, lastSequence),
       disposal: this.#disposal(step.oldest),
       bytesPerSecond: this.#rateOf(plan),
       ...(plan.cut !== undefined && { cut: { ...plan.cut, footer: first.footer, tombstones: first.ranges } }),
@@ -73,11 +74,8 @@ export class JobRunner {
     };
   }
 
-  async #planStep(
-    plan: CompactionPlan,
-    { inputs, window, firstSequence }: Step,
-    fragmentBytes: number,
-  ): Promise<StepPlan> {
+  async #planStep(plan: CompactionPlan, step: Step, fragmentBytes: number): Promise<StepPlan> {
+    const { inputs, window, firstSequence } = step;
     const bytes = bytesOf(inputs) + relocatedBytes(plan.relocate, inputs);
     const numbers = Array.from({ length: Math.ceil(bytes / fragmentBytes) + 1 }, () => this.#takeNumbers());
     const starts: number[] = [];
@@ -87,7 +85,20 @@ export class JobRunner {
       // A damaged index must not stop the merge that replaces it. The job skips the keys before the window.
       starts.push(await position.catch(() => FILE_HEADER_BYTES));
     }
-    return { window, starts, fragmentBytes, numbers };
+    const restEnd = this.#fileOf(inputs.at(-1) as RunDescription).window.to;
+    // A rewrite keeps the windows of its inputs. Beyond them, a newer run may still have writes of the same sequences.
+    const inherited = { from: this.#fileOf(inputs[0] as RunDescription).window.from, to: restEnd };
+    const outputWindow = plan.files === undefined ? this.#mergedWindow(step) : inherited;
+    return { window, outputWindow, restEnd, starts, fragmentBytes, numbers };
+  }
+
+  /** Extends the window of a merge step back over its first file of the base, which it replaces entirely. */
+  #mergedWindow({ inputs, window, firstSequence, lastSequence }: Step): KeyRange {
+    const base = inputs.find((input) => input.firstSequence === firstSequence);
+    if (base === undefined) return window;
+    // The file's own window says nothing about later sequences.
+    const from = base.lastSequence === lastSequence ? this.#fileOf(base).window.from : base.smallestKey;
+    return compareBytes(from, window.from) < 0 ? { from, to: window.to } : window;
   }
 
   #fileOf({ number }: RunDescription): SortedRun {

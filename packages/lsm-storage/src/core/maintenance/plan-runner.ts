@@ -5,7 +5,7 @@ import type { GroupCommit } from '../commit-log/group-commit.ts';
 import { type CompactionPlan, outputBytes, referencedBytes, relocatedBytes } from '../compaction/compaction-plan.ts';
 import { isWorthFinishing } from '../compaction/pick-compaction.ts';
 import { type Step, stepsOf } from '../compaction/steps.ts';
-import { bytesOf } from '../manifest/run-outline.ts';
+import { bytesOf, filesOf } from '../manifest/run-outline.ts';
 import type { CompactionProgress } from '../options/compaction-progress.ts';
 import type { ResolvedOptions } from '../options/options.ts';
 import type { JobProgress } from '../ports/jobs.ts';
@@ -119,6 +119,9 @@ export class PlanRunner {
         isFirst = false;
         await this.#runStep(pass, step);
       }
+      const oldest = store.runs.at(-1);
+      // Fragments that only store their windows must not keep an empty run alive.
+      if (plan.oldest && oldest?.entries === 0) await this.drop(filesOf(oldest), []);
       return true;
     } finally {
       this.#pass = outer;
@@ -126,7 +129,7 @@ export class PlanRunner {
     }
   }
 
-  /** Removes files that range tombstones have deleted entirely. No plan may be running. */
+  /** Removes files that have no live entry. No later step may need them. */
   async drop(runFiles: readonly RunDescription[], valueFiles: readonly number[]): Promise<void> {
     const { dropped, store } = this.#use;
     await dropped.add(runFiles.reduce((sum, file) => sum + referencedBytes(file), 0));

@@ -15,8 +15,8 @@ export interface RunPlan {
   readonly separateBytes: number;
   readonly firstSequence: number;
   readonly lastSequence: number;
-  /** True if the file may be only a part of its run. Default false. */
-  readonly isFragment?: boolean;
+  /** Makes the file a fragment, which has the outcome of its sequences for these keys only. Default: a whole run. */
+  readonly window?: KeyRange | undefined;
 }
 
 /**
@@ -55,6 +55,10 @@ export interface FlushJob {
 export interface StepPlan {
   /** The job takes only these keys from the newer runs, and all keys from the files of the run that it writes to. */
   readonly window: KeyRange;
+  /** The fragments divide this range into their windows. */
+  readonly outputWindow: KeyRange;
+  /** The end of the last input's window. Its entries beyond `outputWindow` go to a fragment of their own. */
+  readonly restEnd: Uint8Array | undefined;
   /** For each input, the position of the first block to read. */
   readonly starts: readonly number[];
   /** A fragment ends at this size, or when its value file has twice this size. */

@@ -5,7 +5,7 @@ import { ALL_KEYS } from '../entries/key-ranges.ts';
 import { chooseRuns, type FoundRun } from './choose-runs.ts';
 
 function found(number: number, firstSequence: number, lastSequence: number, complete = true): FoundRun {
-  return { run: runOf({ number, firstSequence, lastSequence }), complete, keys: ALL_KEYS, isFragment: false };
+  return { run: runOf({ number, firstSequence, lastSequence }), complete, keys: ALL_KEYS };
 }
 
 function chosen(runs: readonly FoundRun[]): Record<'live' | 'superseded' | 'misfits', number[]> {

@@ -1,7 +1,7 @@
 /**
  * Chooses which of the run files in a directory form the store. If the sequences of one file cover those of another,
  * they are an output and an input of a compaction. The output has all data of the input, whether or not the manifest
- * ever listed it. If the output is a fragment, that holds only within its own keys.
+ * ever listed it. If the output is a fragment, that holds only within its window.
  */
 
 import { ALL_KEYS, clipRanges, mergeRanges, subtractRanges } from '../entries/key-ranges.ts';
@@ -14,11 +14,12 @@ export interface FoundRun {
   readonly complete: boolean;
   /** The smallest range with all its entries and range tombstones. */
   readonly keys: KeyRange;
-  readonly isFragment: boolean;
+  /** Absent unless the file is a fragment. It includes `keys`. */
+  readonly window?: KeyRange | undefined;
 }
 
 export interface LiveRun extends FoundRun {
-  /** The parts of it that no fragment has replaced. Absent if that is all of it. */
+  /** The parts of its window that no fragment has replaced. Absent if none of its keys is replaced. */
   readonly remaining?: readonly KeyRange[];
 }
 
@@ -31,14 +32,15 @@ export interface ChosenRuns {
 }
 
 export function chooseRuns(found: readonly FoundRun[]): ChosenRuns {
-  const whole = chooseWholeRuns(found.filter((file) => !file.isFragment));
-  const candidates = [...whole.live, ...found.filter((file) => file.isFragment)];
+  const whole = chooseWholeRuns(found.filter((file) => file.window === undefined));
+  const candidates = [...whole.live, ...found.filter((file) => file.window !== undefined)];
   const live: LiveRun[] = [];
   const superseded = [...whole.superseded];
   for (const candidate of candidates) {
     const outputs = candidates.filter((other) => replaces(other.run, candidate.run));
-    const replaced = outputs.flatMap((other) => clipRanges([other.isFragment ? other.keys : ALL_KEYS], candidate.keys));
-    const remaining = subtractRanges([candidate.keys], mergeRanges([replaced]));
+    const hasKeysIn = (range: KeyRange): boolean => clipRanges([range], candidate.keys).length > 0;
+    const replaced = outputs.map((other) => other.window ?? ALL_KEYS).filter(hasKeysIn);
+    const remaining = subtractRanges([candidate.window ?? ALL_KEYS], mergeRanges([replaced])).filter(hasKeysIn);
     if (remaining.length === 0) superseded.push(candidate);
     else live.push(replaced.length === 0 ? candidate : { ...candidate, remaining });
   }

@@ -11,7 +11,6 @@ import { isDamage, isIoError, StorageError } from '../base/errors.ts';
 import type { BlockFileName } from '../block-file/block-file.ts';
 import { sealedSegment } from '../commit-log/segment-file.ts';
 import { endsAfter, keyAfter } from '../entries/key-ranges.ts';
-import { FRAGMENT_VERSION } from '../io/file-header.ts';
 import {
   companionsOf,
   highestFileNumber,
@@ -38,6 +37,7 @@ import type { FilePorts } from '../ports/storage-ports.ts';
 import { isOwn } from '../recovery/find-files.ts';
 import { freeLostName } from '../recovery/set-aside.ts';
 import { describeRun } from '../sorted-run/describe-run.ts';
+import { readRanges } from '../sorted-run/ranges-block.ts';
 import { runFile } from '../sorted-run/run-footer.ts';
 import { RunScanner } from '../sorted-run/run-scanner.ts';
 import { describeValueFile, valueFile } from '../value-file/value-file.ts';
@@ -168,8 +168,8 @@ class Repair {
       // The largest key is either that of an entry, or the exclusive end of a range tombstone.
       const to = lastKey === undefined || endsAfter(run.largestKey, lastKey) ? run.largestKey : keyAfter(lastKey);
       const complete = run.references.every((reference) => this.#valueFiles.has(reference.file));
-      const isFragment = file.version === FRAGMENT_VERSION;
-      return { added, found: { run, complete, isFragment, keys: { from: run.smallestKey, to } } };
+      const { window } = await readRanges(file, this.#ports.codec);
+      return { added, found: { run, complete, window, keys: { from: run.smallestKey, to } } };
     } finally {
       await scanner.close();
     }
@@ -192,11 +192,11 @@ class Repair {
     return completed;
   }
 
-  async #rewrite({ run, keys, isFragment, complete, remaining }: LiveRun): Promise<RunDescription[]> {
+  async #rewrite({ run, window, complete, remaining }: LiveRun): Promise<RunDescription[]> {
     const hasValues = (file: number): boolean => this.#valueFiles.has(file);
     const addedRuns: AddedRun[] = [];
     let dropped = 0;
-    for (const part of remaining ?? [isFragment ? keys : undefined]) {
+    for (const part of remaining ?? [window]) {
       const { added, entriesDropped } = await rewriteRun(this.#ports, run, this.#nextFileNumber++, hasValues, part);
       if (added !== undefined) addedRuns.push(added);
       dropped += entriesDropped;

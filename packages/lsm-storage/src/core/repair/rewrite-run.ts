@@ -18,7 +18,7 @@ export interface RewrittenRun {
 
 /**
  * The new file gets `number` and covers the same sequences. `hasValues` says if a value file exists. With `part`, the
- * new file is a fragment that has only these keys.
+ * new file is a fragment with this window.
  */
 export async function rewriteRun(
   ports: FilePorts,
@@ -28,7 +28,7 @@ export async function rewriteRun(
   part?: KeyRange,
 ): Promise<RewrittenRun> {
   const scanner = await RunScanner.open(ports, run.number, run);
-  const plan = { ...planFor(run, number), isFragment: part !== undefined };
+  const plan = { ...planFor(run, number), window: part };
   const keys = part ?? ALL_KEYS;
   let entriesDropped = 0;
   try {

@@ -1,4 +1,4 @@
-/** Encodes and reads the blocks of a run that hold range tombstones. See docs/formats/sorted-run.md. */
+/** Encodes and reads the blocks of a run that hold range tombstones or a window. See docs/formats/sorted-run.md. */
 
 import { ByteReader, type Place } from '../base/byte-reader.ts';
 import { ByteWriter } from '../base/byte-writer.ts';
@@ -8,7 +8,7 @@ import type { BlockFile } from '../block-file/block-file.ts';
 import { BlockWalk } from '../block-file/block-walk.ts';
 import { openBlock } from '../block-file/block.ts';
 import type { KeyRange } from '../entries/versioned-entry.ts';
-import { FILE_HEADER_BYTES } from '../io/file-header.ts';
+import { FILE_HEADER_BYTES, FRAGMENT_VERSION } from '../io/file-header.ts';
 import type { Codec } from '../ports/codec.ts';
 import { runFooterOf } from './run-footer.ts';
 
@@ -32,27 +32,37 @@ export function encodeRanges(ranges: readonly KeyRange[]): Uint8Array[] {
   return blocks;
 }
 
-/**
- * Reads the range tombstones of a run, which follow its entries. Throws a `CorruptionError` unless they are sorted and
- * disjoint.
- */
-export async function readRanges(file: BlockFile, codec: Codec): Promise<readonly KeyRange[]> {
+export interface StoredRanges {
+  /** The range tombstones, sorted and disjoint. */
+  readonly ranges: readonly KeyRange[];
+  /** `undefined` unless the file is a fragment. */
+  readonly window: KeyRange | undefined;
+}
+
+/** Reads the blocks that follow the entries of a run file. Throws a `CorruptionError` if they are invalid. */
+export async function readRanges(file: BlockFile, codec: Codec): Promise<StoredRanges> {
   const { entriesEnd, ranges: expected } = runFooterOf(file);
   if (entriesEnd < FILE_HEADER_BYTES || entriesEnd > file.end) {
     throw new CorruptionError(file.path, file.end, `entries cannot end at byte ${entriesEnd}`);
   }
   const walk = new BlockWalk(file, { start: entriesEnd });
   const ranges: KeyRange[] = [];
+  const windows: KeyRange[] = [];
   for (let walked = await walk.next(); walked !== undefined; walked = await walk.next()) {
     const place = { file: file.path, offset: walked.pointer.position };
-    if (walked.kind !== 'ranges') throw new CorruptionError(place.file, place.offset, 'this is no block of ranges');
-    ranges.push(...decodeRanges(openBlock(walked.block, codec, place), place));
+    if (walked.kind !== 'ranges' && walked.kind !== 'window')
+      throw new CorruptionError(place.file, place.offset, 'this is no block of ranges');
+    const list = walked.kind === 'ranges' ? ranges : windows;
+    list.push(...decodeRanges(openBlock(walked.block, codec, place), place));
   }
   if (ranges.length !== expected || !areDisjoint(ranges)) {
     const what = `${expected} ranges in order were expected, got ${ranges.length}`;
     throw new CorruptionError(file.path, entriesEnd, what);
   }
-  return ranges;
+  if (windows.length !== (file.version === FRAGMENT_VERSION ? 1 : 0)) {
+    throw new CorruptionError(file.path, entriesEnd, `a file of its version cannot have ${windows.length} windows`);
+  }
+  return { ranges, window: windows[0] };
 }
 
 function areDisjoint(ranges: readonly KeyRange[]): boolean {

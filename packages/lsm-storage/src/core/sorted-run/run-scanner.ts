@@ -61,7 +61,8 @@ export class RunScanner {
   ): Promise<RunScanner> {
     const file = await BlockFile.open(fileSystem, runFile(number), recorded);
     try {
-      return new RunScanner(file, await readRanges(file, codec), codec, { start });
+      const { ranges } = await readRanges(file, codec);
+      return new RunScanner(file, ranges, codec, { start });
     } catch (error) {
       await file.close();
       throw error;
@@ -70,7 +71,8 @@ export class RunScanner {
 
   /** Scans a file that is already open. `pace` limits the read rate. */
   static async over(file: BlockFile, codec: Codec, pace?: Pace): Promise<RunScanner> {
-    return new RunScanner(file, await readRanges(file, codec), codec, { pace });
+    const { ranges } = await readRanges(file, codec);
+    return new RunScanner(file, ranges, codec, { pace });
   }
 
   /** Creates a scanner that reads only the undamaged blocks of entries. */

@@ -39,7 +39,7 @@ export async function writeRun(
     fileSystem,
     runFile(plan.run),
     codec,
-    plan.isFragment === true ? FRAGMENT_VERSION : undefined,
+    plan.window === undefined ? undefined : FRAGMENT_VERSION,
   );
   const values = new ValueFileWriter(fileSystem, codec, plan.valueFile);
   try {
@@ -47,7 +47,7 @@ export async function writeRun(
     await fill(writer);
     const valueFile = await values.finish();
     // A repair prefers a finished fragment to its inputs, so no crash may leave one without its value file.
-    if (valueFile !== undefined && plan.isFragment === true) await fileSystem.syncDirectory('');
+    if (valueFile !== undefined && plan.window !== undefined) await fileSystem.syncDirectory('');
     const added = await writer.finish(valueFile);
     if (added !== undefined) await fileSystem.syncDirectory('');
     return added;
@@ -79,17 +79,23 @@ export class RunWriter {
   #blockBytes: number;
   /** The greatest key of the finished blocks. */
   #indexedKey: Uint8Array | undefined;
+  #window: KeyRange | undefined;
 
   constructor(run: BlockFileWriter, values: ValueFileWriter, plan: RunPlan) {
     this.#run = run;
     this.#values = values;
     this.#plan = plan;
+    this.#window = plan.window;
     this.#blockBytes = plan.blockBytes * SHORTEST_SHARE;
   }
 
   /** The size of the finished blocks of both files. */
   get bytes(): number {
     return this.#run.position + this.#values.bytes;
+  }
+
+  get isEmpty(): boolean {
+    return this.#summary.size === 0;
   }
 
   /** True if the run file has this size, or the value file twice this size. */
@@ -120,6 +126,11 @@ export class RunWriter {
     this.#summary.addRange(range);
   }
 
+  /** Ends the window of a fragment where the next fragment begins. */
+  endWindowAt(to: Uint8Array | undefined): void {
+    this.#window &&= { from: this.#window.from, to };
+  }
+
   /** Writes out the full buffers. Do not add anything until this resolves. */
   async drain(): Promise<void> {
     await this.#values.drain();
@@ -128,13 +139,14 @@ export class RunWriter {
 
   /** Syncs the run file, but not its directory. The value file must be finished. */
   async finish(valueFile: AddedRun['valueFile']): Promise<AddedRun | undefined> {
-    if (this.#summary.size === 0) return undefined;
+    if (this.isEmpty) return undefined;
     if (this.#block.count > 0) this.#finishBlock();
     this.#pagesWriter.finish();
     const { run: number, firstSequence, lastSequence } = this.#plan;
     const summary = this.#summary.describe();
     const entriesEnd = this.#run.position;
     for (const raw of encodeRanges(this.#ranges)) this.#run.append('ranges', raw);
+    for (const raw of encodeRanges(this.#window === undefined ? [] : [this.#window])) this.#run.append('window', raw);
     const file = await this.#run.finish(numbersOfFooter({ entriesEnd, ...summary, firstSequence, lastSequence }));
     return { run: { number, ...file, ...summary, firstSequence, lastSequence }, pages: this.#pages, valueFile };
   }

@@ -5,7 +5,7 @@ import { CorruptionError } from '../base/errors.ts';
 import { andThen, type MaybePromise } from '../base/maybe-promise.ts';
 import { BlockFile } from '../block-file/block-file.ts';
 import type { BlockCache } from '../cache/block-cache.ts';
-import { coversKey } from '../entries/key-ranges.ts';
+import { ALL_KEYS, coversKey } from '../entries/key-ranges.ts';
 import { type CursorStart, detached, type FoundEntry, type KeyRange } from '../entries/versioned-entry.ts';
 import { FILE_HEADER_BYTES, FRAGMENT_VERSION } from '../io/file-header.ts';
 import { MANIFEST_FILE } from '../io/file-names.ts';
@@ -18,7 +18,7 @@ import type { RunFooter, RunLoss } from '../ports/run-damage.ts';
 import type { StoragePorts } from '../ports/storage-ports.ts';
 import { examineRun } from './describe-run.ts';
 import type { EntriesBlock } from './entries-block.ts';
-import { readRanges } from './ranges-block.ts';
+import { readRanges, type StoredRanges } from './ranges-block.ts';
 import { RunBlocks } from './run-blocks.ts';
 import { RunCursor } from './run-cursor.ts';
 import { runFile, runFooterOf } from './run-footer.ts';
@@ -41,6 +41,8 @@ export class SortedRun {
   readonly description: RunDescription;
   /** Its range tombstones, sorted and disjoint. They apply only to older runs. */
   readonly ranges: readonly KeyRange[];
+  /** The keys for which it has the outcome of all its sequences. */
+  readonly window: KeyRange;
   readonly #use: RunDependencies;
   readonly #file: BlockFile;
   readonly #blocks: RunBlocks;
@@ -53,13 +55,14 @@ export class SortedRun {
   private constructor(
     use: RunDependencies,
     description: RunDescription,
-    ranges: readonly KeyRange[],
+    { ranges, window }: StoredRanges,
     file: BlockFile,
     keys: readonly Uint8Array[] | undefined,
   ) {
     this.#use = use;
     this.description = description;
     this.ranges = ranges;
+    this.window = window ?? ALL_KEYS;
     this.#file = file;
     this.#blocks = new RunBlocks(description, file, use.manifest, use.codec, use.cache, keys);
   }
