@@ -1,6 +1,15 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -163,6 +172,6 @@ it('refuses a folder with other files, and writes nothing into it', async () => 
 it.each(['node-1', 'cluster.json'])('does not start empty if %s is lost, and frees the folder', async (name) => {
   await (await openKv({ data })).close();
   rmSync(join(data, name), { recursive: true });
-  await expect(openKv({ data })).rejects.toMatchObject(refusal('DATA_DAMAGED', data));
+  await expect(openKv({ data })).rejects.toMatchObject(refusal('DATA_DAMAGED', realpathSync(data)));
   await expect(openKv({ data })).rejects.toMatchObject({ code: 'DATA_DAMAGED' });
 });
