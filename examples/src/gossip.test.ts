@@ -1,10 +1,17 @@
 import { spawn } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 
 async function startMember(id: string, ...seeds: string[]) {
-  const child = spawn(process.execPath, [join(import.meta.dirname, '../dist/gossip.js'), id, '0', ...seeds]);
-  onTestFinished(() => void child.kill());
+  const directory = mkdtempSync(join(tmpdir(), 'kv-gossip-'));
+  const program = join(import.meta.dirname, '../dist/gossip.js');
+  const child = spawn(process.execPath, [program, id, '0', ...seeds], { env: { TMPDIR: directory } });
+  onTestFinished(() => {
+    child.kill();
+    rmSync(directory, { recursive: true });
+  });
   let output = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (part) => (output += String(part)));
   const printed = (text: string) => expect.poll(() => output).toContain(text);

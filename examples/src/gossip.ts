@@ -10,6 +10,9 @@
  */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { type GossipEffect, Gossiper, type GossipMessage } from '@kv/gossip';
 
 interface Datagram {
@@ -26,8 +29,11 @@ await once(socket, 'listening');
 const address = String(socket.address().port);
 console.log(`${id} listens on port ${address}`);
 
-// The generation must rise at each start. In production, store a counter on disk: a clock can go back.
-const generation = Date.now();
+// The generation must rise at each start, and be on disk before other members hear of it.
+const generationFile = join(tmpdir(), `gossip-${id}.generation`);
+const generation = existsSync(generationFile) ? Number(readFileSync(generationFile, 'utf8')) + 1 : 1;
+writeFileSync(generationFile, String(generation), { flush: true });
+
 const gossiper = new Gossiper({ random: { next: Math.random } }, { id, address, clusterId: 'demo', generation, seeds });
 
 socket.on('message', (bytes, sender) => {
