@@ -43,7 +43,7 @@ function receivingMember(sloppy: boolean, senderState = 'alive', settings = {}) 
     ...{ self: 'self', options: { requestBytes } },
     topology: () => ({
       epoch: 1,
-      state: {},
+      state: { partitions: 8 },
       keyspaceById: () => ({ id: 1, since: 1, sloppy, ...settings }),
       moveOf: () => ({ owners: ['self'], step: { from: 'sender' } }),
     }),
@@ -106,7 +106,7 @@ it.each([
   const server = serverOf({
     ...{ clock: { monotonicMs: () => 0 }, options: { requestBytes }, ready: () => true },
     ownership: { givesTo: () => isReceiver, owns: () => true, refusal: () => undefined },
-    topology: () => ({ epoch: 1, state: {}, keyspaceById: () => ({ id: 1, since: 1 }) }),
+    topology: () => ({ epoch: 1, state: { partitions: 8 }, keyspaceById: () => ({ id: 1, since: 1 }) }),
     trees: { peek: () => ({ complete: false }), buildRange },
   });
   const answers: Message[] = [];

@@ -124,7 +124,8 @@ function copying(places: Places, step: MoveStep, situation: Situation): Places {
   if (!isWanted || !goal.includes(to) || isAway(to)) return { owners };
   if (from === undefined && !canFill(owners, (member) => !isAway(member))) return { owners };
   if (!hasDone(to, since, 'copied')) {
-    const blocksAnother = isUp(to) && !nextReceivers(owners, situation).includes(to);
+    const isBlocked = situation.lacksRoom?.(to) === true && isUp(to);
+    const blocksAnother = isBlocked && !nextReceivers(owners, situation).includes(to);
     return blocksAnother ? { owners } : places;
   }
   if (from === undefined && !canFill(owners, isUp)) return places;

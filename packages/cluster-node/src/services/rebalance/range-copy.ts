@@ -13,6 +13,7 @@ import {
   deadlineOfMeta,
   decodeRegisterMeta,
   decodeRegisterValue,
+  copyBytes,
   hasIntentIn,
   isSiblingSetMeta,
   type KeyRange,
@@ -80,6 +81,8 @@ export class RangeCopy {
   /** A split ends every step, and stops its copy. */
   readonly #partitioning: Partitioning;
   readonly #catchUp: CatchUp;
+  /** The end of the last stored page. It lies after the last stored key if the sender skipped keys of other ranges. */
+  #copiedThrough: Uint8Array | undefined;
   #isStopped = false;
 
   constructor(dependencies: RangeCopyDependencies, step: CopiedStep) {
@@ -103,7 +106,7 @@ export class RangeCopy {
     const { counters, throttle, room } = this.#dependencies;
     // The last attempt failed, and this one may fail too. So it queues behind the other ranges.
     let comesLast = !isFirstAttempt;
-    let after = await this.#lastKey();
+    let after = this.#copiedThrough ?? (await this.#lastKey());
     /** Settles when the previous page is stored. That happens while the next page is on its way. */
     let written: Promise<void> = Promise.resolve();
     try {
@@ -114,7 +117,10 @@ export class RangeCopy {
           const next = await this.#askPage(from, { keys: [], maxBytes: throttle.pageBytes, ...(after && { after }) });
           if (after === undefined) counters.copiesTaken += 1;
           await written;
-          written = this.#append(next.entries);
+          written = this.#append(next.entries).then(() => {
+            const last = next.entries.at(-1);
+            this.#copiedThrough = last && copyBytes(last.key);
+          });
           // The next `await written` reports a failure.
           written.catch(() => undefined);
           return next;
