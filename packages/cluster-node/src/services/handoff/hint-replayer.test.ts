@@ -26,7 +26,12 @@ it('hints for a range that their owner is receiving are replayed once it has the
     },
     membership: { stateOf: () => 'alive' },
     peers: { call },
-    topology: () => ({ state: {}, keyspaceById: () => ({}), owners: () => ['owner'], moveOf: () => ({ step }) }),
+    topology: () => ({
+      state: { partitions: 8 },
+      keyspaceById: () => ({}),
+      owners: () => ['owner'],
+      moveOf: () => ({ step }),
+    }),
   } as unknown as ConstructorParameters<typeof HintReplayer>[0]);
   replayer.tick();
   await setImmediate();
