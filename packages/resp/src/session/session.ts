@@ -282,10 +282,11 @@ export class Session {
     reservation.release();
     if (blocks) this.#isBehindBarrier = false;
     this.#runningKeys -= keys;
-    this.#replyBytes = Math.max(encoded.bytes / keys, 0.9 * this.#replyBytes);
+    const isRefused = encoded.chunks.length === 0 && encoded.tail.startsWith('-TRYAGAIN');
+    // A refusal is short even if the reply would have been large. Counting it would start more commands that cannot fit.
+    if (!isRefused) this.#replyBytes = Math.max(encoded.bytes / keys, 0.9 * this.#replyBytes);
     // The reply was reserved while it grew. The buffers take that memory over before another command can.
     if (encoded.bytes > smallBytes) this.#reportBuffers(encoded.bytes);
-    const isRefused = encoded.chunks.length === 0 && encoded.tail.startsWith('-TRYAGAIN');
     entry?.backlog.leave(entry, !isRefused);
     if (isRefused) void this.#refuse(slot, store, encoded, performance.now() - startedAt);
     else this.#reply(slot, encoded);
