@@ -32,6 +32,8 @@ const maxRunning = 128;
 const maxRunningKeys = 512;
 /** Fewer commands run at once if their replies would exceed this, judged by the latest replies. */
 const maxExpectedBytes = 4 * 1024 * 1024;
+/** The assumed size of a reply at the start and after a refusal. It lets 16 commands run at once. */
+const unknownReplyBytes = maxExpectedBytes / 16;
 /** Some clients send a whole pipeline before they read. Their replies must fit in here, or neither side can go on. */
 const maxUnsentBytes = 16 * 1024 * 1024;
 /** Buffers up to this size are not reported to the budget. */
@@ -65,7 +67,7 @@ export class Session {
   /** True if the next job belongs to the last one: it arrived with it, or keys are watched. */
   #isContinued = false;
   /** For each key. Follows a larger reply at once, and smaller ones slowly. It starts high, so that a connection starts gently. */
-  #replyBytes = maxExpectedBytes / 16;
+  #replyBytes = unknownReplyBytes;
   #heldBytes = 0;
   #commands = 0;
   #needsInput = true;
@@ -283,8 +285,8 @@ export class Session {
     if (blocks) this.#isBehindBarrier = false;
     this.#runningKeys -= keys;
     const isRefused = encoded.chunks.length === 0 && encoded.tail.startsWith('-TRYAGAIN');
-    // A refusal is short even if the reply would have been large. Counting it would start more commands that cannot fit.
-    if (!isRefused) this.#replyBytes = Math.max(encoded.bytes / keys, 0.9 * this.#replyBytes);
+    // A refusal is short even if the reply would have been large. New commands must not take the memory that it frees.
+    this.#replyBytes = Math.max(isRefused ? unknownReplyBytes : encoded.bytes / keys, 0.9 * this.#replyBytes);
     // The reply was reserved while it grew. The buffers take that memory over before another command can.
     if (encoded.bytes > smallBytes) this.#reportBuffers(encoded.bytes);
     entry?.backlog.leave(entry, !isRefused);
