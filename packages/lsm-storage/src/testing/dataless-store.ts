@@ -19,7 +19,7 @@ import type { RunDescription, ValueFileDescription, ValueReference } from '../co
 import { runOf } from './compacted-store.ts';
 
 export interface Shape {
-  /** What one pair takes in a run, and in a value file. */
+  /** The bytes that one pair takes in a run, and in a value file. */
   readonly entryBytes: number;
   readonly valueBytes: number;
   readonly memtableBytes: number;

@@ -32,7 +32,7 @@ export interface Plan {
   readonly runTogether?: ((plans: readonly Plan[], draft: Draft) => Promise<Reply[]>) | undefined;
 }
 
-/** What a plan touches, without its code. */
+/** The keys and the effect of a plan, without its code. */
 export type PlanOutline = Omit<Plan, 'run' | 'runTogether'>;
 
 /** A plan whose caller waits for its reply. */

@@ -26,7 +26,7 @@ export class ConnectionHost implements Guard, Budget {
   #caller: Caller | undefined;
   #budget: ClientBudget;
   #bufferBytes = 0;
-  /** What all running commands have added to their reservations. */
+  /** The bytes that all running commands have added to their reservations. */
   #commandBytes = 0;
 
   /** @param gate undefined if the node has no certificate: then everybody may do everything */

@@ -21,7 +21,7 @@ export interface OldRecord {
   readonly keyspaceId: number;
   readonly key: Uint8Array;
   readonly meta: Uint8Array;
-  /** What a scan found at each owner. The other owners are asked for this key alone. */
+  /** The result of a scan at each owner. The other owners are asked for this key alone. */
   readonly holdings: Map<string, Holding>;
   /** Reads the value, which most records do not need. */
   readonly read: () => Promise<StoredRecord>;

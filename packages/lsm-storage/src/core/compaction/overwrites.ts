@@ -30,7 +30,7 @@ const NOTHING: Overwritten = { runBytes: 0, valueBytes: 0 };
 
 /** All lists of runs must be newest first. */
 export class Overwrites {
-  /** What each run overwrites in the older ones. */
+  /** The data that each run overwrites in the older ones. */
   readonly #bytes: WeakMap<Run, Overwritten> = new WeakMap();
   readonly #isSpaceShort: () => boolean;
 

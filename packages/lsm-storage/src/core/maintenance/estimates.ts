@@ -27,7 +27,7 @@ export class Estimates {
     return this.#lacksRanges() || this.#overwrites.lacksSample(this.#store.current.runs);
   }
 
-  /** What is known so far about the current runs. */
+  /** The estimates so far for the current runs. */
   get terms(): Required<Pick<CompactionTerms, 'rangeDeleted' | 'deletedByFile' | 'hiddenBytes' | 'hiddenRunBytes'>> {
     const { runs, runFiles } = this.#store.current;
     const since = runs.findIndex((run) => run.ranges.length > 0);

@@ -37,7 +37,7 @@ interface Pass {
   readonly control: PlanControl;
   readonly fragmentBytes: number;
   readonly bytesTotal: number;
-  /** Of the finished steps. */
+  /** Counts only the finished steps. */
   bytesRead: number;
   freedValueBytes: number;
 }

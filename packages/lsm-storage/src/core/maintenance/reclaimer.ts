@@ -71,7 +71,7 @@ export class Reclaimer {
   #memtableBytes = 0;
   /** Settles when the pending estimates of range deletions are done. */
   #estimating: Promise<unknown> = Promise.resolve();
-  /** What the range deletions of a memtable delete in the runs. */
+  /** The data that the range deletions of a memtable delete in the runs. */
   readonly #deleted: WeakMap<Memtable, DeletedParts> = new WeakMap();
 
   constructor(dependencies: ReclaimerDependencies) {

@@ -17,7 +17,7 @@ export interface FillAndDrop {
   /** The size of the store on the full disk, and how much of that the drop freed. */
   readonly fullBytes: number;
   readonly freedBytes: number;
-  /** What compactions wrote to free it. */
+  /** The bytes that compactions wrote to free it. */
   readonly rewrittenBytes: number;
   /** The keys that the store took afterwards. */
   readonly laterKeys: number;
