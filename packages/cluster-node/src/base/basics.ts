@@ -6,7 +6,7 @@ import type { Durations, RequestRecorder } from './count-requests.ts';
 import type { Counters } from './counters.ts';
 import type { ClusterNodeOptions } from './options.ts';
 import type { Clock, ClusterNodePorts, Log, Random, Timers, Transport } from './ports.ts';
-import type { ProcessorWatch } from './processor-watch.ts';
+import type { LagMonitor } from './lag-monitor.ts';
 import type { RecurringFaults } from './recurring-faults.ts';
 import type { StorageFailures } from './storage-failures.ts';
 import type { TimeSlices } from './time-slices.ts';
@@ -26,7 +26,7 @@ export interface Basics {
   readonly timers: Timers;
   readonly alarm: Alarm;
   readonly slices: TimeSlices;
-  readonly processor: ProcessorWatch;
+  readonly lag: LagMonitor;
   readonly random: Random;
   readonly transport: Transport;
   readonly framePool?: ClusterNodePorts['framePool'] | undefined;

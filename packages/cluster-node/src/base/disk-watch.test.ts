@@ -12,11 +12,11 @@ it.each<[string, (process: BusyProcess) => void, number]>([
   const timers = { set: () => ({ cancel: () => undefined }) };
   const ports = { clock: process.clock, timers, fileSystem: new CrashableFileSystem() } as unknown as ClusterNodePorts;
   const watch = new DiskWatch(ports);
-  watch.processor = process.processor;
+  watch.lag = process.lag;
   const file = await watch.watch(ports).fileSystem.open('file', 'create');
   for (let count = 0; count < 3; count += 1) {
     // Work that waits makes the samples frequent.
-    process.processor.hurry();
+    process.lag.hurry();
     const synced = file.sync();
     wait(process);
     await synced;

@@ -4,7 +4,7 @@
  */
 import type { FileSystem, Manifest, StorageFile } from '@kv/lsm-storage/core';
 import type { ClusterNodePorts, Timer } from './ports.ts';
-import type { ProcessorWatch } from './processor-watch.ts';
+import type { LagMonitor } from './lag-monitor.ts';
 
 export interface DiskCall {
   /** `write` stands for every call that changes a file or a folder. */
@@ -29,8 +29,8 @@ const delaysPerCall = 12;
 export class DiskWatch {
   /** When the last sync ended, in monotonic milliseconds. */
   syncedAt: number = Number.NEGATIVE_INFINITY;
-  /** The member's `ProcessorWatch`, which is made after the storage has opened. */
-  processor: Pick<ProcessorWatch, 'delayMs' | 'listenedMs'> | undefined;
+  /** The member's `LagMonitor`, which is made after the storage has opened. */
+  lag: Pick<LagMonitor, 'delayMs' | 'listenedMs'> | undefined;
   readonly #ports: Pick<ClusterNodePorts, 'clock' | 'diskStalled' | 'log' | 'timers'>;
   /** The oldest comes first. */
   readonly #open = new Set<OpenCall>();
@@ -58,7 +58,7 @@ export class DiskWatch {
 
   /** How much of the duration of a call may be a wait for the processor at present, in milliseconds. */
   get processorWaitMs(): number {
-    return delaysPerCall * (this.processor?.delayMs ?? 0);
+    return delaysPerCall * (this.lag?.delayMs ?? 0);
   }
 
   /** How long the disk itself takes for its slowest kind of call at present, in milliseconds. */
@@ -134,15 +134,15 @@ export class DiskWatch {
     durations?: RecentDurations,
   ): Promise<Result> {
     const { clock, timers } = this.#ports;
-    const { processor } = this;
+    const { lag } = this;
     const open = { kind, path, tick: this.#ticks };
     const begunAt = clock.monotonicMs();
-    const listenedAt = processor?.listenedMs() ?? 0;
+    const listenedAt = lag?.listenedMs() ?? 0;
     const end = (): void => {
       const now = clock.monotonicMs();
       this.#open.delete(open);
       // The processor's delay leaves out single pauses, but the listened time does not advance in them.
-      const listenedMs = (processor?.listenedMs() ?? Number.POSITIVE_INFINITY) - listenedAt;
+      const listenedMs = (lag?.listenedMs() ?? Number.POSITIVE_INFINITY) - listenedAt;
       durations?.add(begunAt, now, Math.min(listenedMs, now - begunAt - this.processorWaitMs));
       if (kind === 'sync') this.syncedAt = now;
       if (this.#isStalled) this.#report();

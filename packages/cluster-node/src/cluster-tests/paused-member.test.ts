@@ -2,7 +2,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { decodeFrame } from '@kv/wire';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { ProcessorWatch } from '../base/processor-watch.ts';
+import { LagMonitor } from '../base/lag-monitor.ts';
 import { TestCluster } from '../testing/test-cluster.ts';
 import type { TestMember } from '../testing/test-member.ts';
 
@@ -13,8 +13,8 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.close());
 
-const pausedFor = (ms: number) => () => vi.spyOn(ProcessorWatch.prototype, 'backlogAgeMs').mockReturnValue(ms);
-const swamped = () => vi.spyOn(ProcessorWatch.prototype, 'isSwamped', 'get').mockReturnValue(true);
+const pausedFor = (ms: number) => () => vi.spyOn(LagMonitor.prototype, 'backlogAgeMs').mockReturnValue(ms);
+const swamped = () => vi.spyOn(LagMonitor.prototype, 'isSwamped', 'get').mockReturnValue(true);
 
 it.each([
   ['refuses a write that its pause has outlasted', pausedFor(3000), 'BUSY'],

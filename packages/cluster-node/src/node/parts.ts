@@ -14,7 +14,7 @@ import type { MemberState } from '../base/member-state.ts';
 import { namedLog } from '../base/named-log.ts';
 import type { ClusterNodeOptions } from '../base/options.ts';
 import type { Clock, ClusterNodePorts, Log, Random, Timers, Transport } from '../base/ports.ts';
-import { ProcessorWatch } from '../base/processor-watch.ts';
+import { LagMonitor } from '../base/lag-monitor.ts';
 import { RecurringFaults } from '../base/recurring-faults.ts';
 import { StorageFailures } from '../base/storage-failures.ts';
 import { TimeSlices } from '../base/time-slices.ts';
@@ -126,7 +126,7 @@ export class Parts extends PartsBase implements Basics {
   readonly clock: Clock = this.inputs.ports.clock;
   readonly timers: Timers = this.inputs.ports.timers;
   readonly slices: TimeSlices = new TimeSlices(this);
-  readonly processor: ProcessorWatch = new ProcessorWatch(this);
+  readonly lag: LagMonitor = new LagMonitor(this);
   readonly random: Random = this.inputs.ports.random;
   readonly transport: Transport = this.inputs.ports.transport;
   readonly framePool?: ClusterNodePorts['framePool'] | undefined = this.inputs.ports.framePool;
@@ -168,7 +168,7 @@ export class Parts extends PartsBase implements Basics {
   readonly stateOf = (member: string): MemberState => this.membership.stateOf(member);
   /** The first voter that this member believes alive. The leader runs the rebalance and the autoscaler. */
   readonly leader = (): string | undefined => this.topology().state.voters.find((id) => this.stateOf(id) === 'alive');
-  readonly responsiveness: Responsiveness = this.strategies.responsiveness(this.processor);
+  readonly responsiveness: Responsiveness = this.strategies.responsiveness(this.lag);
   readonly work: WorkQueue = this.strategies.workQueue(this);
   readonly peers: PeerRequests = new PeerRequests(this);
   readonly ownership: RangeOwnership = this.strategies.ownership(this.engine, this.self, this.topology);
@@ -234,7 +234,7 @@ export class Parts extends PartsBase implements Basics {
     // First: a write that another service makes for a new epoch must find its journal.
     this.journals,
     { onTopology: () => this.recentTopologies.follow() },
-    this.processor,
+    this.lag,
     this.work,
     clusterService(this),
     replicaService(this),

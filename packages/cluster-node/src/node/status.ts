@@ -119,7 +119,7 @@ export interface MemberStatus extends TopologyMember {
 }
 
 export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): NodeStatus {
-  const { identity, clock, clocks, repairer, health, processor, work } = parts;
+  const { identity, clock, clocks, repairer, health, lag, work } = parts;
   const { cutOffForMs } = parts.access;
   const diskFullForMs = parts.failures.freeSpace.fullForMs;
   const disk = parts.failures.freeSpace.space;
@@ -162,7 +162,7 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
     hints: hintStatus(parts),
     requestBytes: heldBytes,
     work: {
-      processorDelayMs: Math.round(processor.delayMs),
+      processorDelayMs: Math.round(lag.delayMs),
       limit: Math.ceil(work.limit),
       running: work.running,
       waiting: work.waiting,

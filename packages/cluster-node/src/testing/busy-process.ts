@@ -1,5 +1,5 @@
-/** A `ProcessorWatch` on a clock of its own, whose one timer fires as late as the test says. */
-import { ProcessorWatch } from '../base/processor-watch.ts';
+/** A `LagMonitor` on a clock of its own, whose one timer fires as late as the test says. */
+import { LagMonitor } from '../base/lag-monitor.ts';
 
 export class BusyProcess {
   /** The share of all time so far in which its thread was busy. */
@@ -9,7 +9,7 @@ export class BusyProcess {
     wallMs: (): number => this.#now,
     busyMs: (): number => this.busyShare * this.#now,
   };
-  readonly processor: ProcessorWatch = new ProcessorWatch({
+  readonly lag: LagMonitor = new LagMonitor({
     clock: this.clock,
     timers: {
       set: (delayMs, run) => {
@@ -22,7 +22,7 @@ export class BusyProcess {
   #timer = { at: 0, run: (): void => undefined };
 
   constructor() {
-    this.processor.start();
+    this.lag.start();
   }
 
   /** Lets time pass in which nothing runs. */

@@ -90,7 +90,7 @@ export const slowIsSilent: PlantedBug = {
   wrong: 'takes a member that answers late for a silent one',
   strategies: (defaults) => ({
     ...defaults,
-    responsiveness: (processor) => Object.assign(defaultStrategies.responsiveness(processor), { isSilent: () => true }),
+    responsiveness: (lag) => Object.assign(defaultStrategies.responsiveness(lag), { isSilent: () => true }),
   }),
 };
 

@@ -7,7 +7,7 @@ import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { PlacedTopology } from '../topology/topology.ts';
 
-interface ExpiryParts extends Uses<'processor'> {
+interface ExpiryParts extends Uses<'lag'> {
   readonly topology: () => PlacedTopology;
 }
 
@@ -18,8 +18,8 @@ export const expired: RequestError = new RequestError(
 );
 
 /** True if a pause has probably outlasted the request. A member that is alone refuses nothing: no other has served the request. */
-export function hasExpired({ processor, topology }: ExpiryParts, timeoutMs: number): boolean {
-  return processor.backlogAgeMs() > timeoutMs && topology().state.members.length > 1;
+export function hasExpired({ lag, topology }: ExpiryParts, timeoutMs: number): boolean {
+  return lag.backlogAgeMs() > timeoutMs && topology().state.members.length > 1;
 }
 
 export function hasExpiredInSocket(parts: ExpiryParts, { deadlineMs, keyspaceId }: FrameHeader): boolean {

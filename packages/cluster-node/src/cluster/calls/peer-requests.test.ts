@@ -3,7 +3,7 @@ import { decodeFrame, type Message, type ReplicaRead } from '@kv/wire';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { defaultOptions } from '../../base/options.ts';
 import type { Transport } from '../../base/ports.ts';
-import { ProcessorWatch } from '../../base/processor-watch.ts';
+import { LagMonitor } from '../../base/lag-monitor.ts';
 import { MemberServer } from '../../node/member-server.ts';
 import type { Parts } from '../../node/parts.ts';
 import { replicaService } from '../../replica/replica-service.ts';
@@ -37,7 +37,7 @@ describe('PeerRequests', () => {
     const serve: MemberServer['serve'] = (asked, reply) => reply(asked.message === question ? answer : question);
     const services = [replicaService({ topology: () => ({ state: {} }) } as never)];
     const real = new MemberServer({ options: defaultOptions, services } as never);
-    const processor = new ProcessorWatch({ clock: time, timers: time });
+    const lag = new LagMonitor({ clock: time, timers: time });
     return new PeerRequests({
       ...{
         self,
@@ -46,9 +46,9 @@ describe('PeerRequests', () => {
         server: { serve, isReplyTo: real.isReplyTo.bind(real) },
         handshake: { knowsFeature: () => true },
       },
-      processor,
+      lag,
       timers: time,
-      responsiveness: new Responsiveness(processor),
+      responsiveness: new Responsiveness(lag),
       random: { next: () => 0.999_999_999_9 },
       clocks: { outgoingStamp: () => ({ ms: 5, counter: 6 }) },
       membership: { addressOf: (member: string) => `${member}:1` },

@@ -67,7 +67,7 @@ interface LocalServer {
 const pingAfterMs = 25;
 
 interface PeerRequestsParts
-  extends Uses<'clock' | 'framePool' | 'options' | 'processor' | 'random' | 'self' | 'timers' | 'transport'> {
+  extends Uses<'clock' | 'framePool' | 'options' | 'lag' | 'random' | 'self' | 'timers' | 'transport'> {
   readonly responsiveness: Responsiveness;
   readonly clocks: MemberClocks;
   readonly handshake: Handshake;
@@ -198,7 +198,7 @@ export class PeerRequests {
     message: Message,
     { operationId = 0, keyspaceId = 0, deadlineMs = 0, epoch, origin, isAsked = false }: SendOptions = {},
   ): void {
-    const { transport, membership, clocks, topology, framePool, processor } = this.#parts;
+    const { transport, membership, clocks, topology, framePool, lag } = this.#parts;
     const address = membership.addressOf(to);
     // The recipient is not a member, and has not been heard since this member started.
     if (address === '') return;
@@ -206,7 +206,7 @@ export class PeerRequests {
     const stamp = clocks.outgoingStamp();
     // A reply has no deadline. Its field tells the asker how long work waits for the processor here.
     const replies = isReply(message);
-    const ms = replies ? Math.round(processor.delayMs) : deadlineMs;
+    const ms = replies ? Math.round(lag.delayMs) : deadlineMs;
     const header = { operationId, keyspaceId, deadlineMs: ms, epoch: planned, stamp, tenant: origin?.tenant };
     const frame = encodeTraced(header, message, origin?.traceparent, framePool);
     transport.send(to, address, frame, isAsked, replies);

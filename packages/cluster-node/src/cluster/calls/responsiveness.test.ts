@@ -4,7 +4,7 @@ import { Responsiveness } from './responsiveness.ts';
 
 it('knows the highest delay of the members, and forgets that of one which no longer answers', () => {
   const process = new BusyProcess();
-  const responsiveness = new Responsiveness(process.processor);
+  const responsiveness = new Responsiveness(process.lag);
   responsiveness.replied('dead', 200);
   responsiveness.replied('busy', 20);
   expect(responsiveness.highestDelayMs()).toBe(200);

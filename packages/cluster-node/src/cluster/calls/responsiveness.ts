@@ -3,10 +3,10 @@
  *
  * Only replies count, because a member that merely sends may not hear this one. Each reply names its sender's wait for the processor.
  */
-import { type ProcessorWatch, targetDelayMs } from '../../base/processor-watch.ts';
+import { type LagMonitor, targetDelayMs } from '../../base/lag-monitor.ts';
 
 interface Peer {
-  /** The last reply, or the first request after it, by {@link ProcessorWatch.listenedMs}. */
+  /** The last reply, or the first request after it, by {@link LagMonitor.listenedMs}. */
   silentSince: number;
   /** True if it was {@link Responsiveness.asked} since the last reply. */
   isAsked: boolean;
@@ -27,14 +27,14 @@ const starvedByMs = 5 * targetDelayMs;
 const delayedShare = 0.6;
 
 export class Responsiveness {
-  readonly #processor: ProcessorWatch;
+  readonly #lag: LagMonitor;
   readonly #peers = new Map<string, Peer>();
   /** Counts since the last call of {@link areMostDelayed}. */
   #replies = 0;
   #delayedReplies = 0;
 
-  constructor(processor: ProcessorWatch) {
-    this.#processor = processor;
+  constructor(lag: LagMonitor) {
+    this.#lag = lag;
   }
 
   /** Records a request that the member should answer soon. Do not call it for a long poll. */
@@ -42,14 +42,14 @@ export class Responsiveness {
     const peer = this.#peerOf(member);
     if (peer.isAsked) return;
     peer.isAsked = true;
-    peer.silentSince = this.#processor.listenedMs();
+    peer.silentSince = this.#lag.listenedMs();
   }
 
   /** Records a reply, even one that came too late. @param delayMs 0 from a member of release 0.4.0 */
   replied(member: string, delayMs: number): void {
     const peer = this.#peerOf(member);
     peer.isAsked = false;
-    peer.silentSince = this.#processor.listenedMs();
+    peer.silentSince = this.#lag.listenedMs();
     peer.delayMs = delayMs;
     this.#replies += 1;
     if (delayMs > targetDelayMs) this.#delayedReplies += 1;
@@ -69,7 +69,7 @@ export class Responsiveness {
   /** True if a member that was {@link asked} has answered nothing at all for this long, beside its usual pauses. */
   isSilent(member: string, forMs: number): boolean {
     const peer = this.#peers.get(member);
-    return peer !== undefined && this.#processor.listenedMs() - peer.silentSince >= forMs + turnFactor * peer.delayMs;
+    return peer !== undefined && this.#lag.listenedMs() - peer.silentSince >= forMs + turnFactor * peer.delayMs;
   }
 
   /** Like {@link isSilent}, but false for a member that owes no reply. */
@@ -84,14 +84,14 @@ export class Responsiveness {
 
   /** The longest wait for the processor here, or at a member that has answered lately. */
   highestDelayMs(): number {
-    const now = this.#processor.listenedMs();
+    const now = this.#lag.listenedMs();
     const recent = [...this.#peers.values()].filter(({ silentSince }) => now - silentSince < recentMs);
-    return Math.max(this.#processor.peakDelayMs, ...recent.map(({ delayMs }) => delayMs));
+    return Math.max(this.#lag.peakDelayMs, ...recent.map(({ delayMs }) => delayMs));
   }
 
   /** True if the member waits far longer for its processor than this one. Work that this member can do should not wait for it. */
   isStarved(member: string): boolean {
-    return this.delayOf(member) >= starvedByMs + 4 * this.#processor.peakDelayMs;
+    return this.delayOf(member) >= starvedByMs + 4 * this.#lag.peakDelayMs;
   }
 
   /** True if most replies since the last call came from members that lack processor time. */

@@ -15,7 +15,7 @@ import { type DiskFault, DiskProbe, type DiskProbeParts } from './disk-probe.ts'
 import { HealthReports, type HealthReportsParts } from './health-reports.ts';
 import { hasSteppedBack, type HealthProblem, type MemberHealth } from './member-health.ts';
 
-interface HealthParts extends DiskProbeParts, HealthReportsParts, Uses<'failures' | 'log' | 'processor'> {
+interface HealthParts extends DiskProbeParts, HealthReportsParts, Uses<'failures' | 'log' | 'lag'> {
   readonly losses: { readonly ranges: readonly unknown[] };
   readonly membership: { healthChanged(): void };
   readonly stateOf: StateOf;
@@ -41,7 +41,7 @@ export class Health {
 
   constructor(parts: HealthParts) {
     this.#parts = parts;
-    parts.disk.processor = parts.processor;
+    parts.disk.lag = parts.lag;
     this.#probe = new DiskProbe(parts);
     this.#reports = new HealthReports(parts);
   }
@@ -141,12 +141,12 @@ export class Health {
   }
 
   #log(before: MemberHealth): void {
-    const { log, processor } = this.#parts;
+    const { log, lag } = this.#parts;
     const [was, is] = [before, this.own].map(({ problems }) => problems.includes('no-majority'));
     if (is && !was) log.warn('no-majority');
     else if (was && !is && !this.hasSteppedBack) log.info('majority-heard');
     if (this.own.overloaded === before.overloaded) return;
-    if (this.own.overloaded) log.warn('overloaded', { processorDelayMs: Math.round(processor.delayMs) });
+    if (this.own.overloaded) log.warn('overloaded', { processorDelayMs: Math.round(lag.delayMs) });
     else log.info('overload-ended');
   }
 }

@@ -16,7 +16,7 @@ import type { RegisterReading, StrongRequest } from '../strong/dependencies.ts';
 import { patienceMs } from '../strong/strong-read.ts';
 import type { KeyspaceRegisters } from './keyspace-registers.ts';
 
-export interface BatchParts extends Uses<'clock' | 'latencies' | 'options' | 'processor' | 'self' | 'timers'> {
+export interface BatchParts extends Uses<'clock' | 'latencies' | 'options' | 'lag' | 'self' | 'timers'> {
   readonly clocks: MemberClocks;
   readonly handshake: Handshake;
   readonly membership: Membership;

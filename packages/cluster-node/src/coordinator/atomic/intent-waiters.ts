@@ -26,7 +26,7 @@ export interface Settler {
   settleIfAbandoned(recordKey: RecordKey, intent: Intent): Promise<void>;
 }
 
-interface WaiterParts extends Uses<'clock' | 'counters' | 'processor' | 'timers'> {
+interface WaiterParts extends Uses<'clock' | 'counters' | 'lag' | 'timers'> {
   readonly peers: PeerRequests;
 }
 
@@ -171,13 +171,13 @@ export class IntentWaiters {
   }
 
   #lookLater(line: Line): void {
-    const { clock, processor, timers } = this.#parts;
+    const { clock, lag, timers } = this.#parts;
     line.timer = timers.set(lookMs, () => {
       const { recordKey, intent, since, waiters } = line;
       this.#lookLater(line);
       for (const { forwardedBy } of waiters) this.reassure(forwardedBy);
       // The key changes hands, so its holder lives.
-      if (clock.monotonicMs() - since < lookMs / 2 + delaysPerAttempt * processor.peakDelayMs) return;
+      if (clock.monotonicMs() - since < lookMs / 2 + delaysPerAttempt * lag.peakDelayMs) return;
       this.#once(line, 'look', async () => {
         if (await this.#settler.isHeld(recordKey, intent.attempt))
           await this.#settler.settleIfAbandoned(recordKey, intent);
@@ -194,10 +194,10 @@ export class IntentWaiters {
 
   /** A member that hears nothing of a forwarded change makes it itself, and would outbid this one on a busy key. */
   reassure(member: string | undefined): void {
-    const { clock, peers, processor } = this.#parts;
+    const { clock, peers, lag } = this.#parts;
     const now = clock.monotonicMs();
     // Senders wait longer for a busy member, whose time these messages would take.
-    const gapMs = lookMs / 2 + Math.min(maxExtraGapMs, (delaysPerAttempt / 2) * processor.peakDelayMs);
+    const gapMs = lookMs / 2 + Math.min(maxExtraGapMs, (delaysPerAttempt / 2) * lag.peakDelayMs);
     if (member === undefined || now - (this.#reassuredAt.get(member) ?? Number.NEGATIVE_INFINITY) < gapMs) return;
     this.#reassuredAt.set(member, now);
     peers.send(member, { type: 'changes-waiting' });

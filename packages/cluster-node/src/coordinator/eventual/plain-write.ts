@@ -7,7 +7,7 @@
  */
 import type { ReplicaAnswer, Version, WriteEffect, WriteOperation, WriteResult } from '@kv/quorum';
 import type { ReplicaWrite } from '@kv/wire';
-import { targetDelayMs } from '../../base/processor-watch.ts';
+import { targetDelayMs } from '../../base/lag-monitor.ts';
 import type { StoredRecord } from '../../base/record.ts';
 import { busy } from '../../base/refusals.ts';
 import type { PutResult } from '../../base/requests.ts';

@@ -1,7 +1,7 @@
 import { HedgeBudget, type Receipt, type Version } from '@kv/quorum';
 import { Alarm } from '@kv/wire';
 import { describe, expect, it } from 'vitest';
-import { ProcessorWatch } from '../../base/processor-watch.ts';
+import { LagMonitor } from '../../base/lag-monitor.ts';
 import { tombstoneRecord } from '../../base/record.ts';
 import type { PeerRequest } from '../../cluster/calls/peer-requests.ts';
 import { Responsiveness } from '../../cluster/calls/responsiveness.ts';
@@ -17,11 +17,11 @@ function forwarded(timeoutMs = 5000, answeredAt = new Map<string, number>(), usu
   const time = new VirtualTime();
   const asked: PeerRequest[] = [];
   const made: (StampedChange & { mayBeMade: boolean })[] = [];
-  const processor = new ProcessorWatch({ clock: time, timers: time });
-  const [responsiveness, hedges] = [new Responsiveness(processor), new HedgeBudget(0.05)];
+  const lag = new LagMonitor({ clock: time, timers: time });
+  const [responsiveness, hedges] = [new Responsiveness(lag), new HedgeBudget(0.05)];
   responsiveness.asked('first');
   const dependencies = {
-    processor,
+    lag,
     responsiveness,
     hedges,
     self: 'second',

@@ -11,7 +11,7 @@ import {
   type Sleeper,
 } from '@kv/wire';
 import type { RegisterConfirm } from '@kv/wire/internal';
-import { targetDelayMs } from '../../base/processor-watch.ts';
+import { targetDelayMs } from '../../base/lag-monitor.ts';
 import type { ChangeResult } from '../../base/requests.ts';
 import { lookAgainMs } from '../../cluster/calls/responsiveness.ts';
 import { appliedResult } from './change-messages.ts';
@@ -128,7 +128,7 @@ export function forwardToOwner(
   { lostAt, answeredAt, waitedAt, silentAt, usualMs }: LinkTimes,
   job: Forwardable<Forwarded>,
 ): boolean {
-  const { self, membership, handshake, clock, alarm, hedges, peers, processor, responsiveness } = dependencies;
+  const { self, membership, handshake, clock, alarm, hedges, peers, lag, responsiveness } = dependencies;
   const { keyspaceId, plan, deadline, origin } = job.request;
   const now = clock.monotonicMs();
   const isRecent = (at: number): boolean => now - at < linkDistrustMs;
@@ -167,7 +167,7 @@ export function forwardToOwner(
   /** An owner that answers other requests but makes no changes is busy or stuck, for example cut off from the voters. */
   const mayTakeOver = (at: number): boolean => {
     if (responsiveness.isSilent(first, timeoutMs)) return true;
-    const delayMs = Math.max(processor.peakDelayMs, responsiveness.delayOf(first));
+    const delayMs = Math.max(lag.peakDelayMs, responsiveness.delayOf(first));
     // While processor time is short, this member and an owner that still works would outbid each other until the deadline.
     const isOnlySlow = delayMs > targetDelayMs && at - progressAt() < totalMs / 4;
     if (at + lookAgainMs > lastChance && !isOnlySlow) return true;

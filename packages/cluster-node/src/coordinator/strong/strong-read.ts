@@ -29,8 +29,8 @@ interface RegisterAnswer {
 const delaysPerRead = 12;
 
 /** How long a read waits for a silent owner. More work follows then, so it is at most half of the time that is left. */
-export function patienceMs({ options, processor }: Uses<'options' | 'processor'>, leftMs: number): number {
-  return Math.min(options.hedgeAfterMs + delaysPerRead * processor.delayMs, leftMs / 2);
+export function patienceMs({ options, lag }: Uses<'options' | 'lag'>, leftMs: number): number {
+  return Math.min(options.hedgeAfterMs + delaysPerRead * lag.delayMs, leftMs / 2);
 }
 
 /** It asks the nearest majority first, and only the nearest owner for the value. */

@@ -23,7 +23,7 @@ import type { Entrance } from './entrance.ts';
 /** Sends an answer to a client, and calls `left` once the answer has left this process or was discarded. */
 export type Reply = (frame: Uint8Array, left: () => void) => void;
 
-interface ClientServerParts extends Uses<'counters' | 'framePool' | 'log' | 'processor' | 'ready' | 'tracer'> {
+interface ClientServerParts extends Uses<'counters' | 'framePool' | 'log' | 'lag' | 'ready' | 'tracer'> {
   readonly clocks: MemberClocks;
   readonly topology: () => PlacedTopology;
 }

@@ -1,7 +1,7 @@
 /** Requests through the entrance of a member whose other owners do not answer, so that its work piles up. */
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
-import { ProcessorWatch } from '../../base/processor-watch.ts';
+import { LagMonitor } from '../../base/lag-monitor.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { Entrance } from './entrance.ts';
 
@@ -47,7 +47,7 @@ it('refuses the third change of a key after half of its time, unless its transac
 });
 
 it('refuses a request that a pause of the member has outlasted, whichever protocol brought it', () => {
-  const age = vi.spyOn(ProcessorWatch.prototype, 'backlogAgeMs').mockReturnValue(3000);
+  const age = vi.spyOn(LagMonitor.prototype, 'backlogAgeMs').mockReturnValue(3000);
   onTestFinished(() => age.mockRestore());
   change(['a'], { timeoutMs: 2000 });
   change(['b'], { timeoutMs: 4000 });

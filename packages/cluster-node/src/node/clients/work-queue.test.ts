@@ -17,7 +17,7 @@ let responsiveness: Responsiveness;
 let queue: WorkQueue;
 beforeEach(() => {
   process = new BusyProcess();
-  responsiveness = new Responsiveness(process.processor);
+  responsiveness = new Responsiveness(process.lag);
   queue = new WorkQueue({ ...process, counters: createCounters(), responsiveness });
 });
 

@@ -3,7 +3,7 @@
  * others, and most would miss their deadline half done. So a request waits here before it starts, or is refused with nothing done.
  * A request that has started never waits here again: steps, releases and the requests of other members bypass this limit.
  *
- * The limit follows the wait for the processor, here and at the members that answer (see `ProcessorWatch`). While they keep up, it grows
+ * The limit follows the wait for the processor, here and at the members that answer (see `LagMonitor`). While they keep up, it grows
  * past any requests that wait for a key, a disk or a distant member.
  *
  * Each kind of work has a lane, so that cheap requests do not wait behind dear ones. Within a lane, tenants take turns.
@@ -11,7 +11,7 @@
 import { FairQueue, type Flow } from '@kv/lsm-storage/internal';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
-import { targetDelayMs } from '../../base/processor-watch.ts';
+import { targetDelayMs } from '../../base/lag-monitor.ts';
 import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import type { Service } from '../../cluster/service.ts';
 import type { Refused } from '../../coordinator/request/request-driver.ts';
@@ -61,7 +61,7 @@ class Lane {
   readonly waiting = new FairQueue<Waiter>();
 }
 
-interface WorkQueueParts extends Uses<'clock' | 'counters' | 'processor'> {
+interface WorkQueueParts extends Uses<'clock' | 'counters' | 'lag'> {
   readonly responsiveness: Responsiveness;
 }
 
@@ -118,7 +118,7 @@ export class WorkQueue implements Service {
 
   constructor(parts: WorkQueueParts) {
     this.#parts = parts;
-    parts.processor.onSample = (): boolean => this.#adjust();
+    parts.lag.onSample = (): boolean => this.#adjust();
   }
 
   /** The number of requests that wait. */
@@ -144,7 +144,7 @@ export class WorkQueue implements Service {
 
   /** Calls `start` or `refuse` once. `refuse` also gets a RequestError that `start` throws. */
   wait(work: Work, terms: WaitTerms): void {
-    const { clock, processor } = this.#parts;
+    const { clock, lag } = this.#parts;
     const { flow, timeoutMs, maxWaitMs = Number.POSITIVE_INFINITY } = terms;
     const lane = this.#lanes[work.lane];
     const neededMs = Math.max((1 - waitShare) * timeoutMs, this.#isDelayed ? 2 * lane.usualMs : 0);
@@ -158,7 +158,7 @@ export class WorkQueue implements Service {
     };
     this.#waiters.add(waiter);
     lane.waiting.push(waiter, flow);
-    processor.hurry();
+    lag.hurry();
     this.#startWaiting();
   }
 
@@ -199,9 +199,9 @@ export class WorkQueue implements Service {
 
   /** On a slow processor, one turn of the event loop could start more than can finish in time, before any sample shows the delay. */
   #watchBurst(): void {
-    const { processor } = this.#parts;
-    processor.hurry();
-    if (processor.overdueMs() > starvedFromMs) this.limit = Math.min(this.limit, this.running);
+    const { lag } = this.#parts;
+    lag.hurry();
+    if (lag.overdueMs() > starvedFromMs) this.limit = Math.min(this.limit, this.running);
   }
 
   #startWaiting(): void {
@@ -266,11 +266,11 @@ export class WorkQueue implements Service {
 
   /** Returns true while requests wait. */
   #adjust(): boolean {
-    const { clock, processor, responsiveness } = this.#parts;
-    const { delayMs } = processor;
+    const { clock, lag, responsiveness } = this.#parts;
+    const { delayMs } = lag;
     const now = clock.monotonicMs();
     const wanted = Object.values(this.#lanes).filter(({ waiting }) => waiting.size > 0);
-    if (processor.lastLateMs >= starvedFromMs) this.#starvedAt = now;
+    if (lag.lastLateMs >= starvedFromMs) this.#starvedAt = now;
     const before = this.#sampled;
     this.#sampled = { at: now, busyMs: clock.busyMs?.() ?? 0 };
     const isSaturated =
@@ -281,7 +281,7 @@ export class WorkQueue implements Service {
     const isTooLow = this.limit < minLimit && wanted.every(({ lastMs }) => lastMs < quickRequestMs);
     this.#isDelayed = responsiveness.areMostDelayed() || delayMs > targetDelayMs;
     if (this.#isDelayed)
-      this.limit = lowered(Math.min(this.limit, Math.max(minLimit, 2 * this.#peak)), processor.peakDelayMs);
+      this.limit = lowered(Math.min(this.limit, Math.max(minLimit, 2 * this.#peak)), lag.peakDelayMs);
     else if (wanted.length > 0) this.limit *= hasTime || isTooLow ? quickGrowth : slowGrowth;
     // A limit that nobody uses was not tested, and the next burst may be of dearer work.
     else this.limit = Math.min(slowGrowth * this.limit, Math.max(minLimit, Math.min(this.limit, 2 * this.#peak)));

@@ -25,7 +25,7 @@ interface Pause {
   readonly endedAt: number;
 }
 
-export class ProcessorWatch {
+export class LagMonitor {
   /** The recent wait for the processor, in milliseconds. A single pause does not count. */
   delayMs = 0;
   /** The highest `delayMs` of the last seconds. A starved member is idle now and then, while its work is at other members. */

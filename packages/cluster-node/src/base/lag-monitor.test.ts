@@ -1,60 +1,60 @@
 import { expect, it } from 'vitest';
 import { BusyProcess } from '../testing/busy-process.ts';
-import { targetDelayMs } from './processor-watch.ts';
+import { targetDelayMs } from './lag-monitor.ts';
 
 it('follows the lateness of timers, and returns to 0', () => {
   const process = new BusyProcess();
   process.run(2000, 40);
-  expect(process.processor.delayMs).toBeCloseTo(40, 0);
+  expect(process.lag.delayMs).toBeCloseTo(40, 0);
   process.run(2000);
-  expect(process.processor.delayMs).toBeLessThan(targetDelayMs / 2);
+  expect(process.lag.delayMs).toBeLessThan(targetDelayMs / 2);
 });
 
 it('remembers its highest delay for some seconds', () => {
   const process = new BusyProcess();
   process.run(2000, 100);
   process.run(1000);
-  expect(process.processor.peakDelayMs).toBeGreaterThan(50);
+  expect(process.lag.peakDelayMs).toBeGreaterThan(50);
   process.run(10_000);
-  expect(process.processor.peakDelayMs).toBeLessThan(1);
+  expect(process.lag.peakDelayMs).toBeLessThan(1);
 });
 
 it('takes a pause neither for load nor for the silence of others', () => {
   const process = new BusyProcess();
   process.pause(15_000);
-  expect(process.processor.listenedMs()).toBeLessThanOrEqual(250);
+  expect(process.lag.listenedMs()).toBeLessThanOrEqual(250);
   process.run(100);
-  expect(process.processor.delayMs).toBe(0);
-  expect(process.processor.listenedMs()).toBeLessThanOrEqual(350);
+  expect(process.lag.delayMs).toBe(0);
+  expect(process.lag.listenedMs()).toBeLessThanOrEqual(350);
 });
 
 it('counts frames as old after a pause, until the process has caught up', () => {
   const process = new BusyProcess();
-  expect(process.processor.backlogAgeMs()).toBe(0);
+  expect(process.lag.backlogAgeMs()).toBe(0);
   process.pause(15_000);
-  expect(process.processor.backlogAgeMs()).toBeGreaterThan(14_000);
+  expect(process.lag.backlogAgeMs()).toBeGreaterThan(14_000);
   process.run(200, 50);
-  expect(process.processor.backlogAgeMs()).toBeGreaterThan(14_000);
+  expect(process.lag.backlogAgeMs()).toBeGreaterThan(14_000);
   process.run(100);
-  expect(process.processor.backlogAgeMs()).toBe(0);
+  expect(process.lag.backlogAgeMs()).toBe(0);
 });
 
 it('counts frames as new again even if its timer never fires, as under fake timers', () => {
   const process = new BusyProcess();
   process.pause(15_000);
-  process.processor.backlogAgeMs();
+  process.lag.backlogAgeMs();
   process.pause(600);
-  expect(process.processor.backlogAgeMs()).toBe(0);
+  expect(process.lag.backlogAgeMs()).toBe(0);
 });
 
 it('is swamped late in a very long turn after other long ones, and not by a pause', () => {
   const process = new BusyProcess();
   process.pause(3000);
-  expect(process.processor.isSwamped).toBe(false);
+  expect(process.lag.isSwamped).toBe(false);
   process.run(2100, 400);
-  expect(process.processor.isSwamped).toBe(false);
+  expect(process.lag.isSwamped).toBe(false);
   process.pause(1100);
-  expect(process.processor.isSwamped).toBe(true);
+  expect(process.lag.isSwamped).toBe(true);
   process.run(100);
-  expect(process.processor.isSwamped).toBe(false);
+  expect(process.lag.isSwamped).toBe(false);
 });
