@@ -78,6 +78,13 @@ export interface MemberFigures {
   };
   /** The hints that it keeps for other members. */
   readonly hints: { readonly count: number; readonly bytes: number };
+  /** Present while it lacks writes that it missed. Nodes before 0.6.0 add nothing to the counts. */
+  readonly catchingUp?: {
+    /** The hints that wait for it on all nodes that reported. */
+    readonly hints: number;
+    /** The ranges that it has yet to compare with their other replicas since it started. */
+    readonly ranges: number;
+  };
   /** Absent if it shares no range with another owner. */
   readonly repairDebtMs?: number;
   /** Absent if the member or the answering node runs a release before 0.5.0. */

@@ -89,3 +89,18 @@ it.each([
     `${who} overloaded: requests wait for processor time; send fewer, or add processors or servers`,
   ]);
 });
+
+it('names the nodes that are catching up, with what is left', () => {
+  const members = [
+    { name: 'n1', state: 'reported' },
+    { name: 'n2', state: 'reported', catchingUp: { hints: 10_000, ranges: 412 } },
+    { name: 'n3', state: 'reported', catchingUp: { hints: 1, ranges: 0 } },
+    { name: 'n4', state: 'reported', catchingUp: { hints: 0, ranges: 1 } },
+    { name: 'n5', state: 'down' },
+  ];
+  expect(describeOutlook({}, undefined, { members })).toEqual([
+    'n2 is catching up: 10000 hints to receive and 412 ranges to compare',
+    'n3 is catching up: 1 hint to receive',
+    'n4 is catching up: 1 range to compare',
+  ]);
+});

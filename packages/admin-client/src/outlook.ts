@@ -1,4 +1,5 @@
-/** The lines of `kv status` below the members: how many more nodes may fail, and the progress of a rebalance. */
+/** The lines of `kv status` below the members: how many more nodes may fail, and the progress of recovery and rebalancing. */
+import type { ClusterActivity, MemberActivity } from './activity.ts';
 import { askNode, type Credentials } from './ask-node.ts';
 import { describeHandBack, type HandBack } from './hand-backs.ts';
 
@@ -36,13 +37,13 @@ interface Plan {
 
 /** Leaves out the lines for which the node gives no data. */
 export async function fetchOutlook(address: string, credentials?: Credentials): Promise<string[]> {
-  const asked = ['status', 'plan'].map((path) => askNode(address, `/v1/cluster/${path}`, { credentials }));
-  const [status, plan] = await Promise.all(asked);
-  return describeOutlook(status, plan);
+  const asked = ['status', 'plan', 'activity'].map((path) => askNode(address, `/v1/cluster/${path}`, { credentials }));
+  const [status, plan, activity] = await Promise.all(asked);
+  return describeOutlook(status, plan, activity);
 }
 
-/** The same from the answers of `GET /v1/cluster/status` and `GET /v1/cluster/plan`. */
-export function describeOutlook(status: unknown, plan: unknown): string[] {
+/** The same from the answers of `GET /v1/cluster/status`, `GET /v1/cluster/plan` and `GET /v1/cluster/activity`. */
+export function describeOutlook(status: unknown, plan: unknown, activity?: unknown): string[] {
   const {
     canLose,
     healing,
@@ -57,6 +58,7 @@ export function describeOutlook(status: unknown, plan: unknown): string[] {
   return [
     ...members.flatMap(describeHealth),
     ...describeOverload(members),
+    ...((activity as Partial<ClusterActivity> | undefined)?.members ?? []).flatMap(describeCatchingUp),
     ...(canLose === undefined ? [] : [describeLosable(canLose)]),
     ...(canLose?.rack === undefined ? [] : [describeDomain('rack', canLose.rack)]),
     ...(canLose?.dataCentre === undefined ? [] : [describeDomain('data centre', canLose.dataCentre)]),
@@ -78,6 +80,16 @@ function describeOverload(members: readonly Member[]): string[] {
   if (names.length === 0) return [];
   const who = `${names.join(', ')} ${names.length === 1 ? 'is' : 'are'}`;
   return [`${who} overloaded: requests wait for processor time; send fewer, or add processors or servers`];
+}
+
+function describeCatchingUp(member: MemberActivity): string[] {
+  if (member.state !== 'reported' || member.catchingUp === undefined) return [];
+  const { hints, ranges } = member.catchingUp;
+  const left = [
+    ...(hints === 0 ? [] : [`${hints} ${hints === 1 ? 'hint' : 'hints'} to receive`]),
+    ...(ranges === 0 ? [] : [`${ranges} ${ranges === 1 ? 'range' : 'ranges'} to compare`]),
+  ];
+  return [`${member.name} is catching up: ${left.join(' and ')}`];
 }
 
 function describeLosable({ data, availability, reads = availability }: Losable): string {

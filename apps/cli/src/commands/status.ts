@@ -1,5 +1,5 @@
 /** `kv status`: shows the members and the health of a cluster. */
-import { askNode, type ClusterActivity, describeOutlook, findProblems } from '@kv/admin-client';
+import { askNode, type ClusterActivity, describeOutlook, findProblems, type MemberFigures } from '@kv/admin-client';
 import type { StatusView } from '@kv/node/formats';
 import { findEndpoint, narrowedTo } from '../admin/endpoint.ts';
 import { describeExpiring, findExpiring } from '../admin/expiring.ts';
@@ -22,6 +22,8 @@ type Member = StatusView['members'][number] & {
   readonly version: string | undefined;
   readonly storedBytes: number | undefined;
   readonly disk: StatusView['disk'];
+  /** Also undefined if it has caught up. */
+  readonly catchingUp: MemberFigures['catchingUp'];
 };
 
 export async function run({ options: { ca, check }, json, args, kv }: Invocation<Options>): Promise<Outcome> {
@@ -34,11 +36,11 @@ export async function run({ options: { ca, check }, json, args, kv }: Invocation
   ]);
   const members = (status as StatusView).members.map((member): Member => {
     const reported = activity?.members.find(({ id }) => id === member.id);
-    const { version, storedBytes, disk } = reported?.state === 'reported' ? reported : {};
-    return { ...member, version, storedBytes, disk };
+    const { version, storedBytes, disk, catchingUp } = reported?.state === 'reported' ? reported : {};
+    return { ...member, version, storedBytes, disk, catchingUp };
   });
   const document = { healthy: problems.length === 0, problems, ...status, members, expiring };
-  const notes = [...describeOutlook(status, plan), ...expiring.map((each) => describeExpiring(each, kv))];
+  const notes = [...describeOutlook(status, plan, activity), ...expiring.map((each) => describeExpiring(each, kv))];
   const text = [...formatMembers(members), ...notes.map((line) => printable(line))].join('\n');
   if (!check || problems.length === 0) return { text, json: document };
   sayResult(json ? toJson(document, 2) : text);

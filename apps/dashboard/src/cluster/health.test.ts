@@ -46,6 +46,19 @@ describe('the health', () => {
     expect(health('up up up', 1, {}, { rack: { availability: true } })).toContain('one member, or a whole rack, fails');
   });
 
+  it('says which nodes are catching up, and how much is left', () => {
+    const members = [undefined, { hints: 10_000, ranges: 412 }, { hints: 0, ranges: 1 }].map(
+      (catchingUp, at) => ({ name: `n${at + 1}`, state: 'up', figures: { catchingUp } }) as Member,
+    );
+    expect(healthOf({ ready: true, canLose: { data: 2, availability: 1 } } as Status, members, 0)).toMatchObject({
+      tone: 'warning',
+      warnings: [
+        'n2 is catching up: 10,000 hints to receive and 412 ranges to compare.',
+        'n3 is catching up: 1 range to compare.',
+      ],
+    });
+  });
+
   it('says when keys have no copy', () => {
     expect(health('up down', -1, {}, { data: -1 })).toContain('Some keys have no copy on a member that is up.');
   });

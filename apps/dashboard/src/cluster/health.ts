@@ -1,6 +1,6 @@
 /** Says in words how the cluster is, and what may still fail. */
 import type { Status } from '../api/types.ts';
-import { formatDuration, formatNames } from '../base/format.ts';
+import { formatDuration, formatNames, plural } from '../base/format.ts';
 import type { Member } from './members.ts';
 
 export type Tone = 'good' | 'warning' | 'bad';
@@ -70,6 +70,7 @@ function warningsOf(status: Status, members: readonly Member[], nowMs: number): 
       .slice(0, maxNamed),
     overloaded.length > 0 &&
       `${formatNames(overloaded)} ${overloaded.length === 1 ? 'is' : 'are'} overloaded: requests wait for processor time. Send fewer, or add processors or servers.`,
+    ...members.flatMap(describeCatchingUp).slice(0, maxNamed),
     ...(healing?.members ?? [])
       .slice(0, maxNamed)
       .map((down) => `${down.name} has been down for ${formatDuration(down.downForMs)}: ${down.because}.`),
@@ -81,4 +82,14 @@ function warningsOf(status: Status, members: readonly Member[], nowMs: number): 
       return `The ${kind === 'token' ? 'token' : 'certificate of client'} ${holder} expires in ${left}.`;
     }),
   ].filter((warning) => typeof warning === 'string');
+}
+
+function describeCatchingUp({ name, figures }: Member): string[] {
+  if (figures?.catchingUp === undefined) return [];
+  const { hints, ranges } = figures.catchingUp;
+  const left = [
+    ...(hints === 0 ? [] : [`${plural(hints, 'hint')} to receive`]),
+    ...(ranges === 0 ? [] : [`${plural(ranges, 'range')} to compare`]),
+  ];
+  return [`${name} is catching up: ${left.join(' and ')}.`];
 }

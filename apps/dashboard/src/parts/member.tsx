@@ -44,11 +44,13 @@ const states = {
   down: ['bad', 'Down'],
 } as const;
 
-export function MemberBadge({ member: { state, change, health } }: { readonly member: Member }): VNode {
+export function MemberBadge({ member }: { readonly member: Member }): VNode {
+  const { state, change, health, figures } = member;
   if (state === 'up' && change) return <Badge tone="accent">{change === 'joining' ? 'Joining' : 'Leaving'}</Badge>;
   if (state === 'up' && health?.reason) return <Badge tone="warning">Impaired</Badge>;
   if (state === 'up' && health?.overloaded) return <Badge tone="warning">Overloaded</Badge>;
   if (state === 'up' && health?.slow) return <Badge tone="warning">Slow disk</Badge>;
+  if (state === 'up' && figures?.catchingUp) return <Badge tone="accent">Catching up</Badge>;
   const [tone, text] = states[state];
   return <Badge tone={tone}>{text}</Badge>;
 }

@@ -2,6 +2,7 @@
 import type { Receipt } from '@kv/quorum';
 import { shortBytes, text } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
+import { uuid } from '../layout/fields.ts';
 import { boolean, choice, microseconds, u16, u32, u48, u64, u8 } from '../layout/scalars.ts';
 import { receipt } from './receipt.ts';
 
@@ -33,6 +34,13 @@ export interface ActivityReport {
   readonly samples?: ActivitySamples;
   /** Only for members with the feature `release5`. */
   readonly process?: { readonly processorMs: number; readonly memoryBytes: number; readonly memoryLimitBytes: number };
+  /** Only for members with the feature `release6`, and only together with `process`, which precedes it in the frame. */
+  readonly backlog?: {
+    /** The ranges that the member has yet to compare with their other live owners since it started. */
+    readonly rangesToCompare: number;
+    /** The hints that it keeps for each other member. */
+    readonly hints: readonly { readonly owner: string; readonly count: number; readonly oldestAgeMs: number }[];
+  };
 }
 
 export interface WorkCounts {
@@ -192,6 +200,9 @@ export const activityMessages: MessageLayouts<ActivityMessage> = {
       traffic: list(traffic, 3072),
       samples: optional(samples),
       process: trailing(struct({ processorMs: u64, memoryBytes: u64, memoryLimitBytes: u64 })),
+      backlog: trailing(
+        struct({ rangesToCompare: u32, hints: list(struct({ owner: uuid, count: u64, oldestAgeMs: u64 }), 1024) }),
+      ),
     },
   ],
   'history-request': [112, { span: choice<HistorySpan>({ '5m': 1, '1h': 2 }) }],

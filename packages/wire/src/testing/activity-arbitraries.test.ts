@@ -2,7 +2,7 @@
 import fc, { type Arbitrary } from 'fast-check';
 import { type ActivityReport, type ActivityRequest, maxSampledKeyBytes } from '../index.ts';
 import type { HistoryReport, HistoryRequest } from '../internal.ts';
-import { bytes, receipt, record, safe, text, u16, u32, u48, u8 } from './field-arbitraries.test.ts';
+import { bytes, receipt, record, safe, text, u16, u32, u48, u8, uuid } from './field-arbitraries.test.ts';
 
 const few = { maxLength: 3 };
 const operation = fc.constantFrom('read' as const, 'write' as const, 'scan' as const);
@@ -66,6 +66,10 @@ export const activityMessages: {
       repairDebtMs: safe,
       samples,
       process: record({ processorMs: safe, memoryBytes: safe, memoryLimitBytes: safe }),
+      backlog: record({
+        rangesToCompare: u32,
+        hints: fc.array(record({ owner: uuid, count: safe, oldestAgeMs: safe }), few),
+      }),
     },
-  ),
+  ).filter(({ process, backlog }) => process !== undefined || backlog === undefined),
 };

@@ -54,7 +54,7 @@ function Details({ member, ...props }: ClusterViewProps & { readonly member: Mem
   };
   return (
     <>
-      {(member.state !== 'up' || health?.reason || health?.overloaded) && (
+      {(member.state !== 'up' || health?.reason || health?.overloaded || figures?.catchingUp) && (
         <HealthBanner status={props.status} cluster={props.cluster} />
       )}
       <section class="card" aria-label="The member">

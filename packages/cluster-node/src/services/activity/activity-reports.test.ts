@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { type ActivityReport, features } from '@kv/wire';
+import { type ActivityReport, decodeFrame, features } from '@kv/wire';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
@@ -150,4 +150,41 @@ it('a member reports its process only to members that can read this', async () =
   const hello = a.node!.hello('node');
   c.node!.checkHello({ ...hello, features: hello.features & ~features.release5 });
   expect(reportsIn(await collect()).map(({ process }) => process?.memoryBytes)).toEqual([2, 2, undefined]);
+});
+
+it('a member reports its backlog only to members that can read this', async () => {
+  const hello = a.node!.hello('node');
+  c.node!.checkHello({ ...hello, features: hello.features & ~features.release6 });
+  const reports = reportsIn(await collect());
+  const empty = { rangesToCompare: 0, hints: [] };
+  expect(reports.map(({ backlog }) => backlog)).toEqual([empty, empty, undefined]);
+  expect(reports[2]!.process).toBeDefined();
+});
+
+it('the backlogs have the hints for a member that returns and its ranges to compare, until it has caught up', async () => {
+  const backlogs = async () => reportsIn(await collect(1000)).map(({ backlog }) => backlog!);
+  await cluster.elapse(12_000);
+  await cluster.stop(c);
+  await cluster.elapseUntil(() => [a, b].every(({ node }) => node!.status().members[2]!.state === 'down'));
+  await cluster.put(a, 'one', 'value');
+  await cluster.put(a, 'two', 'value');
+  await cluster.put(b, 'three', 'value');
+  await cluster.elapse(6000);
+
+  await cluster.restart(c);
+  c.intercept = (frame, from) => {
+    if (/^(gossip|activity)/.test(decodeFrame(frame).message.type)) c.node!.receive(from, frame);
+  };
+  await cluster.elapse(1000);
+  const [ofA, ofB, ofC] = await backlogs();
+  expect(ofA).toMatchObject({ rangesToCompare: 0, hints: [{ owner: c.id, count: 2 }] });
+  expect(ofB).toMatchObject({ rangesToCompare: 0, hints: [{ owner: c.id, count: 1 }] });
+  expect(ofA!.hints[0]!.oldestAgeMs).toBeGreaterThanOrEqual(7000);
+  const { partitions, keyspaces: all } = c.node!.status();
+  expect(ofC).toEqual({ rangesToCompare: partitions * all.length, hints: [] });
+
+  c.intercept = undefined;
+  await cluster.elapseUntil(() => c.node!.status().caughtUp);
+  await cluster.elapse(10_000);
+  expect(await backlogs()).toEqual(cluster.members.map(() => ({ rangesToCompare: 0, hints: [] })));
 });

@@ -56,9 +56,12 @@ export class ActivityReports implements Service {
   readonly handlers: Handlers = {
     'activity-request': {
       serve: ({ samples }, _, reply, { from }) => {
-        const { process, ...report } = this.#sharedReport(samples);
-        const isCurrent = from === undefined || this.#parts.handshake.knowsFeature(from, features.release5);
-        reply(isCurrent && process !== undefined ? { ...report, process } : report);
+        const full = this.#sharedReport(samples);
+        const { process, backlog: _backlog, ...report } = full;
+        const knows = (feature: number): boolean =>
+          from === undefined || this.#parts.handshake.knowsFeature(from, feature);
+        if (process === undefined || !knows(features.release5)) reply(report);
+        else reply(knows(features.release6) ? full : { ...report, process });
       },
     },
   };
@@ -155,12 +158,18 @@ export class ActivityReports implements Service {
   }
 
   #report(samples: boolean): ActivityReport {
-    const { clock, engine, failures, hints, repairer, traffic } = this.#parts;
+    const { clock, corrected, engine, failures, hints, repairer, topology, traffic } = this.#parts;
     const { runBytes, valueBytes, segmentBytes } = engine.stats();
     const disk = failures.freeSpace.space;
     const debt = repairer.debt();
     const process = this.#program.measureProcess?.();
     const kept = hints.ledger.totals();
+    const waiting = kept
+      .filter(({ owner }) => topology().member(owner) !== undefined)
+      .map(({ owner, count, oldestMs }) => {
+        const oldestAgeMs = Math.max(0, Math.floor(corrected.wallMs() - oldestMs));
+        return { owner, count, oldestAgeMs };
+      });
     return {
       type: 'activity-report',
       release: this.#program.release ?? '',
@@ -173,6 +182,7 @@ export class ActivityReports implements Service {
       },
       ...(debt !== undefined && { repairDebtMs: Math.floor(debt.ageMs) }),
       ...(process !== undefined && { process }),
+      backlog: { rangesToCompare: repairer.rangesToCompare, hints: waiting },
       ...traffic.recent(),
       ...(samples && { samples: traffic.samples() }),
     };

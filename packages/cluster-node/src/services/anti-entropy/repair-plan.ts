@@ -197,6 +197,14 @@ export class RepairPlan {
     return oldest;
   }
 
+  /** The singles of a peer that were last confirmed before `time`, or `all` if no survey has confirmed the rest since. */
+  confirmedBefore(time: number, id: string): readonly number[] | 'all' {
+    const peer = this.#peers.get(id);
+    if (peer === undefined) return [];
+    if (peer.confirmedAt < time) return 'all';
+    return [...peer.singles].filter((range) => (this.#singles.confirmedUpTo(String(range), [id]) ?? time) < time);
+  }
+
   /** A new single inherits the time that stood for it until now. */
   #add(range: number, id: string, { singles, confirmedAt }: Peer, dueAt: number): void {
     singles.add(range);

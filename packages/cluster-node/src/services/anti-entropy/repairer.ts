@@ -192,14 +192,31 @@ export class Repairer {
     if (this.#caughtUp) return true;
     const now = this.#parts.clock.monotonicMs();
     const runsForMs = now - (this.#startedAt ?? 0);
-    // Near owners can be confirmed while a far one is still unheard or suspect.
-    const mayBeAlive = (peer: string): boolean =>
-      this.#isAlive(peer) || (runsForMs < aloneMs && this.#parts.membership.stateOf(peer) !== 'down');
-    const ofAlive = this.#plan.debt(now, mayBeAlive);
+    const ofAlive = this.#plan.debt(now, (peer) => this.#mayBeAlive(peer));
     // A member that starts before its network works hears no other member at first, and still lacks the writes that it missed.
     const debt = ofAlive ?? (runsForMs < aloneMs ? this.#plan.debt(now) : undefined);
     this.#caughtUp = debt === undefined || debt.ageMs <= runsForMs;
     return this.#caughtUp;
+  }
+
+  /** The number of ranges that this member has yet to compare with a live owner before it has {@link caughtUp}. */
+  get rangesToCompare(): number {
+    if (this.caughtUp) return 0;
+    const left = new Set<number>();
+    for (const peer of this.#plan.peers) {
+      if (!this.#mayBeAlive(peer)) continue;
+      const ranges = this.#plan.confirmedBefore(this.#startedAt ?? 0, peer);
+      for (const range of ranges === 'all' ? Array.from(this.#rangesWith(peer), numberOfRange) : ranges)
+        left.add(range);
+    }
+    return left.size;
+  }
+
+  /** Near owners can be confirmed while a far one is still unheard or suspect. */
+  #mayBeAlive(peer: string): boolean {
+    const { clock, membership } = this.#parts;
+    const runsForMs = clock.monotonicMs() - (this.#startedAt ?? 0);
+    return this.#isAlive(peer) || (runsForMs < aloneMs && membership.stateOf(peer) !== 'down');
   }
 
   readonly #isAlive = (peer: string): boolean => this.#parts.membership.stateOf(peer) === 'alive';

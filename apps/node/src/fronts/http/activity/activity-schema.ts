@@ -36,6 +36,9 @@ const reportedMember = z.object({
     diskWrittenBytesPerSecond: amount,
   }),
   hints: z.object({ count: amount, bytes: amount }).meta({ description: 'The hints that it keeps for others.' }),
+  catchingUp: z.object({ hints: amount, ranges: amount }).optional().meta({
+    description: 'Present while it catches up: the hints that wait for it, and the ranges that it has yet to compare.',
+  }),
   repairDebtMs: amount.optional(),
   process: z.object({ processorMs: amount, memoryBytes: amount, memoryLimitBytes: amount }).optional().meta({
     description: 'Processor time since the start, resident memory, and the memory of the machine or container.',

@@ -2,6 +2,7 @@
 import type { ClusterActivity, MemberFigures, Traffic, TrafficByOperation } from '@kv/admin-client';
 import { type CollectedActivity, Tally } from '@kv/cluster-node';
 import type { ActivityReport, OperationKind, TrafficCounts } from '@kv/wire';
+import { findCatchingUp } from './catching-up.ts';
 
 const keyspacesPerMember = 8;
 
@@ -19,6 +20,7 @@ export function viewTraffic({ atMs, topology, members }: CollectedActivity): Clu
     }
   }
   const byKeyspace = Array.from(keyspaces.values(), ({ name, sum }) => ({ name, ...sum.view() }));
+  const behind = findCatchingUp(members);
   return {
     atMs,
     ...cluster.view(),
@@ -27,7 +29,9 @@ export function viewTraffic({ atMs, topology, members }: CollectedActivity): Clu
     members: members.map((member) => {
       if (member.state !== 'reported') return member;
       const { id, name, state, report } = member;
-      return { id, name, state, ...viewMember(report, (keyspaceId) => keyspaces.get(keyspaceId)?.name) };
+      const figures = viewMember(report, (keyspaceId) => keyspaces.get(keyspaceId)?.name);
+      const catchingUp = behind.get(id);
+      return { id, name, state, ...figures, ...(catchingUp !== undefined && { catchingUp }) };
     }),
   };
 }
