@@ -4,6 +4,7 @@ import { clusterSuite } from './cluster/cluster-suite.ts';
 import { collectionsSuite } from './collections/collections-suite.ts';
 import { commandSuite } from './command/command-suite.ts';
 import { UsageError } from './command-line.ts';
+import { elasticSuite } from './elastic/elastic-suite.ts';
 import { eventSuites } from './elastic/event-suites.ts';
 import { growthSuite } from './growth/growth-suite.ts';
 import { overloadSuite } from './overload/overload-suite.ts';
@@ -19,6 +20,7 @@ const suites: readonly AnySuite[] = [
   overloadSuite,
   growthSuite,
   sustainedSuite,
+  elasticSuite,
   ...eventSuites,
   scrubSuite,
   collectionsSuite,

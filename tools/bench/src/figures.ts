@@ -3,6 +3,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterReport } from './cluster/report/cluster-report.ts';
 import { makeClusterTable } from './cluster/report/figures-table.ts';
+import { plotElastic } from './elastic/elastic-plot.ts';
+import { type ElasticReport, makeElasticTables } from './elastic/elastic-report.ts';
 import { makeOverloadTable, type OverloadReport, plotOverload } from './overload/overload-report.ts';
 import { makeStorageTable } from './storage/report/figures-table.ts';
 import { plotRatios } from './storage/report/plot-ratios.ts';
@@ -21,17 +23,21 @@ function writeTable(file: string, table: string, name = 'benchmark'): void {
 
 const [, , file] = process.argv;
 if (file === undefined) throw new Error('name the report: figures.js REPORT.json');
-const report = JSON.parse(readFileSync(file, 'utf8')) as ClusterReport | OverloadReport | StorageReport;
+const report = JSON.parse(readFileSync(file, 'utf8')) as ClusterReport | ElasticReport | OverloadReport | StorageReport;
 if (report.quick) throw new Error('the figures of a quick run say nothing about speed');
 if (report.suite === 'cluster') {
   writeTable('tools/bench/README.md', makeClusterTable(report));
+} else if (report.suite === 'elastic') {
+  const plot = '![Throughput and p99 over time](elastic.svg)';
+  writeTable('tools/bench/README.md', `${plot}\n\n${makeElasticTables(report)}`, 'elastic');
+  writeFileSync(join(root, 'tools/bench/elastic.svg'), plotElastic(report.rounds, report.versions));
 } else if (report.suite === 'overload') {
-  const plot = '![Successes against offered load](overload.svg)';
+  const plot = '![Successes against offered load, and against callers](overload.svg)';
   writeTable('tools/bench/README.md', `${plot}\n\n${makeOverloadTable(report)}`, 'overload');
-  writeFileSync(join(root, 'tools/bench/overload.svg'), plotOverload(report.rows));
+  writeFileSync(join(root, 'tools/bench/overload.svg'), plotOverload(report.rows, report.effort));
 } else if (report.suite === 'storage') {
   writeTable('packages/lsm-storage/docs/speed.md', makeStorageTable(report));
   writeFileSync(join(root, 'packages/lsm-storage/docs/benchmark.svg'), plotRatios(report.ratios));
 } else {
-  throw new Error(`${file} is no report of the bench cluster, overload or storage`);
+  throw new Error(`${file} is no report of the bench cluster, elastic, overload or storage`);
 }

@@ -1,55 +1,110 @@
-/** A fourth node joins three and leaves again, while clients read and write. */
-import { askNode, type LocalNode } from '@kv/local-cluster';
-import type { Phase } from '../load/load.ts';
-import { type MovedCopies, PlanWatch } from './plan-watch.ts';
-import { type Checked, type EventOptions, underLoad } from './under-load.ts';
+/** Loads a cluster once, and takes a copy of it through the events in each round. */
+import { cpSync } from 'node:fs';
+import { connect } from '@kv/client-sdk';
+import { LocalCluster } from '@kv/local-cluster';
+import { DocumentLoad } from '../load/document-load.ts';
+import { CpuGroups } from '../measurement/cpu-groups.ts';
+import {
+  type Costs,
+  type Doubling,
+  type Durations,
+  type Failure,
+  type JoinAndLeave,
+  measureCapacity,
+  measureCosts,
+  runDoubling,
+  runFailure,
+  runJoinAndLeave,
+  runSteady,
+} from './elastic-events.ts';
+import { type Measured, TestBed } from './test-bed.ts';
+import type { Checked } from './under-load.ts';
 
-export interface Move extends Phase, MovedCopies {
-  /** Copies that nodes really began, by their own count. A copy that began anew counts twice. */
-  readonly takenCopies: number;
+export const eventNames = ['none', 'failure', 'join', 'idle-join', 'double'] as const;
+export type EventName = (typeof eventNames)[number];
+
+export const memoryBudgetMib = 64;
+
+export interface RoundRequest {
+  readonly values: number;
+  readonly valueBytes: number;
+  /** The steady load. Default: half of the capacity, which the round then measures. */
+  readonly perSecond: number | undefined;
+  readonly coresPerNode: number;
+  /** `none` is always measured. */
+  readonly events: readonly EventName[];
+  readonly durations: Durations;
+  /** The node's main script. Default: that of this checkout. */
+  readonly program: string | undefined;
+  readonly say: (what: string) => void;
+  readonly signal: AbortSignal;
 }
 
-export interface Elastic extends Checked {
-  readonly before: Phase;
-  readonly joining: Move;
-  readonly between: Phase;
-  readonly leaving: Move;
+export interface Round extends Checked {
+  readonly perSecond: number;
+  /** Absent if the system allowed no quotas. */
+  readonly coresPerNode: number | undefined;
+  /** The failed calls by their code, also those between the phases. */
+  readonly failed: Readonly<Record<string, number>>;
+  readonly costs: Costs;
+  readonly steady: Measured;
+  readonly failure: Failure | undefined;
+  readonly join: JoinAndLeave | undefined;
+  readonly idleJoin: JoinAndLeave | undefined;
+  readonly doubling: Doubling | undefined;
 }
 
-export function runElastic(options: EventOptions): Promise<Elastic> {
-  const { say, signal } = options;
-  return underLoad(options, async ({ cluster, load, phase }) => {
-    using watched = new PlanWatch(cluster.node(1).address, signal);
-    load.start();
-    const before = await phase('three nodes');
-    say('a fourth node joins');
-    const founders = cluster.nodes;
-    const fourth = await cluster.join();
-    await watched.until(4);
-    const joining = { ...load.endPhase(), ...watched.take(), takenCopies: await copiesTakenBy(cluster.nodes) };
-    const takenBefore = await copiesTakenBy(founders);
-    const between = await phase('four nodes');
-    say('the fourth node leaves');
-    await Promise.all([cluster.leave(fourth.number), watched.until(3)]);
-    await load.stop();
-    const leaving = {
-      ...load.endPhase(),
-      ...watched.take(),
-      takenCopies: (await copiesTakenBy(founders)) - takenBefore,
-    };
-    return { before, joining, between, leaving };
+/** Leaves a stopped cluster in `data`, in which every key has its first write. */
+export async function loadCluster(request: RoundRequest, data: string): Promise<void> {
+  await withTestBed(request, data, async (bed) => {
+    request.say(`writing ${request.values} values`);
+    await bed.load.fill();
+    await bed.settle();
   });
 }
 
-/** Since these nodes started. */
-async function copiesTakenBy(nodes: readonly LocalNode[]): Promise<number> {
-  let taken = 0;
-  for (const { name, address } of nodes) {
-    const status = await askNode<{ counters: { copiesTaken: number } }>(address, '/v1/cluster/status', {
-      timeoutMs: 10_000,
-    });
-    if (status === undefined) throw new Error(`${name} does not tell its status`);
-    taken += status.counters.copiesTaken;
-  }
-  return taken;
+/** @param loaded the folder that {@link loadCluster} has filled, which stays as it is */
+export async function runRound(request: RoundRequest, loaded: string, data: string): Promise<Round> {
+  const { events, durations, say } = request;
+  cpSync(loaded, data, { recursive: true });
+  return await withTestBed(request, data, async (bed) => {
+    const { load } = bed;
+    await load.assumeFilled();
+    const costs = await measureCosts(bed, durations);
+    const perSecond = request.perSecond ?? Math.ceil((await measureCapacity(bed, durations)) / 2);
+    const steady = await runSteady(bed, perSecond, durations);
+    const failure = events.includes('failure') ? await runFailure(bed, durations) : undefined;
+    const join = events.includes('join') ? await runJoinAndLeave(bed, perSecond) : undefined;
+    const idleJoin = events.includes('idle-join') ? await runJoinAndLeave(bed, 0) : undefined;
+    const doubling = events.includes('double') ? await runDoubling(bed, perSecond, durations) : undefined;
+    await bed.stopLoad();
+    bed.setQuotas('off');
+    say('reading everything back');
+    const lost = await load.countLost();
+    const checks = { failed: bed.failed, lost, staleReads: load.staleReads, sloppyMisses: load.sloppyMisses };
+    const { coresPerNode } = bed;
+    return { perSecond, coresPerNode, ...checks, costs, steady, failure, join, idleJoin, doubling };
+  });
+}
+
+async function withTestBed<Result>(
+  request: RoundRequest,
+  data: string,
+  work: (bed: TestBed) => Promise<Result>,
+): Promise<Result> {
+  const { values, valueBytes, coresPerNode, durations, program, say, signal } = request;
+  using groups = CpuGroups.open();
+  await using cluster = await LocalCluster.start({
+    nodes: 3,
+    port: 'free',
+    data,
+    environment: { KV_MEMORY_BUDGET: String(memoryBudgetMib) },
+    signal,
+    ...(program !== undefined && { program }),
+  });
+  await cluster.waitReady();
+  await using client = await connect({ nodes: cluster.nodes.map(({ address }) => address) });
+  const load = new DocumentLoad(client.keyspace<Uint8Array>('default'), { values, valueBytes, perSecond: 0 });
+  const bed = new TestBed({ cluster, load, groups, coresPerNode, windowSeconds: durations.window, say, signal });
+  return await work(bed).finally(() => load.stop());
 }

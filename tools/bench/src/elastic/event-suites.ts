@@ -1,12 +1,10 @@
-/** The suites that load values into three nodes, and then measure one event: a join, a leave or a split. */
+/** The suites that load values into three nodes, and then measure one event: a join or a split. */
 import { type CommonArguments, commandLine, integer, maxValueBytes, option } from '../command-line.ts';
 import type { LoadOptions } from '../load/document-load.ts';
 import { withFolder } from '../measurement/directory.ts';
 import { documentBytes } from '../measurement/documents.ts';
 import type { TargetResult } from '../report/targets.ts';
 import type { AnySuite, Suite } from '../suite.ts';
-import { judgeElastic, printElasticReport } from './elastic-report.ts';
-import { runElastic } from './elastic-run.ts';
 import { judgeJoin, printJoinReport } from './join-report.ts';
 import { runJoin } from './join-run.ts';
 import { judgeSplit, printSplitReport } from './split-report.ts';
@@ -62,17 +60,6 @@ function eventSuite<Found extends object>(
 }
 
 export const eventSuites: readonly AnySuite[] = [
-  eventSuite({
-    name: 'elastic',
-    summary: 'the latency while a fourth node joins and leaves',
-    values: [100_000, 4000],
-    valueBytes: [10_000, 1000],
-    load: { perSecond: [1000, 300], phaseSeconds: [60, 5] },
-    run: runElastic,
-    judge: judgeElastic,
-    print: printElasticReport,
-    isWhole: (report) => isFaultless(report, [report.before, report.joining, report.between, report.leaving]),
-  }),
   eventSuite({
     name: 'join',
     summary: 'the processor time of a join, beside that of streaming the same files',

@@ -15,7 +15,6 @@ export interface MovedCopies {
   readonly idealCopies: number;
 }
 
-const lookEveryMs = 250;
 const timeoutMs = 10_000;
 /** More than twice as long as two nodes take to leave, one after the other: what is not over by then never will be. */
 const longestMs = 1_800_000;
@@ -24,12 +23,14 @@ const longestMs = 1_800_000;
 export class PlanWatch implements Disposable {
   readonly #address: string;
   readonly #signal: AbortSignal | undefined;
+  readonly #pollMs: number;
   #most: MovedCopies = { copies: 0, idealCopies: 0 };
   #isOver = false;
 
-  constructor(address: string, signal?: AbortSignal) {
+  constructor(address: string, signal?: AbortSignal, pollMs = 250) {
     this.#address = address;
     this.#signal = signal;
+    this.#pollMs = pollMs;
   }
 
   /**
@@ -51,7 +52,7 @@ export class PlanWatch implements Disposable {
       if (performance.now() > deadline) {
         throw new Error(`${longestMs / 60_000} minutes were too short for ${members} members: ${JSON.stringify(plan)}`);
       }
-      await delay(lookEveryMs);
+      await delay(this.#pollMs);
     }
   }
 

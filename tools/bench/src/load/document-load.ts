@@ -15,6 +15,8 @@ export interface LoadOptions {
   readonly perSecond: number;
 }
 
+export type Mix = 'reads' | 'writes' | 'both';
+
 const waitForKeyMs = 50;
 const sampleValues = 64;
 /** A value begins with the hash of its key and the number of its write. */
@@ -50,12 +52,26 @@ export class DocumentLoad {
     return forEachKey(this.#keys, (key) => retry(() => this.#ledger.write(this.#store, key)));
   }
 
+  /** Takes the place of {@link fill} on a copy of a cluster that another load has filled. */
+  assumeFilled(): Promise<void> {
+    const filled: Store = { ...this.#store, write: (_key, number) => Promise.resolve({ number }) };
+    return forEachKey(this.#keys, (key) => this.#ledger.write(filled, key));
+  }
+
   /** The load can start again after {@link stop}. */
   start(perSecond: number = this.#perSecond): void {
     this.#load = new Load();
-    this.#load.addRate(perSecond, (turn) =>
-      turn % 2 === 0 ? this.#writeFreeKey() : this.#ledger.read(this.#store, this.#randomKey()),
-    );
+    this.#load.addRate(perSecond, (turn) => this.#call('both', turn));
+  }
+
+  /** Like {@link start}, but each caller begins its next call when its last one has ended. */
+  startCallers(callers: number, mix: Mix): void {
+    this.#load = new Load();
+    for (let caller = 0; caller < callers; caller++) this.#load.addCaller(0, (turn) => this.#call(mix, caller + turn));
+  }
+
+  endWindow(): Phase {
+    return this.#load.endWindow();
   }
 
   endPhase(): Phase {
@@ -68,6 +84,11 @@ export class DocumentLoad {
 
   async countLost(): Promise<number> {
     return (await this.#ledger.findLost((key) => retry(() => this.#store.read(key)))).length;
+  }
+
+  #call(mix: Mix, turn: number): Promise<void> {
+    const isWrite = mix === 'both' ? turn % 2 === 0 : mix === 'writes';
+    return isWrite ? this.#writeFreeKey() : this.#ledger.read(this.#store, this.#randomKey());
   }
 
   async #writeFreeKey(): Promise<void> {

@@ -29,6 +29,7 @@ export class Load implements AsyncDisposable {
   readonly #running = new Set<Promise<unknown>>();
   readonly #timers: NodeJS.Timeout[] = [];
   #phase = new PhaseMeter();
+  #window = new PhaseMeter();
   #isStopped = false;
 
   /** Begins calls on schedule, whether or not the earlier ones have ended. */
@@ -60,6 +61,13 @@ export class Load implements AsyncDisposable {
     return phase.result();
   }
 
+  /** Like {@link endPhase}, for a series of short windows that is independent of the phases. */
+  endWindow(): Phase {
+    const window = this.#window;
+    this.#window = new PhaseMeter();
+    return window.result();
+  }
+
   /** Resolves when the last call has ended. */
   async stop(): Promise<void> {
     this.#isStopped = true;
@@ -77,10 +85,13 @@ export class Load implements AsyncDisposable {
       await call(turn);
       this.done += 1;
       this.#phase.countSuccess(dueAt);
+      this.#window.countSuccess(dueAt);
       return true;
     } catch (error) {
       if (!(error instanceof KvError)) this.unexpectedErrors.add(String(error));
-      this.#phase.countFailure(error instanceof KvError ? error.code : String(error));
+      const code = error instanceof KvError ? error.code : String(error);
+      this.#phase.countFailure(code);
+      this.#window.countFailure(code);
       return false;
     }
   }

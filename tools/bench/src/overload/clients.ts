@@ -3,7 +3,7 @@ import type { ChildProcess } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import type { Recorded } from '../measurement/histogram.ts';
 import { forkProgram } from '../run/run-child.ts';
-import { addUp, type Outcome, type Stage } from './outcome.ts';
+import { addUp, type Job, type Outcome, type Stage } from './outcome.ts';
 import type { Target } from './workloads.ts';
 
 interface Running {
@@ -27,14 +27,15 @@ export class Clients implements AsyncDisposable {
     return this.#running.flatMap(({ child }) => child.pid ?? []);
   }
 
-  /** Runs the stages, which describe the load of all processes together. Returns the outcome of each stage. */
-  async run(stages: readonly Stage[]): Promise<Outcome[]> {
+  /** The stages and `maxRunning` describe all processes together. Returns the outcome of each stage. */
+  async run(stages: readonly Stage[], maxRunning?: number): Promise<Outcome[]> {
     const share = stages.map((stage) =>
       'callers' in stage
         ? { ...stage, callers: Math.ceil(stage.callers / processes) }
         : { ...stage, perSecond: stage.perSecond / processes },
     );
-    const answers = await Promise.all(this.#running.map((one) => ask(one, share)));
+    const job = { stages: share, ...(maxRunning !== undefined && { maxRunning: Math.ceil(maxRunning / processes) }) };
+    const answers = await Promise.all(this.#running.map((one) => ask(one, job)));
     return stages.map((_, index) => addUp(answers.flatMap((outcomes) => outcomes[index] ?? [])));
   }
 
@@ -56,11 +57,11 @@ function start(argv: readonly string[], signal: AbortSignal): Running {
   return { child, ended };
 }
 
-async function ask({ child, ended }: Running, stages: readonly Stage[]): Promise<Outcome<Recorded>[]> {
+async function ask({ child, ended }: Running, job: Job): Promise<Outcome<Recorded>[]> {
   const answered = new Promise<Outcome<Recorded>[]>((resolve) => {
     child.once('message', (message) => resolve(message as Outcome<Recorded>[]));
   });
-  child.send(stages);
+  child.send(job);
   const answer = await Promise.race([answered, ended]);
   if (typeof answer === 'string') throw new Error(`a process with a client ended: ${answer}`);
   return answer;

@@ -25,7 +25,10 @@ class CallError extends Error {}
 
 type Call = () => Promise<unknown>;
 
-/** By default the client retries, and stops sending for 5 s after three timeouts. The bench would measure that instead of etcd. */
+/**
+ * By default the client retries, and stops sending for 5 s after three timeouts. The bench would measure that instead
+ * of etcd, so `boundWork` limits the calls in its place.
+ */
 const faultHandling = {
   global: { execute: (call: Call) => call() },
   host: () => ({

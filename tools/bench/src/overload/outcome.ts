@@ -18,6 +18,13 @@ export interface RateStage {
 
 export type Stage = CallersStage | RateStage;
 
+/** What a client process is asked to do. */
+export interface Job {
+  readonly stages: readonly Stage[];
+  /** Bounds the calls that the process runs at once. Default: the client is left to itself. */
+  readonly maxRunning?: number;
+}
+
 /** Between processes, the latency is `Recorded`. */
 export interface Outcome<Latency = Histogram> {
   /** A closed loop lasts until its last success. An open loop lasts as long as calls are due. */

@@ -84,12 +84,13 @@ describe('the recovery', () => {
   });
 });
 
-it('the plot has a line for each system, from the origin to the load that was offered', () => {
+it('the plot has a line for each system, up to the load that was offered and up to the crowd', () => {
   const etcd: Row = {
     ...rowOf({ fourTimes: { ...steady, offeredPerSecond: 2000, successesPerSecond: 500 } }),
     engine: 'etcd',
   };
-  const svg = plotOverload([rowOf({}), etcd]);
+  const svg = plotOverload([rowOf({}), etcd], { callers: 4000 });
   expect(svg).toContain('<polyline class="ours" points="70,220 270,97"/>');
   expect(svg).toContain('<polyline class="etcd" points="70,220 170,155"/>');
+  expect(svg).toContain('<polyline class="ours" points="372,116 383,90 570,97"/>');
 });

@@ -3,9 +3,9 @@ import type { Missing } from '../cluster/installed.ts';
 import { median } from '../measurement/median.ts';
 import { describeMachine, type Findings, type Run } from '../report/describe.ts';
 import { alignColumns, formatDuration, formatNumber, markdownTable } from '../report/formatting.ts';
-import { drawChart } from '../report/line-chart.ts';
+import { drawChart, type Point } from '../report/line-chart.ts';
 import { describeTargets, judge, type Target, type TargetResult } from '../report/targets.ts';
-import type { Effort, Phase, Round } from './phases.ts';
+import { capacityCallers, type Effort, type Phase, type Round } from './phases.ts';
 import type { WorkloadName } from './workloads.ts';
 
 export interface Row {
@@ -181,27 +181,40 @@ export function makeOverloadTable({ rows, effort, platform, startedAt }: Overloa
   ].join('\n');
 }
 
-export function plotOverload(rows: readonly Row[]): string {
+/** Each workload has two panels: up to four times the capacity, and up to the crowd. */
+export function plotOverload(rows: readonly Row[], { callers }: Pick<Effort, 'callers'>): string {
   const workloads = [...new Set(rows.map(({ workload }) => workload))];
   const format = (count: number): string => count.toLocaleString('en-US');
+  const cases = {
+    'calls offered a second': pointsAtRates,
+    callers: (row: Row) => pointsWithCallers(row, callers),
+  };
   return drawChart({
-    title: 'Successes a second (up) against calls offered a second (right)',
+    title: 'Successes a second (up) against the load (right)',
     legend: Object.fromEntries(rows.map(({ engine }) => [engine, engine === 'ours' ? 'this store' : engine])),
-    columns: 3,
+    columns: 4,
     width: 200,
     height: 130,
-    panels: workloads.map((label) => ({
-      label,
-      lines: rows
-        .filter(({ workload }) => workload === label)
-        .map((row) => ({ engine: row.engine, points: pointsOf(row) })),
-    })),
+    panels: workloads.flatMap((name) =>
+      Object.entries(cases).map(([load, pointsOf]) => ({
+        label: `${name}: ${load}`,
+        lines: rows
+          .filter(({ workload }) => workload === name)
+          .map((row) => ({ engine: row.engine, points: pointsOf(row) })),
+      })),
+    ),
     formatX: format,
     formatY: format,
   });
 }
 
-function pointsOf(row: Row): (readonly [number, number])[] {
+function pointsWithCallers(row: Row, crowdSize: number): Point[] {
+  const successes = medians(row, ({ rates, crowd }) => [...rates, crowd.successesPerSecond]);
+  const sizes = [capacityCallers.few, capacityCallers.many, crowdSize];
+  return sizes.map((callers, at) => [Math.min(callers, crowdSize), successes[at] ?? 0]);
+}
+
+function pointsAtRates(row: Row): Point[] {
   const atRates = (figure: 'offeredPerSecond' | 'successesPerSecond'): number[] =>
     medians(row, ({ steps, fourTimes }) => [0, ...[...steps, fourTimes].map((phase) => phase[figure])]);
   const successes = atRates('successesPerSecond');

@@ -1,10 +1,10 @@
 /** `npm run bench -- overload`: offers three nodes more work than they can do, beside etcd. */
-import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { findInstalled } from '../cluster/installed.ts';
+import { builtCheckout, nodeProgram } from '../cluster/servers/checkout.ts';
 import { withServers } from '../cluster/servers/with-servers.ts';
-import { choice, commandLine, integer, option, optional, path, UsageError } from '../command-line.ts';
+import { choice, commandLine, integer, option, optional, path } from '../command-line.ts';
 import type { Findings } from '../report/describe.ts';
 import { writePlot } from '../report/line-chart.ts';
 import type { Context, Suite } from '../suite.ts';
@@ -37,13 +37,6 @@ interface OverloadArguments {
 /** Node.js compiles for half a minute under load. */
 const usual = { warmUpSeconds: 30, stepSeconds: 3, recoverySeconds: 6.5 };
 const small = { warmUpSeconds: 0.5, stepSeconds: 0.5, recoverySeconds: 2 };
-
-const nodeProgram = (checkout: string): string => join(checkout, 'apps/node/dist/main.js');
-
-function builtCheckout(text: string, flag: string): string {
-  if (existsSync(nodeProgram(text))) return path(text, flag);
-  throw new UsageError(`${flag} takes a built checkout, but there is no ${nodeProgram(text)}`);
-}
 
 const options = {
   namedEngines: choice('--engine', engineNames),
@@ -92,7 +85,7 @@ async function measure(args: OverloadArguments, { progress, signal }: Context): 
     const request = { data, signal, program: checkout && nodeProgram(checkout) };
     return withServers(engine, request, async ({ addresses, redisAddresses = [], pids }) => {
       await using clients = new Clients({ ...target, addresses, redisAddresses }, signal);
-      return await run({ clients, pids, effort, say });
+      return await run({ clients, pids, effort, needsBound: engine === 'etcd', say });
     });
   };
   const ofEtcd: Partial<Record<WorkloadName, Round[]>> = {};
@@ -120,7 +113,7 @@ async function measure(args: OverloadArguments, { progress, signal }: Context): 
         const row = await measureRow(workload, engine);
         rows.push(row);
         progress.print(describeRow(row, effort));
-        writePlot(plot, plotOverload(rows));
+        writePlot(plot, plotOverload(rows, effort));
       } catch (error) {
         signal.throwIfAborted();
         failures.push(`${workload}, ${engine}: ${error instanceof Error ? error.message : String(error)}`);

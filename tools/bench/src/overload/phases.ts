@@ -55,8 +55,13 @@ export interface Subject {
   /** The process ids of the nodes. */
   readonly pids: readonly number[];
   readonly effort: Effort;
+  /** True for a client that does not limit its own calls. The bench then does. */
+  readonly needsBound: boolean;
   readonly say: (phase: string) => void;
 }
+
+/** The numbers of callers with which the capacity is measured. */
+export const capacityCallers = { few: 32, many: 256 } as const;
 
 /** Each wake of the load generator interrupts a node on the same machine, so in an overload it wakes less often. */
 const overloadTickMs = 10;
@@ -77,6 +82,10 @@ async function measureRound(subject: Subject, baseline: Subject | undefined): Pr
   const { clients, effort, say } = subject;
   await untilIdle(subject);
   const rates = await measureRates(subject);
+  const [ofFew = 0, ofMany = 0] = rates;
+  const bestCallers = ofFew > ofMany ? capacityCallers.few : capacityCallers.many;
+  const run = (stages: readonly Stage[]): Promise<Outcome[]> =>
+    clients.run(stages, subject.needsBound ? bestCallers : undefined);
   const atRate = (times: number, seconds: number): RateStage => ({
     perSecond: times * Math.max(...rates),
     seconds,
@@ -85,7 +94,7 @@ async function measureRound(subject: Subject, baseline: Subject | undefined): Pr
   });
   const step = async (times: number): Promise<Phase[]> => {
     say(`${times} times the capacity`);
-    return (await clients.run([atRate(times, effort.stepSeconds)])).map(describe);
+    return (await run([atRate(times, effort.stepSeconds)])).map(describe);
   };
   const before = await step(0.5);
 
@@ -95,9 +104,7 @@ async function measureRound(subject: Subject, baseline: Subject | undefined): Pr
     const ofClients = watchProcessors(clients.pids, stage.seconds);
     // The overload of a crowd ends with its last call. That of a rate ends on schedule, and may leave a backlog.
     const [outcome, ...windows] =
-      'callers' in stage
-        ? [...(await clients.run([stage])), ...(await clients.run(recovery))]
-        : await clients.run([stage, ...recovery]);
+      'callers' in stage ? [...(await run([stage])), ...(await run(recovery))] : await run([stage, ...recovery]);
     if (outcome === undefined) throw new Error('the clients reported no outcome');
     return {
       ...describe(outcome),
@@ -130,7 +137,8 @@ async function untilIdle({ pids }: Subject): Promise<void> {
 async function measureRates(subject: Subject): Promise<number[]> {
   const { stepSeconds, overloadSeconds } = subject.effort;
   // The 256 callers run as long as an overload, so that both are equally likely to meet a flush of the memtable.
-  const rates = [await rateOf(subject, 32, stepSeconds), await rateOf(subject, 256, overloadSeconds)];
+  const { few, many } = capacityCallers;
+  const rates = [await rateOf(subject, few, stepSeconds), await rateOf(subject, many, overloadSeconds)];
   if (Math.max(...rates) === 0) throw new Error('no call succeeded, even without overload');
   await untilIdle(subject);
   return rates;

@@ -20,6 +20,15 @@ export interface Chart {
 export interface Panel {
   readonly label: string;
   readonly lines: readonly { readonly engine: string; readonly points: readonly Point[] }[];
+  readonly marks?: readonly Mark[];
+}
+
+/** A vertical line with a label. */
+export interface Mark {
+  readonly x: number;
+  readonly label: string;
+  /** Gives it the colour of this engine. */
+  readonly engine?: string;
 }
 
 const margin = { left: 70, top: 90, right: 30, between: 64 };
@@ -29,6 +38,9 @@ const style = `
   .title { font-size: 15px; font-weight: 600; }
   .grid { stroke: #8b949e; stroke-opacity: 0.25; }
   polyline { fill: none; stroke: #d4690f; stroke-width: 2; stroke-linejoin: round; }
+  .mark { stroke-width: 1; stroke-dasharray: 3 3; }
+  .shared { stroke: #8b949e; }
+  .note { font-size: 11px; }
   .ours { stroke: #2f81f7; }`;
 
 export function drawChart(chart: Chart): string {
@@ -57,9 +69,10 @@ export function drawChart(chart: Chart): string {
   ].join('\n');
 }
 
-function drawPanel(chart: Chart, { label, lines }: Panel, left: number, top: number): string[] {
+function drawPanel(chart: Chart, { label, lines, marks = [] }: Panel, left: number, top: number): string[] {
   const all = lines.flatMap(({ points }) => points);
-  const [maxX, maxY] = [axisEnd(all.map((point) => point[0])), axisEnd(all.map((point) => point[1]))];
+  const maxX = axisEnd([...all.map((point) => point[0]), ...marks.map((mark) => mark.x)]);
+  const maxY = axisEnd(all.map((point) => point[1]));
   const x = (value: number): number => Math.round(left + (value / maxX) * chart.width);
   const y = (value: number): number => Math.round(top + (1 - value / maxY) * chart.height);
   const axes = [0, 0.5, 1].flatMap((share) => [
@@ -71,7 +84,14 @@ function drawPanel(chart: Chart, { label, lines }: Panel, left: number, top: num
     const places = points.map((point) => `${x(point[0])},${y(point[1])}`);
     return `<polyline class="${engine}" points="${places.join(' ')}"/>`;
   });
-  return [`<text x="${left}" y="${top - 10}" font-weight="600">${label}</text>`, ...axes, ...drawn];
+  const marked = marks.flatMap((mark) => {
+    const at = x(mark.x);
+    return [
+      `<polyline class="mark ${mark.engine ?? 'shared'}" points="${at},${top} ${at},${y(0)}"/>`,
+      `<text class="note" transform="translate(${at - 4} ${top + 2}) rotate(-90)" text-anchor="end">${mark.label}</text>`,
+    ];
+  });
+  return [`<text x="${left}" y="${top - 10}" font-weight="600">${label}</text>`, ...axes, ...marked, ...drawn];
 }
 
 /** Returns the first round number that no value exceeds. */

@@ -1,0 +1,131 @@
+/** The figures of the suite `elastic`, as medians of its rounds, and the limits that they should keep. */
+import type { Phase } from '../load/load.ts';
+import { median } from '../measurement/median.ts';
+import type { Round } from './elastic-run.ts';
+import type { Measured } from './test-bed.ts';
+
+/** The baseline runs first, because its capacity sets the steady load. */
+export const engineNames = ['baseline', 'ours'] as const;
+export type Engine = (typeof engineNames)[number];
+
+export type Rounds = Readonly<Record<Engine, readonly Round[]>>;
+
+/** Returns undefined if the round did not measure it. */
+export type Figure = (round: Round) => number | undefined;
+
+interface Limits {
+  readonly name: string;
+  readonly better: 'less' | 'more';
+  readonly must?: number;
+  readonly aim?: number;
+}
+
+interface Target extends Limits {
+  readonly figure: Figure;
+  /** The median of the figure is divided by that of the baseline. */
+  readonly isRelative?: true;
+}
+
+export interface ElasticTarget extends Limits, Readonly<Record<Engine, number | undefined>> {
+  /** Undefined if ours was not measured. A figure without a `must` can only fall short of its aim. */
+  readonly reached: 'aim' | 'must' | 'missed' | 'short of the aim' | undefined;
+}
+
+export function ratio(dividend: number | undefined, divisor: number | undefined): number | undefined {
+  return dividend === undefined || divisor === undefined || divisor === 0 ? undefined : dividend / divisor;
+}
+
+export const rateOf = (phase: Phase | undefined): number | undefined => ratio(phase?.done, phase?.seconds);
+export const cpuPerCallUs = (phase: Measured): number | undefined => ratio(phase.nodesCpuUs, phase.done);
+
+export function medianOf(rounds: readonly Round[], figure: Figure): number | undefined {
+  return median(rounds.flatMap((round) => figure(round) ?? []));
+}
+
+const joinSeconds: Figure = ({ join }) => join?.joining.seconds;
+const catchUpP99: Figure = ({ failure }) => failure?.catchingUp.p99Us;
+const joinP99: Figure = ({ join }) => join?.joining.p99Us;
+
+const targets: readonly Target[] = [
+  {
+    name: 'time to catch up ÷ time away',
+    figure: ({ failure }) => ratio(failure?.catchingUp.seconds, failure?.dead.seconds),
+    better: 'less',
+    must: 1,
+    aim: 0.25,
+  },
+  { name: 'time of a join ÷ baseline', figure: joinSeconds, isRelative: true, better: 'less', must: 0.5 },
+  {
+    name: 'time of a join ÷ idle join',
+    figure: (round) => ratio(joinSeconds(round), round.idleJoin?.joining.seconds),
+    better: 'less',
+    aim: 2,
+  },
+  ...Object.entries({ 'catching up': catchUpP99, joining: joinP99 }).flatMap(([event, p99]): Target[] => [
+    { name: `p99 while ${event} ÷ baseline`, figure: p99, isRelative: true, better: 'less', must: 0.5 },
+    {
+      name: `p99 while ${event} ÷ no event`,
+      figure: (round) => ratio(p99(round), round.steady.p99Us),
+      better: 'less',
+      aim: 2,
+    },
+  ]),
+  {
+    name: 'throughput in the first minute of doubling ÷ before',
+    figure: ({ doubling }) => ratio(rateOf(doubling?.firstMinute), rateOf(doubling?.before)),
+    better: 'more',
+    must: 0.6,
+    aim: 0.8,
+  },
+  {
+    name: 'peak throughput three minutes after doubling ÷ before',
+    figure: ({ doubling }) => ratio(rateOf(doubling?.after), rateOf(doubling?.before)),
+    better: 'more',
+    must: 1.5,
+    aim: 1.9,
+  },
+  ...(['get', 'put'] as const).map(
+    (call): Target => ({
+      name: `CPU time of a ${call} ÷ baseline`,
+      figure: ({ costs }) => cpuPerCallUs(costs[`${call}s`]),
+      isRelative: true,
+      better: 'less',
+      must: 1.1,
+      aim: 0.6,
+    }),
+  ),
+  {
+    name: 'minutes to join and to leave',
+    figure: ({ join }) => join && (join.joining.seconds + join.leaving.seconds) / 60,
+    better: 'less',
+    must: 10,
+    aim: 5,
+  },
+  {
+    name: 'replicas moved ÷ the fewest that must move',
+    figure: ({ join }) =>
+      join &&
+      ratio(join.joining.takenCopies + join.leaving.takenCopies, join.joining.idealCopies + join.leaving.idealCopies),
+    better: 'less',
+    must: 1.05,
+    aim: 1,
+  },
+];
+
+/** Leaves out the targets for which neither engine has a figure. */
+export function judgeElastic(rounds: Rounds): ElasticTarget[] {
+  return targets.flatMap(({ figure, isRelative, ...limits }) => {
+    const divisor = isRelative ? medianOf(rounds.baseline, figure) : 1;
+    const baseline = ratio(medianOf(rounds.baseline, figure), divisor);
+    const ours = ratio(medianOf(rounds.ours, figure), divisor);
+    if (baseline === undefined && ours === undefined) return [];
+    return [{ ...limits, baseline, ours, reached: ours === undefined ? undefined : reach(limits, ours) }];
+  });
+}
+
+function reach({ better, must, aim }: Limits, measured: number): ElasticTarget['reached'] {
+  const keeps = (limit: number): boolean => (better === 'less' ? measured <= limit : measured >= limit);
+  if (aim !== undefined && keeps(aim)) return 'aim';
+  if (must === undefined) return 'short of the aim';
+  return keeps(must) ? 'must' : 'missed';
+}
