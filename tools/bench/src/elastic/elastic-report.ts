@@ -47,6 +47,8 @@ const phases: Readonly<Record<string, (round: Round) => Measured | undefined>> =
   'a fourth node joins, no load': ({ idleJoin }) => idleJoin?.joining,
   'three saturated nodes': ({ doubling }) => doubling?.before,
   'three more join, first minute': ({ doubling }) => doubling?.firstMinute,
+  'three more join, the rest': ({ doubling }) =>
+    doubling && doubling.joinSeconds > doubling.firstMinute.seconds ? doubling.restOfJoin : undefined,
   'six saturated nodes': ({ doubling }) => doubling?.after,
 };
 
@@ -113,7 +115,7 @@ function tabulate(rounds: readonly Round[]): string[][] {
       ],
     ];
   });
-  return [['', 'seconds', 'calls/s', 'p50', 'p99', 'CPU/call: old nodes', 'client'], ...rows];
+  return [['', 'seconds', 'calls/s', 'p50', 'p99', 'CPU/call: nodes', 'client'], ...rows];
 }
 
 function describeRounds(title: string, rounds: readonly Round[]): string[] {

@@ -50,7 +50,8 @@ interface ElasticArguments {
   readonly plot: string;
 }
 
-const usual: Durations = { warmUp: 15, cost: 10, phase: 30, away: 60, firstMinute: 60, afterDoubling: 180, window: 5 };
+/** Compactions come in bursts of about 20 s, so a phase under quotas needs a minute. */
+const usual: Durations = { warmUp: 15, cost: 10, phase: 60, away: 60, firstMinute: 60, afterDoubling: 180, window: 5 };
 const small: Durations = { warmUp: 1, cost: 1, phase: 2, away: 3, firstMinute: 3, afterDoubling: 4, window: 1 };
 
 const quickEvents: readonly EventName[] = ['failure', 'join'];
