@@ -193,7 +193,7 @@ const longTests = [
   'test-e2e elastic',
   'test-e2e mirror',
   // Nodes that come and go without being killed: no call may fail.
-  'tools/bench elastic --quick --values 50000 --rate 1000',
+  'tools/bench elastic --quick --event join --values 50000 --rate 1000',
   'tools/bench collections --quick',
   'tools/bench overload --quick',
   'test-e2e centres',
