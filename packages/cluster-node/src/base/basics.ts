@@ -8,6 +8,7 @@ import type { ClusterNodeOptions } from './options.ts';
 import type { Clock, ClusterNodePorts, Log, Random, Timers, Transport } from './ports.ts';
 import type { LagMonitor } from './lag-monitor.ts';
 import type { RecurringFaults } from './recurring-faults.ts';
+import type { Scheduler } from './scheduler.ts';
 import type { StorageFailures } from './storage-failures.ts';
 import type { TimeSlices } from './time-slices.ts';
 
@@ -26,6 +27,7 @@ export interface Basics {
   readonly timers: Timers;
   readonly alarm: Alarm;
   readonly slices: TimeSlices;
+  readonly scheduler: Scheduler;
   readonly lag: LagMonitor;
   readonly random: Random;
   readonly transport: Transport;

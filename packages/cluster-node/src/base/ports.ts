@@ -14,7 +14,10 @@ export interface Clock {
   wallMs(): number;
   /** Milliseconds since an arbitrary moment. It never goes backwards. */
   monotonicMs(): number;
-  /** The milliseconds in which this thread was not idle, since an arbitrary moment. Without it, hints and repairs never yield to clients. */
+  /**
+   * The milliseconds in which this thread was not idle, since an arbitrary moment. Without it, the scheduler of
+   * background work takes the thread for idle.
+   */
   busyMs?(): number;
 }
 

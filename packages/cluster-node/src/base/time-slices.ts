@@ -7,8 +7,11 @@ import type { Clock, Timers } from './ports.ts';
 /** A computation that yields between its steps. */
 export type Steps<Result> = Generator<void, Result, void>;
 
-/** Requests wait at most this long, plus the rest of the current step. */
-const sliceMs = 2;
+/** Requests wait for one slice, plus the rest of its last step. */
+const minSliceMs = 2;
+const maxSliceMs = 25;
+/** A slice lasts this share of the turn that it has waited for. So long turns of a busy node do not starve the steps. */
+const turnShare = 0.5;
 /** A slice resumes at most about this many of the steps that wait. */
 const maxResumed = 32;
 
@@ -26,6 +29,7 @@ export class TimeSlices {
   readonly #waiting: (() => void)[] = [];
   /** When the present slice ends, in monotonic milliseconds. */
   #until = 0;
+  #nextSliceMs = minSliceMs;
 
   constructor(parts: TimeSlicesParts) {
     this.#parts = parts;
@@ -69,8 +73,10 @@ export class TimeSlices {
   #begin(): void {
     const { clock, timers } = this.#parts;
     this.#hasSlice = true;
-    this.#until = clock.monotonicMs() + sliceMs;
+    this.#until = clock.monotonicMs() + this.#nextSliceMs;
     timers.set(0, () => {
+      const waitedMs = this.#waiting.length > 0 ? clock.monotonicMs() - this.#until : 0;
+      this.#nextSliceMs = Math.max(minSliceMs, Math.min(maxSliceMs, turnShare * waitedMs));
       this.#hasSlice = false;
       this.#resumeNext();
     });

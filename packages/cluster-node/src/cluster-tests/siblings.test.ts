@@ -231,6 +231,10 @@ describe('an owner that assigns dots', () => {
       await other.node!.close();
       (await cluster.open(other, { restored: true })).start();
     }
+    // Repair would give it the old set, and with that its old dots.
+    a.intercept = (frame, from) => {
+      if (!decodeFrame(frame).message.type.startsWith('tree-')) a.node!.receive(from, frame);
+    };
     (await cluster.open(a, { create: true })).start();
     await cluster.elapse(3500);
     for (const other of [b, c, stranger]) cluster.cut(a, other);

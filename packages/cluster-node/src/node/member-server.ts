@@ -16,7 +16,7 @@ import { ByteBudget } from './clients/byte-budget.ts';
 
 interface MemberServerParts
   extends RequestCheckParts,
-    Uses<'clock' | 'counters' | 'options' | 'self' | 'timers' | 'tracer'> {
+    Uses<'clock' | 'counters' | 'options' | 'scheduler' | 'self' | 'timers' | 'tracer'> {
   readonly services: readonly Service[];
   readonly stateOf: StateOf;
   readonly incomingRanges: IncomingRanges;
@@ -45,6 +45,7 @@ export class MemberServer {
 
   /** Calls `reply` at most once, often synchronously. */
   serve(request: InboundRequest, reply: Reply): void {
+    if (this.#isBackground(request)) return this.#schedule(request, reply);
     const { message, origin } = request;
     const span =
       origin?.traceparent === undefined ? undefined : this.#parts.tracer?.begin(message.type, origin.traceparent);
@@ -63,6 +64,20 @@ export class MemberServer {
   /** See {@link Handler.returnsValues}. */
   returnsValues({ type }: Message): boolean {
     return this.#handlers.get(type)?.returnsValues === true;
+  }
+
+  #isBackground(request: InboundRequest): boolean {
+    const { message } = request;
+    if ('background' in message) return message.background === true;
+    return this.#handlers.get(message.type)?.isBackground?.(recordKeyOf(request)) === true;
+  }
+
+  /** The request is checked after its wait, because its range may move meanwhile. A node that is not ready refuses it. */
+  #schedule(request: InboundRequest, reply: Reply): void {
+    const { ready, scheduler } = this.#parts;
+    if (!ready()) return this.#dispatch(request, reply);
+    const step = (): Promise<void> => new Promise((done) => this.#dispatch(request, (answer) => done(reply(answer))));
+    void scheduler.run('recovery', step);
   }
 
   #dispatch(received: InboundRequest, reply: Reply): void {

@@ -16,6 +16,8 @@ import type { ClusterNodeOptions } from '../base/options.ts';
 import type { Clock, ClusterNodePorts, Log, Random, Timers, Transport } from '../base/ports.ts';
 import { LagMonitor } from '../base/lag-monitor.ts';
 import { RecurringFaults } from '../base/recurring-faults.ts';
+import type { Scheduler } from '../base/scheduler.ts';
+import { SendWindow } from '../base/send-window.ts';
 import { StorageFailures } from '../base/storage-failures.ts';
 import { TimeSlices } from '../base/time-slices.ts';
 import { Handshake } from '../cluster/calls/handshake.ts';
@@ -75,6 +77,7 @@ import { BackupBarrier } from '../services/backup/backup-barrier.ts';
 import { HandBack } from '../services/hand-back/hand-back.ts';
 import { HintReplayer } from '../services/handoff/hint-replayer.ts';
 import type { HintStore } from '../services/handoff/hint-store.ts';
+import { HintTraffic } from '../services/handoff/hint-traffic.ts';
 import { DirtyRanges, openHints } from '../services/handoff/hinted-handoff.ts';
 import { handoffService } from '../services/handoff/service.ts';
 import { DamageRepair } from '../services/damage/damage-repair.ts';
@@ -90,8 +93,6 @@ import { Room } from '../services/room/room.ts';
 import { Scaling } from '../services/scaling/scaling.ts';
 import { Scrubber } from '../services/scrub/scrubber.ts';
 import { Splitter } from '../services/split/splitter.ts';
-import { CatchUpThrottle } from '../services/throttle/catch-up-throttle.ts';
-import { TransferThrottle } from '../services/throttle/transfer-throttle.ts';
 import { JournalHandover } from '../services/watch/journal-handover.ts';
 import type { Watches } from '../services/watch/service.ts';
 import type { WorkQueue } from './clients/work-queue.ts';
@@ -126,6 +127,7 @@ export class Parts extends PartsBase implements Basics {
   readonly clock: Clock = this.inputs.ports.clock;
   readonly timers: Timers = this.inputs.ports.timers;
   readonly slices: TimeSlices = new TimeSlices(this);
+  readonly scheduler: Scheduler = this.strategies.scheduler(this);
   readonly lag: LagMonitor = new LagMonitor(this);
   readonly random: Random = this.inputs.ports.random;
   readonly transport: Transport = this.inputs.ports.transport;
@@ -208,6 +210,7 @@ export class Parts extends PartsBase implements Basics {
   readonly dirtyRanges: DirtyRanges = new DirtyRanges(this);
   readonly hints: HintStore = openHints(this);
   readonly replayer: HintReplayer = new HintReplayer(this);
+  readonly hintTraffic: HintTraffic = new HintTraffic(this);
   readonly handBack: HandBack = new HandBack(this, this.inputs.opened.removedFolders);
   readonly purges: PurgeServer = new PurgeServer(this);
   readonly purger: Purger = new Purger(this);
@@ -215,9 +218,8 @@ export class Parts extends PartsBase implements Basics {
   readonly coordinator: Coordinator = new Coordinator(this);
   readonly scanner: Scanner = new Scanner(this);
   readonly watches: Watches = this.strategies.watches(this);
-  /** All incoming ranges share this throttle. */
-  readonly throttle: TransferThrottle = new TransferThrottle(this);
-  readonly catchUp: CatchUpThrottle = new CatchUpThrottle(this);
+  /** All incoming ranges share this window. */
+  readonly throttle: SendWindow = new SendWindow(this);
   readonly room: Room = new Room(this);
   readonly damageRepair: DamageRepair = new DamageRepair(this);
   readonly scrubber: Scrubber = new Scrubber(this);
@@ -236,6 +238,7 @@ export class Parts extends PartsBase implements Basics {
     { onTopology: () => this.recentTopologies.follow() },
     this.lag,
     this.work,
+    this.scheduler,
     clusterService(this),
     replicaService(this),
     coordinatorService(this),

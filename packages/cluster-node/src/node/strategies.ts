@@ -15,6 +15,7 @@ import {
 } from '@kv/quorum';
 import { compareMetas } from '@kv/wire';
 import type { Factory } from '../base/basics.ts';
+import { Scheduler } from '../base/scheduler.ts';
 import { Responsiveness } from '../cluster/calls/responsiveness.ts';
 import { ClockOffsets } from '../cluster/clocks/clock-offsets.ts';
 import { readIncarnations } from '../cluster/membership/incarnations.ts';
@@ -76,6 +77,7 @@ export class AllStrategies {
   readonly votersOf: typeof votersOf = votersOf;
   readonly healing: HealingRules = healingRules;
   readonly mergeRecord: typeof mergeRecord = mergeRecord;
+  readonly scheduler: Factory<typeof Scheduler> = (...given) => new Scheduler(...given);
   readonly workQueue: Factory<typeof WorkQueue> = (...given) => new WorkQueue(...given);
   readonly responsiveness: Factory<typeof Responsiveness> = (...given) => new Responsiveness(...given);
 }
@@ -94,6 +96,7 @@ type Later =
   | 'engine'
   | 'healing'
   | 'mergeRecord'
+  | 'scheduler'
   | 'workQueue'
   | 'responsiveness'
   | 'journals'

@@ -54,7 +54,10 @@ export function replicaService(parts: ReplicaServiceParts): Service {
     handlers: {
       'replica-write': {
         requires: intactEventual,
-        serve: (message, recordKey, reply) => replica.write(recordKey, message, reply, refusing(reply)),
+        serve(message, recordKey, reply) {
+          if (message.background === true) replica.hintsReceived += 1;
+          replica.write(recordKey, message, reply, refusing(reply));
+        },
       },
       'repair-write': {
         requires: eventual,

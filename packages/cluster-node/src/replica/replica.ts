@@ -40,6 +40,8 @@ interface ReplicaParts extends Uses<'counters' | 'engine' | 'failures' | 'hlc'> 
 }
 
 export class Replica {
+  /** The hints that other nodes have replayed to this one since it started. */
+  hintsReceived = 0;
   readonly #parts: ReplicaParts;
 
   constructor(parts: ReplicaParts) {

@@ -1,6 +1,7 @@
 /** A clock and timers that advance only when a test says so. */
 import type { Uses } from '../base/basics.ts';
 import type { Clock, Timer, Timers } from '../base/ports.ts';
+import { Scheduler } from '../base/scheduler.ts';
 import { TimeSlices } from '../base/time-slices.ts';
 
 interface PendingTimer {
@@ -46,8 +47,12 @@ export class VirtualTime implements Clock, Timers {
   }
 }
 
+const stopped = new VirtualTime();
+const slices = new TimeSlices({ clock: stopped, ready: () => true, timers: stopped });
+
 /** Parts of a member that is ready and never makes long work wait. */
-export const unsliced: Uses<'ready' | 'slices'> = {
+export const unsliced: Uses<'ready' | 'scheduler' | 'slices'> = {
   ready: () => true,
-  slices: new TimeSlices({ clock: new VirtualTime(), ready: () => true, timers: new VirtualTime() }),
+  scheduler: new Scheduler({ clock: stopped, slices, timers: stopped }),
+  slices,
 };

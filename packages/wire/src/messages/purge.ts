@@ -5,9 +5,9 @@
  */
 import type { Stamp } from '@kv/quorum';
 import { longBytes } from '../layout/byte-strings.ts';
-import type { MessageLayouts } from '../layout/composites.ts';
+import { type MessageLayouts, trailing } from '../layout/composites.ts';
 import { key, meta, stamp } from '../layout/fields.ts';
-import { choice, u16 } from '../layout/scalars.ts';
+import { boolean, choice, u16 } from '../layout/scalars.ts';
 import type { ReplicaWrite } from './replica.ts';
 
 /**
@@ -52,6 +52,8 @@ export interface RepairWrite extends Omit<ReplicaWrite, 'type' | 'background'> {
   readonly type: 'repair-write';
   /** The sender's purge watermark when it read the record. */
   readonly watermark: Stamp;
+  /** True if no client waits for it. Only to nodes with the feature `release6`. */
+  readonly background?: boolean;
 }
 
 export type PurgeMessage = PurgeHints | PurgeSeal | PurgeReply | PurgeRaise | PurgeWanted | RepairWrite;
@@ -61,6 +63,9 @@ export const purgeMessages: MessageLayouts<PurgeMessage> = {
   'purge-seal': [81, { partition: u16, upTo: stamp }],
   'purge-reply': [82, { outcome: choice<PurgeReply['outcome']>({ clear: 1, held: 2 }) }],
   'purge-raise': [83, { partition: u16, upTo: stamp }],
-  'repair-write': [84, { partition: u16, key, meta, value: longBytes, watermark: stamp }],
+  'repair-write': [
+    84,
+    { partition: u16, key, meta, value: longBytes, watermark: stamp, background: trailing(boolean) },
+  ],
   'purge-wanted': [85, { partition: u16 }],
 };

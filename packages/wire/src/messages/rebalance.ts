@@ -36,10 +36,7 @@ export interface CopiedRange {
   readonly entries: readonly CopiedEntry[];
   /** True if no more entries follow. */
   readonly isLast: boolean;
-  /**
-   * For how many milliseconds the member counts as busy with requests; 0 if it is not busy. The transfer pauses for at
-   * most this long.
-   */
+  /** Always 0. A receiver before 0.6.0 pauses for at most this many milliseconds. */
   readonly busyForMs: number;
 }
 

@@ -5,7 +5,7 @@
  */
 import type { Stamp } from '@kv/quorum';
 import { longBytes, shortBytes } from '../layout/byte-strings.ts';
-import { list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
+import { list, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
 import { key, stamp } from '../layout/fields.ts';
 import { boolean, u16, u32, u8 } from '../layout/scalars.ts';
 
@@ -19,6 +19,8 @@ export interface TreeCompare {
   readonly hashes: Uint8Array;
   /** The sender's purge watermark of the range. */
   readonly watermark: Stamp;
+  /** True if no client waits for it. Only to nodes with the feature `release6`. */
+  readonly background?: boolean;
 }
 
 export interface TreeCompareReply {
@@ -40,6 +42,8 @@ export interface TreeList {
   readonly after?: Uint8Array | undefined;
   readonly through?: Uint8Array | undefined;
   readonly limit: number;
+  /** True if no client waits for it. Only to nodes with the feature `release6`. */
+  readonly background?: boolean;
 }
 
 export interface TreeEntry {
@@ -131,9 +135,23 @@ const keyspaceDigest = struct<KeyspaceDigest>({ keyspaceId: u32, ...digest });
 const rangeDigest = struct<RangeDigest>({ keyspaceId: u32, partition: u16, ...digest });
 
 export const treeMessages: MessageLayouts<TreeMessage> = {
-  'tree-compare': [24, { partition: u16, level: u8, nodes, hashes: longBytes, watermark: stamp }],
+  'tree-compare': [
+    24,
+    { partition: u16, level: u8, nodes, hashes: longBytes, watermark: stamp, background: trailing(boolean) },
+  ],
   'tree-compare-reply': [25, { levels: u8, differing: nodes, watermark: stamp }],
-  'tree-list': [26, { partition: u16, level: u8, nodes, after: optional(key), through: optional(key), limit: u16 }],
+  'tree-list': [
+    26,
+    {
+      partition: u16,
+      level: u8,
+      nodes,
+      after: optional(key),
+      through: optional(key),
+      limit: u16,
+      background: trailing(boolean),
+    },
+  ],
   'tree-list-reply': [27, { entries: list(entry, 1024), through: optional(key) }],
   'tree-summary': [163, { digest: optional(struct<TreeDigest>(digest)) }],
   'tree-summary-reply': [164, { keyspaces: optional(list(keyspaceDigest, 1024)) }],

@@ -334,14 +334,17 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
     record({ type: fc.constant('replica-read-reply' as const), found: fc.constant('version' as const), meta }),
     record({ type: fc.constant('replica-read-reply' as const), found: fc.constant('value' as const), meta, value }),
   ),
-  'tree-compare': record({
-    type: fc.constant('tree-compare'),
-    partition: u16,
-    level: u8,
-    nodes,
-    hashes: value,
-    watermark: stamp,
-  }),
+  'tree-compare': record(
+    {
+      type: fc.constant('tree-compare'),
+      partition: u16,
+      level: u8,
+      nodes,
+      hashes: value,
+      watermark: stamp,
+    },
+    background,
+  ),
   'tree-compare-reply': record({
     type: fc.constant('tree-compare-reply'),
     levels: u8,
@@ -350,7 +353,7 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
   }),
   'tree-list': record(
     { type: fc.constant('tree-list'), partition: u16, level: u8, nodes, limit: u16 },
-    { after: key, through: key },
+    { after: key, through: key, ...background },
   ),
   'tree-list-reply': record(
     {
@@ -365,14 +368,17 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
   'purge-reply': record({ type: fc.constant('purge-reply'), outcome: fc.constantFrom('clear', 'held') }),
   'purge-raise': record({ type: fc.constant('purge-raise'), partition: u16, upTo: stamp }),
   'purge-wanted': record({ type: fc.constant('purge-wanted'), partition: u16 }),
-  'repair-write': record({
-    type: fc.constant('repair-write'),
-    partition: u16,
-    key,
-    meta,
-    value,
-    watermark: stamp,
-  }),
+  'repair-write': record(
+    {
+      type: fc.constant('repair-write'),
+      partition: u16,
+      key,
+      meta,
+      value,
+      watermark: stamp,
+    },
+    background,
+  ),
   'hint-read': record({ type: fc.constant('hint-read'), partition: u16, key }),
   lives: record({ type: fc.constant('lives') }, { sender: life, receiver: life }),
   ping: fc.constant({ type: 'ping' }),

@@ -1,7 +1,7 @@
 /** A handler serves one type of message, from other members and from this member itself. */
 import type { AnswerTo, Message, MessageType, Question } from '@kv/wire';
 import type { KeyspaceKind } from '../../base/keyspace-kind.ts';
-import type { RequestedKey } from '../../base/range.ts';
+import type { Range, RequestedKey } from '../../base/range.ts';
 import type { Origin } from '../../base/tenants.ts';
 
 /** A request as its handler sees it. Local and remote requests have the same fields. */
@@ -53,6 +53,11 @@ export interface Handler<Request extends Message = Message> {
   readonly requires?: Requirements;
   /** True if the request only reads values. Its reply is then replaced by `BUSY` while the link to the sender is full. */
   readonly returnsValues?: boolean;
+  /**
+   * True if the request waits in the scheduler of background work. Its handler must then reply. Default: the message's
+   * field `background`.
+   */
+  isBackground?(range: Range): boolean;
   /**
    * Calls `reply` at most once.
    * @param target the range and key of the message. A field that the message lacks is undefined

@@ -10,10 +10,13 @@ import { decodeLeftoverKey, encodeLeftoverKey, leftoverKeys, type SplitRange } f
 import type { Uses } from '../../base/basics.ts';
 import { partitioningOf } from '../../base/partitioning.ts';
 import { numberOfRange, type Range } from '../../base/range.ts';
+import type { Scheduler } from '../../base/scheduler.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { recordsIn } from './range-records.ts';
 
 export interface EraserParts extends Uses<'engine' | 'failures' | 'ready' | 'slices'> {
+  /** Strategies written for earlier releases may omit it. */
+  readonly scheduler?: Scheduler;
   readonly topology: () => PlacedTopology;
 }
 
@@ -81,21 +84,26 @@ export class Leftovers {
 
   /** Reads the keys of a bucket once, for all ranges that are noted when it begins. */
   async #pass(parts: EraserParts, bucket: Range): Promise<boolean> {
-    const { engine, failures, ready } = parts;
+    const { engine, failures, ready, scheduler } = parts;
     const number = numberOfRange(bucket);
     const ranges = this.#noted.get(number) ?? [];
     let isReading = false;
+    let after: Uint8Array | undefined;
+    const erasePiece = async (): Promise<void> => {
+      isReading = true;
+      const piece = await readPiece(parts, bucket, ranges, after);
+      isReading = false;
+      if (piece.keys.length > 0) await engine.batch(piece.keys.map((key) => ({ type: 'delete', key })));
+      after = piece.through;
+    };
     try {
       // An empty batch finishes after the writes that this member accepted while it served the ranges.
       await engine.batch([]);
-      for (let after: Uint8Array | undefined, isFirst = true; isFirst || after !== undefined; isFirst = false) {
+      do {
         if (!ready()) return false;
-        isReading = true;
-        const piece = await readPiece(parts, bucket, ranges, after);
-        isReading = false;
-        if (piece.keys.length > 0) await engine.batch(piece.keys.map((key) => ({ type: 'delete', key })));
-        after = piece.through;
-      }
+        // A move of the range back to this node waits for the pass, so it is part of the recovery.
+        await (scheduler?.run('recovery', erasePiece) ?? erasePiece());
+      } while (after !== undefined);
       const erased = (this.#noted.get(number) ?? []).filter((range) => ranges.includes(range));
       await engine.batch(erased.map((range) => ({ type: 'delete', key: encodeLeftoverKey(range) })));
     } catch (error) {

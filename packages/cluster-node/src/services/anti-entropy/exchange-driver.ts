@@ -16,6 +16,7 @@ import {
 import { type Stamp, zeroStamp } from '@kv/quorum';
 import {
   differInCountingDeadlines,
+  features,
   type Message,
   type Refusal,
   type TreeCompare,
@@ -26,6 +27,7 @@ import type { TreeSketch } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { PlannedKey, Range } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import { kindIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
@@ -33,13 +35,13 @@ import type { Losses } from '../../replica/ranges/losses.ts';
 import type { Watermarks } from '../../replica/ranges/watermarks.ts';
 import type { RangeTree } from '../../replica/trees/range-tree.ts';
 import type { RangeTrees } from '../../replica/trees/range-trees.ts';
-import type { CatchUpThrottle } from '../throttle/catch-up-throttle.ts';
 import { locateDifferences } from './locate-differences.ts';
 import type { RecordCopy } from './record-copy.ts';
 
 export type ExchangeQuestion = TreeCompare | TreeList | TreeSketch;
 
-export interface ExchangeParts extends Uses<'counters' | 'self'> {
+export interface ExchangeParts extends Uses<'counters' | 'scheduler' | 'self'> {
+  readonly handshake: Handshake;
   readonly peers: PeerRequests;
   readonly records: RecordCopy;
   readonly strategies: { readonly isNewer: typeof isNewerVersion };
@@ -48,8 +50,8 @@ export interface ExchangeParts extends Uses<'counters' | 'self'> {
   readonly watermarks: Watermarks;
 }
 
-/** The limit of concurrent repairs. It is low, because repair must not slow clients down. */
-const repairsAtOnce = 8;
+/** The concurrent repairs of one exchange. They share socket writes and syncs, and their values are in memory. */
+const repairsAtOnce = 16;
 /** Writes may cause new differences while the located ones are repaired. After so many tries the keys are listed. */
 const maxLocatings = 3;
 
@@ -69,7 +71,7 @@ export function isNewerVersion(ours: Uint8Array | undefined, theirs: Uint8Array 
  * @throws StorageError if the local keys that it must list are damaged
  */
 export async function compareRange(
-  { trees, watermarks }: { readonly trees: RangeTrees; readonly watermarks: Watermarks },
+  { trees, watermarks }: { readonly trees: Pick<RangeTrees, 'list' | 'peek'>; readonly watermarks: Watermarks },
   range: Range,
   ask: (message: TreeCompare | TreeList) => Promise<Message>,
   take: (differences: readonly Difference[], theirWatermark: Stamp) => Promise<void>,
@@ -116,26 +118,27 @@ export async function compareRange(
 /**
  * Compares the range with another owner, and repairs the differences. Returns true if both now have every write made
  * before the call.
+ * @param background false if requests wait for the result. Otherwise both nodes schedule their steps as background work
  * @throws StorageError if the local keys that it must list are damaged
  */
 export async function repairWith(
   parts: ExchangeParts,
   range: Range,
   peer: string,
-  throttle?: CatchUpThrottle,
+  background = true,
 ): Promise<boolean> {
-  const { counters, peers, records, self, strategies, topology, trees, watermarks } = parts;
+  const { counters, handshake, peers, records, scheduler, self, strategies, topology, trees, watermarks } = parts;
   const { partitions } = topology().state;
   let isRepaired = true;
   const recordKeyOf = (key: Uint8Array): PlannedKey => ({ ...range, key, epoch: topology().epoch });
   const send = (key: Uint8Array): Promise<boolean> => {
     counters.exchangeRepairsSent += 1;
     const recordKey = recordKeyOf(key);
-    return records.copy(recordKey, self, peer, watermarks.of(recordKey).watermark);
+    return records.copy(recordKey, self, peer, watermarks.of(recordKey).watermark, background);
   };
   const take = (key: Uint8Array, theirWatermark: Stamp): Promise<boolean> => {
     counters.exchangeRepairsFetched += 1;
-    return records.copy(recordKeyOf(key), peer, self, theirWatermark);
+    return records.copy(recordKeyOf(key), peer, self, theirWatermark, background);
   };
   const repair = async ({ key, ours, theirs }: Difference, theirWatermark: Stamp): Promise<boolean> => {
     if (ours === undefined || theirs === undefined || kindIn(topology(), range) !== 'siblings') {
@@ -144,14 +147,12 @@ export async function repairWith(
     }
     // After the merge the peer needs the result, unless it equals the peer's own set.
     if (!(await take(key, theirWatermark))) return false;
-    return (await records.holds(self, recordKeyOf(key), theirs)) || send(key);
+    return (await records.holds(self, recordKeyOf(key), theirs, background)) || send(key);
   };
   const repairAll = async (differences: readonly Difference[], theirWatermark: Stamp): Promise<void> => {
     const left = differences.values();
     const repairWorker = async (): Promise<void> => {
       for (const difference of left) {
-        const turn = throttle?.turn();
-        if (turn !== undefined) await turn;
         if (!(await repair(difference, theirWatermark))) isRepaired = false;
       }
     };
@@ -159,14 +160,20 @@ export async function repairWith(
   };
   // After a split the range's number names other keys.
   const hasSplit = (): boolean => topology().state.partitions !== partitions;
-  const ask = async (message: ExchangeQuestion): Promise<Message> => {
+  const ask = async (question: ExchangeQuestion): Promise<Message> => {
+    const isScheduled =
+      question.type !== 'tree-sketch' && background && handshake.knowsFeature(peer, features.release6);
+    const message = isScheduled ? { ...question, background } : question;
     const answer = hasSplit() ? splitSince : await peers.call({ to: peer, keyspaceId: range.keyspaceId, message });
     if (hasSplit()) return splitSince;
     if (answer.type === 'tree-compare-reply') watermarks.raise(range, answer.watermark);
     return answer;
   };
   const locate = (): Promise<Difference[]> => locateDifferences(trees, range, ask);
-  return (await compareRange(parts, range, ask, repairAll, locate)) && isRepaired && !hasSplit();
+  const list: RangeTrees['list'] = (...given) =>
+    background ? scheduler.run('recovery', () => trees.list(...given)) : trees.list(...given);
+  const scheduled = { trees: { peek: trees.peek.bind(trees), list }, watermarks };
+  return (await compareRange(scheduled, range, ask, repairAll, locate)) && isRepaired && !hasSplit();
 }
 
 export interface AnswerParts extends Uses<'hlc'> {

@@ -3,10 +3,12 @@
  */
 import { compareKeys } from '@kv/anti-entropy';
 import { type Ballot, compareBallots, majority, type Stamp } from '@kv/quorum';
-import { type AnswerTo, type Question, type Refusal, type RegisterValue, versionBytesOfMeta } from '@kv/wire';
+import { type AnswerTo, features, type Question, type Refusal, type RegisterValue, versionBytesOfMeta } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import type { PlannedKey, RecordKey } from '../../base/range.ts';
 import { isDropped, isExpired } from '../../base/record.ts';
+import { SendWindow } from '../../base/send-window.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import { isVacant } from '../../cluster/topology/places.ts';
 import { kindIn, ownersIn } from '../../cluster/topology/ranges.ts';
@@ -16,8 +18,9 @@ import { planOfRound, withPlan } from '../../coordinator/strong/strong-request.t
 import type { StrongCoordinator } from '../../coordinator/strong/strong-coordinator.ts';
 import type { AcceptorStore } from '../../replica/acceptor-store.ts';
 
-interface RecordCopyParts extends Uses<'clock' | 'deadlineClock' | 'options' | 'self'> {
+interface RecordCopyParts extends Uses<'clock' | 'deadlineClock' | 'options' | 'self' | 'timers'> {
   readonly acceptors: AcceptorStore;
+  readonly handshake: Handshake;
   readonly peers: PeerRequests;
   readonly strong: StrongCoordinator;
   readonly topology: () => PlacedTopology;
@@ -25,25 +28,41 @@ interface RecordCopyParts extends Uses<'clock' | 'deadlineClock' | 'options' | '
 
 export class RecordCopy {
   readonly #parts: RecordCopyParts;
+  readonly #window: SendWindow;
+  /** The size of the last value that was copied. A record's own size is unknown until it has arrived. */
+  #expectedBytes = 0;
 
   constructor(parts: RecordCopyParts) {
     this.#parts = parts;
+    this.#window = new SendWindow(parts);
   }
 
   /**
    * Copies a record from one member to another. Returns true if `to` now has this record or a newer one.
    * @param readUnder the purge watermark of `from` when the comparison began; it may be higher by now
+   * @param background false if requests wait for the record
    */
-  async copy(recordKey: PlannedKey, from: string, to: string, readUnder: Stamp): Promise<boolean> {
-    if (kindIn(this.#parts.topology(), recordKey) === 'strong') return this.#copyRegister(recordKey, from, to);
+  async copy(recordKey: PlannedKey, from: string, to: string, readUnder: Stamp, background = true): Promise<boolean> {
+    const release = background ? await this.#window.reserve(this.#expectedBytes) : undefined;
+    try {
+      const isStrong = kindIn(this.#parts.topology(), recordKey) === 'strong';
+      if (isStrong) return await this.#copyRegister(recordKey, from, to, background);
+      return await this.#copyRecord(recordKey, from, to, readUnder, background);
+    } finally {
+      // The schedule of exchanges pauses after failures, and only for the range that failed.
+      release?.('succeeded');
+    }
+  }
+
+  async #copyRecord(
+    recordKey: PlannedKey,
+    from: string,
+    to: string,
+    readUnder: Stamp,
+    background: boolean,
+  ): Promise<boolean> {
     const { partition, key } = recordKey;
-    const held = await this.#ask(from, recordKey, {
-      type: 'replica-read',
-      partition,
-      key,
-      want: 'value',
-      background: true,
-    });
+    const held = await this.#ask(from, recordKey, { type: 'replica-read', partition, key, want: 'value', background });
     if (held.type === 'error') return false;
     // The record is gone, so there is nothing to repair.
     if (held.found !== 'value') return true;
@@ -51,23 +70,26 @@ export class RecordCopy {
     // repairs it.
     if (isDropped(held) && !isExpired(held, this.#parts.deadlineClock())) return false;
     const { meta, value } = held;
+    this.#expectedBytes = value.length;
     // The receiver checks this record like any other write.
     const write = { type: 'repair-write', partition, key, meta, value, watermark: readUnder } as const;
-    return (await this.#ask(to, recordKey, write)).type !== 'error';
+    const isScheduled = background && this.#parts.handshake.knowsFeature(to, features.release6);
+    return (await this.#ask(to, recordKey, isScheduled ? { ...write, background } : write)).type !== 'error';
   }
 
-  async #copyRegister(recordKey: PlannedKey, from: string, to: string): Promise<boolean> {
+  async #copyRegister(recordKey: PlannedKey, from: string, to: string, background: boolean): Promise<boolean> {
     const { partition, key } = recordKey;
     const held = await this.#ask(from, recordKey, {
       type: 'register-query',
       partition,
       key,
       want: 'value',
-      background: true,
+      background,
     });
     if (held.type === 'error') return false;
     if (held.accepted?.value === undefined) return held.accepted === undefined;
     const { ballot, value } = held.accepted;
+    this.#expectedBytes = value.value.length;
     const taken = await this.#ask(to, recordKey, { type: 'accept', partition, key, ballot, value });
     if (taken.type === 'error' || taken.outcome === 'accepted') return taken.type !== 'error';
     await this.confirm(recordKey);
@@ -76,20 +98,20 @@ export class RecordCopy {
       partition,
       key,
       want: 'ballot',
-      background: true,
+      background,
     });
     return after.type !== 'error' && after.accepted !== undefined && compareBallots(after.accepted.ballot, ballot) >= 0;
   }
 
   /** True if the owner answers, and its record has exactly this version, encoded as in hash trees. */
-  async holds(owner: string, recordKey: PlannedKey, version: Uint8Array): Promise<boolean> {
+  async holds(owner: string, recordKey: PlannedKey, version: Uint8Array, background = true): Promise<boolean> {
     const { partition, key } = recordKey;
     const held = await this.#ask(owner, recordKey, {
       type: 'replica-read',
       partition,
       key,
       want: 'version',
-      background: true,
+      background,
     });
     if (held.type === 'error' || held.found === 'absent') return false;
     return compareKeys(versionBytesOfMeta(held.meta), version) === 0;

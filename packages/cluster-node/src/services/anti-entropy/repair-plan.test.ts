@@ -22,12 +22,12 @@ it('confirms equal ranges as of the start of the survey', () => {
 
 it('keeps the debt of a range that differs until its exchange is confirmed', () => {
   atOnce(plan.surveyed(begin(0), found(7), 0));
-  expect(plan.beginExchange(0, all)).toEqual({ range: 7, peer: 'b' });
-  plan.exchanged(false, 0);
+  const exchange = plan.beginExchange(0, all)!;
+  expect(exchange).toEqual({ range: 7, peer: 'b' });
+  plan.exchanged(exchange, false, 0);
   atOnce(plan.surveyed(begin(intervalMs), found(7), intervalMs));
   expect(plan.debt(intervalMs)).toEqual({ range: 7, peer: 'b', ageMs: intervalMs + 5000 });
-  plan.beginExchange(intervalMs, all);
-  plan.exchanged(true, intervalMs);
+  plan.exchanged(plan.beginExchange(intervalMs, all)!, true, intervalMs);
   expect(plan.debt(intervalMs)?.ageMs).toBe(0);
 });
 
@@ -57,13 +57,13 @@ it('lets only a survey that begins after a request fulfil it', () => {
 
 it('keeps the debt when ranges get other numbers, and ignores what began before', () => {
   atOnce(plan.surveyed(begin(0), found(7), 0));
-  plan.beginExchange(0, all);
+  const exchange = plan.beginExchange(0, all)!;
   const outdated = begin(intervalMs);
   plan.forgetRanges(intervalMs);
   atOnce(plan.surveyed(outdated, found(), intervalMs));
   expect(plan.debt(intervalMs)).toEqual({ peer: 'b', ageMs: intervalMs + 5000 });
   atOnce(plan.surveyed(begin(intervalMs), found(7), intervalMs));
-  plan.exchanged(true, intervalMs);
+  plan.exchanged(exchange, true, intervalMs);
   expect(plan.debt(intervalMs)).toEqual({ range: 7, peer: 'b', ageMs: intervalMs + 5000 });
 });
 

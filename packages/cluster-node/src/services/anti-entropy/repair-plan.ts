@@ -6,7 +6,7 @@
  *
  * Ranges are given by their numbers, and times in monotonic milliseconds.
  */
-import { type Pairing, type Random, RepairSchedule } from '@kv/anti-entropy';
+import { type Random, RepairSchedule } from '@kv/anti-entropy';
 import type { Steps } from '../../base/time-slices.ts';
 
 /** A survey in progress. */
@@ -15,6 +15,12 @@ export interface Survey {
   readonly startedAt: number;
   /** The ranges that were marked since it began. It may have seen them before they differed. */
   readonly marked: Set<number>;
+}
+
+/** An exchange in progress. */
+export interface Exchange {
+  readonly range: number;
+  readonly peer: string;
 }
 
 export interface SurveyResult {
@@ -43,8 +49,12 @@ interface Debt {
 
 /** Milliseconds until a survey that failed or was early is repeated. It doubles each time. */
 const retryMs = 1000;
-/** The exchanges of ranges that differ are spread over this share of the interval, and surveys come up to as much earlier. */
+/** Surveys come up to this share of the interval earlier. */
 const spread = 0.25;
+/** New singles become due in random order within this time, so that two owners rarely repair the same range at once. */
+const shuffleMs = 1000;
+/** An exchange takes several round trips. More at once do not take more CPU time than the scheduler grants. */
+const exchangesAtOnce = 4;
 /** After a start or a split, a survey may find all ranges different. Adding or removing this many takes about a millisecond. */
 const singlesPerStep = 256;
 
@@ -53,12 +63,12 @@ export class RepairPlan {
   readonly #intervalMs: number;
   readonly #peers = new Map<string, Peer>();
   readonly #singles: RepairSchedule;
-  #exchange: Pairing | undefined;
+  readonly #exchanges = new Set<Exchange>();
 
   constructor(random: Random, intervalMs: number) {
     this.#random = random;
     this.#intervalMs = intervalMs;
-    this.#singles = new RepairSchedule(random, { intervalMs });
+    this.#singles = new RepairSchedule(random, { intervalMs, concurrency: exchangesAtOnce });
   }
 
   /** Known peers keep their state. A new one counts as confirmed at `confirmedAt`, and is surveyed at once if that is in the past. */
@@ -125,6 +135,13 @@ export class RepairPlan {
     return this.#peers.keys();
   }
 
+  /** Makes a survey due for those of these peers that have singles. */
+  surveyAgain(isMeant: (peer: string) => boolean, now: number): void {
+    for (const [id, peer] of this.#peers) {
+      if (peer.singles.size > 0 && isMeant(id)) peer.surveyAt = Math.min(peer.surveyAt, now);
+    }
+  }
+
   /** Begins the most overdue survey of a reachable peer. The caller must call {@link surveyed} for it. */
   beginSurvey(now: number, isReachable: (peer: string) => boolean): Survey | undefined {
     let due: [string, Peer] | undefined;
@@ -154,13 +171,12 @@ export class RepairPlan {
     const peer = this.#peers.get(id);
     const isCurrent = (): boolean => this.#peers.get(id)?.survey === survey;
     if (peer === undefined || !isCurrent()) return;
-    const withinMs = this.#intervalMs * (result === undefined ? 1 : spread);
+    const withinMs = Math.min(shuffleMs, spread * this.#intervalMs);
     let looked = 0;
     for (const ranges of result === undefined ? [] : [peer.singles, result.singles]) {
       for (const range of ranges) {
-        const isRunning = this.#exchange?.peer === id && Number(this.#exchange.range) === range;
         if (result?.singles.has(range) !== true) {
-          if (!survey.marked.has(range) && !isRunning) this.#remove(range, id, peer);
+          if (!survey.marked.has(range) && this.#exchangeOf(range, id) === undefined) this.#remove(range, id, peer);
         } else if (!peer.singles.has(range) && isShared(range)) {
           this.#add(range, id, peer, now + this.#random.next() * withinMs);
         }
@@ -174,16 +190,22 @@ export class RepairPlan {
     else peer.surveyAt = Math.min(peer.surveyAt, now + retryMs * 2 ** peer.retries++);
   }
 
-  /** Begins the most overdue exchange of a single, unless one is in progress. The caller must call {@link exchanged} for it. */
-  beginExchange(now: number, isReachable: (peer: string) => boolean): { range: number; peer: string } | undefined {
-    if (this.#exchange !== undefined) return undefined;
-    this.#exchange = this.#singles.begin(now, isReachable);
-    return this.#exchange && { range: Number(this.#exchange.range), peer: this.#exchange.peer };
+  /** Begins the most overdue exchange, unless too many are in progress. The caller must call {@link exchanged} for it. */
+  beginExchange(now: number, isReachable: (peer: string) => boolean): Exchange | undefined {
+    const pairing = this.#singles.begin(now, isReachable);
+    if (pairing === undefined) return undefined;
+    const exchange = { range: Number(pairing.range), peer: pairing.peer };
+    this.#exchanges.add(exchange);
+    return exchange;
   }
 
-  exchanged(confirmed: boolean, now: number): void {
-    if (this.#exchange !== undefined) this.#singles.finished(this.#exchange, confirmed, now);
-    this.#exchange = undefined;
+  exchanged(exchange: Exchange, confirmed: boolean, now: number): void {
+    const { range, peer } = exchange;
+    if (this.#exchanges.delete(exchange)) this.#singles.finished({ range: String(range), peer }, confirmed, now);
+  }
+
+  #exchangeOf(range: number, peer: string): Exchange | undefined {
+    return [...this.#exchanges].find((exchange) => exchange.range === range && exchange.peer === peer);
   }
 
   /** Returns undefined if no peer is meant. */
@@ -213,6 +235,9 @@ export class RepairPlan {
 
   #remove(range: number, id: string, { singles }: Peer): void {
     singles.delete(range);
+    // If the number returns, perhaps for other keys, the result of this exchange must not confirm it.
+    const running = this.#exchangeOf(range, id);
+    if (running !== undefined) this.#exchanges.delete(running);
     this.#singles.remove({ range: String(range), peer: id });
   }
 }

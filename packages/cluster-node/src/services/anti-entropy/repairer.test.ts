@@ -3,7 +3,7 @@ import { decodeFrame, encodeFrame } from '@kv/wire';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { defaultOptions } from '../../base/options.ts';
 import { Membership } from '../../cluster/membership/membership.ts';
-import { TestCluster } from '../../testing/test-cluster.ts';
+import { TestCluster, type TestClusterSettings } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 
 const options = { repairIntervalMs: 1000, repairTreeLevels: 2 };
@@ -18,7 +18,7 @@ const turn = async (): Promise<void> => {
   }
 };
 
-async function start(more: { members?: number } = {}): Promise<readonly TestMember[]> {
+async function start(more: Partial<TestClusterSettings> = {}): Promise<readonly TestMember[]> {
   cluster = await TestCluster.start({ turn, partitions: 64, options, ...more });
   await cluster.elapse(100);
   return cluster.members;
@@ -37,7 +37,8 @@ async function heldBy(member: TestMember, keys: readonly string[]): Promise<unkn
 
 describe('anti-entropy', () => {
   it('brings a member that was cut off what it missed, deletions too, without anybody reading', async () => {
-    const [a, b, c] = (await start()) as [TestMember, TestMember, TestMember];
+    const withoutHints = { options: { ...options, hintBytesPerOwner: 0 } };
+    const [a, b, c] = (await start(withoutHints)) as [TestMember, TestMember, TestMember];
     const keys = Array.from({ length: 40 }, (_, i) => `key ${i}`);
     for (const key of keys) await cluster.put(a, key, 'first');
     cluster.cut(a, c);

@@ -12,8 +12,7 @@ import { decodeWholeNumber, encodeWholeNumber } from '../../base/whole-number.ts
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
-import type { CatchUpThrottle } from '../throttle/catch-up-throttle.ts';
-import type { TransferThrottle } from '../throttle/transfer-throttle.ts';
+import type { HintTraffic } from '../handoff/hint-traffic.ts';
 import { type ExchangeParts, repairWith } from './exchange-driver.ts';
 import { RepairPlan, type Survey } from './repair-plan.ts';
 import { rangesWith, survey, type SurveyParts } from './survey.ts';
@@ -22,8 +21,7 @@ interface RepairerParts
   extends ExchangeParts,
     SurveyParts,
     Uses<'clock' | 'corrected' | 'engine' | 'failures' | 'options' | 'random' | 'ready'> {
-  readonly catchUp: CatchUpThrottle;
-  readonly throttle: TransferThrottle;
+  readonly hintTraffic: HintTraffic;
   readonly membership: Membership;
 }
 
@@ -54,14 +52,6 @@ const writeEveryMs = 10_000;
  */
 const aloneMs = 60_000;
 
-/** While this member serves requests, it builds hash trees for at most this long in each tick. */
-const busyBuildMs = 20;
-/**
- * After a split, a member that serves requests begins to build at a random time in this span. Right after it, members and clients plan
- * their requests anew. And if all owners began at once, no quorum could avoid them.
- */
-const afterSplitMs = { from: 3000, to: 15_000 } as const;
-
 /** Surveys wait at most this long for the hash trees after a start. Each range without a tree would become a single. */
 const firstBuildMs = 5000;
 /** Higher: a member with many far peers catches up sooner. Lower: less work at once. */
@@ -80,8 +70,6 @@ export class Repairer {
   #startedAt: number | undefined;
   #caughtUp = false;
   #isBuilding = false;
-  /** A busy member builds no tree before this monotonic time. */
-  #busyBuildFrom = 0;
   /**
    * All writes before this time are known to be at all other owners, in milliseconds since 1970. Undefined before any
    * comparison.
@@ -105,7 +93,7 @@ export class Repairer {
 
   /** Updates the plan. @param changed the numbers of the ranges whose owners may have changed */
   follow(topology: PlacedTopology, changed: ReadonlySet<number>): void {
-    const { clock, corrected, random, sharedRanges } = this.#parts;
+    const { clock, corrected, sharedRanges } = this.#parts;
     const now = clock.monotonicMs();
     const wallMs = corrected.wallMs();
     // The debt survives a restart. A peer that arrives while this member runs starts without debt.
@@ -113,10 +101,7 @@ export class Repairer {
     const isRenumbered = topology.state.partitions !== this.#followed.state.partitions;
     const mustRequestAgain = isRenumbered && this.#plan.requested(() => true).size > 0;
     this.#followed = topology;
-    if (isRenumbered) {
-      this.#plan.forgetRanges(now);
-      this.#busyBuildFrom = now + afterSplitMs.from + random.next() * (afterSplitMs.to - afterSplitMs.from);
-    }
+    if (isRenumbered) this.#plan.forgetRanges(now);
     this.#plan.setPeers(sharedRanges.peersIn(topology), now, now - debtMs);
     this.#plan.retain((number, peer) => !changed.has(number) || this.#isShared(rangeNumbered(number), peer));
     if (mustRequestAgain) this.request();
@@ -128,7 +113,7 @@ export class Repairer {
   }
 
   tick(): void {
-    const { clock, engine, trees } = this.#parts;
+    const { clock, engine, hintTraffic, trees } = this.#parts;
     const now = clock.monotonicMs();
     if (now >= this.#weighAt) {
       this.#weighAt = now + weighEveryMs;
@@ -138,19 +123,19 @@ export class Repairer {
       this.#rereadAt = now + rereadMs;
       trees.retryUnreadable();
     }
-    if (!this.#isBuilding) void this.#buildTrees(now < this.#busyBuildFrom ? 0 : now + busyBuildMs);
+    if (!this.#isBuilding && trees.unbuilt.size > 0) void this.#buildTrees();
+    hintTraffic.sample();
+    // One survey after the hints confirms the ranges that they have made equal.
+    this.#plan.surveyAgain((peer) => hintTraffic.delaysRepairWith(peer), now);
     if (trees.unbuilt.size === 0 || now >= (this.#startedAt ?? 0) + firstBuildMs) this.#beginSurveys();
-    this.#beginExchange();
+    this.#beginExchanges();
     this.#noteConfirmed();
   }
 
-  /** An idle member builds until all trees are complete, a busy one until the monotonic time `busyUntil`. */
-  async #buildTrees(busyUntil: number): Promise<void> {
-    const { clock, throttle, ready, trees } = this.#parts;
-    // The throttle is asked first, and so in every tick: it measures the load from one call to the next.
-    const hasTime = (): boolean => throttle.busyForMs() === 0 || clock.monotonicMs() < busyUntil;
+  async #buildTrees(): Promise<void> {
+    const { ready, scheduler, trees } = this.#parts;
     this.#isBuilding = true;
-    while (ready() && hasTime() && (await trees.buildNext()));
+    while (ready() && (await scheduler.run('recovery', () => trees.buildNext())));
     this.#isBuilding = false;
   }
 
@@ -221,6 +206,9 @@ export class Repairer {
 
   readonly #isAlive = (peer: string): boolean => this.#parts.membership.stateOf(peer) === 'alive';
 
+  readonly #mayCompareWith = (peer: string): boolean =>
+    this.#isAlive(peer) && !this.#parts.hintTraffic.delaysRepairWith(peer);
+
   #noteConfirmed(): void {
     const { clock, corrected, engine, failures } = this.#parts;
     if (clock.monotonicMs() < this.#noteAt) return;
@@ -241,7 +229,7 @@ export class Repairer {
   #beginSurveys(): void {
     const { clock, ready } = this.#parts;
     while (ready() && this.#surveys < surveysAtOnce) {
-      const begun = this.#plan.beginSurvey(clock.monotonicMs(), this.#isAlive);
+      const begun = this.#plan.beginSurvey(clock.monotonicMs(), this.#mayCompareWith);
       if (begun === undefined) return;
       void this.#survey(begun);
     }
@@ -258,17 +246,19 @@ export class Repairer {
     this.#beginSurveys();
   }
 
-  #beginExchange(): void {
+  #beginExchanges(): void {
     const { clock, ready } = this.#parts;
-    const single = ready() ? this.#plan.beginExchange(clock.monotonicMs(), this.#isAlive) : undefined;
-    if (single === undefined) return;
-    const range = rangeNumbered(single.range);
-    if (!this.isCounted(range)) return this.#plan.exchanged(false, clock.monotonicMs());
-    const done = (confirmed: boolean): void => {
-      this.#plan.exchanged(confirmed, clock.monotonicMs());
-      this.#beginExchange();
-    };
-    this.compare(range, single.peer, done, this.#parts.catchUp);
+    while (ready()) {
+      const exchange = this.#plan.beginExchange(clock.monotonicMs(), this.#mayCompareWith);
+      if (exchange === undefined) return;
+      const range = rangeNumbered(exchange.range);
+      // The next tick goes on, so ranges without a tree do not use up their attempts at once.
+      if (!this.isCounted(range)) return this.#plan.exchanged(exchange, false, clock.monotonicMs());
+      this.compare(range, exchange.peer, (confirmed) => {
+        this.#plan.exchanged(exchange, confirmed, clock.monotonicMs());
+        this.#beginExchanges();
+      });
+    }
   }
 
   /** True once the range's hash tree is built. Until then the range cannot be compared. */
@@ -279,14 +269,14 @@ export class Repairer {
   /**
    * Compares the range with another owner and repairs the differences. `done` gets true if both now have all earlier
    * writes.
-   * @param throttle omit it if requests wait for the result, as they do for damaged data
+   * @param background false if requests wait for the result, as they do for corrupted data
    */
-  compare(range: Range, peer: string, done: (confirmed: boolean) => void, throttle?: CatchUpThrottle): void {
+  compare(range: Range, peer: string, done: (confirmed: boolean) => void, background = true): void {
     const { self, counters, failures, ready, topology, ownership } = this.#parts;
     const isOwner = ownersIn(topology(), range).includes(self) && ownership.mayCompare(range);
     // The sender and the receiver of a move have a tree of the range too, so a tree alone does not prove ownership.
     if (!ready() || !isOwner || !this.isCounted(range)) return done(false);
-    void repairWith(this.#parts, range, peer, throttle)
+    void repairWith(this.#parts, range, peer, background)
       .catch((error: unknown) => {
         if (ready()) failures.readFailed(error);
         return false;

@@ -1,21 +1,28 @@
 /** Anti-entropy (Dynamo §4.7): owners compare the hash trees of their ranges, and repair the differences. */
 import type { Uses } from '../../base/basics.ts';
+import { busy, refusal } from '../../base/refusals.ts';
 import { atOwner, type Handler } from '../../cluster/calls/handler.ts';
 import type { Service } from '../../cluster/service.ts';
 import { type ReadReplyParts, replyWithRead } from '../../replica/reply-with-read.ts';
+import type { HintTraffic } from '../handoff/hint-traffic.ts';
 import { type AnswerParts, answerTree, type ExchangeQuestion, splitSince } from './exchange-driver.ts';
 import type { Repairer } from './repairer.ts';
 import { type SurveyedParts, surveyHandlers } from './survey.ts';
 
 interface AntiEntropyParts extends AnswerParts, ReadReplyParts, SurveyedParts, Uses<'clock'> {
+  readonly hintTraffic: HintTraffic;
   readonly repairer: Repairer;
 }
 
+/** An owner without hints for this node cannot know that others replay theirs. */
+const receivingHints = refusal(busy, 'this node is receiving hints, and compares its ranges afterwards');
+
 export function antiEntropyService(parts: AntiEntropyParts): Service {
-  const { clock, repairer, ownership, topology, trees } = parts;
+  const { clock, hintTraffic, repairer, ownership, topology, trees } = parts;
   const compare: Handler<ExchangeQuestion> = {
     requires: { ...atOwner, orReceiver: true },
     serve(message, range, reply, { from, deadline }) {
+      if ('background' in message && hintTraffic.isReceiving) return reply(receivingHints);
       const { partitions } = topology().state;
       const answer = (): void => {
         if (topology().state.partitions !== partitions) return reply(splitSince);

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { StorageEngine } from '@kv/lsm-storage/core';
-import type { Message } from '@kv/wire';
+import { decodeFrame, type Message } from '@kv/wire';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { Losses } from '../../replica/ranges/losses.ts';
 import { Watermarks } from '../../replica/ranges/watermarks.ts';
@@ -56,6 +56,22 @@ it('only the range that differs gets an exchange', async () => {
   expect(b.node!.status().caughtUp).toBe(true);
   await cluster.stop(a);
   expect(await cluster.get(b, 'key', { keyspace: 'space-3', r: 1 })).toMatchObject({ outcome: 'found' });
+});
+
+it('a write that is in flight during a survey causes no exchange', async () => {
+  const held: (() => void)[] = [];
+  const sent: string[] = [];
+  b.intercept = (frame, from) => {
+    const receive = (): void => b.node!.receive(from, frame);
+    const { type } = decodeFrame(frame).message;
+    sent.push(type);
+    if (type === 'replica-write') return void held.push(receive);
+    receive();
+    if (type === 'tree-roots' || type === 'tree-roots-reply') cluster.time.set(50, () => held.pop()?.());
+  };
+  await cluster.put(a, 'key', 'value', { keyspace: 'space-3', w: 1 });
+  await cluster.elapse(2 * options.repairIntervalMs);
+  expect([held, sent.filter((type) => type.startsWith('tree-compare'))]).toEqual([[], []]);
 });
 
 it('a range with lost keys is not confirmed by its root', async () => {

@@ -5,7 +5,7 @@
 import type { Message, Refusal, TopologyKeyspace } from '@kv/wire';
 import { maxSurveyedRanges, type RangeDigest, type TreeRoots, type TreeSummary } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
-import { numberOfRange, type Range } from '../../base/range.ts';
+import { numberOfRange, type Range, rangeNumbered } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
 import type { Steps } from '../../base/time-slices.ts';
 import type { Handler, Handlers } from '../../cluster/calls/handler.ts';
@@ -15,10 +15,14 @@ import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { digestOf, type DigestParts, isSameDigest, rangesPerStep, summaryWith } from './range-digests.ts';
 import type { SurveyResult } from './repair-plan.ts';
 
-export interface SurveyParts extends DigestParts, Uses<'counters' | 'slices'> {
+export interface SurveyParts extends DigestParts, Uses<'counters' | 'ready' | 'slices' | 'timers'> {
   readonly peers: PeerRequests;
   readonly topology: () => PlacedTopology;
 }
+
+/** Longer than most writes take from their first replica to their last. */
+const recheckAfterMs = 200;
+const maxRechecks = 10;
 
 /** Resolves to undefined if the peer does not answer. */
 export async function survey(parts: SurveyParts, peer: string): Promise<SurveyResult | undefined> {
@@ -33,10 +37,28 @@ export async function survey(parts: SurveyParts, peer: string): Promise<SurveyRe
   const theirs = new Map(answer.keyspaces?.map((each) => [each.keyspaceId, each]));
   const isSame = digest !== undefined && answer.keyspaces === undefined;
   const differing = isSame ? [] : keyspaces.filter(({ id }) => !isSameDigest(ours.get(id), theirs.get(id)));
-  const result = await compareRoots(parts, peer, topology.epoch, rangesWith(parts, peer, topology, differing));
-  if (result === undefined) return undefined;
+  const first = await compareRoots(parts, peer, topology.epoch, rangesWith(parts, peer, topology, differing));
+  if (first === undefined) return undefined;
+  const result = await recheck(parts, peer, topology.epoch, first);
   const shared = keyspaces.reduce((sum, each) => sum + sharedRanges.partitionsWith(peer, topology, each).length, 0);
   counters.exchangesConfirmed += shared - result.singles.size;
+  return result;
+}
+
+/**
+ * A write in flight makes a range differ for a moment, and an exchange would read all its keys to repair nothing. So
+ * the ranges that differed are compared again, for as long as that finds more of them equal.
+ */
+async function recheck(parts: SurveyParts, peer: string, epoch: number, first: SurveyResult): Promise<SurveyResult> {
+  const { ready, timers, topology } = parts;
+  let result = first;
+  for (let rechecks = 0; rechecks < maxRechecks && result.singles.size > 0; rechecks += 1) {
+    await new Promise<void>((resume) => void timers.set(recheckAfterMs, resume));
+    if (!ready() || topology().epoch !== epoch) break;
+    const next = await compareRoots(parts, peer, epoch, Array.from(result.singles, rangeNumbered).values());
+    if (next === undefined || next.singles.size === result.singles.size) break;
+    result = next;
+  }
   return result;
 }
 

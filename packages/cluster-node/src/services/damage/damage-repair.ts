@@ -291,7 +291,8 @@ export class DamageRepair implements Service {
     const seal = (other: string): Promise<boolean> => this.#sealAt(other, repair);
     if (isStrong && !(await this.#withEach(others, sealed, seal, repair))) return;
     if (!repairer.isCounted(range)) return;
-    const compare = (other: string): Promise<boolean> => new Promise((done) => repairer.compare(range, other, done));
+    const compare = (other: string): Promise<boolean> =>
+      new Promise((done) => repairer.compare(range, other, done, false));
     if (await this.#withEach(others, compared, compare, repair)) await this.#lift(repair);
   }
 

@@ -23,7 +23,7 @@ import {
 import { isFailure, type MergeOutcome, type mergeRecord, type OldRecord, type OwnerFailure } from './merge-record.ts';
 import type { RemovedStore } from './removed-store.ts';
 
-export interface FolderMergeParts extends CompareParts, Uses<'clock' | 'faults' | 'ready' | 'slices'> {
+export interface FolderMergeParts extends CompareParts, Uses<'clock' | 'faults' | 'ready' | 'scheduler' | 'slices'> {
   readonly handshake: Handshake;
   readonly strategies: { readonly mergeRecord: typeof mergeRecord };
 }
@@ -116,8 +116,8 @@ export class FolderMerge {
   }
 
   async #mergeBatch(span: HandBackSpan, batch: readonly OldRecord[]): Promise<void> {
-    const { ready, slices } = this.#parts;
-    const differing = await slices.do(() => compareBatch(this.#parts, span.keyspace.id, batch));
+    const { ready, scheduler, slices } = this.#parts;
+    const differing = await scheduler.run('recovery', () => compareBatch(this.#parts, span.keyspace.id, batch));
     const outcomes = new Map<OldRecord, MergeOutcome | undefined>();
     const merge = async (old: OldRecord): Promise<void> => void outcomes.set(old, await this.#merge(old));
     while (differing.length > 0) await slices.do(() => Promise.all(differing.splice(0, recordsAtOnce).map(merge)));

@@ -58,13 +58,24 @@ export class HintReader {
     }
   }
 
-  /** Up to `limit` hints after the key `after`, in key order. Hints beyond a damaged block are left to repair. */
-  async page(hints: HintsOfRange, after: Uint8Array | undefined, limit: number): Promise<Hint[]> {
+  /**
+   * Up to `limit` hints after the key `after`, in key order. Hints beyond a corrupted block are left to repair.
+   * @param maxBytes the page ends with the hint that brings its values to this size
+   */
+  async page(
+    hints: HintsOfRange,
+    after: Uint8Array | undefined,
+    limit: number,
+    maxBytes: number = Infinity,
+  ): Promise<Hint[]> {
     const page: Hint[] = [];
+    let bytes = 0;
     await this.#scan(hintsBehind(hints, after, limit), ({ key, meta, value }) => {
       // The writer of the hint may be ahead of every stamp that this member has heard since it started.
       this.#parts.hlc.merge(versionOfMeta(meta));
       if (value !== undefined) page.push({ ...decodeHintKey(key), record: { meta, value } });
+      bytes += value?.length ?? 0;
+      return bytes < maxBytes;
     });
     return page;
   }

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
 import { nameOfRange } from '../../base/range.ts';
-import { VirtualTime } from '../../testing/virtual-time.ts';
+import { unsliced, VirtualTime } from '../../testing/virtual-time.ts';
 import { HintReplayer } from './hint-replayer.ts';
 
 it('hints for a range that their owner is receiving are replayed once it has the range', async () => {
@@ -11,7 +11,7 @@ it('hints for a range that their owner is receiving are replayed once it has the
   const call = vi.fn(() => Promise.resolve({ type: 'replica-write-reply' }));
   let step: object | undefined = { to: 'owner' };
   const replayer = new HintReplayer({
-    catchUp: { turn: () => undefined },
+    scheduler: unsliced.scheduler,
     ...{
       clock: new VirtualTime(),
       backupBarrier: { areHeld: false },

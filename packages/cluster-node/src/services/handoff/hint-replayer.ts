@@ -1,38 +1,38 @@
 /**
- * Replays hints to owners that are back, as ordinary writes. A `HintWindow` paces each owner. A hint is removed only
- * after its owner has acknowledged it, so an interrupted replay is simply repeated.
+ * Replays hints to owners that are back, as background writes. The hints of a page leave together, so they share socket
+ * writes and the owner's syncs. A hint is removed only after its owner has acknowledged it, so an interrupted replay is
+ * simply repeated.
  */
-import { HintWindow } from '@kv/quorum';
 import type { Uses } from '../../base/basics.ts';
 import { partitioningOf } from '../../base/partitioning.ts';
 import { type Range, rangeNamed } from '../../base/range.ts';
+import { type Outcome, SendWindow } from '../../base/send-window.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { BackupBarrier } from '../backup/backup-barrier.ts';
-import type { CatchUpThrottle } from '../throttle/catch-up-throttle.ts';
 import type { Hint, HintStore } from './hint-store.ts';
 
-interface HintReplayerParts extends Uses<'clock' | 'counters' | 'ready'> {
+interface HintReplayerParts extends Uses<'clock' | 'counters' | 'ready' | 'scheduler' | 'timers'> {
   readonly backupBarrier: BackupBarrier;
-  readonly catchUp: CatchUpThrottle;
   readonly hints: HintStore;
   readonly membership: Membership;
   readonly peers: PeerRequests;
   readonly topology: () => PlacedTopology;
 }
 
-/** The number of hints in one read. It is small, because their values stay in memory until they are delivered. */
-const readAtOnce = 16;
+/** The limits of one read. The values stay in memory until they are delivered. */
+const pageHints = 64;
+const pageBytes = 256 * 1024;
+/** A range may have only a few hints, and each read waits for the scheduler and the disk. */
+const rangesAtOnce = 4;
 
 export class HintReplayer {
   readonly #parts: HintReplayerParts;
-  readonly #windows = new Map<string, HintWindow>();
-  /**
-   * For each owner with a running replay: wakes the replay, which waits for room in the window or for the last replies.
-   */
-  readonly #underWay = new Map<string, () => void>();
+  readonly #windows = new Map<string, SendWindow>();
+  /** The owners with a running replay. */
+  readonly #underWay = new Set<string>();
   /** How many hints each owner acknowledged, since this member started. */
   readonly replayed: Map<string, number> = new Map();
 
@@ -49,7 +49,6 @@ export class HintReplayer {
       if (topology().keyspaceById(group.keyspaceId) === undefined) hints.dropAll(group, 'unknown-keyspace');
     }
     const { owners } = hints.ledger;
-    for (const resume of this.#underWay.values()) resume();
     for (const owner of owners) if (this.#isOpenTo(owner) && !this.#underWay.has(owner)) void this.#replay(owner);
     for (const owner of this.#windows.keys()) if (!owners.includes(owner)) this.#windows.delete(owner);
   }
@@ -61,22 +60,22 @@ export class HintReplayer {
 
   /** Makes one pass over the owner's hints. Hints that fail or arrive later wait for the next pass. */
   async #replay(owner: string): Promise<void> {
-    const window = this.#windows.get(owner) ?? new HintWindow();
-    const nextWakeUp = (): Promise<void> => new Promise((resume) => this.#underWay.set(owner, resume));
-    const mayGo = (hint: Hint): boolean => window.mayStart(sizeOf(hint), this.#parts.clock.monotonicMs());
+    const window = this.#windows.get(owner) ?? new SendWindow(this.#parts);
+    const deliveries = new Set<Promise<unknown>>();
     this.#windows.set(owner, window);
-    // From now on no tick begins another replay for the owner.
-    this.#underWay.set(owner, () => undefined);
-    for await (const hint of this.#hintsFor(owner)) {
-      const turn = this.#parts.catchUp.turn();
-      if (turn !== undefined) await turn;
-      while (this.#isOpenTo(owner) && !mayGo(hint)) await nextWakeUp();
-      if (!this.#isOpenTo(owner)) break;
-      // The range may have moved during the wait. The owner would refuse the hint, and each refusal pauses all others.
-      const range = partitioningOf(this.#parts.topology().state).renumbered(hint);
-      if (this.#isServedBy(owner, range)) void this.#deliver(hint, window);
-    }
-    while (window.inFlight > 0) await nextWakeUp();
+    this.#underWay.add(owner);
+    const ranges = this.#parts.hints.ledger.rangesOf(owner).values();
+    const replayRanges = async (): Promise<void> => {
+      for await (const hint of this.#hintsIn(ranges, owner)) {
+        const release = await window.reserve(sizeOf(hint));
+        const delivery: Promise<unknown> = this.#deliver(hint)
+          .then(release)
+          .then(() => deliveries.delete(delivery));
+        deliveries.add(delivery);
+      }
+    };
+    await Promise.all(Array.from({ length: rangesAtOnce }, replayRanges));
+    await Promise.all(deliveries);
     this.#underWay.delete(owner);
   }
 
@@ -86,40 +85,45 @@ export class HintReplayer {
     return topology.moveOf(range)?.step?.to !== owner && ownersIn(topology, range).includes(owner);
   }
 
-  async *#hintsFor(owner: string): AsyncIterable<Hint> {
-    const { hints, topology } = this.#parts;
+  /** @param ranges the names of buckets. Several readers share this iterator */
+  async *#hintsIn(ranges: Iterable<string>, owner: string): AsyncIterable<Hint> {
+    const { hints, scheduler, topology } = this.#parts;
     const isServed = (range: Range): boolean => this.#isServedBy(owner, range);
-    for (const name of hints.ledger.rangesOf(owner)) {
+    for (const name of ranges) {
       const bucket = { ...rangeNamed(name), intendedOwner: owner };
       if (!partitioningOf(topology().state).partsOf(bucket).some(isServed)) continue;
       let page: readonly Hint[] = [];
       do {
-        page = await hints.reader.page(bucket, page.at(-1)?.key, readAtOnce);
-        yield* page.filter((hint) => isServed(partitioningOf(topology().state).renumbered(hint)));
-      } while (page.length === readAtOnce);
+        if (!this.#isOpenTo(owner)) return;
+        const after = page.at(-1)?.key;
+        page = await scheduler.run('recovery', () => hints.reader.page(bucket, after, pageHints, pageBytes));
+        yield* page;
+      } while (isFull(page));
     }
   }
 
-  async #deliver(hint: Hint, window: HintWindow): Promise<void> {
-    const { peers, clock, hints, counters } = this.#parts;
+  async #deliver(hint: Hint): Promise<Outcome> {
+    const { peers, hints, counters, topology } = this.#parts;
     const { intendedOwner: owner, partition, keyspaceId, key, record } = hint;
-    const startedAt = clock.monotonicMs();
-    const bytes = sizeOf(hint);
-    window.started(bytes);
+    // The owner may serve only a part of the bucket, or have lost the range meanwhile. A refusal would slow other hints.
+    const range = partitioningOf(topology().state).renumbered(hint);
+    if (!this.#isOpenTo(owner) || !this.#isServedBy(owner, range)) return 'succeeded';
     // The owner finds the partition by the key, if it is not the bucket.
     const message = { type: 'replica-write', partition, key, ...record, background: true } as const;
     const answer = await peers.call({ to: owner, keyspaceId, message });
     if (answer.type === 'error') {
-      window.failed(bytes, clock.monotonicMs());
       if (answer.code === 'BELOW_WATERMARK') hints.dropRefused(hint);
-    } else {
-      window.succeeded(bytes, clock.monotonicMs() - startedAt);
-      counters.hintsReplayed += 1;
-      this.replayed.set(owner, (this.replayed.get(owner) ?? 0) + 1);
-      hints.remove(hint);
+      return 'failed';
     }
-    this.#underWay.get(owner)?.();
+    counters.hintsReplayed += 1;
+    this.replayed.set(owner, (this.replayed.get(owner) ?? 0) + 1);
+    hints.remove(hint);
+    return 'succeeded';
   }
+}
+
+function isFull(page: readonly Hint[]): boolean {
+  return page.length === pageHints || page.reduce((sum, { record }) => sum + record.value.length, 0) >= pageBytes;
 }
 
 function sizeOf({ key, record }: Hint): number {

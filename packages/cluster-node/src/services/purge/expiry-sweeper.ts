@@ -22,7 +22,8 @@ import type { RangeTrees } from '../../replica/trees/range-trees.ts';
 import type { RecordCopy } from '../anti-entropy/record-copy.ts';
 import { maxWaitIntervals } from './purger.ts';
 
-interface ExpirySweeperParts extends Uses<'clock' | 'engine' | 'failures' | 'options' | 'ready' | 'self' | 'slices'> {
+interface ExpirySweeperParts
+  extends Uses<'clock' | 'engine' | 'failures' | 'options' | 'ready' | 'scheduler' | 'self' | 'slices'> {
   readonly clocks: MemberClocks;
   readonly expiries: PurgeCandidates;
   readonly ownership: RangeOwnership;
@@ -109,11 +110,12 @@ export class ExpirySweeper implements Service {
 
   /** Deletes the values that have expired, and notes the deadlines of the others. Resolves to false if it could not finish. */
   async #sweep(range: Range): Promise<boolean> {
-    const { clocks, expiries, topology } = this.#parts;
+    const { clocks, expiries, scheduler, topology } = this.#parts;
     const partitioning = partitioningOf(topology().state);
     let after: Uint8Array | undefined;
     for (;;) {
-      const entries = await this.#read(keysOf(range, partitioning, registers, after));
+      const keys = keysOf(range, partitioning, registers, after);
+      const entries = await scheduler.run('maintenance', () => this.#read(keys));
       if (entries === undefined || partitioningOf(topology().state) !== partitioning || !this.#leads(range))
         return false;
       if (entries.length === 0) return true;
@@ -141,7 +143,7 @@ export class ExpirySweeper implements Service {
       }
     };
     try {
-      const entries = await slices.do(take);
+      const entries = await take();
       const found: KeyDeadline[] = [];
       for (const { key, meta } of entries) {
         const inMeta = acceptedKindIn(meta) === 'value' ? decodeRegisterMeta(meta).deadline : Infinity;
@@ -163,12 +165,13 @@ export class ExpirySweeper implements Service {
 
   /** A value that was renewed meanwhile, or that an atomic change holds, stays. The acceptor then notes its deadline again. */
   async #delete(range: Range, keys: Uint8Array[]): Promise<boolean> {
-    const { clock, ready, records } = this.#parts;
+    const { clock, ready, records, scheduler } = this.#parts;
     while (keys.length > 0) {
       if (!ready()) return false;
       const minutes = Math.floor((clock.monotonicMs() - this.#passAt) / 60_000);
-      const rounds = keys.splice(0, roundsAtOnce * (1 + minutes)).map((key) => records.expire({ ...range, key }));
-      if ((await Promise.all(rounds)).includes(false)) return false;
+      const batch = keys.splice(0, roundsAtOnce * (1 + minutes));
+      const expireAll = (): Promise<boolean[]> => Promise.all(batch.map((key) => records.expire({ ...range, key })));
+      if ((await scheduler.run('maintenance', expireAll)).includes(false)) return false;
     }
     return true;
   }

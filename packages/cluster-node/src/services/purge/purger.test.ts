@@ -45,9 +45,11 @@ it.each([
   expect(told).toEqual([true, false]);
 });
 
-it('a sweep waits for the handover of its range, and then gets more and more time, to keep up with new tombstones', async () => {
+it('a sweep waits for the handover of its range, and then takes every step that the scheduler grants', async () => {
   const range = { partition: 1, keyspaceId: 1 };
-  let [now, pieces] = [0, 0];
+  let now = 0;
+  let pieces = 0;
+  let granted = 0;
   const purger = new Purger({
     self: 'a',
     clock: { monotonicMs: () => now },
@@ -57,24 +59,29 @@ it('a sweep waits for the handover of its range, and then gets more and more tim
     incomingRanges: { isTaking: () => now === 0 },
     options: { purgeAfterMs: 1, purgeIntervalMs: 0 },
     ready: () => true,
-    slices: { do: async (step: () => unknown) => step() },
+    scheduler: {
+      async run(priority: string, step: () => unknown) {
+        while (priority !== 'maintenance' || granted === 0) await setImmediate();
+        granted -= 1;
+        return step();
+      },
+    },
     topology: () => ({ state: { members: [] }, keyspaceById: () => ({ mode: 'eventual' }), owners: () => ['a'] }),
     trees: {
       purgeableIn: () => {
         pieces += 1;
-        now += 4;
-        return { purgeable: [], through: Uint8Array.of(1) };
+        return { purgeable: [], through: pieces < 30 ? Uint8Array.of(1) : undefined };
       },
     },
     watermarks: { of: () => ({ watermark: { ms: 1, counter: 0 } }) },
   } as unknown as Parts);
-  const perTick: number[] = [];
-  for (let tick = 0; tick <= 1000; tick += 1) {
-    now = tick * 250;
-    pieces = 0;
+  const piecesAfter = async (steps: number): Promise<number> => {
+    granted = steps;
     purger.tick();
     await setImmediate();
-    perTick.push(pieces);
-  }
-  expect([perTick[0], perTick[1], perTick[1000]]).toEqual([0, 2, 14]);
+    await setImmediate();
+    now += 250;
+    return pieces;
+  };
+  expect([await piecesAfter(10), await piecesAfter(10), await piecesAfter(100)]).toEqual([0, 10, 30]);
 });

@@ -26,7 +26,7 @@ import { purgeAgeMs } from './purge-age.ts';
 import type { HeldBack, PurgeRound, PurgeServer } from './purge-round.ts';
 
 interface PurgerParts
-  extends Uses<'clock' | 'counters' | 'engine' | 'failures' | 'log' | 'options' | 'ready' | 'self' | 'slices'> {
+  extends Uses<'clock' | 'counters' | 'engine' | 'failures' | 'log' | 'options' | 'ready' | 'scheduler' | 'self'> {
   readonly clocks: MemberClocks;
   readonly backupBarrier: BackupBarrier;
   readonly deletions: PurgeCandidates;
@@ -62,13 +62,6 @@ interface Purging {
 
 /** The maximum delay before a round that was held back is retried. */
 const retryMs = 60_000;
-/** Milliseconds that a sweep takes in its first tick. */
-const firstSweepMs = 5;
-/**
- * Milliseconds by which this time grows in each further tick: if deletions come more quickly than they are removed, the disk fills up. With
- * this a sweep has half of the time after ten minutes. Higher: tombstones take less room; lower: a sweep of much data slows requests less.
- */
-const moreSweepMs = 0.05;
 /** The number of entries that a sweep examines in one batch. */
 const sweptAtOnce = 256;
 /** Beyond its first batch, a sweep may read this many entries for each one that is due. Higher: earlier purges; lower: fewer reads. */
@@ -85,9 +78,7 @@ export class Purger {
   #isSweeping = false;
   /** The range that the sweep is looking through. */
   #sweptRange: Range | undefined;
-  #sweepMs = firstSweepMs;
-  #sweepUntil = 0;
-  /** Resumes the sweep if it is waiting for the next tick. */
+  /** Resumes the sweep if it is waiting for a backup. */
   #resumeSweep: () => void = () => undefined;
 
   constructor(parts: PurgerParts) {
@@ -98,8 +89,6 @@ export class Purger {
   tick(): void {
     if (this.#parts.backupBarrier.areHeld) return;
     this.#beginRound();
-    this.#sweepMs = this.#isSweeping ? this.#sweepMs + moreSweepMs : firstSweepMs;
-    this.#sweepUntil = this.#parts.clock.monotonicMs() + this.#sweepMs;
     if (this.#isSweeping) this.#resumeSweep();
     else void this.#sweepAll();
   }
@@ -241,7 +230,7 @@ export class Purger {
    * of its own, so that hash trees and concurrent reads are always right.
    */
   async #sweepAll(): Promise<void> {
-    const { deletions, incomingRanges, topology, trees, watermarks } = this.#parts;
+    const { backupBarrier, deletions, incomingRanges, ready, scheduler, topology, trees, watermarks } = this.#parts;
     this.#isSweeping = true;
     for (const range of deletions.ranges) {
       // A purge would make an incoming range differ from its sender's copy, and prolong the handover.
@@ -256,24 +245,22 @@ export class Purger {
       const records = recordsIn(keyspace);
       const purge = (key: Uint8Array): Promise<boolean> => purgeRecord(this.#parts, records, { ...range, key });
       let after: Uint8Array | undefined;
-      this.#sweptRange = range;
-      do {
-        await this.#waitForTime();
+      let isDone = false;
+      const sweepBatch = async (): Promise<void> => {
+        // A backup may have begun while the step waited.
+        if (backupBarrier.areHeld) return;
         const { purgeable, through } = await trees.purgeableIn(range, after, sweptAtOnce);
         if ((await Promise.all(purgeable.map(purge))).includes(false)) deletions.note(range);
         after = through;
-      } while (after !== undefined);
+        isDone = through === undefined;
+      };
+      this.#sweptRange = range;
+      do {
+        if (!ready() || backupBarrier.areHeld) await new Promise<void>((resolve) => (this.#resumeSweep = resolve));
+        await scheduler.run('maintenance', sweepBatch);
+      } while (!isDone);
       this.#sweptRange = undefined;
     }
     this.#isSweeping = false;
-  }
-
-  /** Waits until the sweep may continue. It may not while a backup holds writes, nor after this member has stopped. */
-  async #waitForTime(): Promise<void> {
-    const { clock, backupBarrier, ready, slices } = this.#parts;
-    // Yield to requests, even if the last batch wrote nothing.
-    await slices.do(() => undefined);
-    if (ready() && !backupBarrier.areHeld && clock.monotonicMs() < this.#sweepUntil) return;
-    await new Promise<void>((resolve) => (this.#resumeSweep = resolve));
   }
 }

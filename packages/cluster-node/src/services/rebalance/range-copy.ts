@@ -22,6 +22,8 @@ import {
 import { withoutRegisterDeadline } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { type Partitioning, partitioningOf } from '../../base/partitioning.ts';
+import type { Scheduler } from '../../base/scheduler.ts';
+import type { SendWindow } from '../../base/send-window.ts';
 import { maxDeadlineMs } from '../../base/time-to-live.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { BallotCeiling } from '../../cluster/clocks/ballot-ceiling.ts';
@@ -38,7 +40,6 @@ import { emptyOffer, writeRecord } from '../../replica/write-record.ts';
 import type { RecordCopy } from '../anti-entropy/record-copy.ts';
 import type { Repairer } from '../anti-entropy/repairer.ts';
 import type { Room } from '../room/room.ts';
-import { smallPageBytes, type TransferThrottle } from '../throttle/transfer-throttle.ts';
 import { CatchUp, type CatchUpParts, type CopiedStep } from './catch-up.ts';
 
 export interface RangeCopyDependencies
@@ -46,7 +47,9 @@ export interface RangeCopyDependencies
     Uses<'clock' | 'counters' | 'engine' | 'failures' | 'options' | 'timers'> {
   readonly ceiling: BallotCeiling;
   readonly storedIntents: StoredIntents;
-  readonly throttle: TransferThrottle;
+  readonly throttle: SendWindow;
+  /** Strategies written for earlier releases may omit it. The receiver then stores each page at once. */
+  readonly scheduler?: Scheduler;
   readonly deletions: PurgeCandidates;
   readonly peers: PeerRequests;
   readonly records: RecordCopy;
@@ -66,6 +69,8 @@ export interface RangeCopyDependencies
  */
 type Wanted = 'as-there' | 'news';
 
+/** A node does nothing else while it sends or stores a page, so a page takes only a few milliseconds. */
+const pageBytes = 224 * 1024;
 /** The maximum number of keys in one request. */
 const maxKeys = 1024;
 /** How long to wait if the hash tree cannot be built now. */
@@ -104,31 +109,36 @@ export class RangeCopy {
   /** Copies all pages, starting after the last key that is already here. */
   async copyPages(from: string, isFirstAttempt: boolean): Promise<void> {
     const { counters, throttle, room } = this.#dependencies;
-    // The last attempt failed, and this one may fail too. So it queues behind the other ranges.
-    let comesLast = !isFirstAttempt;
     let after = this.#copiedThrough ?? (await this.#lastKey());
     /** Settles when the previous page is stored. That happens while the next page is on its way. */
     let written: Promise<void> = Promise.resolve();
+    let release = await throttle.reserve(pageBytes, !isFirstAttempt);
     try {
-      for (let isLast = false; !isLast; ) {
-        const page = await throttle.giveWay(async () => {
-          const { shortage } = room;
-          if (shortage !== undefined) throw new Interrupted(shortage);
-          const next = await this.#askPage(from, { keys: [], maxBytes: throttle.pageBytes, ...(after && { after }) });
-          if (after === undefined) counters.copiesTaken += 1;
-          await written;
-          written = this.#append(next.entries).then(() => {
-            const last = next.entries.at(-1);
-            this.#copiedThrough = last && copyBytes(last.key);
-          });
-          // The next `await written` reports a failure.
-          written.catch(() => undefined);
-          return next;
-        }, comesLast);
-        comesLast = false;
-        after = page.entries.at(-1)?.key ?? after;
-        isLast = page.isLast;
+      for (;;) {
+        const { shortage } = room;
+        if (shortage !== undefined) throw new Interrupted(shortage);
+        const { entries, isLast } = await this.#askPage(from, {
+          keys: [],
+          maxBytes: pageBytes,
+          ...(after && { after }),
+        });
+        if (after === undefined) counters.copiesTaken += 1;
+        await written;
+        written = this.#scheduled(() => this.#append(entries));
+        // The next `await written` reports a failure.
+        written.catch(() => undefined);
+        if (isLast) break;
+        after = entries.at(-1)?.key ?? after;
+        // Reserving before the release keeps this range ahead of those that have not begun.
+        const next = throttle.reserve(pageBytes);
+        release('succeeded');
+        release = await next;
       }
+      release('succeeded');
+    } catch (error) {
+      // A step that was called off says nothing about the link.
+      release(this.#isStopped ? 'succeeded' : 'failed');
+      throw error;
     } finally {
       // The next attempt continues after the last stored key. So this attempt must not end before its last page is
       // stored.
@@ -141,7 +151,7 @@ export class RangeCopy {
     const { repairer, trees } = this.#dependencies;
     const { range } = this.#step;
     while (!repairer.isCounted(range)) {
-      const goesOn = await trees.buildRange(range);
+      const goesOn = await this.#scheduled(() => trees.buildRange(range));
       if (!goesOn && !repairer.isCounted(range)) await this.#pause();
     }
   }
@@ -186,10 +196,18 @@ export class RangeCopy {
       isMirrored,
       ask: (message) => this.#ask(from, message),
       fetch: (keys, take) => this.#fetch(from, keys, take),
-      store: (entries, theirWatermark) => (isMirrored ? this.#write(entries) : this.#add(entries, theirWatermark)),
+      store: (entries, theirWatermark) =>
+        this.#scheduled(() => (isMirrored ? this.#write(entries) : this.#add(entries, theirWatermark))),
     });
     if (fetched === undefined) throw new Interrupted();
     return fetched;
+  }
+
+  /** Runs a step as background work, unless requests wait for the range. */
+  #scheduled<Result>(step: () => Promise<Result>): Promise<Result> {
+    const { scheduler, topology } = this.#dependencies;
+    const isBackground = scheduler !== undefined && mayRunInBackground(topology(), this.#step.range);
+    return isBackground ? scheduler.run('recovery', step) : step();
   }
 
   async #lastKey(): Promise<Uint8Array | undefined> {
@@ -211,11 +229,9 @@ export class RangeCopy {
     wanted: readonly Uint8Array[],
     take: (entries: readonly CopiedEntry[]) => Promise<void>,
   ): Promise<void> {
-    // These pages bypass the throttle, and many ranges may request them at once. So they are small.
-    const maxBytes = smallPageBytes;
     for (let left = wanted; left.length > 0; ) {
       const keys = left.slice(0, maxKeys);
-      const { entries } = await this.#askPage(from, { keys, maxBytes });
+      const { entries } = await this.#askPage(from, { keys, maxBytes: pageBytes });
       if (entries.length === 0) throw new Interrupted();
       await take(entries);
       left = left.slice(entries.length);
@@ -298,6 +314,8 @@ export class RangeCopy {
     });
     if (!this.#isOver()) deletions.noteAll(range, records, entries);
     this.#noteIntents(entries);
+    const last = page.at(-1);
+    this.#copiedThrough = last && copyBytes(last.key);
   }
 
   #noteIntents(entries: readonly CopiedEntry[]): void {

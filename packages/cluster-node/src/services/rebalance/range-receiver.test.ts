@@ -4,6 +4,7 @@ import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
 import { zeroStamp } from '@kv/quorum';
 import { type CopiedRange, encodeRecordMeta, type IncomingRangeRecord, type Message } from '@kv/wire';
 import { expect, it, vi } from 'vitest';
+import { SendWindow } from '../../base/send-window.ts';
 import { createCounters } from '../../base/counters.ts';
 import type { Range } from '../../base/range.ts';
 import { TimeSlices } from '../../base/time-slices.ts';
@@ -13,7 +14,6 @@ import { recordsIn } from '../../replica/ranges/range-records.ts';
 import { RangeTree } from '../../replica/trees/range-tree.ts';
 import { RangeTrees } from '../../replica/trees/range-trees.ts';
 import { unsliced, VirtualTime } from '../../testing/virtual-time.ts';
-import { TransferThrottle } from '../throttle/transfer-throttle.ts';
 import { RangeReceiver, type RangeReceiverDependencies } from './range-receiver.ts';
 
 interface Question {
@@ -35,7 +35,7 @@ function receiverFrom(
   const dependencies = {
     counters: createCounters(),
     deletions: new PurgeCandidates(),
-    throttle: { giveWay: (work: () => Promise<unknown>) => work() },
+    throttle: { reserve: async () => () => undefined },
     engine: { iterator: () => [], batch: () => Promise.resolve() },
     clock: { monotonicMs: () => 0 },
     options: {},
@@ -71,7 +71,7 @@ it('a page that comes when the step is over is not written: the range is erased 
   expect(batch).not.toHaveBeenCalled();
 });
 
-it('ranges whose sender is down do not block the others in the throttle', async () => {
+it('ranges whose sender is down do not block the others in the send window', async () => {
   const time = new VirtualTime();
   let pages = 0;
   const ask = ({ to, answered, failed }: Question): void => {
@@ -79,10 +79,12 @@ it('ranges whose sender is down do not block the others in the throttle', async 
     pages += 1;
     time.set(10, () => answered({ type: 'copied-range', entries, isLast: false, busyForMs: 0 }));
   };
-  const throttle = new TransferThrottle({ clock: time, counters: createCounters(), timers: time });
-  const receivers = ['down', 'down', 'up'].map((from, at) => receiverFrom(from, ask, { throttle, clock: time }, at));
+  const throttle = new SendWindow({ clock: time, timers: time });
+  const receivers = ['down', 'down', 'down', 'up'].map((from, at) =>
+    receiverFrom(from, ask, { throttle, clock: time }, at),
+  );
   for (let now = 0; now < 5000; now += 50) {
-    // Failed ranges are retried before their pauses in the throttle are over.
+    // Failed ranges are retried before their pauses in the window are over.
     if (now === 0 || now % 250 === 100) for (const receiver of receivers) receiver.tick('copying');
     time.advance(50);
     await setImmediate();

@@ -47,7 +47,7 @@ export class RangeReceiver {
   failure: { readonly reason: string; readonly since: number } | undefined;
   #isRunning = false;
   #isTreeReset = false;
-  /** True once all pages are here. If a later part fails, the next attempt need not queue for the throttle again. */
+  /** True once all pages are here. If a later part fails, the next attempt need not queue for the send window again. */
   #hasPages = false;
   /** In a `drop` step: the members whose records this one has fetched. */
   readonly #fetchedFrom = new Set<string>();

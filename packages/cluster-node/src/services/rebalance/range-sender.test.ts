@@ -60,8 +60,8 @@ describe('a page of a copy', () => {
     for (const [at, key] of keys.entries()) {
       await engine.put(storageKey(range, key), new Uint8Array(sizes[at] as number));
     }
-    const [losses, throttle] = [{ of: () => [] }, { busyForMs: () => 0 }];
-    const parts = { throttle, engine, store: { current }, ownership, losses } as unknown as RangeSenderParts;
+    const losses = { of: () => [] };
+    const parts = { engine, store: { current }, ownership, losses } as unknown as RangeSenderParts;
     const got: Uint8Array[] = [];
     const pages: number[] = [];
     for (let isLast = false; !isLast; ) {

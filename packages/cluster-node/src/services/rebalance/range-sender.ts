@@ -27,12 +27,10 @@ import type { RangeOwnership } from '../../replica/ranges/range-ownership.ts';
 import { keysOf, type RangeRecords, recordsIn } from '../../replica/ranges/range-records.ts';
 import type { Watermarks } from '../../replica/ranges/watermarks.ts';
 import type { RangeTrees } from '../../replica/trees/range-trees.ts';
-import type { TransferThrottle } from '../throttle/transfer-throttle.ts';
 
 export interface RangeSenderParts extends Uses<'engine' | 'failures' | 'hlc' | 'identity' | 'timers'> {
   readonly ceiling: BallotCeiling;
   readonly changeLogs: ChangeLogs;
-  readonly throttle: TransferThrottle;
   readonly losses: Losses;
   readonly ownership: RangeOwnership;
   readonly store: TopologyStore;
@@ -158,14 +156,14 @@ async function readPage(
   records: RangeRecords,
   request: CopyRange,
 ): Promise<CopiedRange> {
-  const { throttle, hlc } = parts;
+  const { hlc } = parts;
   const page = new Page(request.maxBytes);
   const read = request.keys.length > 0 ? readNamed : readNext;
   const isLast = await read(parts, range, records, request, page);
   const { entries } = page;
   // The stamp of the frame must not be below a version inside it.
   for (const { meta } of entries) if (meta.length > 0) hlc.merge(versionOfMeta(meta));
-  return { type: 'copied-range', entries, isLast, busyForMs: throttle.busyForMs() };
+  return { type: 'copied-range', entries, isLast, busyForMs: 0 };
 }
 
 /** Resolves to true if the page has all keys. */

@@ -28,6 +28,7 @@ import { type CopiedEntry, type CopiedRange, decodeRegisterMeta, decodeRegisterV
 import { isRecordMeta } from '../../base/record.ts';
 import { atAnyMember } from '../../cluster/calls/handler.ts';
 import type { Service } from '../../cluster/service.ts';
+import { mayRunInBackground } from '../../cluster/topology/ranges.ts';
 import type { MovePlans } from './move-plans.ts';
 import { type RangeSenderParts, sendRange } from './range-sender.ts';
 import type { Rebalancer } from './rebalancer.ts';
@@ -38,11 +39,12 @@ interface RebalanceParts extends RangeSenderParts {
 }
 
 export function rebalanceService(parts: RebalanceParts): Service {
-  const { changeLogs, rebalancer, plans } = parts;
+  const { changeLogs, rebalancer, plans, store } = parts;
   return {
     handlers: {
       'copy-range': {
         requires: atAnyMember,
+        isBackground: (range) => mayRunInBackground(store.current, range),
         serve: (message, range, reply, { from }) => sendRange(parts, from, range, message, reply),
         isValidReply: hasReadableEntries,
       },

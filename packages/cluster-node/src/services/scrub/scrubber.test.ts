@@ -15,7 +15,7 @@ describe('the schedule', () => {
   /** A member whose store is one file, of which each step reads 64 MiB. */
   function memberWith(bytes: number, scrubIntervalMs: number) {
     const time = new VirtualTime();
-    const state = { isBusy: false, writes: 0, record: undefined as Uint8Array | undefined };
+    const state = { writes: 0, record: undefined as Uint8Array | undefined };
     const step = async ({ offset }: ScrubPosition = { file: 1, offset: 0 }) => {
       const end = Math.min(bytes, offset + 64 * mebibyte);
       return { next: end < bytes ? { file: 1, offset: end } : undefined, bytes: end - offset, damage: [] };
@@ -32,13 +32,17 @@ describe('the schedule', () => {
     const parts = {
       ...{ clock: time, timers: time, engine, counters, options: { scrubIntervalMs }, ready: () => true },
       ...{ failures: { freeSpace: {}, trackWrite: () => undefined }, log: { info: () => undefined } },
-      throttle: { busyForMs: () => Number(state.isBusy) },
+      identity: {},
+      damageRepair: { filesLeft: 0 },
+      losses: { ranges: [] },
+      scheduler: { run: (_: string, step: () => unknown) => step() },
     } as unknown as ScrubberParts;
     let scrubber = new Scrubber(parts);
     return {
       state,
       counters,
       status: () => scrubber.status(),
+      request: () => scrubber.request(),
       restart() {
         scrubber.stop();
         scrubber = new Scrubber(parts);
@@ -79,7 +83,7 @@ describe('the schedule', () => {
     expect(member.status()).toEqual({ ageMs: ageMs + hour, intervalMs: 24 * hour });
   });
 
-  it('reads as fast as the interval needs, but slowly while the member serves requests', async () => {
+  it('spreads a periodic pass over half of the interval, and does not pause in a requested one', async () => {
     const member = memberWith(28_800 * mebibyte, hour);
     const rate = async (): Promise<number> => {
       const before = member.counters.scrubbedBytes;
@@ -88,8 +92,8 @@ describe('the schedule', () => {
     };
     await member.elapse(10 * minute);
     expect(await rate()).toBe(16);
-    member.state.isBusy = true;
-    expect(await rate()).toBe(4);
+    member.request();
+    expect(await rate()).toBe(28_800 / 600);
   });
 
   it('begins no pass if the interval is infinite', async () => {

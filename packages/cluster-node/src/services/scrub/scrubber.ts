@@ -33,25 +33,24 @@ export interface ScrubProgress extends ScrubStatus {
 }
 
 export interface ScrubberParts
-  extends Uses<'clock' | 'counters' | 'engine' | 'failures' | 'faults' | 'log' | 'options' | 'ready' | 'timers'> {
+  extends Uses<
+    'clock' | 'counters' | 'engine' | 'failures' | 'faults' | 'log' | 'options' | 'ready' | 'scheduler' | 'timers'
+  > {
   readonly damageRepair: { readonly filesLeft: number };
   readonly identity: { readonly generation: number };
   readonly losses: { readonly ranges: readonly unknown[] };
-  readonly throttle: { busyForMs(): number };
 }
 
 interface Pass {
   /** `undefined` before the first step. */
   next: ScrubPosition | undefined;
-  readonly isRequested: boolean;
-  /** The rate at which the pass takes half of the interval, in bytes per second. */
-  readonly neededRate: number;
+  /** The highest rate, in bytes per second. A periodic pass spreads its reads over half of the interval. */
+  readonly rate: number;
 }
 
 const recordKey = systemKey('scrub');
-const mebibyte = 1024 * 1024;
-/** In bytes per second. `busy` limits a periodic pass while this member serves requests. */
-const rates = { lowest: mebibyte, busy: 4 * mebibyte, busyOnRequest: 32 * mebibyte, idle: 128 * mebibyte };
+/** In bytes per second. */
+const minRate = 1024 * 1024;
 /** A member that has just started rebuilds its hash trees and fills its cache first. */
 const afterStartMs = 600_000;
 /** A restart repeats at most this much of a pass. A shorter pass stores nothing, so a small idle store never writes. */
@@ -161,26 +160,27 @@ export class Scrubber implements Service {
 
   #newPass(next: ScrubPosition | undefined, isRequested: boolean): Pass {
     const { engine, options } = this.#parts;
-    return { next, isRequested, neededRate: (2000 * engine.scrub.bytesLeft()) / options.scrubIntervalMs };
+    const seconds = options.scrubIntervalMs / 2 / 1000;
+    return { next, rate: isRequested ? Infinity : Math.max(minRate, engine.scrub.bytesLeft() / seconds) };
   }
 
   /** Runs one step, and schedules the next one. If this member is not ready by then, a later tick continues. */
   async #step(): Promise<void> {
-    const { clock, counters, engine, faults, ready, timers } = this.#parts;
+    const { clock, counters, engine, faults, ready, scheduler, timers } = this.#parts;
     const pass = this.#pass;
     if (pass === undefined || this.#isReading || this.#pause !== undefined || !ready()) return;
     this.#isReading = true;
     const startedAt = clock.monotonicMs();
     let pauseMs = retryMs;
     try {
-      const { next, bytes, damage } = await engine.scrub.step(pass.next);
+      const { next, bytes, damage } = await scheduler.run('maintenance', () => engine.scrub.step(pass.next));
       counters.scrubbedBytes += bytes;
       this.#bytes += bytes;
       for (const error of damage) this.#repair(error);
       // The first step reads the whole log, which was written lately and is in the page cache.
       const pacedBytes = pass.next === undefined ? 0 : bytes;
       if (this.#pass === pass && ready()) this.#advance(pass, next);
-      pauseMs = (1000 * pacedBytes) / this.#rateOf(this.#pass ?? pass) - (clock.monotonicMs() - startedAt);
+      pauseMs = (1000 * pacedBytes) / (this.#pass ?? pass).rate - (clock.monotonicMs() - startedAt);
     } catch (error) {
       if (error instanceof StorageError && error.code === 'CLOSED') return;
       faults.report('scrub-interrupted', { reason: String(error) });
@@ -193,12 +193,6 @@ export class Scrubber implements Service {
     this.#pause?.cancel();
     this.#pause = undefined;
     void this.#step();
-  }
-
-  #rateOf({ isRequested, neededRate }: Pass): number {
-    const isBusy = this.#parts.throttle.busyForMs() > 0;
-    if (isRequested) return isBusy ? rates.busyOnRequest : rates.idle;
-    return Math.min(isBusy ? rates.busy : rates.idle, Math.max(rates.lowest, neededRate));
   }
 
   #repair(error: CorruptionError): void {
@@ -230,7 +224,7 @@ export class Scrubber implements Service {
       afterMs: Math.round(now - this.#begunAt),
     });
     // A quick pass over a large store is stored too, or a slow one would follow each restart.
-    if (this.#hasRecord || this.#bytes >= (rates.lowest * storeEveryMs) / 1000) this.#store();
+    if (this.#hasRecord || this.#bytes >= (minRate * storeEveryMs) / 1000) this.#store();
   }
 
   #store(): void {

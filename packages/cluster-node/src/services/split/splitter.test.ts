@@ -61,22 +61,20 @@ async function scanAll(request: object, between: (page: number) => Promise<unkno
 }
 
 describe('a split', () => {
-  it('lets members that serve requests begin to build their trees later, and not all at once', async () => {
+  it('lets nodes that serve requests build their trees without delay', async () => {
     const reads: number[] = [];
     const engine = (opened: StorageEngine) => {
       const [member, iterator] = [reads.push(0) - 1, opened.iterator.bind(opened)];
       return Object.assign(opened, { iterator: (options: object) => ((reads[member]! += 1), iterator(options)) });
     };
     await start({ strategies: { ...defaultStrategies, engine } });
-    await split(16);
     reads.fill(0);
-    const building: number[] = [];
-    for (let quarter = 0; quarter < 64; quarter += 1) {
+    await split(16);
+    for (let quarter = 0; quarter < 4; quarter += 1) {
       await cluster.put(first, 'key', 'new', { level: 'all' });
       await cluster.elapse(200);
-      building.push(reads.filter((count) => count > 0).length);
     }
-    expect([building.slice(0, 8), [...new Set(building)]]).toEqual([Array(8).fill(0), [0, 1, 2, 3]]);
+    expect(Math.min(...reads)).toBeGreaterThanOrEqual(16);
   });
 
   it('sends no value, and all keys are found and can be written', async () => {

@@ -1,0 +1,65 @@
+/**
+ * Tells anti-entropy where hints are being replayed. It waits for them there, because it would read whole ranges to
+ * send the same records again.
+ */
+import type { Uses } from '../../base/basics.ts';
+
+export interface HintTrafficParts extends Uses<'clock' | 'options' | 'self'> {
+  readonly replayer: { readonly replayed: ReadonlyMap<string, number> };
+  readonly replica: { readonly hintsReceived: number };
+}
+
+/** An unbroken series of deliveries to one owner. Its times are monotonic milliseconds. */
+interface Replay {
+  /** The number of hints that the owner has got since this node started. */
+  readonly delivered: number;
+  readonly beganAt: number;
+  readonly lastAt: number;
+}
+
+/** A replay is over when it has delivered nothing for this long. It exceeds the longest wait in the scheduler. */
+const quietMs = 1500;
+/** Repair waits for at most this many of its intervals: an owner that is always late always gets hints. */
+const maxIntervals = 10;
+
+export class HintTraffic {
+  readonly #parts: HintTrafficParts;
+  /** By owner, which is this node for the hints that it receives. */
+  readonly #replays = new Map<string, Replay>();
+
+  constructor(parts: HintTrafficParts) {
+    this.#parts = parts;
+  }
+
+  /** Call it in each tick. */
+  sample(): void {
+    const { replayer, replica, self } = this.#parts;
+    for (const [owner, delivered] of replayer.replayed) this.#note(owner, delivered);
+    this.#note(self, replica.hintsReceived);
+  }
+
+  /** True while any node replays hints to this one. */
+  get isReceiving(): boolean {
+    return this.#isReplaying(this.#parts.self);
+  }
+
+  delaysRepairWith(peer: string): boolean {
+    return this.isReceiving || this.#isReplaying(peer);
+  }
+
+  #note(owner: string, delivered: number): void {
+    const now = this.#parts.clock.monotonicMs();
+    const last = this.#replays.get(owner);
+    if (delivered === (last?.delivered ?? 0)) return;
+    const beganAt = last !== undefined && now - last.lastAt < quietMs ? last.beganAt : now;
+    this.#replays.set(owner, { delivered, beganAt, lastAt: now });
+  }
+
+  #isReplaying(owner: string): boolean {
+    const { clock, options } = this.#parts;
+    const now = clock.monotonicMs();
+    const replay = this.#replays.get(owner);
+    if (replay === undefined) return false;
+    return now - replay.lastAt < quietMs && now - replay.beganAt < maxIntervals * options.repairIntervalMs;
+  }
+}
