@@ -86,6 +86,7 @@ const layersOf = {
     'unattended',
     'shop',
     'overload',
+    'recovery',
     'planted-bugs',
     'cli',
   ],

@@ -32,8 +32,8 @@ const oneOfEachScenario = [
   'watchers-read-apart',
   'writes-over-intents',
 ];
-/** The last phase of `overload` has checkers of its own. A run takes long to reach it. */
-const lateBugs = process.env['KV_THOROUGH'] === undefined ? [] : ['passes-send-queue'];
+/** A run takes long to reach the checkers of `recovery`, and those of the last phase of `overload`. */
+const lateBugs = process.env['KV_THOROUGH'] === undefined ? [] : ['passes-send-queue', 'background-never-yields'];
 const searchedBugs = plantedBugs.filter(({ name }) => isSoak || [...oneOfEachScenario, ...lateBugs].includes(name));
 
 const cleanRuns = new Map<string, Promise<SeedResult>>();
@@ -143,6 +143,14 @@ describe('runSeed', () => {
     const { violations, load } = await runClean('overload', seed);
     expect([load?.cause.kind, violations]).toEqual([cause, []]);
   });
+
+  it.each([{ seed: 4, backlog: 'join' }, { seed: 12, backlog: 'hints' }, ...inSoak({ seed: 8, backlog: 'repair' })])(
+    'finds no violation in a recovery by $backlog, seed $seed',
+    { tags: 'thorough' },
+    async ({ seed, backlog }) => {
+      expect(await runClean('recovery', seed)).toMatchObject({ load: { backlog }, violations: [] });
+    },
+  );
 
   it('repeats a run for the same seed, and differs for another', async () => {
     // This seed has watchers, a bank and renames.

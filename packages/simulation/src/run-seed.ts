@@ -2,6 +2,7 @@
 import type { Availability } from './checkers/availability.ts';
 import type { Violation } from './history/history.ts';
 import { type LoadFigures, OverloadRun } from './overload/overload-run.ts';
+import { type RecoveryFigures, RecoveryRun } from './recovery/recovery-run.ts';
 import type { FaultEpisode } from './scenario/fault-plan.ts';
 import type { ScenarioOptions } from './scenario/options.ts';
 import type { OperationCounts } from './scenario/recorder.ts';
@@ -31,8 +32,8 @@ export interface SeedResult {
   readonly plan: readonly FaultEpisode[];
   /** The faults of the scenario `unattended`, whose `plan` is empty. */
   readonly incidents?: readonly Incident[];
-  /** Set only in the scenario `overload`. */
-  readonly load?: LoadFigures;
+  /** Set only in the scenarios `overload` and `recovery`. */
+  readonly load?: LoadFigures | RecoveryFigures;
 }
 
 /** An error in a run is a violation. Rejects only if a check itself fails. */
@@ -57,7 +58,7 @@ export async function runSeed(settings: SeedSettings): Promise<SeedResult> {
     kills: world.faults.kills(),
     ...(simulation instanceof Simulation && { availability: simulation.availability }),
     ...(simulation instanceof UnattendedRun && { incidents: simulation.incidents }),
-    ...(simulation instanceof OverloadRun && { load: simulation.figures }),
+    ...('figures' in simulation && { load: simulation.figures }),
     counts: recorder.counts,
     events: world.scheduler.events,
     virtualMs: world.now,
@@ -82,7 +83,8 @@ function stopAtViolation(simulation: ReturnType<typeof runOf>): void {
   simulation.world.scheduler.after(1000, () => stopAtViolation(simulation));
 }
 
-function runOf(settings: SeedSettings): Simulation | UnattendedRun | ShopRun | OverloadRun {
+function runOf(settings: SeedSettings): Simulation | UnattendedRun | ShopRun | OverloadRun | RecoveryRun {
+  if (settings.scenario === 'recovery') return new RecoveryRun(settings);
   if (settings.scenario === 'overload') return new OverloadRun(settings);
   if (settings.scenario === 'collections') return new ShopRun(settings);
   return settings.scenario === 'unattended' ? new UnattendedRun(settings) : new Simulation(settings);

@@ -181,6 +181,7 @@ const simulations = [
   'unattended',
   'collections',
   'overload',
+  'recovery',
 ];
 
 /** Each entry is the folder of a program, followed by its options. */

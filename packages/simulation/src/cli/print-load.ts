@@ -1,6 +1,7 @@
-/** Prints what a seed of `overload` has drawn, and a table of its phases. */
+/** Prints what a seed of `overload` or `recovery` has drawn, and a table of its phases. */
 import type { PhaseFigures } from '../overload/calls.ts';
 import type { LoadFigures } from '../overload/overload-run.ts';
+import type { RecoveryFigures } from '../recovery/recovery-run.ts';
 
 const columns: Readonly<Record<string, (phase: PhaseFigures) => string | number>> = {
   phase: ({ name }) => name,
@@ -15,7 +16,7 @@ const columns: Readonly<Record<string, (phase: PhaseFigures) => string | number>
   'quiet ms': ({ quietMedianMs }) => quietMedianMs,
 };
 
-export function printLoad({ phases, ...load }: LoadFigures, print: (line: string) => void): void {
+export function printLoad({ phases, ...load }: LoadFigures | RecoveryFigures, print: (line: string) => void): void {
   const row = (cells: readonly (string | number)[]): void =>
     print(cells.map((cell) => (typeof cell === 'number' ? cell.toFixed(0) : cell).padStart(12)).join(''));
   print(`  load    ${JSON.stringify(load)}`);

@@ -1,6 +1,8 @@
 /** The calls of a run of `overload`, and their figures for each phase. */
 import { KvError } from '@kv/client-sdk/core';
+import type { SimulatedNode } from '../cluster/simulated-node.ts';
 import { median } from '../history/median.ts';
+import type { World } from '../world/world.ts';
 
 export interface Call {
   readonly isQuiet: boolean;
@@ -28,8 +30,9 @@ export function failureOf(error: unknown, isRead: boolean): Pick<Call, 'outcome'
  * - `drain`: the crowd begins no more calls, and waits for its last ones.
  * - `recovery`, `after`: the steady load alone.
  * - `order`: waves of the cause, with writers that do not await their calls.
+ * - `idle`, `overloaded`: in the scenario `recovery`, a backlog beside a few requests, and beside a crowd.
  */
-export type PhaseName = 'best' | 'before' | 'cause' | 'drain' | 'recovery' | 'after' | 'order';
+export type PhaseName = 'best' | 'before' | 'cause' | 'drain' | 'recovery' | 'after' | 'order' | 'idle' | 'overloaded';
 
 export interface Span {
   readonly name: PhaseName;
@@ -37,6 +40,21 @@ export interface Span {
   readonly to: number;
   /** The share of the time for which the processors worked, on average. */
   readonly busy: number;
+}
+
+/** Lets a phase pass. */
+export async function measureSpan(
+  name: PhaseName,
+  world: World,
+  nodes: readonly SimulatedNode[],
+  pass: () => Promise<void>,
+): Promise<Span> {
+  const busyMs = (): number => nodes.reduce((sum, { machine }) => sum + (machine.processor?.busyMs ?? 0), 0);
+  const from = world.now;
+  const busyBefore = busyMs();
+  await pass();
+  const to = world.now;
+  return { name, from, to, busy: (busyMs() - busyBefore) / nodes.length / Math.max(1, to - from) };
 }
 
 /** The counts are of the calls that ended in the phase, and the latencies of those that began in it. */

@@ -67,7 +67,7 @@ export function silencesVictim({ kind }: Cause): boolean {
 }
 
 /** The nodes have the product's default timers and budgets, on a healthy network and healthy disks. */
-export function optionsOf(seed: number, { nodes }: Load): ScenarioOptions {
+export function optionsOf(seed: number, { nodes }: Pick<Load, 'nodes'>): ScenarioOptions {
   const drawn = calmed(drawOptions(new SeededRandom(`${seed}/options`), 'overload'));
   const timers = { requestTimeoutMs: 5000, standInAfterMs: 200, hintAfterMs: 500, repairIntervalMs: 60_000 };
   const storage = { memtableBytes: 2 ** 24, blockBytes: 4096, separateBytes: 4096, cacheBytes: 2 ** 24 };

@@ -16,7 +16,7 @@ import { awaitWithin, runUntil } from '../scenario/waits.ts';
 import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { World } from '../world/world.ts';
 import { Callers } from './callers.ts';
-import { type Call, figuresOf, type PhaseFigures, type PhaseName, type Span } from './calls.ts';
+import { type Call, figuresOf, measureSpan, type PhaseFigures, type PhaseName, type Span } from './calls.ts';
 import { beginCause } from './causes.ts';
 import { capacityShare, checkOverload, type Phases, steadyShare } from './check-overload.ts';
 import { drawLoad, type Load, optionsOf, silencesVictim, type WorkKind } from './draw.ts';
@@ -173,12 +173,7 @@ export class OverloadRun {
   }
 
   async #phase(name: PhaseName, pass: () => Promise<void>): Promise<Span> {
-    const nodes = [...this.#cluster.nodes.values()];
-    const busyMs = (): number => nodes.reduce((sum, { machine }) => sum + (machine.processor?.busyMs ?? 0), 0);
-    const [from, busyBefore] = [this.world.now, busyMs()];
-    await pass();
-    const to = this.world.now;
-    const span = { name, from, to, busy: (busyMs() - busyBefore) / nodes.length / Math.max(1, to - from) };
+    const span = await measureSpan(name, this.world, [...this.#cluster.nodes.values()], pass);
     this.#spans.push(span);
     return span;
   }

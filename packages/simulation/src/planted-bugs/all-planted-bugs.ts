@@ -9,6 +9,7 @@ import * as order from './order-bugs.ts';
 import * as overload from './overload-bugs.ts';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 import { type ScenarioName, scenarios } from '../scenario/scenarios.ts';
+import * as scheduler from './scheduler-bugs.ts';
 import * as shop from './shop-bugs.ts';
 import * as siblings from './sibling-bugs.ts';
 import * as slowReads from './slow-read-bugs.ts';
@@ -35,6 +36,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...showing('collections', shop),
   ...showing('overload', overload),
   ...showing('overload', order),
+  ...showing('recovery', scheduler),
 ].sort((a, b) => (a.name < b.name ? -1 : 1));
 
 /** @param bugs a module that exports nothing else */
@@ -56,6 +58,7 @@ export function bugsWithin(scenario: ScenarioName): readonly PlantedBug[] {
     'unattended',
     'collections',
     'overload',
+    'recovery',
   ].includes(scenario);
   if (hasOwnBugs) return plantedBugs.filter(({ within }) => within === scenario);
   return plantedBugs.filter(({ within }) => within === undefined || [scenario, ...keyspaces].includes(within));

@@ -5,6 +5,7 @@
 import type { KeyspaceOptions } from '../options/keyspace-options.ts';
 import { needsLeaps, purgesTombstones } from '../options/purge-options.ts';
 import { drawLoad, type Load, optionsOf } from '../overload/draw.ts';
+import { drawRecovery, type RecoveryLoad, recoveryOptions } from '../recovery/draw.ts';
 import type { FaultEpisode } from '../scenario/fault-plan.ts';
 import type { ScenarioName } from '../scenario/scenarios.ts';
 import { Simulation } from '../scenario/simulation.ts';
@@ -15,7 +16,7 @@ import { plantedBug } from './all-planted-bugs.ts';
 type Drawn = Pick<Simulation, 'options' | 'plan'> &
   Partial<
     Pick<Simulation, 'copiesMove' | 'focus' | 'hasRenames' | 'splits'> &
-      Omit<ReturnType<typeof drawRun>, 'options'> & { load: Load }
+      Omit<ReturnType<typeof drawRun>, 'options'> & { load: Load; recovery: RecoveryLoad }
   >;
 type Condition = (drawn: Drawn) => boolean;
 
@@ -24,6 +25,9 @@ const load =
   (drawn) =>
     drawn.load !== undefined && holds(drawn.load);
 const burstOfChanges = load(({ cause, work }) => cause.kind === 'burst' && work === 'atomic');
+
+const repairsBesideFewCallers: Condition = ({ recovery }) =>
+  recovery?.backlog === 'repair' && recovery.cause.kind === 'burst' && recovery.callers < 50;
 
 const has =
   (...kinds: readonly FaultEpisode['kind'][]): Condition =>
@@ -146,6 +150,8 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'admits-trickle': [load(({ cause }) => cause.kind === 'distance')],
   'answers-before-taken': [keysAreBusy],
   'answers-what-it-lost': [rotsAtRest, readsFromRuns, hasNo('crash', 'wipe')],
+  'background-has-fixed-rate': [({ recovery }) => recovery?.backlog === 'hints'],
+  'background-never-yields': [repairsBesideFewCallers],
   'context-not-kept': [keyspace('siblings', readsOneOfMany), operationsMeet, has('loss')],
   'copies-over-leftovers': halvesMove,
   'counts-hint-twice': [keyspace('eventual', ({ sloppy }) => sloppy), ownersMissWrites],
@@ -275,6 +281,10 @@ export function* promisingSeeds(
   const conditions = [...(conditionsOfBugs[bug] ?? []), ...more];
   const draw = (seed: number): Drawn => {
     if (scenario === 'overload') return { load: drawLoad(seed), options: optionsOf(seed, drawLoad(seed)), plan: [] };
+    if (scenario === 'recovery') {
+      const recovery = drawRecovery(seed);
+      return { recovery, options: recoveryOptions(seed, recovery), plan: [] };
+    }
     return scenario === 'unattended'
       ? { ...drawRun(seed), plan: [] }
       : new Simulation({ scenario, seed, bug: planted });

@@ -23,7 +23,8 @@ export interface PlantedBug extends Replacements {
     | 'atomic'
     | 'unattended'
     | 'collections'
-    | 'overload';
+    | 'overload'
+    | 'recovery';
   /** Makes the SDK clients of `overload`. */
   readonly connect?: typeof connectWith;
   /** True if the bug shows only where partitions split. */

@@ -49,6 +49,7 @@ export interface Scenario {
  * - `unattended`: the keyspaces of `mixed`, in a cluster that must heal itself. It has its own run, see `unattended/`.
  * - `collections`: a shop on `@kv/collections`. It has its own run, see `shop/`.
  * - `overload`: nodes with processors, and more work than they can do. It has its own run, see `overload/`.
+ * - `recovery`: such nodes catch up or join, while they are idle and while they are overloaded. See `recovery/`.
  */
 export const scenarioNames = [
   'eventual',
@@ -64,6 +65,7 @@ export const scenarioNames = [
   'unattended',
   'collections',
   'overload',
+  'recovery',
 ] as const;
 export type ScenarioName = (typeof scenarioNames)[number];
 
@@ -94,6 +96,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     hasFocus: true,
   },
   centres: { keyspaces: ['centres'], faults: true },
+  recovery: { keyspaces: ['eventual'], faults: true },
   overload: { keyspaces: ['eventual', 'strong'], faults: true },
   atomic: { keyspaces: ['strong'], faults: true, moving: 0.2, splitting: 0.3, hasFocus: true, bank: 1, oneCopy: 0.3 },
   collections: { keyspaces: ['strong'], faults: true, oneCopy: 0.3 },
