@@ -22,7 +22,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: 'some keys have lost the majority of their copies: kv status says which members are missing'
+          summary: 'some keys have lost the majority of their replicas: kv status says which nodes are missing'
           runbook: docs/operations/failure-modes.md#two-owners-of-a-key-are-down
       # With one or two copies there is never a margin, so something must also be wrong.
       - alert: KvNoFailureLeft
@@ -60,14 +60,14 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} hears nothing from {{ $value }} members'
+          summary: '{{ $labels.instance }} hears nothing from {{ $value }} nodes'
           runbook: docs/operations/failure-modes.md#the-network-loses-or-delays-messages
       - alert: KvMoveHangs
         expr: min by (job) (kv_members_wanted{rule="waits"}) > 0
         for: 1d
         labels: { severity: warning }
         annotations:
-          summary: 'the cluster has been waiting for a day: GET /v1/cluster/autoscaler says for what, and kv status says how many copies still move'
+          summary: 'the cluster has been waiting for a day: GET /v1/cluster/autoscaler says for what, and kv status says how many replicas still move'
           runbook: docs/operations/add-server.md#add-a-server
 
       - alert: KvReadsFail
@@ -119,7 +119,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} lacks processor time: send fewer requests, or add processors or servers'
+          summary: '{{ $labels.instance }} lacks CPU time: send fewer requests, or add cores or servers'
           runbook: docs/operations/monitoring.md#overload
       - alert: KvEventLoopLate
         expr: nodejs_eventloop_lag_p99_seconds{job="kv"} > 0.2
@@ -168,7 +168,7 @@ groups:
         for: 15m
         labels: { severity: critical }
         annotations:
-          summary: '{{ $value }} damaged ranges of {{ $labels.instance }} do not come back from their other owners'
+          summary: '{{ $value }} corrupted ranges of {{ $labels.instance }} do not come back from their other owners'
           runbook: docs/operations/failure-modes.md#data-on-a-disk-is-corrupted
       - alert: KvHandBackIncomplete
         expr: kv_hand_back_folders{state="incomplete"} > 0

@@ -233,7 +233,7 @@ class Node implements RunningNode {
   }
 
   get member(): ClusterNode {
-    if (this.#member === undefined) throw new Error('the member is not open');
+    if (this.#member === undefined) throw new Error('the node is not open');
     return this.#member;
   }
 

@@ -297,7 +297,7 @@ describe('a node that cannot start', () => {
 
   it('refuses an empty folder unless it is its first start', async () => {
     expect(await failureOf(start({ data: freshFolder() }))).toMatch(
-      /^node-1: .*no identity.*put the original folder back.*run kv invite --replace node-1,/,
+      /^node-1: .*no identity.*put the original directory back.*run kv invite --replace node-1,/,
     );
     const created = start({ data: freshFolder(), create: true });
     await created.ready();
@@ -310,7 +310,7 @@ describe('a node that cannot start', () => {
     };
     const file = join(cluster.folder, 'other.json');
     writeFileSync(file, JSON.stringify(topology));
-    expect(await failureOf(start({ topology: file }))).toMatch(/belongs to member/);
+    expect(await failureOf(start({ topology: file }))).toMatch(/belongs to node/);
   });
 
   it('refuses a folder in use', async () => {
@@ -336,7 +336,7 @@ describe('a node that cannot start', () => {
 
   it('says which member it should have been', async () => {
     expect(await failureOf(start({ node: 'node-9' }))).toMatch(
-      /--node .*names no member of the topology: there is node-1/,
+      /--node .*names no node of the topology: there is node-1/,
     );
   });
 
@@ -348,14 +348,14 @@ describe('a node that cannot start', () => {
     expect(await failureOf(start({ topology: '/no/such/file' }))).toMatch(/cannot read the topology file/);
     const { members, ...rest } = cluster.topology;
     writeFileSync(file, JSON.stringify({ ...rest, partitions: 7, members: [...members, ...members] }));
-    expect(await failureOf(start({ topology: file }))).toMatch(/power of two.*two members with the id/);
+    expect(await failureOf(start({ topology: file }))).toMatch(/power of two.*two nodes with the id/);
   });
 
   it('says which folder it cannot write', async () => {
     const parent = freshFolder();
     writeFileSync(parent, 'a file');
     expect(await failureOf(start({ data: join(parent, 'data'), create: true }))).toContain(
-      `cannot make the folder ${parent}: something that is no folder has that name (EEXIST)`,
+      `cannot make the directory ${parent}: something that is no directory has that name (EEXIST)`,
     );
     if (process.getuid?.() === 0) return;
     const sealed = freshFolder();
@@ -373,7 +373,7 @@ it.skipIf(!existsSync('/proc'))('ends where the system has no place for its fold
     const argv = [...(bundle === undefined ? source : [bundle]), ...args(place)];
     const limits = { encoding: 'utf8', timeout: 50_000, killSignal: 'SIGKILL' } as const;
     const { status, stderr } = spawnSync(process.execPath, argv, limits);
-    expect(stderr).toBe('node-1: cannot make the folder /proc/nope: /proc takes no folders (ENOENT)\n');
+    expect(stderr).toBe('node-1: cannot make the directory /proc/nope: /proc takes no directories (ENOENT)\n');
     expect(status).toBe(1);
   }
 });

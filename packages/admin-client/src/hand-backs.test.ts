@@ -18,15 +18,15 @@ it('the status calls a folder safe to delete only after a complete hand-back', (
     { ...folder, state: 'running' },
     { ...folder, state: 'complete' },
     { ...folder, state: 'incomplete', unmerged: 1 },
-    { ...folder, state: 'incomplete', unreadable: 'a block is damaged' },
+    { ...folder, state: 'incomplete', unreadable: 'a block is corrupted' },
   ];
   const healing = { members: [], awaited: [{ name: 'd', forMs: 100.5 * 3_600_000 }] };
   expect(describeOutlook({ healing, handBacks }, undefined)).toEqual([
     'd was removed: if its server returns within 100 hours, it hands back the writes that only it has',
-    'b is handing back writes from /data/removed-1 (2 keys so far): keep that folder',
+    'b is handing back writes from /data/removed-1 (2 keys so far): keep that directory',
     'b has handed back 2 keys: /data/removed-1 is safe to delete',
-    'b could not hand back 1 key: run kv export-unmerged /data/removed-1 on its server. Delete the folder when you no longer need it',
-    'b cannot read all of /data/removed-1 (a block is damaged), so writes may be missing. Delete the folder when you no longer need it',
+    'b could not hand back 1 key: run kv export-unmerged /data/removed-1 on its server. Delete the directory when you no longer need it',
+    'b cannot read all of /data/removed-1 (a block is corrupted), so writes may be missing. Delete the directory when you no longer need it',
   ]);
 });
 

@@ -13,7 +13,7 @@ export interface HandBack {
 
 export function describeHandBack({ member, folder, state, merged, unmerged, postponed, unreadable }: HandBack): string {
   if (state === 'running') {
-    const running = `${member} is handing back writes from ${folder} (${keys(merged)} so far): keep that folder`;
+    const running = `${member} is handing back writes from ${folder} (${keys(merged)} so far): keep that directory`;
     if (postponed === undefined) return running;
     return `${running}. It retries ${keys(postponed)} that too few owners accepted: see hand-back-postponed in its log`;
   }
@@ -22,7 +22,7 @@ export function describeHandBack({ member, folder, state, merged, unmerged, post
     unreadable === undefined ? [] : [`cannot read all of ${folder} (${unreadable}), so writes may be missing`];
   const remedy = `run kv export-unmerged ${folder} on its server`;
   const refused = unmerged === 0 ? [] : [`could not hand back ${keys(unmerged)}: ${remedy}`];
-  return `${member} ${[...damage, ...refused].join(', and ')}. Delete the folder when you no longer need it`;
+  return `${member} ${[...damage, ...refused].join(', and ')}. Delete the directory when you no longer need it`;
 }
 
 function keys(count: number): string {

@@ -10,7 +10,7 @@ function statusWith(down: number, more: Partial<HealthStatus> = {}): HealthStatu
   return { name: 'n1', ready: true, canLose: { availability: 1 - down }, members, keyspaces: [keyspace], ...more };
 }
 const full = statusWith(0, { name: 'n2', diskFullForMs: 0 });
-const tooFew = 'too few copies of some keys are available';
+const tooFew = 'too few replicas of some keys are available';
 
 it('names why a member has stepped back, and counts a member that reports a problem only once', () => {
   const [first, second, third] = statusWith(1).members;
@@ -30,9 +30,9 @@ it('fails for damaged data only if no other copy is spare', () => {
     return problemsIn(statusWith(down, { members, canLose: { availability: 0 }, ...more }), []);
   };
   expect(withDamage(0)).toEqual([]);
-  expect(withDamage(1)).toEqual(['some keys may have too few copies: n3 is down, n1 has damaged data']);
+  expect(withDamage(1)).toEqual(['some keys may have too few replicas: n3 is down, n1 has corrupted data']);
   expect(withDamage(1, { keyspaces: [{ ...keyspace, replicas: 5 }] })).toEqual([]);
-  expect(withDamage(0, all)).toEqual(['keyspace shop needs all its copies: n1 has damaged data']);
+  expect(withDamage(0, all)).toEqual(['keyspace shop needs all its replicas: n1 has corrupted data']);
 });
 
 it.each<[string, HealthStatus, HealthStatus[], string[]]>([
@@ -42,7 +42,7 @@ it.each<[string, HealthStatus, HealthStatus[], string[]]>([
   ['two are down', statusWith(2), [], [`${tooFew}: n2 is down, n3 is down`]],
   ['one is down and one is full', statusWith(1), [full], [`${tooFew}: n3 is down, the disk of n2 is full`]],
   ['one is down and one starts', statusWith(1, { ready: false }), [], [`${tooFew}: n3 is down, n1 does not serve`]],
-  ['one is down, and writes need all', statusWith(1, all), [], ['keyspace shop needs all its copies: n3 is down']],
+  ['one is down, and writes need all', statusWith(1, all), [], ['keyspace shop needs all its replicas: n3 is down']],
 ])('names the problems if %s', (_, status, others, problems) => {
   expect(problemsIn(status, others)).toEqual(problems);
   const { canLose: _unknown, ...ofOldRelease } = status;

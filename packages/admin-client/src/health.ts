@@ -63,18 +63,18 @@ function shortagesIn(status: HealthStatus, others: readonly HealthStatus[]): str
   });
   const damaged = members
     .filter(({ name, health }) => health?.problems.includes('damaged') && !isCounted(name))
-    .map(({ name }) => `${name} has damaged data`);
+    .map(({ name }) => `${name} has corrupted data`);
   const causes = [...away, ...refusing, ...damaged];
   const because = causes.length === 0 ? '' : `: ${causes.join(', ')}`;
   const fewestCopies = Math.min(...keyspaces.map(({ replicas }) => replicas));
   const spareAtWorst = Math.floor((fewestCopies - 1) / 2) - away.length;
   const spare = canLose?.availability ?? spareAtWorst;
-  if (refusing.length > spare) return [`too few copies of some keys are available${because}`];
+  if (refusing.length > spare) return [`too few replicas of some keys are available${because}`];
   // Damage never takes `canLose` below 0, because members do not tell each other which keys they have lost.
-  if (damaged.length > 0 && spare === 0 && spareAtWorst <= 0) return [`some keys may have too few copies${because}`];
+  if (damaged.length > 0 && spare === 0 && spareAtWorst <= 0) return [`some keys may have too few replicas${because}`];
   if (causes.length === 0) return [];
   return keyspaces
     .filter(({ readLevel, writeLevel }) => readLevel === 'all' || writeLevel === 'all')
     .filter(({ sloppy, replicas }) => !sloppy || members.length - causes.length < replicas)
-    .map(({ name }) => `keyspace ${name} needs all its copies${because}`);
+    .map(({ name }) => `keyspace ${name} needs all its replicas${because}`);
 }

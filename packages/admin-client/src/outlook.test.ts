@@ -21,8 +21,8 @@ it.each([
   [{ data: 2, availability: 1 }, 'any node can fail, and requests still succeed'],
   [{ data: 4, availability: 2 }, 'any 2 nodes can fail, and requests still succeed'],
   [{ data: 1, availability: 0 }, 'if one more node fails, some requests fail'],
-  [{ data: 0, availability: -1 }, 'too few copies of some keys answer: some requests fail'],
-  [{ data: -1, availability: -1 }, 'no member that answers has a copy of some keys'],
+  [{ data: 0, availability: -1 }, 'too few replicas of some keys answer: some requests fail'],
+  [{ data: -1, availability: -1 }, 'no node that answers has a replica of some keys'],
 ])('%j in words', async (canLose, text) => {
   expect(await said({ canLose }, still)).toEqual([text]);
 });
@@ -32,7 +32,7 @@ it('tells whether a rack or a data centre can be lost', async () => {
   const dataCentre = { data: true, availability: false, voters: false };
   expect((await said({ canLose: { data: 2, availability: 1, rack, dataCentre } }, still)).slice(1)).toEqual([
     'any rack can fail, and requests still succeed',
-    'if a data centre fails, requests that need a majority of all copies may fail, and most voters may be gone',
+    'if a data centre fails, requests that need a majority of all replicas may fail, and most voters may be gone',
   ]);
 });
 
@@ -61,7 +61,7 @@ it('tells why a move makes no progress', async () => {
 it('says once that a move waits for room', async () => {
   const because = 'node-1 has 1.0 GB free, and keeps 2.0 GB for writes';
   const plan = { ...still, state: 'moving', waitingForRoom: { because } };
-  expect((await said({}, plan)).slice(1)).toEqual([`paused for lack of room: ${because}`]);
+  expect((await said({}, plan)).slice(1)).toEqual([`paused for lack of disk space: ${because}`]);
   const later = await said({}, { ...plan, stalled: { seconds: 45, because } });
   expect(later.slice(1)).toEqual([`no progress for 45 s: ${because}`]);
 });
@@ -75,7 +75,7 @@ it.each([
     { members: [{ name: 'n2', downForMs: 61_000, because: 'add a server' }] },
     'n2 has been out of service for 61 s: add a server',
   ],
-  [{ maintenanceMs: 600_000, members: [] }, 'maintenance: no member is removed for 10 minutes'],
+  [{ maintenanceMs: 600_000, members: [] }, 'maintenance: no node is removed for 10 minutes'],
 ])('tells what holds healing back: %j', async (healing, text) => {
   expect(await said({ healing }, still)).toEqual([text]);
 });
@@ -86,7 +86,7 @@ it.each([
 ])('one line names the overloaded members %j, and says what to do', (names, who) => {
   const members = ['a', 'b', 'c'].map((name) => ({ name, health: names.includes(name) ? { overloaded: true } : {} }));
   expect(describeOutlook({ members }, undefined)).toEqual([
-    `${who} overloaded: requests wait for processor time; send fewer, or add processors or servers`,
+    `${who} overloaded: requests wait for CPU time; send fewer, or add cores or servers`,
   ]);
 });
 

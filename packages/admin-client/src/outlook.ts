@@ -79,7 +79,7 @@ function describeOverload(members: readonly Member[]): string[] {
   const names = members.filter(({ health }) => health?.overloaded).map(({ name }) => name);
   if (names.length === 0) return [];
   const who = `${names.join(', ')} ${names.length === 1 ? 'is' : 'are'}`;
-  return [`${who} overloaded: requests wait for processor time; send fewer, or add processors or servers`];
+  return [`${who} overloaded: requests wait for CPU time; send fewer, or add cores or servers`];
 }
 
 function describeCatchingUp(member: MemberActivity): string[] {
@@ -93,9 +93,9 @@ function describeCatchingUp(member: MemberActivity): string[] {
 }
 
 function describeLosable({ data, availability, reads = availability }: Losable): string {
-  if (data < 0) return 'no member that answers has a copy of some keys';
-  if (availability < 0 && reads >= 0) return 'too few copies of some keys have room: some writes fail';
-  if (availability < 0) return 'too few copies of some keys answer: some requests fail';
+  if (data < 0) return 'no node that answers has a replica of some keys';
+  if (availability < 0 && reads >= 0) return 'too few replicas of some keys have disk space: some writes fail';
+  if (availability < 0) return 'too few replicas of some keys answer: some requests fail';
   if (availability === 0) return 'if one more node fails, some requests fail';
   return `any ${availability === 1 ? 'node' : `${availability} nodes`} can fail, and requests still succeed`;
 }
@@ -103,8 +103,8 @@ function describeLosable({ data, availability, reads = availability }: Losable):
 function describeDomain(domain: string, { data, availability, voters }: LosableDomain): string {
   if (data && availability && voters) return `any ${domain} can fail, and requests still succeed`;
   const harms = [
-    ...(data ? [] : ['some keys may have no copy']),
-    ...(data && !availability ? ['requests that need a majority of all copies may fail'] : []),
+    ...(data ? [] : ['some keys may have no replica']),
+    ...(data && !availability ? ['requests that need a majority of all replicas may fail'] : []),
     ...(voters ? [] : ['most voters may be gone']),
   ];
   return `if a ${domain} fails, ${harms.join(', and ')}`;
@@ -117,7 +117,7 @@ function describeHealing({ maintenanceMs, members }: Healing): string[] {
     ({ name, downForMs, because }) => `${name} has been out of service for ${time(downForMs)}: ${because}`,
   );
   if (maintenanceMs === undefined || down.length > 0) return down;
-  return [`maintenance: no member is removed for ${time(maintenanceMs)}`];
+  return [`maintenance: no node is removed for ${time(maintenanceMs)}`];
 }
 
 function describeAwaited({ name, forMs }: NonNullable<Healing['awaited']>[number]): string {
@@ -139,7 +139,7 @@ export function describePlan(plan: Plan): string[] {
   const stall =
     stalled === undefined ? [] : [`no progress for ${describeSeconds(stalled.seconds)}: ${stalled.because}`];
   const isNews = waitingForRoom !== undefined && waitingForRoom.because !== stalled?.because;
-  const room = isNews ? [`paused for lack of room: ${waitingForRoom.because}`] : [];
+  const room = isNews ? [`paused for lack of disk space: ${waitingForRoom.because}`] : [];
   return [`${what}: ${copies.left} of ${copies.left + copies.moved} left${size}${waiting}`, ...room, ...stall];
 }
 

@@ -123,7 +123,7 @@ describe('is held back', () => {
     expect(full.run(hour, () => ({ operations: 9000 }))).toEqual({
       members: 6,
       rule: 'bounds',
-      because: '1500 operations a second for each member, above the target of 300 for 60 s, but 6 members are the most',
+      because: '1500 operations a second for each node, above the target of 300 for 60 s, but 6 nodes are the most',
     });
     const small = new Cluster(1, bounds);
     expect(small.run(1, () => idle)).toMatchObject({ members: 3, rule: 'bounds' });
@@ -133,7 +133,7 @@ describe('is held back', () => {
     const busy = () => ({ operations: 9000 });
     const full = new Cluster(4, bounds);
     expect(full.run(hour, busy, { vacancies: 0 })).toMatchObject({ members: 4, rule: 'bounds' });
-    expect(full.last?.because).toMatch(/above the target .*, but the cluster can take no more members$/);
+    expect(full.last?.because).toMatch(/above the target .*, but the cluster can take no more nodes$/);
     const nearlyFull = new Cluster(4, bounds);
     nearlyFull.run(100, busy, { vacancies: 1 });
     expect(nearlyFull.members).toBe(5);
@@ -164,12 +164,7 @@ describe('explains', () => {
   const options = { ...bounds, latencyMs: 50 };
 
   it.each([
-    [
-      'operations',
-      { operations: 1300 },
-      5,
-      '433 operations a second for each member, above the target of 300 for 60 s',
-    ],
+    ['operations', { operations: 1300 }, 5, '433 operations a second for each node, above the target of 300 for 60 s'],
     ['loop', { loop: 2.4 }, 4, 'event loops at work 80 % of the time, above the target of 60 % for 60 s'],
     ['disk', { disk: 2.2 }, 4, 'disks 73 % full, above the target of 70 % for 60 s'],
     ['latencyMs', { latencyMs: 200 }, 4, 'slow reads of 200 ms, above the target of 50 ms for 60 s'],
@@ -188,9 +183,9 @@ describe('explains', () => {
     const autoscaler = new Autoscaler(options);
     const loads = Array.from({ length: 4 }, () => ({ ...idle, operations: 150 }));
     const decisions = Array.from({ length: 301 }, (_, second) => autoscaler.decide({ nowMs: second * 1000, loads }));
-    const steady = '150 operations a second for each member, within the target of 300';
+    const steady = '150 operations a second for each node, within the target of 300';
     expect(decisions[299]).toEqual({ members: 4, rule: 'steady', because: steady });
-    const spare = '3 members would have been below 80 % of every target for 300 s';
+    const spare = '3 nodes would have been below 80 % of every target for 300 s';
     expect(decisions[300]).toEqual({ members: 3, rule: 'spare', because: spare });
   });
 });

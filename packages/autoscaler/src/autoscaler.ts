@@ -59,7 +59,7 @@ export class Autoscaler {
     this.#down = down;
     if (waitingFor !== undefined) return { members: loads.length + down, rule: 'waits', because: waitingFor };
     const { members, rule, because } = withinVacancies(this.#decideForLive(situation), situation);
-    const note = down === 0 ? '' : `; ${down === 1 ? '1 member is' : `${down} members are`} down`;
+    const note = down === 0 ? '' : `; ${down === 1 ? '1 node is' : `${down} nodes are`} down`;
     return { members: members + down, rule, because: because + note };
   }
 
@@ -73,7 +73,7 @@ export class Autoscaler {
     const isWhole = this.#down === 0;
     // A member that is down may only be restarting.
     const isMissing = allowed > members && nowMs - this.#sinceMs >= this.#options.outAfterMs;
-    const because = `there are to be ${minMembers} to ${maxMembers} members, not ${members}`;
+    const because = `there are to be ${minMembers} to ${maxMembers} nodes, not ${members}`;
     const bounded = { members: allowed, rule: 'bounds', because } as const;
     if (isWhole && allowed !== members) return bounded;
     const isOverloaded = loads.some(({ overloaded }) => overloaded);
@@ -90,7 +90,7 @@ export class Autoscaler {
     const [first] = needs.sort((a, b) => b.members - a.members);
     if (first === undefined || first.members === members) return first;
     if (members < maxMembers) return { ...first, members: Math.min(maxMembers, first.members) };
-    return { members, rule: 'bounds', because: `${first.because}, but ${maxMembers} members are the most` };
+    return { members, rule: 'bounds', because: `${first.because}, but ${maxMembers} nodes are the most` };
   }
 
   /** Returns what this measure alone asks for, or undefined if it is within its target and its limit. */
@@ -165,7 +165,7 @@ export class Autoscaler {
     const { slotsToRemove } = this.#history;
     this.#hasSpare = this.#history.lasted(slotsToRemove, this.#hasSpare ? stillLasting : lasting, isSpare);
     if (!this.#hasSpare) return undefined;
-    const because = `${left} members would have been below ${maxAfterwards * 100} % of every target for ${inSeconds(this.#options.inAfterMs)}`;
+    const because = `${left} nodes would have been below ${maxAfterwards * 100} % of every target for ${inSeconds(this.#options.inAfterMs)}`;
     return { members: left, rule: 'spare', because };
   }
 
@@ -185,7 +185,7 @@ export class Autoscaler {
   #describeBusiest(measure: Measure, { loads }: Situation): string {
     const [target, figure] = [this.#options[measure], figures[measure]];
     const { members, peak } = this.#history.recent[measure];
-    const name = loads[members.indexOf(peak)]?.name ?? 'one member';
+    const name = loads[members.indexOf(peak)]?.name ?? 'one node';
     return `${ofOne[measure](name, figure(peak * target))}, above the limit of ${figure(this.#limitOf(measure) * target)}`;
   }
 }
@@ -198,6 +198,6 @@ function withoutEffectsOfOverload(load: MemberLoad): MemberLoad {
 function withinVacancies(decision: Decision, { loads, vacancies = Number.POSITIVE_INFINITY }: Situation): Decision {
   const members = loads.length + vacancies;
   if (decision.members <= members) return decision;
-  const limit = vacancies === 0 ? 'no more members' : `only ${vacancies} more`;
+  const limit = vacancies === 0 ? 'no more nodes' : `only ${vacancies} more`;
   return { members, rule: 'bounds', because: `${decision.because}, but the cluster can take ${limit}` };
 }

@@ -15,13 +15,13 @@ export const figures: Readonly<Record<Measure, (value: number) => string>> = {
 
 /** Describes the average of all members. */
 export const ofAll: Readonly<Record<Measure, (figure: string) => string>> = {
-  operations: (figure) => `${figure} operations a second for each member`,
+  operations: (figure) => `${figure} operations a second for each node`,
   loop: (figure) => `event loops at work ${figure} of the time`,
   disk: (figure) => `disks ${figure} full`,
   latencyMs: (figure) => `slow reads of ${figure}`,
   diskLoad: (figure) => `disks ${figure} busy`,
   refused: (figure) => `${figure} of the requests refused as busy`,
-  overloaded: (figure) => `members short of processor time ${figure} of the time`,
+  overloaded: (figure) => `nodes short of CPU time ${figure} of the time`,
 };
 
 /** Describes one member. */
@@ -32,7 +32,7 @@ export const ofOne: Readonly<Record<Measure, (member: string, figure: string) =>
   latencyMs: (member, figure) => `slow reads of ${figure} at ${member}`,
   diskLoad: (member, figure) => `the disk of ${member} ${figure} busy`,
   refused: (member, figure) => `${figure} of the requests refused as busy by ${member}`,
-  overloaded: (member, figure) => `${member} short of processor time ${figure} of the time`,
+  overloaded: (member, figure) => `${member} short of CPU time ${figure} of the time`,
 };
 
 export function inSeconds(ms: number): string {

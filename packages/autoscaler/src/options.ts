@@ -36,7 +36,7 @@ export function settle(options: AutoscalerConfig): Settled {
   const { minMembers, maxMembers, outAfterMs, inAfterMs } = settled;
   if (!(Number.isInteger(minMembers) && Number.isInteger(maxMembers) && minMembers >= 1 && maxMembers >= minMembers)) {
     throw new RangeError(
-      `the minimum and maximum of members must be whole numbers with 1 ≤ minimum ≤ maximum, got ${minMembers} and ${maxMembers}`,
+      `the minimum and maximum of nodes must be whole numbers with 1 ≤ minimum ≤ maximum, got ${minMembers} and ${maxMembers}`,
     );
   }
   if (!measures.some((name) => Number.isFinite(optional.includes(name) ? options[name] : settled[name])))
@@ -45,7 +45,7 @@ export function settle(options: AutoscalerConfig): Settled {
   if (wrong !== undefined) throw new RangeError(`${wrong} must be above 0, got ${settled[wrong]}`);
   if (!(inAfterMs >= outAfterMs)) {
     throw new RangeError(
-      `the delay before removing a member must be at least the delay before adding one, ${outAfterMs} ms, got ${inAfterMs}`,
+      `the delay before removing a node must be at least the delay before adding one, ${outAfterMs} ms, got ${inAfterMs}`,
     );
   }
   return settled;

@@ -64,8 +64,8 @@ describe('overload', () => {
   const starved = { overloaded: 1, diskLoad: 1, refused: 0.5, latencyMs: 900 };
 
   it.each([
-    [4, 0.5, 5, 'overloaded', 'members short of processor time 100 % of the time, above the target of 50 % for 60 s'],
-    [1, 0.5, 5, 'overloaded', 'node-1 short of processor time 100 % of the time, above the limit of 67 % for 60 s'],
+    [4, 0.5, 5, 'overloaded', 'nodes short of CPU time 100 % of the time, above the target of 50 % for 60 s'],
+    [1, 0.5, 5, 'overloaded', 'node-1 short of CPU time 100 % of the time, above the limit of 67 % for 60 s'],
     [4, 1, 7, 'loop', 'event loops at work 100 % of the time, above the target of 60 % for 60 s'],
   ])('of %i members with event loops at %d is blamed on the processor', (busy, loop, members, rule, because) => {
     const loads = loadsOf(4, busy, { ...starved, loop });
@@ -117,7 +117,7 @@ describe('while a member is down', () => {
     expect(watch(4)(70, { loads: loadsOf(3, 3, { loop: 1 }), down: 1 })).toEqual({
       members: 5,
       rule: 'loop',
-      because: 'event loops at work 100 % of the time, above the target of 60 % for 60 s; 1 member is down',
+      because: 'event loops at work 100 % of the time, above the target of 60 % for 60 s; 1 node is down',
     });
   });
 

@@ -20,8 +20,8 @@ export async function backUp(cluster: EmbeddedCluster, folder: string, to: strin
   const target = await resolveLinks(resolve(to));
   const partial = `${target}.partial-${randomUUID()}`;
   try {
-    if (relative(folder, target).split(sep)[0] !== '..') throw new Error('it is inside the folder of the store');
-    if ((await namesIn(target)).length > 0) throw new Error('it is not empty: choose a new folder');
+    if (relative(folder, target).split(sep)[0] !== '..') throw new Error('it is inside the directory of the store');
+    if ((await namesIn(target)).length > 0) throw new Error('it is not empty: choose a new directory');
     await cluster.whileRunning(async (member, { name }) => {
       await copyStorage(member, join(folder, name), join(partial, name));
       await copyFiles(folder, partial, ['cluster.json']);
@@ -49,7 +49,7 @@ async function copyStorage({ copies }: ClusterNode, from: string, to: string): P
   try {
     await copies.make(name).complete;
     const [damage] = await copies.verify();
-    if (damage !== undefined) throw new Error(`the store is damaged: ${damage}`);
+    if (damage !== undefined) throw new Error(`the store is corrupted: ${damage}`);
     makeFolder(to);
     await copyFiles(join(checkpoints, name), to, await readdir(join(checkpoints, name)));
     await copyFiles(from, to, ['identity.json']);

@@ -65,7 +65,7 @@ describe('backup', () => {
     await kv.node(1).stop();
     await expect(kv.backup(join(parent, 'copy'))).rejects.toMatchObject(refusal('node-1 is stopped'));
     await using inMemory = await openKv();
-    await expect(inMemory.backup(join(parent, 'copy'))).rejects.toMatchObject(refusal('needs a store in a folder'));
+    await expect(inMemory.backup(join(parent, 'copy'))).rejects.toMatchObject(refusal('needs a store in a directory'));
     expect(readdirSync(parent)).toEqual(['data']);
   });
 });

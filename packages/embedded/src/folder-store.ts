@@ -98,7 +98,7 @@ function explain(cause: unknown, folder: string): EmbeddedError {
   if (code === 'LOCKED') {
     // Next.js sets this variable in all its processes.
     const remedy = process.env['NEXT_RUNTIME'] ? remedyForNext : remedyForSharing;
-    const advice = `only one process can open a folder. ${remedy}`;
+    const advice = `only one process can open a directory. ${remedy}`;
     return new EmbeddedError('DATA_IN_USE', `${folder} is in use (${message}): ${advice}`, { cause });
   }
   const text = message.includes(folder) ? message : `cannot open ${folder}: ${message}`;

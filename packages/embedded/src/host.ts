@@ -60,7 +60,7 @@ export async function startHost(cluster: EmbeddedCluster): Promise<Host> {
     stop: () => cluster.stop(member),
     start: () => cluster.start([member]),
   });
-  const inMemory = 'needs a store in a folder: pass the option data to openKv';
+  const inMemory = 'needs a store in a directory: pass the option data to openKv';
   return {
     ...{ transport, clocks, addresses: members.map(({ address }) => address), nodes: members.map(nodeOf) },
     backup: () => Promise.reject(new EmbeddedError('BACKUP_FAILED', `backup ${inMemory}`)),

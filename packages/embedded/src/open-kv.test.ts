@@ -176,10 +176,10 @@ it.each([
   [{ memoryBudget: 64 * 1024 * 1024 }, 'memoryBudget must be a whole number from 16 to 1048576'],
   [{ timeoutMs: Number.NaN }, 'timeoutMs must be'],
   [{ tracer: null }, 'tracer must be'],
-  [{ data: '' }, "data must be the path of a folder, got ''"],
+  [{ data: '' }, "data must be the path of a directory, got ''"],
   [{ data: null }, 'got null'],
   [{ data: ':memory:' }, 'leave out the option data'],
-  [{ data: './data', nodes: 3 }, 'a store in a folder has one node'],
+  [{ data: './data', nodes: 3 }, 'a store in a directory has one node'],
 ])('refuses the options %j', async (options, message) => {
   const opening = openKv(options as OpenKvOptions);
   await expect(opening).rejects.toThrow(EmbeddedError);

@@ -31,7 +31,7 @@ const defaultMemoryBudget = 32;
 
 const undefinedData =
   'openKv({ data: undefined }) keeps all data in memory, and loses it when the process ends. ' +
-  'To keep the data, pass the path of a folder. For a store in memory, leave data out.';
+  'To keep the data, pass the path of a directory. For a store in memory, leave data out.';
 
 /** The warnings that this process has emitted. Each is emitted once. */
 const warned = new Set<string>();

@@ -39,13 +39,13 @@ export function checkOptions(options: OpenKvOptions): void {
   if (data === undefined) return;
   if (checkedFolder('data', data) === ':memory:') throw invalid('for a store in memory, leave out the option data');
   if (nodes > 1)
-    throw invalid(`a store in a folder has one node: for ${nodes}, run kv start --nodes ${nodes} --data DIR`);
+    throw invalid(`a store in a directory has one node: for ${nodes}, run kv start --nodes ${nodes} --data DIR`);
 }
 
 /** @throws EmbeddedError INVALID_OPTION */
 export function checkedFolder(name: string, path: unknown): string {
   if (typeof path === 'string' && path !== '') return path;
-  throw invalid(`${name} must be the path of a folder, got ${inspect(path)}`);
+  throw invalid(`${name} must be the path of a directory, got ${inspect(path)}`);
 }
 
 /** @param options of `serve` @throws EmbeddedError INVALID_OPTION */

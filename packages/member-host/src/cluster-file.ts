@@ -102,7 +102,7 @@ function parseCluster(folder: string, text: string): RememberedCluster {
     throw damaged(folder, `its version is ${JSON.stringify(version)} and this program knows version ${formatVersion}`);
   }
   if (typeof clusterId !== 'string' || !Array.isArray(members) || members.length === 0) {
-    throw damaged(folder, 'it names no cluster or no members');
+    throw damaged(folder, 'it names no cluster or no nodes');
   }
   return { clusterId, members: members.map((member: unknown, index) => parseMember(folder, member, index)) };
 }
@@ -110,7 +110,7 @@ function parseCluster(folder: string, text: string): RememberedCluster {
 function parseMember(folder: string, value: unknown, index: number): RememberedMember {
   const { id, name, created } = (value ?? {}) as Record<string, unknown>;
   if (typeof id !== 'string' || typeof name !== 'string' || typeof created !== 'boolean' || !(numberOf(name) > index)) {
-    throw damaged(folder, `its member ${index + 1} is not one of ours`);
+    throw damaged(folder, `its node ${index + 1} is not one of ours`);
   }
   return { id, name, created };
 }
@@ -123,7 +123,7 @@ function refuseOrphanNodes(folder: string): void {
 }
 
 function damaged(folder: string, reason: string, cause?: unknown): FolderError {
-  const advice = 'Restore it, or start afresh in another folder';
+  const advice = 'Restore it, or start afresh in another directory';
   const message = `${join(folder, clusterFileName)} cannot be used: ${reason}. ${advice}`;
   return new FolderError('DATA_DAMAGED', message, { cause });
 }

@@ -29,7 +29,7 @@ export function prepareDataFolder(folder: string): void {
   if (process.platform === 'win32') {
     throw new FolderError(
       'DATA_UNWRITABLE',
-      `cannot use the data folder ${folder}: Windows is not supported: use WSL or a container`,
+      `cannot use the data directory ${folder}: Windows is not supported: use WSL or a container`,
     );
   }
   tryWriting(folder, () => makeFolder(folder));
@@ -55,8 +55,10 @@ function tryWriting(folder: string, write: () => void): void {
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException;
     const reason = cause instanceof FolderError ? message : `cannot write in it (${code})`;
-    const advice = 'choose a folder that you can write in';
-    throw new FolderError('DATA_UNWRITABLE', `cannot use the data folder ${folder}: ${reason}: ${advice}`, { cause });
+    const advice = 'choose a directory that you can write in';
+    throw new FolderError('DATA_UNWRITABLE', `cannot use the data directory ${folder}: ${reason}: ${advice}`, {
+      cause,
+    });
   }
 }
 
@@ -68,6 +70,6 @@ function refuseForeignFiles(folder: string): void {
   const more = foreign.length === 1 ? '' : ` and ${foreign.length - 1} more`;
   throw new FolderError(
     'DATA_FOREIGN',
-    `${folder} is not the data folder of a cluster, but holds ${foreign[0]}${more}: choose a new or empty folder`,
+    `${folder} is not the data directory of a cluster, but holds ${foreign[0]}${more}: choose a new or empty directory`,
   );
 }

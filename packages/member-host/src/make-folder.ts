@@ -28,7 +28,7 @@ function makeStep(path: string, mode: number): void {
     // Another process may have made it at the same moment.
     if (isFolder(path)) return;
     const reason = reasonOf(cause as NodeJS.ErrnoException, parent);
-    throw new FolderError('FOLDER_UNAVAILABLE', `cannot make the folder ${path}: ${reason}`, { cause });
+    throw new FolderError('FOLDER_UNAVAILABLE', `cannot make the directory ${path}: ${reason}`, { cause });
   }
 }
 
@@ -42,8 +42,8 @@ function isFolder(path: string): boolean {
 
 function reasonOf({ code = '', message }: NodeJS.ErrnoException, parent: string): string {
   const reasons: Readonly<Record<string, string>> = {
-    EEXIST: 'something that is no folder has that name',
-    ENOENT: `${parent} takes no folders`,
+    EEXIST: 'something that is no directory has that name',
+    ENOENT: `${parent} takes no directories`,
     EACCES: `this user may not write in ${parent}`,
     EROFS: `${parent} cannot be written`,
     ENOSPC: 'the disk is full',

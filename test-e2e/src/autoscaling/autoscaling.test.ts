@@ -17,9 +17,7 @@ it('adds a node when the load rises and removes it when the load falls, without 
   expect({ staleReads, lost }).toEqual({ staleReads: 0, lost: 0 });
   const wishes = said.filter((line) => line.startsWith('the cluster wants'));
   expect(wishes).toEqual([
-    expect.stringMatching(/^the cluster wants 4 nodes, and has 3: \d+ operations a second for each member, above/),
-    expect.stringMatching(
-      /^the cluster wants 3 nodes, and has 4: 3 members would have been below 80 % of every target/,
-    ),
+    expect.stringMatching(/^the cluster wants 4 nodes, and has 3: \d+ operations a second for each node, above/),
+    expect.stringMatching(/^the cluster wants 3 nodes, and has 4: 3 nodes would have been below 80 % of every target/),
   ]);
 });

@@ -196,7 +196,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
 
   it('repairs all copies', async () => {
     const [repair = ''] = await blocksOf('repair');
-    expect(await type(ownMachine, repair)).toContain('all copies have the writes from before the repair');
+    expect(await type(ownMachine, repair)).toContain('all replicas have the writes from before the repair');
   });
 
   it('lets the cluster choose its size', async () => {
@@ -372,7 +372,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
       await until(haveAll(4));
       await stop(heir);
       await until(isDown);
-      expect(await type(singleMachine, remove)).toContain('the others restore the copies that node-2 had');
+      expect(await type(singleMachine, remove)).toContain('the others restore the replicas that node-2 had');
       await until(haveAll(3));
       expect(await type(singleMachine, `curl --silent --fail ${key}`)).toBe('hello');
     },

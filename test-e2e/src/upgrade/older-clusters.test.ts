@@ -14,7 +14,7 @@ import { install, presentProgram, unpackRelease } from './release.ts';
 
 const run = promisify(execFile);
 
-const refusal = /node-\d runs a release before 0\.4\.0.* upgrade all members to 0\.4\.0 first, or stop all members/;
+const refusal = /node-\d runs a release before 0\.4\.0.* upgrade all nodes to 0\.4\.0 first, or stop all nodes/;
 
 const title =
   "a cluster of %s serves today's client, is refused by a node of today, and starts on today's nodes after a stop, after which its servers cannot join";

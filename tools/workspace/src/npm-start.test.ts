@@ -192,7 +192,7 @@ describe.skipIf(!isInstalled(root))('npm start', { timeout: 600_000 }, () => {
     await nameless.shows('--data needs the name of a folder');
     const unwritable = npm('start', '--', '--data', join(file, 'below'));
     expect(await ended(unwritable.child)).not.toBe(0);
-    await unwritable.shows('choose a folder that you can write in: npm start -- --data DIR');
+    await unwritable.shows('choose a directory that you can write in: npm start -- --data DIR');
   });
 });
 
@@ -216,7 +216,7 @@ describe.skipIf(!isInstalled(root) || process.getuid?.() !== 0)(
       const refused = asNobody();
       expect(await ended(refused.child)).toBe(1);
       expect(refused.output()).toMatch(
-        /cannot make the folder .*\(EACCES\): choose a folder that you can write in: npm start/,
+        /cannot make the directory .*\(EACCES\): choose a directory that you can write in: npm start/,
       );
       expect(refused.output()).not.toMatch(/^ +at /m);
     });

@@ -89,7 +89,7 @@ function resultOf(runs: readonly Run[]): RepairResult {
       ...runs.flatMap(({ problem }) => problem ?? []),
       ...[...silent]
         .filter((name) => !runs.some(({ member, problem }) => member.name === name && problem !== undefined))
-        .map((name) => `${name} does not answer the other members`),
+        .map((name) => `${name} does not answer the other nodes`),
     ],
   };
 }

@@ -19,7 +19,7 @@ it('asks a restarted member again, and waits until the damage is repaired', asyn
 
 it.each([
   [{ ...done, bytesLeft: 5 }, 'node-1 made no progress in verifying its files: see its log'],
-  [healing, 'node-1 has damaged data that is not repaired yet: see its log'],
+  [healing, 'node-1 has corrupted data that is not repaired yet: see its log'],
   [{ ...done, unhealed: ['1.run'] }, 'node-1 cannot repair 1.run: see its log'],
 ])('reports a member whose files may still be damaged: %#', async (answer, problem) => {
   expect((await verifyAll([member], { ask: async () => answer, show, patienceMs: 0 })).problems).toEqual([problem]);

@@ -75,7 +75,7 @@ async function advance(run: Run, ask: RepairOptions['ask']): Promise<void> {
 
 function describeUnfinished({ member, latest }: Run): string {
   if (latest?.bytesLeft !== undefined) return `${member.name} made no progress in verifying its files: see its log`;
-  return `${member.name} has damaged data that is not repaired yet: see its log`;
+  return `${member.name} has corrupted data that is not repaired yet: see its log`;
 }
 
 function progressOf(answers: readonly Answer[]): Progress {
@@ -85,7 +85,7 @@ function progressOf(answers: readonly Answer[]): Progress {
     return { text: `verifying files: ${describeBytes(left)} left`, fraction: bytes / Math.max(1, bytes + left) };
   }
   const ranges = sum(answers.map(({ healing }) => healing.ranges));
-  return { text: `repairing damaged data, which takes at least a minute: ${ranges} ranges left` };
+  return { text: `repairing corrupted data, which takes at least a minute: ${ranges} ranges left` };
 }
 
 function resultOf(runs: readonly Run[]): VerifyResult {

@@ -31,7 +31,7 @@ it('refuses a restore that does not fit, and names members whose room is not kno
       message: expect.stringContaining('restored: b would get about 2.0 kB') as unknown,
     }),
   );
-  expect(checkDisks(needed, mapOf({ a: 5000 }))).toContain('the room of b was not checked');
+  expect(checkDisks(needed, mapOf({ a: 5000 }))).toContain('the disk space of b was not checked');
   expect(checkDisks(needed, mapOf({ a: 5000, b: 2000 }))).toBeUndefined();
 });
 
@@ -47,5 +47,5 @@ it('asks again when half of the room is used, and pauses until there is more', a
   expect(answers).toEqual([0, 100]);
   await awaitRoom(20);
   expect(answers).toEqual([]);
-  expect(warnings).toEqual([expect.stringContaining('paused until there is room on a:')]);
+  expect(warnings).toEqual([expect.stringContaining('paused until there is disk space on a:')]);
 });

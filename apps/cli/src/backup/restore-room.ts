@@ -89,7 +89,7 @@ export function checkDisks(needed: ReadonlyMap<string, number>, room: ReadonlyMa
   const short = [...needed].flatMap(([name, bytes]) => {
     const spare = room.get(name) ?? Number.POSITIVE_INFINITY;
     return bytes > spare
-      ? [`${name} would get about ${describeBytes(bytes)}, and has room for ${describeBytes(spare)}`]
+      ? [`${name} would get about ${describeBytes(bytes)}, and has space for ${describeBytes(spare)}`]
       : [];
   });
   if (short.length > 0) {
@@ -119,7 +119,7 @@ export function pauseForRoom(
         allowed = { bytes: least / 2 - bytes, until: performance.now() + freshMs };
         return;
       }
-      if (!hasWarned) warn(`paused until there is room on ${full.join(', ')}: free some space, or press Ctrl-C`);
+      if (!hasWarned) warn(`paused until there is disk space on ${full.join(', ')}: free some space, or press Ctrl-C`);
       await pause(pollMs);
       stopped.throwIfAborted();
     }

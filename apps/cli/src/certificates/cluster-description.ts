@@ -35,7 +35,7 @@ export function readCluster(path: string): Cluster | undefined {
 export function readIn(
   folder: string,
   file: string,
-  remedy = 'name the folder that kv init wrote with --ca DIR',
+  remedy = 'name the directory that kv init wrote with --ca DIR',
 ): string {
   const path = join(folder, file);
   try {

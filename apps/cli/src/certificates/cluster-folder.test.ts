@@ -52,7 +52,7 @@ describe('after kv invite --replace, the next invitation of that member', () => 
   it.each([[[]], [['127.0.0.1:7419']]])('renews the member that was never replaced %j', async (host) => {
     const before = certificateIn((await joinIn('data')).tlsCertificate!);
     for (let typed = 0; typed < 2; typed += 1) await invite('--replace', 'node-2', ...host);
-    await expect(joinIn('data')).rejects.toThrow('holds another member');
+    await expect(joinIn('data')).rejects.toThrow('holds another node');
     await invite('node-2');
     const config = await joinIn('data');
     const after = certificateIn(config.tlsCertificate!);

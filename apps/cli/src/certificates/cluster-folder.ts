@@ -78,7 +78,7 @@ export class ClusterFolder {
     if (['ca.key', 'admin.pem'].some((file) => existsSync(join(path, file)))) {
       const reason = `${path} holds the keys of a cluster already`;
       throw new CommandError(
-        `${reason}: kv invite MEMBER prints the command for a server again. For another cluster, add --out DIR`,
+        `${reason}: kv invite NODE prints the command for a server again. For another cluster, add --out DIR`,
         'FOLDER_IN_USE',
       );
     }
@@ -86,7 +86,7 @@ export class ClusterFolder {
     const isOfKvStart = existsSync(members) && readCluster(members) === undefined;
     if (isOfKvStart || (existsSync(ignored) && readFileSync(ignored, 'utf8') !== everything)) {
       throw new CommandError(
-        `${path} has files of another program: choose another folder with --out DIR`,
+        `${path} has files of another program: choose another directory with --out DIR`,
         'FOLDER_IN_USE',
       );
     }

@@ -31,7 +31,7 @@ function partitionsFor(members: number): number {
 
 function layOutMachines(servers: readonly TypedServer[], perMachine: number): MemberConfig[] {
   const machines = new Set(servers.map(({ host }) => host.toLowerCase())).size;
-  const why = 'or one would hold two copies of a key';
+  const why = 'or one would hold two replicas of a key';
   if (machines < 3) throw usageError(`--per-machine needs at least three machines, ${why}`);
   if (machines < servers.length) throw usageError('with --per-machine, name each machine once');
   const members = servers.reduce<MemberConfig[]>((all, each) => [...all, ...layOutMachine(each, perMachine, all)], []);
@@ -76,7 +76,7 @@ export function layOutNewcomer(typed: string, members: readonly MemberConfig[], 
   const others = members.filter(({ name }) => name !== before);
   const names = new Set(others.map(({ name }) => name));
   if (given !== undefined && names.has(given))
-    throw new CommandError(`there is a member ${given} already`, 'NAME_TAKEN');
+    throw new CommandError(`there is a node named ${given} already`, 'NAME_TAKEN');
   const label = isShared(host) ? 'any' : isIP(unbracketed(host)) === 0 ? labelOf(host) : undefined;
   const free = label === undefined || names.has(label) ? nextName(others) : label;
   return { id: randomUUID(), name: given ?? before ?? free, address, ...place };
@@ -86,5 +86,5 @@ export function layOutNewcomer(typed: string, members: readonly MemberConfig[], 
 export function movedAddress(typed: string, { address }: MemberConfig): string {
   const { name, host, port, place } = readServer(typed, portOf(address));
   if (name === undefined && place.rack === undefined && !isShared(host)) return `${host}:${port}`;
-  throw usageError(`a member that moves keeps its name and its rack: write only HOST[:PORT], got ${typed}`);
+  throw usageError(`a node that moves keeps its name and its rack: write only HOST[:PORT], got ${typed}`);
 }

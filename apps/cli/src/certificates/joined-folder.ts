@@ -107,7 +107,7 @@ function holds(certificateFile: string, { certificate }: Invitation): boolean {
 
 /** @throws CommandError if the folder belongs to another member */
 function isOfSameMember(path: string, certificateFile: string, certificate: string): boolean {
-  const elsewhere = 'choose another folder with --data DIR';
+  const elsewhere = 'choose another directory with --data DIR';
   if (existsSync(join(path, 'cluster.json'))) {
     throw new CommandError(`${path} holds a cluster that kv start made: ${elsewhere}`, 'FOLDER_IN_USE');
   }
@@ -115,7 +115,7 @@ function isOfSameMember(path: string, certificateFile: string, certificate: stri
   const [before, after] = [readPem(certificateFile), certificate].map((pem) => holderOf(new X509Certificate(pem)));
   if (before?.type !== 'member' || after === undefined || uriOf(before) === uriOf(after)) return true;
   throw new CommandError(
-    `${path} holds another member, ${before.id}: ${elsewhere}, or move this one away if that member is gone for good`,
+    `${path} holds another node, ${before.id}: ${elsewhere}, or move this one away if that node is gone for good`,
     'FOLDER_IN_USE',
   );
 }

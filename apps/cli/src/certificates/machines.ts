@@ -28,9 +28,9 @@ export function sharingWith({ address, rack }: MemberConfig, members: readonly M
  */
 export function layOutMachine(server: TypedServer, count: number, known: readonly MemberConfig[]): MemberConfig[] {
   const { host, port } = server;
-  if (isShared(host)) throw usageError('a machine with several members needs its own name or address');
+  if (isShared(host)) throw usageError('a machine with several nodes needs its own name or address');
   if (port + count > 65_536)
-    throw usageError(`${count} members need ${count} ports from ${port} on: choose a lower port`);
+    throw usageError(`${count} nodes need ${count} ports from ${port} on: choose a lower port`);
   const label = server.name ?? labelFor(host, known);
   const place = placeOn(server, known, { rack: label });
   const members: MemberConfig[] = [];
@@ -59,7 +59,7 @@ export function placeOn(
   const { rack = neighbour.rack, dataCentre = neighbour.dataCentre } = place;
   if (rack === neighbour.rack && dataCentre === neighbour.dataCentre) return pickPlace(neighbour);
   const found = `${neighbour.name} runs on ${host} in another rack`;
-  throw usageError(`${found}, so this machine could get two copies of a key: choose another machine, or its rack`);
+  throw usageError(`${found}, so this machine could get two replicas of a key: choose another machine, or its rack`);
 }
 
 export function pickPlace({ rack, dataCentre }: Place): Place {

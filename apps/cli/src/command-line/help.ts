@@ -9,9 +9,9 @@ const width = 100;
 export function overview(sections: readonly Section[], kv: string): string {
   const indent = Math.max(...sections.flatMap(({ commands }) => commands.map(({ name }) => name.length)));
   const sources: Row[] = [
-    ['--ca DIR', 'the folder that kv init made; kv status also takes HOST:PORT'],
+    ['--ca DIR', 'the directory that kv init made; kv status also takes HOST:PORT'],
     ['KV_URL', 'the environment variable, such as kv://127.0.0.1:7500'],
-    ['kv-cluster, .data', 'these folders, where you type the command'],
+    ['kv-cluster, .data', 'these directories, where you type the command'],
     ['127.0.0.1:7400', 'the first node of kv start'],
   ];
   return [

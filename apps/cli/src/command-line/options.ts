@@ -31,10 +31,10 @@ export function flag(help: string): Flag {
 }
 
 /** For commands that ask a running cluster. Pass its value to `findEndpoint`. */
-export const ca: Text = text('DIR', 'ask the cluster of this folder, which kv init made');
+export const ca: Text = text('DIR', 'ask the cluster of this directory, which kv init made');
 
 /** For commands that make copies move. */
-export const wait: Flag = flag('wait until all copies are in place, with a progress bar');
+export const wait: Flag = flag('wait until all replicas are in place, with a progress bar');
 
 /** For commands that destroy data. Pass its value to `confirm`. */
 export const yes: Flag = { ...flag('do not ask for confirmation'), short: 'y' };

@@ -9,7 +9,7 @@ export async function run({ options }: Invocation<{ readonly ca?: string }>): Pr
   const scaling = (await askAny(findEndpoint(options.ca), 'GET', '/v1/cluster/autoscaler')) as AutoscalerView;
   const { members, wanted, decidedBy = 'the cluster', decision, hotSpot } = scaling;
   const lines = [
-    `the cluster has ${members} members, and wants ${wanted}`,
+    `the cluster has ${members} nodes, and wants ${wanted}`,
     decision === undefined
       ? 'there is no decision yet'
       : `${decidedBy} ${decision.acts ? 'chooses' : 'would choose'} ${decision.members}: ${decision.because}`,
@@ -21,7 +21,7 @@ export async function run({ options }: Invocation<{ readonly ca?: string }>): Pr
 
 function describeHotSpot({ type, key, encoding, truncated }: NonNullable<AutoscalerView['hotSpot']>): string {
   const what = type === 'key' ? 'key' : 'hash tag';
-  if (key === undefined) return `you need the right to scan this ${what} to see its name`;
+  if (key === undefined) return `you need permission to scan this ${what} to see its name`;
   const name = `${type === 'key' ? key : `{${key}}`}${truncated ? '…' : ''}${encoding ? ` (${encoding})` : ''}`;
   const advice = type === 'key' ? 'cache it in the clients, or split it' : 'spread its keys over several tags';
   return `the hot ${what} is ${name}: ${advice}`;

@@ -67,7 +67,7 @@ it('a cluster that lost its folders is not the old cluster', async () => {
   expect(foundingOf(a)).not.toBe(old);
   expect(foundingOf(b)).toBe(foundingOf(a));
   expect(a.member.status().clusterId).toBe(oldHello.clusterId);
-  expect(() => a.member.checkHello(oldHello)).toThrow('the cluster was founded twice');
+  expect(() => a.member.checkHello(oldHello)).toThrow('the cluster was bootstrapped twice');
   // Release 0.2.0 names no founding.
   expect(() => a.member.checkHello({ ...oldHello, authentication: new Uint8Array(0) })).not.toThrow();
 
@@ -116,7 +116,7 @@ it.each(['names', 'does not know'])(
 
     await startReady();
     const { member } = await start('node-2');
-    const message = expect.stringMatching(/kv invite --replace node-1.*only in this folder.*--create/) as string;
+    const message = expect.stringMatching(/kv invite --replace node-1.*only in this directory.*--create/) as string;
     await vi.waitFor(() => expect(stopped).toMatchObject([{ code: 'ALREADY_FOUNDED', message }]));
     expect(member.founding).toBe(before);
     expect(member.topology.keyspace('added')).toBeUndefined();

@@ -25,7 +25,7 @@ interface Options {
 export async function run({ options, args: [arg], kv, usage }: Invocation<Options>): Promise<Report> {
   const { ca, new: isNew, move, replace, 'per-machine': typedCount } = options;
   if (move !== undefined && (arg === undefined || isNew || replace !== undefined)) {
-    throw usageError(`write ${kv} invite --move MEMBER HOST`);
+    throw usageError(`write ${kv} invite --move NODE HOST`);
   }
   const asked = move ?? replace ?? arg;
   if (asked === undefined) throw usageError(`something is missing: write ${usage}`);
@@ -46,7 +46,7 @@ export async function run({ options, args: [arg], kv, usage }: Invocation<Option
     const members = membersNamed(folder, asked, move === undefined ? `, or write ${hint}` : '');
     const to = move === undefined && replace === undefined ? undefined : arg;
     if (members.length > 1 && to !== undefined && readServer(to).hasPort) {
-      throw usageError(`the ${members.length} members of ${asked} keep their ports: leave out the port`);
+      throw usageError(`the ${members.length} nodes of ${asked} keep their ports: leave out the port`);
     }
     for (const member of members) {
       if (move !== undefined) invited.push(await inviteMoved(folder, member, to ?? ''));
@@ -75,7 +75,7 @@ function membersNamed(folder: ClusterFolder, asked: string, hint: string): reado
   const member = folder.find(asked);
   if (member !== undefined) return [member];
   const names = members.map(({ name }) => name).join(', ');
-  throw new CommandError(`the cluster has no member ${asked}: choose one of ${names}${hint}`, 'UNKNOWN_MEMBER');
+  throw new CommandError(`the cluster has no node named ${asked}: choose one of ${names}${hint}`, 'UNKNOWN_MEMBER');
 }
 
 /** A new machine gets as many members as the others have. With a port the user asks for one member. @throws CommandError */
@@ -85,7 +85,7 @@ function newcomers(members: readonly MemberConfig[], typed: string, count: numbe
   if (usual > 1) return layOutMachine(server, count ?? (server.hasPort ? 1 : usual), members);
   if (count === undefined || count === 1) return [layOutNewcomer(typed, members)];
   throw usageError(
-    'only a cluster of kv init --per-machine keeps the copies of a key off one machine: leave out --per-machine',
+    'only a cluster of kv init --per-machine keeps the replicas of a key off one machine: leave out --per-machine',
   );
 }
 

@@ -17,7 +17,7 @@ export async function run({ options, args: [asked] }: Invocation<{ readonly ca?:
   const text =
     maintenanceMs === undefined
       ? 'no maintenance is announced'
-      : `maintenance: no member is removed for ${describeSeconds(Math.round(maintenanceMs / 1000))}`;
+      : `maintenance: no node is removed for ${describeSeconds(Math.round(maintenanceMs / 1000))}`;
   return { text, json: healing };
 }
 

@@ -120,7 +120,7 @@ describe('kv status', () => {
     });
 
     body.canLose.availability = -1;
-    const problem = 'too few copies of some keys are available: node-2 is down';
+    const problem = 'too few replicas of some keys are available: node-2 is down';
     const json = await kv('status', '--json');
     expect(JSON.parse(json)).toMatchObject({ healthy: false, problems: [problem] });
     const print = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
@@ -170,7 +170,7 @@ describe('kv leave, kv remove and kv recover', () => {
     expect(printed).toContain('goes on without node-2, node-3');
     const json = await type('recover', [...lost, '--json'], { status: 202 });
     expect(JSON.parse(json.printed)).toEqual({ message: printed, lost: ['node-2', 'node-3'], acceptDataLoss: true });
-    await expect(type('recover', [], {})).rejects.toThrow('the names of all members that are lost');
+    await expect(type('recover', [], {})).rejects.toThrow('the names of all nodes that are lost');
   });
 
   it.each([
@@ -202,7 +202,7 @@ describe('kv split', () => {
   it.each([
     [problem('RANGES_MOVING'), 'RANGES_MOVING', 'do not split: why. npx --no-install kv plan --wait waits for that'],
     [problem('MEMBERS_TOO_OLD'), 'MEMBERS_TOO_OLD', 'do not split: why'],
-    [problem('NOT_FOUND', 404), 'MEMBERS_TOO_OLD', 'upgrade all members to release 0.4.0'],
+    [problem('NOT_FOUND', 404), 'MEMBERS_TOO_OLD', 'upgrade all nodes to release 0.4.0'],
     [problem('CHANGE_UNKNOWN', 504), 'CHANGE_UNKNOWN', 'repeat the split with npx --no-install kv split --to 512'],
     [undefined, 'UNREACHABLE', 'repeat the split with npx --no-install kv split --to 512'],
   ])('says what to do after the answer %j', async (answer, code, message) => {
@@ -217,7 +217,7 @@ describe('kv maintenance', () => {
     const bodies: Record<string, object> = { PUT: healing, GET: { healing }, DELETE: { members: [] } };
     nodesThat((method) => ({ body: bodies[method] }));
     for (const argv of [['2h'], []])
-      expect(await kv('maintenance', ...argv)).toContain('no member is removed for 120 minutes');
+      expect(await kv('maintenance', ...argv)).toContain('no node is removed for 120 minutes');
     expect(await kv('maintenance', 'end')).toContain('no maintenance is announced');
   });
 

@@ -97,7 +97,7 @@ it('two nodes exchange their addresses, but one does not get the address of the 
   await cluster.stopNode(2);
   const refused = await start({ ...cluster.config(2), address: second, listen: third });
   await eventually(() => ended !== undefined);
-  expect(ended?.message).toBe(`node-2 listens at ${second} already: start this member with another address`);
+  expect(ended?.message).toBe(`node-2 listens at ${second} already: start this node with another address`);
   await Promise.all([stop(refused), cluster.stopNode(1)]);
   const b = await start({ ...cluster.config(1), address: third });
   const c = await start({ ...cluster.config(2), address: second });
@@ -135,7 +135,7 @@ it('kv invite --move makes a certificate for the new host, and never lists an ad
   const { certificate, topology } = readInvitation(/kvi1\.\S+/.exec(await move('node-1', '10.0.0.2'))?.[0] ?? '');
   expect(new X509Certificate(certificate).checkIP('10.0.0.2')).toBe('10.0.0.2');
   expect(topology.members.map(({ address }) => address)).toEqual(['10.0.0.2:7500', '10.0.0.1:7500']);
-  await expect(move('node-1')).rejects.toThrow('write kv invite --move MEMBER HOST');
-  await expect(move('node-9', '10.0.0.3')).rejects.toThrow('has no member node-9');
+  await expect(move('node-1')).rejects.toThrow('write kv invite --move NODE HOST');
+  await expect(move('node-9', '10.0.0.3')).rejects.toThrow('has no node named node-9');
   await expect(move('node-1', '10.0.0.3@a')).rejects.toThrow('keeps its name and its rack');
 });

@@ -40,7 +40,7 @@ it('creates, changes, renames and drops a keyspace', async () => {
 
 it('shows the ring, the autoscaler, metrics and readiness', async () => {
   expect((await kv('ring')).match(/^ +\d+ {2}node-\d node-\d node-\d$/gm)).toHaveLength(64);
-  expect(await kv('autoscaler')).toContain('has 4 members, and wants 4');
+  expect(await kv('autoscaler')).toContain('has 4 nodes, and wants 4');
   expect(Object.keys(await json('metrics')).join()).toContain('kv_');
   expect(await kv(`ready 127.0.0.1:${source.cluster.ports[1]}`)).toContain('serves');
 });
@@ -91,7 +91,7 @@ it('refuses a leave and a restore that lack room, unless told to ignore it', { t
     const { room } = source.cluster.node(index).member;
     vi.spyOn(room, 'ofMembers').mockResolvedValue([{ name: 'node-2', spareBytes: 1000 }]);
     vi.spyOn(room as unknown as { check(): Promise<unknown> }, 'check').mockRejectedValue(
-      new RequestError('NO_ROOM', 'node-2 lacks room'),
+      new RequestError('NO_ROOM', 'node-2 lacks disk space'),
     );
   }
   for (const line of ['leave node-4', `restore --from ${folder} --keyspace default`]) {

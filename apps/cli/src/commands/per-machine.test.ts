@@ -85,6 +85,6 @@ it('keeps each machine in one rack through later invitations', async () => {
   expect(await invited('--new', '10.0.0.1:7402')).toEqual(['node-1-3 10.0.0.1:7402 node-1']);
   expect(await invited('--replace', 'node-4-2', '10.0.0.2:7402')).toEqual(['node-4-2 10.0.0.2:7402 node-2']);
   await expect(invited('--replace', 'node-4-1', '10.0.0.2')).rejects.toThrow('node-2-1 listens at 10.0.0.2:7400');
-  await expect(invited('--new', '10.0.0.1:7403@other')).rejects.toThrow('two copies of a key');
-  await expect(invited('--move', 'node-1-1', '10.0.0.2:7409')).rejects.toThrow('two copies of a key');
+  await expect(invited('--new', '10.0.0.1:7403@other')).rejects.toThrow('two replicas of a key');
+  await expect(invited('--move', 'node-1-1', '10.0.0.2:7409')).rejects.toThrow('two replicas of a key');
 });

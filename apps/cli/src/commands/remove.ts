@@ -13,6 +13,6 @@ export function run(invocation: Invocation<Options>): Promise<Report> {
     suffix: '/remove',
     query: { 'accept-data-loss': String(invocation.options['accept-data-loss']) },
     refused: `${name} cannot be removed`,
-    begun: `the others restore the copies that ${name} had`,
+    begun: `the others restore the replicas that ${name} had`,
   });
 }

@@ -37,13 +37,13 @@ export async function run({ options, kv }: Invocation<Options>): Promise<Report>
   const figures = [
     ...(verified === undefined ? [] : [`${describeBytes(verified.bytes)} verified`]),
     ...(verified?.damagedFiles
-      ? [`${verified.damagedFiles} damaged ${verified.damagedFiles === 1 ? 'file' : 'files'} found`]
+      ? [`${verified.damagedFiles} corrupted ${verified.damagedFiles === 1 ? 'file' : 'files'} found`]
       : []),
     `${compared.comparisons - compared.left} comparisons, ${compared.repaired} records repaired`,
   ].join(', ');
   if (problems.length === 0)
-    return { text: `all copies have the writes from before the repair: ${figures}`, json: result };
-  const message = `some copies may still differ after ${figures}: ${problems.join('; ')}`;
+    return { text: `all replicas have the writes from before the repair: ${figures}`, json: result };
+  const message = `some replicas may still differ after ${figures}: ${problems.join('; ')}`;
   throw new CommandError(message, 'REPAIR_INCOMPLETE', { details: result });
 }
 

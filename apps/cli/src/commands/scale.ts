@@ -41,7 +41,7 @@ export async function run({ options, args, usage }: Invocation<Options>): Promis
   const folder = ClusterFolder.open(ca ?? defaultFolder);
   folder.checkSigner();
   if (perMachineIn(folder.members) > 1) {
-    throw new CommandError('kv scale starts one member on each server, but this cluster has several', 'NOT_SUPPORTED');
+    throw new CommandError('kv scale starts one node on each server, but this cluster has several', 'NOT_SUPPORTED');
   }
   await using servers = await ServerList.open(folder.path);
   return await untilStopped(async (stopped) => {

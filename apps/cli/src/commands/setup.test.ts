@@ -96,7 +96,7 @@ describe('kv init', () => {
     }
     expect(readFileSync(join(out(), '.gitignore'), 'utf8')).toBe('*\n');
     await expect(kv('init', '10.0.0.1', '--out', out())).rejects.toThrow(
-      'holds the keys of a cluster already: kv invite MEMBER prints the command',
+      'holds the keys of a cluster already: kv invite NODE prints the command',
     );
   });
 
@@ -147,7 +147,7 @@ describe('kv init', () => {
     [['--also-named', '--topology'], '--also-named needs a value: write kv init'],
     [['fd00::7'], 'an IPv6 address in brackets, got "fd00::7"'],
     [['10.0.0.1:0'], 'a server is written'],
-    [['a', 'a'], 'two members with the address: a:7400'],
+    [['a', 'a'], 'two nodes with the address: a:7400'],
     [['--topology', '/nowhere.json'], 'cannot read the topology file /nowhere.json'],
   ])('%j says what to write', async (args, message) => {
     await expect(kv('init', ...args, '--out', out())).rejects.toThrow(message);
@@ -261,7 +261,9 @@ describe('kv join', () => {
     expect(printed).toContain(`uses it within ten seconds if it is what runs at ${address}`);
     expect(readFileSync(join(data, 'security/certificate.pem'), 'utf8')).not.toBe(before);
     expect(readFileSync(join(data, 'node.yaml'), 'utf8')).toBe('changed');
-    await expect(kv('join', other, '--data', data)).rejects.toThrow(/holds another member, \S+: choose another folder/);
+    await expect(kv('join', other, '--data', data)).rejects.toThrow(
+      /holds another node, \S+: choose another directory/,
+    );
   });
 
   it('leaves a younger certificate as it is, with the authorities beside it', async () => {
@@ -338,7 +340,9 @@ describe('kv invite --new', () => {
       ...{ data: out('data/store'), tlsCertificate: out('data/security/certificate.pem') },
     });
     expect(await kv('certificate', 'shop', '--ca', out())).toContain('b.example:7400,127.0.0.1:7413');
-    await expect(kv('invite', '--new', 'node-3=10.0.0.9', '--ca', out())).rejects.toThrow('a member node-3 already');
+    await expect(kv('invite', '--new', 'node-3=10.0.0.9', '--ca', out())).rejects.toThrow(
+      'a node named node-3 already',
+    );
     await expect(kv('invite', '--new', 'Web=10.0.0.9', '--ca', out())).rejects.toThrow('with the name in lowercase');
   });
 
@@ -450,8 +454,10 @@ it('invite names the members, and the folder that is missing', async () => {
   await expect(kv('invite', 'x', '--ca', out())).rejects.toThrow('choose one of node-1, node-2');
   await expect(kv('invite', '--replace', 'x', '--ca', out())).rejects.toThrow('the host of the new server after it');
   await expect(kv('invite', 'node-1', 'x', '--ca', out())).rejects.toThrow('cannot tell what x means here');
-  await expect(kv('invite', '--new', '--ca', out())).rejects.toThrow('something is missing: write kv invite MEMBER');
-  await expect(kv('invite', 'x', '--ca', out('none'))).rejects.toThrow('name the folder that kv init wrote with --ca');
+  await expect(kv('invite', '--new', '--ca', out())).rejects.toThrow('something is missing: write kv invite NODE');
+  await expect(kv('invite', 'x', '--ca', out('none'))).rejects.toThrow(
+    'name the directory that kv init wrote with --ca',
+  );
 });
 
 it('certificate and join name their files with --json', async () => {

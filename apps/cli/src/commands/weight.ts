@@ -14,6 +14,6 @@ export async function run(invocation: Invocation<MoveOptions>): Promise<Report> 
     query: { timeout: '1m' },
     body: { weight: Number(weight) },
     refused: `${name} keeps its weight`,
-    begun: `${name} has the weight ${Number(weight)}, and gets its share of the copies`,
+    begun: `${name} has the weight ${Number(weight)}, and gets its share of the replicas`,
   });
 }

@@ -14,7 +14,7 @@ interface ReceiptOptions {
 export function showReceipt(receipt: Receipt, { receipt: isWanted, json }: ReceiptOptions): void {
   if (!isWanted || json) return;
   const { needed, got, mode, repairs, replicas } = receipt;
-  const columns = ['server', 'role', 'answer', 'version', { title: 'time', align: 'right' } as const];
+  const columns = ['node', 'role', 'answer', 'version', { title: 'time', align: 'right' } as const];
   const repaired = repairs.sent === 0 ? '' : `; ${repairs.sent} got the newest version from this read`;
   const lines = [...formatTable(columns, replicas.map(rowOf)), `${needed} needed, ${got} answered, ${mode}${repaired}`];
   // The table has the colours of standard output.

@@ -158,7 +158,7 @@ describe('the pods of a cluster', () => {
     expect(said).toEqual([
       'kv is to have 5 pods: the test wants it',
       'kv-4 gives its data to the others, and then leaves: the test wants it',
-      'kv is to have 4 pods: no member is in the others',
+      'kv is to have 4 pods: no node is in the others',
       'kv is to have 5 pods: the test wants it',
     ]);
   });
@@ -192,7 +192,7 @@ describe('the pods of a cluster', () => {
   it('start again, with their volumes, if somebody has ended them', async () => {
     members.add(3);
     wanted = 4;
-    expect(await follow(nothing)).toEqual(['kv is to have 4 pods: a member has none']);
+    expect(await follow(nothing)).toEqual(['kv is to have 4 pods: a node has none']);
     expect(done).toEqual(['4 pods']);
   });
 
@@ -267,7 +267,7 @@ describe('the next step', () => {
 
   it('is none where no member is in a pod of the set: all pods would end', () => {
     const sets = [{ set: 'kv-a', replicas: 3, left: [] }];
-    expect(() => nextSteps(sets, size('0 1 2'))).toThrow('no member has an address like kv-a-0.kv.default.svc');
+    expect(() => nextSteps(sets, size('0 1 2'))).toThrow('no node has an address like kv-a-0.kv.default.svc');
   });
 });
 

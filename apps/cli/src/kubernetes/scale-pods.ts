@@ -53,11 +53,11 @@ export class PodProvider implements Provider {
     for (const volume of reused) {
       const advice = 'if its pod does not join, check the volume and delete it';
       if (left.includes(volume.pod)) await api.removeVolume(volume);
-      else this.#say(`${volume.name} is kept, because its member is not known to have left: ${advice}`);
+      else this.#say(`${volume.name} is kept, because its node is not known to have left: ${advice}`);
     }
     await api.setReplicas(replicas, scale);
-    const whyMore = own.has(replicas - 1) ? 'a member has none' : reasonOf(size);
-    const why = replicas < scale.replicas ? 'no member is in the others' : whyMore;
+    const whyMore = own.has(replicas - 1) ? 'a node has none' : reasonOf(size);
+    const why = replicas < scale.replicas ? 'no node is in the others' : whyMore;
     this.#say(`${api.name} is to have ${replicas} pods: ${why}`);
   }
 }
@@ -83,7 +83,7 @@ export function nextSteps(found: readonly Pods[], size: ClusterSize): Step[] {
   const zones = found.map((pods) => zoneOf(pods, size));
   if (zones.every(({ last }) => last === undefined)) {
     const name = found[0]?.set;
-    throw new CommandError(`no member has an address like ${name}-0.kv.default.svc`);
+    throw new CommandError(`no node has an address like ${name}-0.kv.default.svc`);
   }
   // The pod of a member always runs, even if somebody has set another number.
   const short = zones.filter(({ replicas, needed, last }) => last !== undefined && replicas < needed);

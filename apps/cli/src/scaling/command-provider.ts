@@ -223,7 +223,7 @@ export class CommandProvider implements Provider, AsyncDisposable {
     });
     const leaver = fullest(racks)?.newest;
     if (leaver !== undefined) return leaver;
-    throw new Error('the cluster wants fewer members, but kv scale removes only servers that it has started');
+    throw new Error('the cluster wants fewer nodes, but kv scale removes only servers that it has started');
   }
 
   #racks(): { location: Location; names: string[]; live: number; down: number }[] {

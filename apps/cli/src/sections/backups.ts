@@ -1,7 +1,7 @@
 import { define, type Section } from '../command-line/command.ts';
 import { ca, flag, list, text, yes } from '../command-line/options.ts';
 
-const from = text('DIR', 'where the backups are: a folder, or s3://BUCKET/FOLDER');
+const from = text('DIR', 'where the backups are: a directory, or s3://BUCKET/FOLDER');
 const aws = {
   'aws-credentials': flag('for S3: let the AWS client find and renew credentials, as of a profile or a role'),
 };
@@ -16,7 +16,7 @@ export const backups: Section = {
       about: ['A later backup to the same place copies only the files that are new.'],
       forms: ['--to DIR'],
       options: {
-        to: text('DIR', 'where to keep the backups: a folder, or s3://BUCKET/FOLDER'),
+        to: text('DIR', 'where to keep the backups: a directory, or s3://BUCKET/FOLDER'),
         name: text('NAME', 'the name of the backup (default: the time)'),
         keep: text('NUMBER', 'remove older backups, and keep this many; with --follow, this many days'),
         follow: flag('also copy what is written from then on, until you stop it'),
@@ -46,7 +46,7 @@ export const backups: Section = {
     define({
       name: 'backup verify',
       summary: 'read the backups, and say which of them are good',
-      about: ['It needs no cluster. The exit code is 1 if a backup is damaged.'],
+      about: ['It needs no cluster. The exit code is 1 if a backup is corrupted.'],
       forms: ['--from DIR'],
       options: { from, name: text('NAME', 'verify only this backup'), ...keyFile, ...aws },
       args: [0, 0],
@@ -80,7 +80,7 @@ export const backups: Section = {
         keyspace: { ...list('NAME', 'restore only this keyspace, and replace what it holds now'), short: 'k' },
         as: text('NAME', 'with one --keyspace: restore it under this name, beside the present one'),
         'dry-run': flag('read the backup and say what it would restore, but change nothing'),
-        'ignore-room': flag('write even if a member seems to lack room, and do not pause for it'),
+        'ignore-room': flag('write even if a node seems to lack disk space, and do not pause for it'),
         ...keyFile,
         ...aws,
         yes: { ...yes, help: 'do not ask before --as replaces a keyspace' },

@@ -6,7 +6,7 @@ export const cluster: Section = {
   commands: [
     define({
       name: 'status',
-      summary: 'show the members, and what may still fail',
+      summary: 'show the nodes, and what may still fail',
       forms: ['[HOST:PORT]'],
       options: {
         check: flag('end with exit code 1 if the cluster refuses reads or writes'),
@@ -15,7 +15,7 @@ export const cluster: Section = {
       },
       args: [0, 1],
       examples: [
-        ['', 'show the members'],
+        ['', 'show the nodes'],
         ['10.0.0.2:7400 --check', 'ask this node whether the cluster is healthy'],
       ],
       synonyms: ['health', 'info', 'members', 'nodes', 'ps'],
@@ -25,8 +25,8 @@ export const cluster: Section = {
       name: 'top',
       summary: 'watch the load, the hottest keys and the slowest requests',
       about: [
-        'It shows the last five seconds of each member and keyspace, and the slowest requests of the last minute with their receipts. On a terminal it refreshes until you press q. Into a pipe it prints one report.',
-        'The keys m, s, k and r give the whole window to the members, keyspaces, hot keys or slow requests. The arrow keys scroll, a shows all lists again, and p pauses.',
+        'It shows the last five seconds of each node and keyspace, and the slowest requests of the last minute with their receipts. On a terminal it refreshes until you press q. Into a pipe it prints one report.',
+        'The keys m, s, k and r give the whole window to the nodes, keyspaces, hot keys or slow requests. The arrow keys scroll, a shows all lists again, and p pauses.',
         'A token needs --metrics, and sees only the keys that it may scan.',
       ],
       forms: ['[HOST:PORT] [--once]'],
@@ -50,7 +50,7 @@ export const cluster: Section = {
       forms: ['HOST[:PORT]'],
       options: {
         'caught-up': flag('also require that it has the writes that it missed while it was down'),
-        healthy: flag('also require that it hears a majority, has room and has no damaged data'),
+        healthy: flag('also require that it hears a majority, has disk space and has no corrupted data'),
         wait: text('DURATION', 'keep asking for up to this time, such as 5m'),
         ca,
       },
@@ -63,16 +63,16 @@ export const cluster: Section = {
       summary: 'show the owners of each partition',
       forms: ['[--keyspace NAME]'],
       options: {
-        keyspace: { ...text('NAME', 'the keyspace whose copies it shows (default: the oldest)'), short: 'k' },
+        keyspace: { ...text('NAME', 'the keyspace whose replicas it shows (default: the oldest)'), short: 'k' },
         ca,
       },
       args: [0, 0],
-      examples: [['| grep node-2', 'show the partitions of which node-2 has a copy']],
+      examples: [['| grep node-2', 'show the partitions of which node-2 has a replica']],
       load: () => import('../commands/ring.ts'),
     }),
     define({
       name: 'autoscaler',
-      summary: 'show how many members the cluster wants, and why',
+      summary: 'show how many nodes the cluster wants, and why',
       forms: [''],
       options: { ca },
       args: [0, 0],

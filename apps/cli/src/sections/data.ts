@@ -6,7 +6,7 @@ const cluster = { timeout: text('TIME', 'how long each request may take (default
 const encoding = choice(['base64url'], 'keys on the command line are in this encoding, so they can be any bytes');
 const level = text(
   'LEVEL',
-  'how many servers must answer: a number, one, quorum, all, local-one, local-quorum or each-quorum',
+  'how many nodes must answer: a number, one, quorum, all, local-one, local-quorum or each-quorum',
 );
 const levels = { level, sloppy: choice(['true', 'false'], 'whether fallbacks count while owners are down') };
 const range = {
@@ -15,7 +15,7 @@ const range = {
   lt: text('KEY', 'only keys before this one'),
   lte: text('KEY', 'only keys up to this one'),
 };
-const receipt = flag('also show what each server answered, on standard error');
+const receipt = flag('also show what each node answered, on standard error');
 const ifMatch = text('VERSION', 'in a strong keyspace: only if the key has this version, which kv get --json shows');
 const context = text('CONTEXT', 'with siblings: replace only those that kv get --json showed with this context');
 const ttlOf = (what: string) =>
@@ -309,9 +309,9 @@ export const data: Section = {
       name: 'export-unmerged',
       summary: 'print the values that a removed server could not hand back, as kv export does',
       about: [
-        'Run it on the server, with the folder that kv status names. If no hand-back of the folder has ended, it prints all its values. The output may include keys that were deleted, and values that were replaced, so read it before you import it.',
+        'Run it on the server, with the directory that kv status names. If no hand-back of the directory has ended, it prints all its values. The output may include keys that were deleted, and values that were replaced, so read it before you import it.',
       ],
-      forms: ['FOLDER'],
+      forms: ['DIR'],
       options: { keyspace, json: flag('print errors as JSON too') },
       args: [1, 1],
       examples: [['.data/store/removed-ID --keyspace users > users.jsonl', 'write those of a keyspace to a file']],

@@ -5,12 +5,12 @@ const levels = ['one', 'two', 'three', 'quorum', 'all', 'local-one', 'local-quor
 const level = (help: string) => ({ ...choice(levels, `${help}: ${levels.join(', ')}`), value: 'LEVEL' });
 
 const settings = {
-  replicas: text('NUMBER', 'how many copies each key has, 1 to 7; or for each data centre, such as berlin=3,paris=2'),
+  replicas: text('NUMBER', 'the replication factor, 1 to 7; or for each data centre, such as berlin=3,paris=2'),
   ttl: text('DURATION', 'when values expire that are written without a time to live, such as 30m, 7d or never'),
   'changes-kept': text('DURATION', 'how long a watcher of a prefix may be away, such as 1d; 0 keeps no changes'),
-  'read-level': level('how many copies must answer a read that names no level'),
-  'write-level': level('how many copies must store such a write'),
-  sloppy: choice(['true', 'false'], 'whether other servers count while owners are down'),
+  'read-level': level('how many replicas must answer a read that names no level'),
+  'write-level': level('how many replicas must store such a write'),
+  sloppy: choice(['true', 'false'], 'whether other nodes count while owners are down'),
   compressed: choice(['true', 'false'], 'whether the nodes compress values'),
 };
 
@@ -31,7 +31,7 @@ export const keyspaces: Section = {
       name: 'keyspace create',
       summary: 'make a keyspace',
       about: [
-        'A name has up to 64 lowercase letters, digits, dots, - and _. By default a keyspace has three copies, a majority must answer reads and writes, and values never expire.',
+        'A name has up to 64 lowercase letters, digits, dots, - and _. By default a keyspace has three replicas, a majority must answer reads and writes, and values never expire.',
       ],
       forms: ['NAME'],
       options: {
@@ -55,7 +55,7 @@ export const keyspaces: Section = {
       forms: ['NAME --replicas 5'],
       options: { ...settings, wait, ca },
       args: [1, 1],
-      examples: [['default --replicas 5 --wait', 'make two more copies of each key']],
+      examples: [['default --replicas 5 --wait', 'make two more replicas of each key']],
       synonyms: ['alter', 'update'],
       load: () => import('../commands/keyspace/change.ts'),
     }),

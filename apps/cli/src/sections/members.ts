@@ -3,19 +3,19 @@ import { ca, flag, text, textOr, wait } from '../command-line/options.ts';
 
 const acceptDataLoss = flag('go on even if acknowledged writes may be lost');
 const move = {
-  'dry-run': flag('show which copies would move, and change nothing'),
-  'ignore-room': flag('begin even if a member seems to lack room for its new copies'),
+  'dry-run': flag('show which replicas would move, and change nothing'),
+  'ignore-room': flag('begin even if a node seems to lack disk space for its new replicas'),
   wait,
   ca,
 };
 
 export const members: Section = {
-  title: 'Members and their copies',
+  title: 'Nodes and their replicas',
   commands: [
     define({
       name: 'leave',
-      summary: 'make a member give its data to the others, and stop',
-      about: ['The member must be running. For one that is down for good, see kv remove --help.'],
+      summary: 'make a node give its data to the others, and stop',
+      about: ['The node must be running. For one that is down for good, see kv remove --help.'],
       forms: ['NAME'],
       options: move,
       args: [1, 1],
@@ -25,10 +25,10 @@ export const members: Section = {
     }),
     define({
       name: 'remove',
-      summary: 'remove a member that is down for good',
+      summary: 'remove a node that is down for good',
       about: [
-        'The others make new copies of its data, so there must be enough of them. The member can never return.',
-        'To put a new member in its place instead, use kv invite --replace, or in a cluster of kv start kv node --replace.',
+        'The others make new replicas of its data, so there must be enough of them. The node can never return.',
+        'To put a new node in its place instead, use kv invite --replace, or in a cluster of kv start kv node --replace.',
       ],
       forms: ['NAME'],
       options: { 'accept-data-loss': acceptDataLoss, ...move },
@@ -38,16 +38,16 @@ export const members: Section = {
     }),
     define({
       name: 'maintenance',
-      summary: 'keep the cluster from removing members for a while',
+      summary: 'keep the cluster from removing nodes for a while',
       about: [
-        'With --heal-after the cluster removes a member that stays down. Announce maintenance before you stop a server for longer than that. It lasts at most 7d, and a new announcement replaces the last one.',
+        'With --heal-after the cluster removes a node that stays down. Announce maintenance before you stop a server for longer than that. It lasts at most 7d, and a new announcement replaces the last one.',
         'Without an argument it shows the time that is left.',
       ],
       forms: ['[DURATION]', 'end'],
       options: { ca },
       args: [0, 1],
       examples: [
-        ['2h', 'remove no member in the next two hours'],
+        ['2h', 'remove no node in the next two hours'],
         ['end', 'let the cluster heal again'],
       ],
       synonyms: ['heal', 'healing', 'noout'],
@@ -55,9 +55,9 @@ export const members: Section = {
     }),
     define({
       name: 'recover',
-      summary: 'go on without several members, if most of the cluster is lost',
+      summary: 'go on without several nodes, if most of the cluster is lost',
       about: ['The lost servers must be off, and stay off. All others must be running.'],
-      forms: ['NAME NAME, with the names of all members that are lost for good'],
+      forms: ['NAME NAME, with the names of all nodes that are lost for good'],
       options: { 'accept-data-loss': acceptDataLoss, ca },
       args: [1, Infinity],
       examples: [['node-2 node-3 --accept-data-loss', 'go on with node-1 alone']],
@@ -65,8 +65,8 @@ export const members: Section = {
     }),
     define({
       name: 'weight',
-      summary: 'give a member a larger or a smaller share of the data',
-      about: ['Members begin with the weight 1. A weight is between 0.01 and 1000.'],
+      summary: 'give a node a larger or a smaller share of the data',
+      about: ['Nodes begin with the weight 1. A weight is between 0.01 and 1000.'],
       forms: ['NAME WEIGHT'],
       options: move,
       args: [2, 2],
@@ -77,8 +77,8 @@ export const members: Section = {
       name: 'split',
       summary: 'double the number of partitions',
       about: [
-        'Every key keeps its owners, so no copy moves, and the cluster goes on serving. The cluster also splits by itself, when new members need it or when its ranges grow too large.',
-        'A split cannot be undone. It is refused while copies move.',
+        'Every key keeps its owners, so no replica moves, and the cluster goes on serving. The cluster also splits by itself, when new nodes need it or when its ranges grow too large.',
+        'A split cannot be undone. It is refused while replicas move.',
       ],
       forms: ['[--to N]'],
       options: {
@@ -96,13 +96,15 @@ export const members: Section = {
     }),
     define({
       name: 'plan',
-      summary: 'show which copies move, and how long it will take',
-      about: ['Copies move when a member joins, leaves or gets another weight, and when the number of copies changes.'],
+      summary: 'show which replicas move, and how long it will take',
+      about: [
+        'Replicas move when a node joins, leaves or gets another weight, and when the replication factor changes.',
+      ],
       forms: ['[--wait]', '--add HOST[:PORT]'],
       options: {
         wait,
         add: text('HOST[:PORT]', 'show what would move if this server joined, and change nothing'),
-        replace: text('NAME', 'with --add: if it took the place of this member'),
+        replace: text('NAME', 'with --add: if it took the place of this node'),
         ca,
       },
       args: [0, 0],
@@ -115,7 +117,7 @@ export const members: Section = {
     }),
     define({
       name: 'plan pause',
-      summary: 'stop moving copies for now',
+      summary: 'stop moving replicas for now',
       forms: [''],
       options: { ca },
       args: [0, 0],
@@ -124,7 +126,7 @@ export const members: Section = {
     }),
     define({
       name: 'plan resume',
-      summary: 'go on moving copies',
+      summary: 'go on moving replicas',
       forms: [''],
       options: { ca },
       args: [0, 0],
@@ -134,8 +136,8 @@ export const members: Section = {
     }),
     define({
       name: 'plan cancel',
-      summary: 'move the copies back to where they were',
-      about: ['Members that have joined during the move leave again, and members that were to leave stay.'],
+      summary: 'move the replicas back to where they were',
+      about: ['Nodes that have joined during the move leave again, and nodes that were to leave stay.'],
       forms: [''],
       options: { ca },
       args: [0, 0],
@@ -145,16 +147,16 @@ export const members: Section = {
     }),
     define({
       name: 'repair',
-      summary: 'verify and compare all copies now, and repair the differences',
+      summary: 'verify and compare all replicas now, and repair the differences',
       about: [
-        'First every member reads all its files, and repairs the damage that it finds. Then the members compare their copies. The command ends when every copy has all writes from before it. It must reach every member.',
-        'Members do both by themselves: they verify their files once a week, and compare each range about once a minute.',
-        'If a member is down, the others repair each other, and the exit code is 1. After Ctrl-C the members go on.',
+        'First every node reads all its files, and repairs the corruption that it finds. Then the nodes compare their replicas. The command ends when every replica has all writes from before it. It must reach every node.',
+        'Nodes do both by themselves: they verify their files once a week, and compare each range about once a minute.',
+        'If a node is down, the others repair each other, and the exit code is 1. After Ctrl-C the nodes go on.',
       ],
       forms: ['[--keyspace NAME] [--skip-verify]'],
       options: {
         keyspace: { ...text('NAME', 'compare only this keyspace'), short: 'k' },
-        'skip-verify': flag('only compare the copies, and do not read all files first'),
+        'skip-verify': flag('only compare the replicas, and do not read all files first'),
         timeout: textOr('5m', 'DURATION', 'give up after this time without progress'),
         ca,
       },

@@ -2,7 +2,7 @@ import { defaultFolder } from '../certificates/cluster-description.ts';
 import { define, type Section } from '../command-line/command.ts';
 import { ca, flag, list, text, textOr } from '../command-line/options.ts';
 
-const clusterFolder = textOr(defaultFolder, 'DIR', 'the folder that kv init made');
+const clusterFolder = textOr(defaultFolder, 'DIR', 'the directory that kv init made');
 
 export const servers: Section = {
   title: 'A cluster of several machines',
@@ -12,13 +12,13 @@ export const servers: Section = {
       summary: 'make a cluster of several machines, and print a command for each',
       about: [
         'It makes the certificates, and starts nothing. Paste each command that it prints into a shell on its server.',
-        'A server is written [NAME=]HOST[:PORT][@[DATA-CENTRE/]RACK]. The copies of a key go to different racks.',
-        'A node uses one core for requests. On three servers or more, --per-machine uses more cores: begin with one member for every two. Each server then counts as a rack, and its members run as services of systemd.',
+        'A server is written [NAME=]HOST[:PORT][@[DATA-CENTRE/]RACK]. The replicas of a key go to different racks.',
+        'A node uses one core for requests. On three servers or more, --per-machine uses more cores: begin with one node for every two. Each server then counts as a rack, and its nodes run as services of systemd.',
       ],
       forms: ['HOST HOST HOST', '--topology FILE'],
       options: {
-        out: textOr(defaultFolder, 'DIR', 'the new folder for the keys of the cluster'),
-        'per-machine': text('NUMBER', 'how many members each server runs, on consecutive ports (default: 1)'),
+        out: textOr(defaultFolder, 'DIR', 'the new directory for the keys of the cluster'),
+        'per-machine': text('NUMBER', 'how many nodes each server runs, on consecutive ports (default: 1)'),
         'also-named': list('NAME', 'make the certificates valid for this name too, such as that of a load balancer'),
         topology: text('FILE', 'make certificates for the cluster that this file describes'),
       },
@@ -38,26 +38,26 @@ export const servers: Section = {
       ],
       forms: ['FILE|-'],
       options: {
-        data: textOr('.data', 'DIR', 'the folder for the configuration and the data of the node'),
-        'only-write': flag('write the folder, but do not start the node'),
+        data: textOr('.data', 'DIR', 'the directory for the configuration and the data of the node'),
+        'only-write': flag('write the directory, but do not start the node'),
       },
       args: [1, 1],
-      examples: [['node-1.invitation --data /var/lib/kv', 'set up node-1 in this folder, and run it']],
+      examples: [['node-1.invitation --data /var/lib/kv', 'set up node-1 in this directory, and run it']],
       load: () => import('../commands/join.ts'),
     }),
     define({
       name: 'invite',
       summary: 'add or replace a server: print the command for it',
       about: [
-        'Type it where the folder of kv init is, and paste the command that it prints into a shell on the server. For a cluster of kv start, see kv node --help.',
-        'If a server runs several members, its host in place of MEMBER stands for all of them.',
+        'Type it where the directory of kv init is, and paste the command that it prints into a shell on the server. For a cluster of kv start, see kv node --help.',
+        'If a server runs several nodes, its host in place of NODE stands for all of them.',
       ],
-      forms: ['MEMBER', '--new HOST', '--move MEMBER HOST', '--replace MEMBER [HOST]'],
+      forms: ['NODE', '--new HOST', '--move NODE HOST', '--replace NODE [HOST]'],
       options: {
         new: flag('invite a new server, which joins the cluster'),
-        replace: text('MEMBER', 'invite a server in place of this member, which is down for good'),
-        'per-machine': text('NUMBER', 'with --new: how many members the server runs (default: as the others)'),
-        move: text('MEMBER', 'give this member another address; it keeps its data'),
+        replace: text('NODE', 'invite a server in place of this node, which is down for good'),
+        'per-machine': text('NUMBER', 'with --new: how many nodes the server runs (default: as the others)'),
+        move: text('NODE', 'give this node another address; it keeps its data'),
         ca: clusterFolder,
       },
       args: [0, 1],

@@ -26,7 +26,7 @@ export const tokens: Section = {
     }),
     define({
       name: 'token list',
-      summary: 'show the tokens and their rights',
+      summary: 'show the tokens and their permissions',
       forms: [''],
       options: { ca },
       args: [0, 0],
@@ -44,7 +44,7 @@ export const tokens: Section = {
     }),
     define({
       name: 'token rotate',
-      summary: 'replace a token by a new one with the same rights',
+      summary: 'replace a token by a new one with the same permissions',
       forms: ['ID'],
       options: { overlap: text('DURATION', 'how long the old token stays valid (default: 1h)'), to, ca },
       args: [1, 1],

@@ -39,7 +39,7 @@ export function textOf(entry: ImportEntry | Error): string {
 /** Also checks that the result does not depend on where chunks end. */
 export async function read(input: string | Buffer, options?: Options): Promise<string[]> {
   const whole = (await entriesIn(input, options)).map(textOf);
-  if (input.length < 10_000 && !whole.some((text) => /the text is not|must be a JSON object|damaged/.test(text))) {
+  if (input.length < 10_000 && !whole.some((text) => /the text is not|must be a JSON object|corrupted/.test(text))) {
     expect((await entriesIn(input, options, 1)).map(textOf)).toEqual(whole);
   }
   return whole;

@@ -69,7 +69,7 @@ function memberList({ members }: ClusterActivity, columns: number): List {
       steady(describeBytes(member.storedBytes), 8),
     ];
   });
-  return table('members', ['member', ...titles], rows, columns);
+  return table('members', ['node', ...titles], rows, columns);
 }
 
 function keyspaceList({ keyspaces }: ClusterActivity, columns: number): List {

@@ -22,7 +22,7 @@ export function summaryOf({ members, total, refusedPerSecond, hotPartitions = []
     ];
   });
   const facts = [
-    members.length === 1 ? '1 member' : `${members.length} members`,
+    members.length === 1 ? '1 node' : `${members.length} nodes`,
     ...missing,
     paint('bold', `${formatRate(total.perSecond)} ops/s`),
     total.failedPerSecond > 0 && paint('red', `${formatRate(total.failedPerSecond)} failed/s`),

@@ -56,10 +56,10 @@ const size = { columns: 80, rows: 24 };
 
 it('a report has every list, and no control character of a key', () => {
   expect(formatReport(small)).toMatchInlineSnapshot(`
-    "3 members · node-2 down · node-3 too old · 12.3k ops/s · p50 420µs · p99 3.1ms
+    "3 nodes · node-2 down · node-3 too old · 12.3k ops/s · p50 420µs · p99 3.1ms
     hottest partitions: 17 (30%)
 
-    member    ops/s  read/s  write/s  failed/s     p50     p99   bytes/s  hints  cache hits  disk reads/s      data
+    node      ops/s  read/s  write/s  failed/s     p50     p99   bytes/s  hints  cache hits  disk reads/s      data
     node-1    12.3k   12.3k        0         0   420µs   3.1ms    1.3 MB      7         75%           1.0    5.0 MB
     node-2     down
     node-3  too old
@@ -86,7 +86,7 @@ it.each([24, 40, 200])('a window of %d rows shows the beginning of every list', 
     expect(lines.filter((line) => line.startsWith(start))).not.toEqual([]);
   }
   expect(lines.filter((line) => widthOf(line) > 80)).toEqual([]);
-  expect(lines.some((line) => /^member \(\d+\/50\)/.test(line))).toBe(rows < 200);
+  expect(lines.some((line) => /^node \(\d+\/50\)/.test(line))).toBe(rows < 200);
 });
 
 it.each([1, 2, 8])('a window of only %d rows keeps its footer', (rows) => {
@@ -100,21 +100,21 @@ it('one list can take the window, and scrolls no further than its ends', () => {
     for (const key of keys) view.press(key);
     return /^.*?\)/.exec(view.lines(size)[3]!)?.[0];
   };
-  expect(titleAfter('m', 'up')).toBe('member (19/50)');
-  expect(titleAfter(...Array<string>(9).fill('pagedown'))).toBe('member (32-50/50)');
-  expect(titleAfter('up')).toBe('member (31-49/50)');
+  expect(titleAfter('m', 'up')).toBe('node (19/50)');
+  expect(titleAfter(...Array<string>(9).fill('pagedown'))).toBe('node (32-50/50)');
+  expect(titleAfter('up')).toBe('node (31-49/50)');
   expect(titleAfter('r')).toBe('slow request (9/20)');
-  expect(titleAfter('a', 'down')).toMatch(/^member \(\d\/50\)/);
+  expect(titleAfter('a', 'down')).toMatch(/^node \(\d\/50\)/);
 });
 
 it('keeps its figures while it is paused, and says when they are out of date', () => {
   const view = new TopView(small);
   view.press('p');
   view.update(large);
-  expect(view.lines(size)[0]).toMatch(/^3 members/);
+  expect(view.lines(size)[0]).toMatch(/^3 nodes/);
   view.press('p');
   view.fail('no node answers');
   expect(view.lines(size).at(-1)).toBe('out of date: no node answers');
   view.update(large);
-  expect([view.lines(size)[0], view.lines(size).at(-1)].join()).toMatch(/^50 members.*q quit/);
+  expect([view.lines(size)[0], view.lines(size).at(-1)].join()).toMatch(/^50 nodes.*q quit/);
 });

@@ -65,7 +65,7 @@ export class TopView {
 
   #footer(canScroll: boolean): string {
     if (this.#failure !== undefined) return paint('red', `out of date: ${printable(this.#failure)}`);
-    const lists = this.#only === undefined ? 'm members  s keyspaces  k keys  r requests' : 'a all lists';
+    const lists = this.#only === undefined ? 'm nodes  s keyspaces  k keys  r requests' : 'a all lists';
     const keys = paint(
       'dim',
       `q quit  p ${this.#isPaused ? 'go on' : 'pause'}  ${lists}${canScroll ? '  ↑↓ scroll' : ''}`,

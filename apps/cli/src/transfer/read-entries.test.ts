@@ -170,7 +170,7 @@ describe('CSV', () => {
     ['id,a,a\n1,2,3', 'line 1: two columns have the name "a"'],
     ['Title\nnumber;name\n1;Ada', 'no header has the field "id": line 2 has "number", "name"'],
     ['[1,2]', 'the input was read as CSV: if it is JSON, add --format json'],
-    [gzipSync('id\n1').subarray(0, 12), 'the compressed input is damaged or cut off'],
+    [gzipSync('id\n1').subarray(0, 12), 'the compressed input is corrupted or cut off'],
     ['PK\x03\x04', 'save the table as CSV'],
     [Buffer.from('fffe000069000000', 'hex'), 'it is UTF-32'],
   ])('refuses %j', async (input, message) => {

@@ -56,7 +56,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard of a node with a certificat
   it('keeps the token in memory only, and has no "Try it"', async () => {
     const { token } = await tokenWith({ metrics: true });
     await signIn(token);
-    await shows('The only member is up');
+    await shows('The only node is up');
     expect(await page.getByRole('navigation').getByRole('link').allTextContents()).toEqual([
       'Overview',
       'Requests',

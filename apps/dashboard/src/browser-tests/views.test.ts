@@ -42,9 +42,9 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
   describe('Overview', () => {
     it('opens at the printed address, with health, members, charts and the autoscaler', async () => {
       await page.goto(cluster.dashboard);
-      await shows('All 3 members are up. Every key stays available if one member fails.');
+      await shows('All 3 nodes are up. Every key stays available if one node fails.');
       expect(
-        await region('Members')
+        await region('Nodes')
           .getByRole('row', { name: /node-\d.* (Up|Overloaded) / })
           .count(),
       ).toBe(3);
@@ -53,7 +53,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
         .toBeGreaterThan(0);
       expect(await page.locator('canvas').count()).toBe(4);
       await region('Autoscaler')
-        .getByText(/3 members|No decision yet/)
+        .getByText(/3 nodes|No decision yet/)
         .first()
         .waitFor();
       await shows('A majority of them must agree');
@@ -91,23 +91,23 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
 
     it('leads to a page for each member, with its own figures', { tags: 'thorough' }, async () => {
       const asked = page.waitForResponse(/history\?span=5m&member=node-1$/);
-      await region('Members').getByRole('link', { name: 'node-1' }).click();
+      await region('Nodes').getByRole('link', { name: 'node-1' }).click();
       await page.getByRole('heading', { name: 'node-1', level: 1 }).waitFor();
       expect((await asked).status()).toBe(200);
-      await region('The member').getByText(new URL(cluster.origin).host).waitFor();
+      await region('The node').getByText(new URL(cluster.origin).host).waitFor();
       await expect
         .poll(() => put('default', 'a', 'b').then(() => numberIn('Operations', 'Writes')), patiently)
         .toBeGreaterThan(0);
-      await region('The member')
+      await region('The node')
         .getByText(/^\d+ % of a core$/)
         .waitFor();
-      await region('The member')
+      await region('The node')
         .getByText(/^[\d.]+ MB of [\d.]+ [GT]B$/)
         .waitFor();
       await region('Busiest keyspaces').getByRole('link', { name: 'default' }).waitFor();
       expect(await findFlaws(page)).toEqual([]);
       await open('member', { member: 'node-9' });
-      await shows('The cluster has no such member');
+      await shows('The cluster has no such node');
     });
 
     it('creates a keyspace and a key in it, and replaces none that exists', { tags: 'thorough' }, async () => {
@@ -119,9 +119,9 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       expect(await findFlaws(page)).toEqual([]);
       await page.getByRole('textbox', { name: 'Name' }).fill('made');
       await page.getByRole('radio', { name: /^Strong/ }).check();
-      await page.getByLabel('Copies of each key').fill('1');
+      await page.getByLabel('Replicas of each key').fill('1');
       await button('Create').click();
-      await shows('strong · 1 copy');
+      await shows('strong · 1 replica');
       const nameKey = async () => {
         await button('New key').click();
         await page.getByRole('textbox', { name: 'Key', exact: true }).fill('first');
@@ -460,7 +460,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await large.getByRole('searchbox', { name: 'Filter the keyspaces' }).fill('T-199');
       await expect.poll(() => keyspaces.allTextContents(), patiently).toEqual(['tenant-199']);
       await large.getByRole('link', { name: 'node-7', exact: true }).click();
-      await large.getByText('The member does not report.').waitFor();
+      await large.getByText('The node does not report.').waitFor();
       await large.getByRole('region', { name: 'Health' }).getByText('node-7 is down.').waitFor();
       await large.getByRole('link', { name: 'The ring' }).click();
       await large.getByText('8,192', { exact: true }).waitFor();
@@ -517,7 +517,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await open('try-it');
       await button('Start node-1').click();
       await shows('Live from node-1');
-      await shows('All 3 members are up');
+      await shows('All 3 nodes are up');
       await shows('All hints are handed over');
     });
 
@@ -528,7 +528,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       expect(await findFlaws(page)).toEqual([]);
       await button('Resume disk node-3').click();
       await shows('node-3 has returned by itself');
-      await shows('All 3 members are up');
+      await shows('All 3 nodes are up');
     });
 
     /** The test pauses the move itself, because it could end before a slow browser has shown it. */
@@ -543,13 +543,13 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
     it('adds a node, shows its move on the ring, and cancels the move', async () => {
       await addNode();
       await open('ring');
-      await region('Copies')
+      await region('Replicas')
         .getByRole('row', { name: /node-4 .* → 19\d/ })
         .waitFor();
       expect(await page.locator('.ring .move').count()).toBeGreaterThan(0);
       await button('Cancel').click();
       await button('Cancel the rebalance').click();
-      await region('Copies').getByText('node-4').waitFor({ state: 'detached' });
+      await region('Replicas').getByText('node-4').waitFor({ state: 'detached' });
     });
 
     it('resumes and pauses a move, and removes the node', async () => {
@@ -563,10 +563,10 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await button('Pause').click();
       await button('Resume').click();
       await button('Start node-4').click();
-      await shows('All 4 members are up');
+      await shows('All 4 nodes are up');
       await button('Remove node-4').click();
       await page.getByRole('listitem', { name: 'node-4' }).waitFor({ state: 'detached' });
-      await shows('All 3 members are up');
+      await shows('All 3 nodes are up');
     });
 
     it('says so when the whole cluster is gone', async () => {

@@ -26,9 +26,9 @@ const memberEvents: Readonly<Record<MemberState, Told>> = {
 };
 
 const planEvents: Readonly<Record<Plan['state'], Told>> = {
-  moving: ['neutral', 'Copies move to their new owners'],
+  moving: ['neutral', 'Replicas move to their new owners'],
   paused: ['warning', 'The rebalance is paused'],
-  still: ['good', 'All copies are in place'],
+  still: ['good', 'All replicas are in place'],
 };
 
 export function eventsBetween(before: Look, after: Look, atMs: number): ClusterEvent[] {
@@ -42,10 +42,10 @@ export function eventsBetween(before: Look, after: Look, atMs: number): ClusterE
   for (const { id, name, state } of before.members) {
     if (after.members.some((member) => member.id === id)) continue;
     const wasDown = state === 'down' || state === 'stepped-back';
-    told.push(['neutral', wasDown ? `${name} was removed, and the others restore its copies` : `${name} has left`]);
+    told.push(['neutral', wasDown ? `${name} was removed, and the others restore its replicas` : `${name} has left`]);
   }
   const [hadHints, hasHints] = [before, after].map(({ members }) => sumOf(members, ({ hints }) => hints.count) > 0);
-  if (hasHints && !hadHints) told.push(['neutral', 'Members keep hints for an owner that missed writes']);
+  if (hasHints && !hadHints) told.push(['neutral', 'Nodes keep hints for an owner that missed writes']);
   // A member that does not report may still keep some.
   if (hadHints && !hasHints && after.members.every(({ figures }) => figures))
     told.push(['good', 'All hints are handed over']);

@@ -15,35 +15,35 @@ describe('the health', () => {
     const members = [{ state: 'up', health: { problems: ['damaged'] } }, { state: 'up' }, { state: 'down' }];
     const named = members.map((member, at) => ({ ...member, name: `n${at + 1}` }) as unknown as Member);
     const { outlook } = healthOf({ canLose: { data: 0, availability: 0 } } as Status, named, 0);
-    expect(outlook).toBe('Some keys may have lost the majority of their copies.');
+    expect(outlook).toBe('Some keys may have lost the majority of their replicas.');
   });
 
   it.each([
-    ['up up up', 1, 'good: All 3 members are up. Every key stays available if one member fails.'],
-    ['up', 0, 'good: The only member is up. Every key is available, but one failure could make some unavailable.'],
-    [
-      'up stepped-back up up up',
-      1,
-      'warning: n2 has stepped back. Every key stays available if one more member fails.',
-    ],
-    ['up up down up up', 1, 'warning: n3 is down. Every key stays available if one more member fails.'],
+    ['up up up', 1, 'good: All 3 nodes are up. Every key stays available if one node fails.'],
+    ['up', 0, 'good: The only node is up. Every key is available, but one failure could make some unavailable.'],
+    ['up stepped-back up up up', 1, 'warning: n2 has stepped back. Every key stays available if one more node fails.'],
+    ['up up down up up', 1, 'warning: n3 is down. Every key stays available if one more node fails.'],
     [
       'up silent up',
       1,
       'warning: n2 does not answer. Every key is available, but one more failure could make some unavailable.',
     ],
-    ['up silent silent', 1, 'warning: n2 and n3 do not answer. Some keys may have lost the majority of their copies.'],
+    [
+      'up silent silent',
+      1,
+      'warning: n2 and n3 do not answer. Some keys may have lost the majority of their replicas.',
+    ],
     [
       'up down down',
       -1,
-      'bad: n2 and n3 are down. Some keys have lost the majority of their copies, so requests for them can fail.',
+      'bad: n2 and n3 are down. Some keys have lost the majority of their replicas, so requests for them can fail.',
     ],
   ])('of members that are %s', (states, availability, expected) => {
     expect(health(states, availability)).toBe(expected);
   });
 
   it('names the largest thing that may fail', () => {
-    expect(health('up up up', 1, {}, { rack: { availability: true } })).toContain('one member, or a whole rack, fails');
+    expect(health('up up up', 1, {}, { rack: { availability: true } })).toContain('one node, or a whole rack, fails');
   });
 
   it('says which nodes are catching up, and how much is left', () => {
@@ -60,7 +60,7 @@ describe('the health', () => {
   });
 
   it('says when keys have no copy', () => {
-    expect(health('up down', -1, {}, { data: -1 })).toContain('Some keys have no copy on a member that is up.');
+    expect(health('up down', -1, {}, { data: -1 })).toContain('Some keys have no replica on a node that is up.');
   });
 
   it('gives the reason of each member, and says why one is not removed', () => {
@@ -71,7 +71,7 @@ describe('the health', () => {
     const healing = { members: [{ name: 'n1', downForMs: 5000, because: 'it may return' }] };
     const status: object = { name: 'n1', ready: false, canLose: { data: 1, availability: -1, reads: 0 }, healing };
     expect(healthOf(status as Status, members, 0)).toMatchObject({
-      outlook: 'Too few copies of some keys have room, so writes to them can fail.',
+      outlook: 'Too few replicas of some keys have disk space, so writes to them can fail.',
       warnings: [
         'n1: its disk hangs.',
         'n2: it has no room.',
@@ -86,10 +86,8 @@ describe('the health', () => {
       healthOf({ ready: true, canLose: { data: 2, availability: 1 } } as Status, members as Member[], 0),
     ).toMatchObject({
       tone: 'warning',
-      headline: 'All 3 members are up.',
-      warnings: [
-        'n2 and n3 are overloaded: requests wait for processor time. Send fewer, or add processors or servers.',
-      ],
+      headline: 'All 3 nodes are up.',
+      warnings: ['n2 and n3 are overloaded: requests wait for CPU time. Send fewer, or add cores or servers.'],
     });
   });
 

@@ -26,8 +26,7 @@ export function healthOf(status: Status, members: readonly Member[], nowMs: numb
 }
 
 function headlineOf(members: readonly Member[], away: readonly Member[]): string {
-  if (away.length === 0)
-    return members.length === 1 ? 'The only member is up.' : `All ${members.length} members are up.`;
+  if (away.length === 0) return members.length === 1 ? 'The only node is up.' : `All ${members.length} nodes are up.`;
   const names = formatNames(away.map(({ name }) => name));
   if (away.every(({ state }) => state === 'stepped-back'))
     return `${names} ${away.length === 1 ? 'has' : 'have'} stepped back.`;
@@ -37,22 +36,22 @@ function headlineOf(members: readonly Member[], away: readonly Member[]): string
 }
 
 function outlookOf({ canLose }: Status, members: readonly Member[], away: readonly Member[]): string {
-  if (canLose.data < 0) return 'Some keys have no copy on a member that is up.';
+  if (canLose.data < 0) return 'Some keys have no replica on a node that is up.';
   if (canLose.availability < 0 && (canLose.reads ?? -1) >= 0)
-    return 'Too few copies of some keys have room, so writes to them can fail.';
+    return 'Too few replicas of some keys have disk space, so writes to them can fail.';
   if (canLose.availability < 0)
-    return 'Some keys have lost the majority of their copies, so requests for them can fail.';
+    return 'Some keys have lost the majority of their replicas, so requests for them can fail.';
   // `canLose` still counts silent members as alive.
   const silent = away.filter(({ state }) => state === 'silent').length;
   const spare = canLose.availability - silent;
   // Damage never takes `canLose` below 0, although the damaged keys may also have a copy on a member that is away.
   const mayOverlap = away.length > 0 && members.some(({ health }) => health?.problems?.includes('damaged'));
-  if (spare < (mayOverlap ? 1 : 0)) return 'Some keys may have lost the majority of their copies.';
+  if (spare < (mayOverlap ? 1 : 0)) return 'Some keys may have lost the majority of their replicas.';
   const more = away.length > 0 ? 'more ' : '';
   if (spare === 0) return `Every key is available, but one ${more}failure could make some unavailable.`;
   const domain = canLose.dataCentre?.availability ? 'data centre' : canLose.rack?.availability ? 'rack' : undefined;
   const whole = domain === undefined || silent > 0 ? '' : `, or a whole ${domain},`;
-  return `Every key stays available if ${spare === 1 ? `one ${more}member${whole} fails` : `${spare} ${more}members${whole} fail`}.`;
+  return `Every key stays available if ${spare === 1 ? `one ${more}node${whole} fails` : `${spare} ${more}nodes${whole} fail`}.`;
 }
 
 function warningsOf(status: Status, members: readonly Member[], nowMs: number): string[] {
@@ -69,7 +68,7 @@ function warningsOf(status: Status, members: readonly Member[], nowMs: number): 
       .flatMap((member) => (member.health?.reason ? [`${member.name}: ${member.health.reason}.`] : []))
       .slice(0, maxNamed),
     overloaded.length > 0 &&
-      `${formatNames(overloaded)} ${overloaded.length === 1 ? 'is' : 'are'} overloaded: requests wait for processor time. Send fewer, or add processors or servers.`,
+      `${formatNames(overloaded)} ${overloaded.length === 1 ? 'is' : 'are'} overloaded: requests wait for CPU time. Send fewer, or add cores or servers.`,
     ...members.flatMap(describeCatchingUp).slice(0, maxNamed),
     ...(healing?.members ?? [])
       .slice(0, maxNamed)

@@ -23,7 +23,7 @@ export function MemberName({ name }: { readonly name: Owner }): VNode {
   return (
     <span class="member-name">
       <i class="swatch" style={{ background: colourOf(name) }} />
-      {name ?? 'a lost member'}
+      {name ?? 'a lost node'}
     </span>
   );
 }

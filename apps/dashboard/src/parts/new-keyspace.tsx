@@ -59,13 +59,13 @@ export function NewKeyspace({ session, keyspaces }: ViewProps): VNode | null {
             ))}
           </fieldset>
           <label class="field">
-            Copies of each key
+            Replicas of each key
             <input
               name="copies"
               type="number"
               min={1}
               max={7}
-              placeholder="3, or one on each member if there are fewer"
+              placeholder="3, or one on each node if there are fewer"
             />
           </label>
         </FormDialog>

@@ -45,13 +45,13 @@ function Move({ plan, session: { connection, caller } }: { readonly plan: Plan; 
         <p class="row">
           <Badge tone={isPaused ? 'warning' : 'accent'}>{isPaused ? 'Paused' : 'Moving'}</Badge>
           <span>
-            {formatCount(copies.moved)} of {formatCount(all)} copies moved
+            {formatCount(copies.moved)} of {formatCount(all)} replicas moved
           </span>
         </p>
-        <progress aria-label="Copies moved" max={all} value={copies.moved} />
+        <progress aria-label="Replicas moved" max={all} value={copies.moved} />
         {left.length > 0 && <p class="muted">About {left.join(' and ')} left.</p>}
         {waitingFor.length > 0 && <Notice tone="warning">The move waits for {formatNames(waitingFor)}.</Notice>}
-        {waitingForRoom && <Notice tone="warning">Paused for lack of room: {waitingForRoom.because}.</Notice>}
+        {waitingForRoom && <Notice tone="warning">Paused for lack of disk space: {waitingForRoom.because}.</Notice>}
         {stalled && stalled.because !== waitingForRoom?.because && (
           <Notice tone="warning">
             No step for {formatDuration(stalled.seconds * 1000)}. {asSentence(stalled.because)}
@@ -68,8 +68,7 @@ function Move({ plan, session: { connection, caller } }: { readonly plan: Plan; 
             if (isConfirmed) change('call-off');
           }}
         >
-          The copies return to where they were. Members that have joined leave again, and members that were to leave
-          stay.
+          The replicas return to where they were. Nodes that have joined leave again, and nodes that were to leave stay.
         </Confirm>
       )}
     </Card>

@@ -43,7 +43,7 @@ export function ReceiptView({ title, receipt, isRefused }: Props): VNode {
         <span class="muted">
           needed {plural(needed, 'answer')}, got {got}
           {enoughMs !== undefined && `; enough after ${formatLatency(enoughMs)}`}
-          {versions.size > 1 && '; the copies differed'}
+          {versions.size > 1 && '; the replicas differed'}
           {repairs.sent > 0 && `; repair sent to ${plural(repairs.sent, 'replica')}`}
         </span>
       </p>

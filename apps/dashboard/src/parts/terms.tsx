@@ -3,7 +3,7 @@ import type { VNode } from 'preact';
 import { useId } from 'preact/hooks';
 
 export const votersExplained =
-  'Up to five members are voters. A majority of them must agree when members, keyspaces or the owners of keys change.';
+  'Up to five nodes are voters. A majority of them must agree when nodes, keyspaces or the owners of keys change.';
 
 /** Its explanation appears under the pointer, and with the focus. */
 export function Epoch({ number }: { readonly number: number }): VNode {
@@ -14,7 +14,7 @@ export function Epoch({ number }: { readonly number: number }): VNode {
         epoch {number}
       </span>
       <span id={id} role="tooltip">
-        The epoch is the version of the cluster's layout: its members, its keyspaces and the owners of keys. Each change
+        The epoch is the version of the cluster's layout: its nodes, its keyspaces and the owners of keys. Each change
         of the layout raises it by one.
       </span>
     </span>

@@ -44,7 +44,7 @@ const ring: View = { name: 'ring', title: 'The ring', Content: ofCluster(RingVie
 const keys: View = { name: 'keys', title: 'Keys', Content: KeysView };
 const tryIt: View = { name: 'try-it', title: 'Try it', Content: ofCluster(TryIt) };
 /** The page of a member belongs to the overview in the navigation. */
-const member: View = { name: 'overview', title: 'Member', Content: ofCluster(MemberView) };
+const member: View = { name: 'overview', title: 'Node', Content: ofCluster(MemberView) };
 
 interface Props {
   readonly session: Session;
@@ -104,7 +104,7 @@ export function Shell({ session, onSignOut }: Props): VNode {
           <div class="row">
             {view === member && (
               <span class="muted crumb">
-                <a href={linkTo({ view: overview.name })}>Members</a> /
+                <a href={linkTo({ view: overview.name })}>Nodes</a> /
               </span>
             )}
             <h1>{heading}</h1>

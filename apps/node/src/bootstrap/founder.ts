@@ -74,7 +74,7 @@ export class Founder {
         return;
       }
       const missing = verdict.missing.map(({ name, reason }) => `${name} (${reason})`).join(', ');
-      const waiting = `this node has an empty folder, and founds the cluster only with all founders: it waits for ${missing}`;
+      const waiting = `this node has an empty directory, and bootstraps the cluster only with all initial nodes: it waits for ${missing}`;
       if (waiting !== this.#waiting) log.warn('waiting-for-founders', { missing });
       this.#waiting = waiting;
       await pause();
@@ -150,19 +150,19 @@ function isOfOtherFounding(hello: Hello, { founding, topology }: FoundedMember):
 function alreadyFounded(self: string, member: string): StartError {
   return new StartError(
     'ALREADY_FOUNDED',
-    `the data folder is empty, but ${member} belongs to a cluster that is founded already. ${toRejoin(self)}`,
+    `the data directory is empty, but ${member} belongs to a cluster that exists already. ${toRejoin(self)}`,
   );
 }
 
 function foundedTwice(self: string, nodeId: string): StartError {
   return new StartError(
     'ALREADY_FOUNDED',
-    `${self} founded a new cluster on an empty data folder, but the cluster exists already: node ${nodeId} belongs to it. ` +
-      `${toRejoin(self)}. Writes that ${self} has taken since are only in this folder: nothing is deleted, and the other cluster ` +
+    `${self} bootstrapped a new cluster on an empty data directory, but the cluster exists already: node ${nodeId} belongs to it. ` +
+      `${toRejoin(self)}. Writes that ${self} has taken since are only in this directory: nothing is deleted, and the other cluster ` +
       'does not get them. To back them up, or to keep the new cluster, start this node with --create (KV_CREATE=true)',
   );
 }
 
 function toRejoin(self: string): string {
-  return `Put the original folder back. If it is lost, run kv invite --replace ${self}, and join with that invitation in a new folder`;
+  return `Put the original directory back. If it is lost, run kv invite --replace ${self}, and join with that invitation in a new directory`;
 }

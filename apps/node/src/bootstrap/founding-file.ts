@@ -9,13 +9,13 @@ import { StartError } from '../base/start-error.ts';
 export const foundingFile = 'founding.json';
 
 export const foundingSchema = z.object({
-  ticket: z.guid().optional().meta({ description: 'Drawn for an empty folder. Absent once the member has started.' }),
-  founding: z.guid().optional().meta({ description: 'The founding id. Absent while the founder waits.' }),
-  tickets: z.array(z.guid()).optional().meta({ description: 'The tickets with which the cluster was founded.' }),
+  ticket: z.guid().optional().meta({ description: 'Drawn for an empty directory. Absent once the node has started.' }),
+  founding: z.guid().optional().meta({ description: 'The bootstrap id. Absent while the node waits.' }),
+  tickets: z.array(z.guid()).optional().meta({ description: 'The tickets with which the cluster was bootstrapped.' }),
   refusedFor: z
     .string()
     .optional()
-    .meta({ description: 'Id of a node of another founding. This node starts only with `--create`.' }),
+    .meta({ description: 'Id of a node with another bootstrap id. This node starts only with `--create`.' }),
 });
 export type FoundingRecord = z.output<typeof foundingSchema>;
 
@@ -31,7 +31,7 @@ export function readFounding(data: string): FoundingRecord {
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT') return {};
-    const reason = code ?? 'it is damaged: copy this file from another member';
+    const reason = code ?? 'it is corrupted: copy this file from another node';
     throw new StartError('FOLDER_UNAVAILABLE', `cannot read ${path} (${reason})`, { cause: error });
   }
 }

@@ -32,5 +32,8 @@ export function judgeRound(
   if (missing.length > 0) return { type: 'wait', missing };
   if (self.isFirst)
     return { type: 'found', tickets: [self.ticket, ...answers.flatMap(({ record }) => record.ticket ?? [])] };
-  return { type: 'wait', missing: heard.slice(0, 1).map(({ name }) => ({ name, reason: 'has not founded it yet' })) };
+  return {
+    type: 'wait',
+    missing: heard.slice(0, 1).map(({ name }) => ({ name, reason: 'has not bootstrapped it yet' })),
+  };
 }

@@ -107,7 +107,7 @@ describe('a node that joins', () => {
     cluster = await TestCluster.start({ nodes: 1 });
     await expect(startNode(configOf('named', { node: 'node-1' }), {} as never)).rejects.toMatchObject({
       code: 'CANNOT_JOIN',
-      message: expect.stringContaining('there is a member node-1 already') as string,
+      message: expect.stringContaining('there is a node named node-1 already') as string,
     });
     const taken = `127.0.0.1:${cluster.ports[0]}`;
     await expect(startNode(configOf('there', { listen: taken }), {} as never)).rejects.toThrow(`listens at ${taken}`);
@@ -119,7 +119,7 @@ describe('a node that joins', () => {
     cluster = await TestCluster.start({ nodes: 1 });
     const { state } = cluster.node(0).member.topology;
     const { data } = cluster.config(0);
-    await expect(startNode(configOf('', { data }), {} as never)).rejects.toThrow('is the folder of another node');
+    await expect(startNode(configOf('', { data }), {} as never)).rejects.toThrow('is the directory of another node');
     expect(cluster.node(0).member.topology.state).toBe(state);
     const [taken = 0, free = 0] = await freePorts(2);
     const server = createServer().listen(taken, '127.0.0.1');

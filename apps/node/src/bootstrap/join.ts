@@ -71,7 +71,7 @@ export async function joinCluster(at: string, config: Config, formerly?: string)
   const found = readJoinRecord(data);
   let kept = found;
   if (kept === undefined && existsSync(joinPath(data, 'identity.json'))) {
-    throw new StartError('CANNOT_JOIN', `${data} is the folder of another node: name a new one with --data`);
+    throw new StartError('CANNOT_JOIN', `${data} is the directory of another node: name a new one with --data`);
   }
   // Until the node has started once, it chooses its port anew: another node may listen there, or this node cannot.
   if (kept === undefined || (!kept.hasStarted && given !== kept.address)) {
@@ -146,7 +146,7 @@ interface JoinRequest {
 /** Sends the same request to each member in turn until one accepts it. Under one id the node joins only once. */
 async function askToJoin(members: readonly string[], { id, files, asked }: JoinRequest): Promise<Answer> {
   const deadline = performance.now() + timeoutMs;
-  const silence = `${members.join(', ')} do not answer: is a member of the cluster running there?`;
+  const silence = `${members.join(', ')} do not answer: is a node of the cluster running there?`;
   let why = silence;
   for (let tries = 0; ; tries += 1) {
     const at = members[tries % members.length] ?? '';

@@ -6,6 +6,6 @@ const signsOfLoss: readonly string[] = ['IDENTITY_MISSING', 'STORAGE_MISSING', '
 /** Returns a sentence to append to the error's message, or '' if the error is not about a lost folder. */
 export function adviceOnLostFolder(error: unknown, node = 'NAME'): string {
   if (!(error instanceof ClusterNodeError) || !signsOfLoss.includes(error.code)) return '';
-  const invited = `run kv invite --replace ${node}, and join with that invitation in a new folder`;
-  return `. If the folder is lost, ${invited}. Without invitations, run kv node --join MEMBER-ADDRESS --replace ${node} --data NEW-FOLDER`;
+  const invited = `run kv invite --replace ${node}, and join with that invitation in a new directory`;
+  return `. If the directory is lost, ${invited}. Without invitations, run kv node --join NODE-ADDRESS --replace ${node} --data NEW-DIR`;
 }

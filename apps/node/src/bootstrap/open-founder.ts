@@ -45,8 +45,6 @@ async function askFounder(address: string, clusterId: string, tls?: SecureContex
     timeoutMs: answerWithinMs,
   });
   const problem = problemSchema.safeParse(body).data;
-  // Release 0.2.0 lacks the route. Its nodes never wait, so one that accepts this node's certificate is founded.
-  if (problem?.code === 'NOT_FOUND') return {};
   const answer = foundingViewSchema.safeParse(body).data;
   if (answer === undefined) throw new Error(problem?.detail ?? `${address} answers ${status}`);
   if (answer.clusterId !== clusterId) throw new Error(`${address} belongs to cluster ${answer.clusterId}`);

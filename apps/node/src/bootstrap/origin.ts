@@ -63,5 +63,5 @@ function memberNamed(name: string, { members }: TopologyConfig, file: string): M
   const member = members.find((candidate) => candidate.name === name);
   if (member !== undefined) return member;
   const names = members.map((candidate) => candidate.name).join(', ');
-  throw new StartError('UNKNOWN_MEMBER', `${file} names no member ${name}: choose one of ${names}`);
+  throw new StartError('UNKNOWN_MEMBER', `${file} names no node ${name}: choose one of ${names}`);
 }

@@ -92,7 +92,7 @@ export async function prepareRejoin(data: string): Promise<Rejoin | undefined> {
     for (const folder of [aside, data]) await new NodeFileSystem(folder).syncDirectory('');
     await write(data, { ...rejoin, isSetAside: true });
   } catch (error) {
-    const reason = `cannot move the files of the removed member to ${aside}: ${(error as Error).message}`;
+    const reason = `cannot move the files of the removed node to ${aside}: ${(error as Error).message}`;
     throw new StartError('FOLDER_UNAVAILABLE', reason, { cause: error });
   }
   return rejoin;

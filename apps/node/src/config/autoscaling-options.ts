@@ -8,7 +8,7 @@ const maxMembers = 1024;
 const bounds = z.string().transform((text, context) => {
   const [least, most] = (boundsForm.exec(text) ?? []).slice(1).map(Number);
   if (least !== undefined && most !== undefined && least <= most && most <= maxMembers) return { least, most };
-  context.addIssue({ code: 'custom', message: 'must be two numbers of members such as 3..6' });
+  context.addIssue({ code: 'custom', message: 'must be two numbers of nodes such as 3..6' });
   return z.NEVER;
 });
 
@@ -22,23 +22,23 @@ const longTime = time.refine((ms) => !(ms < 10_000), { error: 'must be at least 
 export const autoscalingOptions = {
   autoscale: bounds.optional().meta({
     value: 'FROM..TO',
-    description: 'the fewest and the most members; the cluster decides by its load how many it wants',
+    description: 'the fewest and the most nodes; the cluster decides by its load how many it wants',
   }),
   autoscaleOperations: z.coerce
     .number({ error: 'must be a number of operations' })
     .positive('must be above 0')
     .optional()
-    .meta({ value: 'N', description: 'add members when each has more operations a second than this' }),
+    .meta({ value: 'N', description: 'add nodes when each has more operations a second than this' }),
   autoscaleLatency: time.optional().meta({
     value: 'TIME',
-    description: 'add members when 1 of 100 reads takes longer than this',
+    description: 'add nodes when 1 of 100 reads takes longer than this',
   }),
   autoscaleOutAfter: longTime.optional().meta({
     value: 'TIME',
-    description: 'add members after too much load for this time: `60s` if not given',
+    description: 'add nodes after too much load for this time: `60s` if not given',
   }),
   autoscaleInAfter: longTime.optional().meta({
     value: 'TIME',
-    description: 'remove a member after fewer were enough for this time: `5m` if not given',
+    description: 'remove a node after fewer were enough for this time: `5m` if not given',
   }),
 };

@@ -183,7 +183,7 @@ describe('the configuration', () => {
     ['listen: [a:1, b:2]', 'must be one value of the form HOST:PORT, got a list'],
     ['drain: 10', 'must have a unit: ms, s, m, h or d, got 10'],
     ['autoscaleOutAfter: soon', 'must be a time of at most 1d, such as 60s, got "soon"'],
-    ['autoscale: 3', 'must be two numbers of members such as 3..6, got 3'],
+    ['autoscale: 3', 'must be two numbers of nodes such as 3..6, got 3'],
     ['requestBudget: true', 'must be a number of MiB, got true'],
     ['memoryBudget: 2GB', 'must be a number of MiB, got "2GB"'],
     ['memoryBudget: 8', 'must be at least 16 MiB, got 8'],
@@ -225,7 +225,7 @@ describe('the configuration', () => {
       JSON.stringify({ clusterId: 'c', partitions: 7, members: [member, member], keyspaces: [] }),
     );
     const sense = faultsOf(['--topology', absurd, '--node', 'node-1', '--data', 'd', '--listen', 'x']).join('\n');
-    for (const fault of ['power of two', 'two members with the id', 'at least one keyspace', '--listen']) {
+    for (const fault of ['power of two', 'two nodes with the id', 'at least one keyspace', '--listen']) {
       expect(sense).toContain(fault);
     }
   });
@@ -234,7 +234,7 @@ describe('the configuration', () => {
     expect(faultsOf(['--topology', topology, '--node', 'node-9', '--listen', 'x'])).toEqual([
       '--data (KV_DATA) is required',
       '--listen (KV_LISTEN) must have the form host:port or [host]:port, got "x"',
-      '--node (KV_NODE) names no member of the topology: there is node-1',
+      '--node (KV_NODE) names no node of the topology: there is node-1',
     ]);
   });
 

@@ -52,21 +52,21 @@ const options = z.strictObject({
   topology: text
     .superRefine(checkTopologyFile)
     .optional()
-    .meta({ value: 'FILE', description: 'JSON file that names the cluster, its members and keyspaces' }),
+    .meta({ value: 'FILE', description: 'JSON file that names the cluster, its nodes and keyspaces' }),
   join: text
     .refine((all) => all.split(',').every(isAddress), { error: addressForm })
     .optional()
     .meta({
       value: 'HOST:PORT,…',
-      description: 'join the cluster of these members, in place of a topology; give the same option at later starts',
+      description: 'join the cluster of these nodes, in place of a topology; give the same option at later starts',
     }),
   address: text.refine(isAddress, { error: addressForm }).optional().meta({
     value: 'HOST:PORT',
-    description: 'where the other members reach this node; it may change from start to start',
+    description: 'where the other nodes reach this node; it may change from start to start',
   }),
   rack: text
     .optional()
-    .meta({ value: 'NAME', description: 'rack of a node that joins: copies of a key are in different racks' }),
+    .meta({ value: 'NAME', description: 'rack of a node that joins: replicas of a key are in different racks' }),
   dataCentre: text.optional().meta({ value: 'NAME', description: 'data centre of a node that joins' }),
   weight: z
     .union(
@@ -85,7 +85,7 @@ const options = z.strictObject({
     }),
   replace: text.optional().meta({
     value: 'NAME',
-    description: 'with --join: take the place and the name of this member, which is down for good',
+    description: 'with --join: take the place and the name of this node, which is down for good',
   }),
   acceptDataLoss: yes.optional().meta({
     description: 'with --replace: do it even if acknowledged writes may be lost',
@@ -93,15 +93,16 @@ const options = z.strictObject({
   node: text.optional().meta({
     value: 'NAME',
     description:
-      'which member of the topology this process is, or the name of a node that joins: ' +
+      'which node of the topology this process is, or the name of a node that joins: ' +
       'the next free `node-N` if not given',
   }),
-  data: text.meta({ value: 'DIR', description: "this member's own folder" }),
+  data: text.meta({ value: 'DIR', description: "this node's own directory" }),
   create: yes.default(false).meta({
-    description: 'first start of this member: write its identity; without it an empty folder is refused',
+    description: 'first start of this node: write its identity; without it an empty directory is refused',
   }),
   restored: yes.default(false).meta({
-    description: 'for one start of every node, after all data folders were restored from copies of different moments',
+    description:
+      'for one start of every node, after all data directories were restored from copies of different moments',
   }),
   listen: text
     .refine(isAddress, { error: addressForm })
@@ -109,7 +110,7 @@ const options = z.strictObject({
     .meta({
       value: 'HOST:PORT',
       description:
-        "where to listen, if it differs from the member's address; " +
+        "where to listen, if it differs from the node's address; " +
         'if not given, a node that joins takes the first free port behind that of `--join`',
     }),
   ...redisOptions,
@@ -119,7 +120,7 @@ const options = z.strictObject({
   }),
   tlsCertificate: text.optional().meta({
     value: 'FILE',
-    description: 'certificate of this member, as PEM: the node then speaks TLS only, and may listen on any address',
+    description: 'certificate of this node, as PEM: the node then speaks TLS only, and may listen on any address',
   }),
   tlsKey: text.optional().meta({ value: 'FILE', description: 'its private key, as PEM' }),
   tlsCa: text.optional().meta({
@@ -183,7 +184,7 @@ const options = z.strictObject({
     .optional()
     .meta({
       value: 'TIME',
-      description: 'remove a member that has been down for this time, and restore its copies; `30m` is recommended',
+      description: 'remove a node that has been down for this time, and restore its replicas; `30m` is recommended',
     }),
   scrubInterval: text
     .transform((given) => (given === 'off' ? Number.POSITIVE_INFINITY : parseDuration(given)))
@@ -214,7 +215,7 @@ function given(
 export const configSchema: typeof options = options
   .refine((given) => otherMembers(given).length === 0, {
     path: ['node'],
-    error: ({ input }) => `names no member of the topology: there is ${otherMembers(input as object).join(', ')}`,
+    error: ({ input }) => `names no node of the topology: there is ${otherMembers(input as object).join(', ')}`,
     when: ({ value }) => typeof value === 'object',
   })
   .refine(({ topology, join }) => topology !== undefined || join !== undefined, given('topology', 'is required'))

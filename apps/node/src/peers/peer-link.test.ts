@@ -244,7 +244,7 @@ describe('a link to a peer', () => {
     });
     send(1);
     await eventually(() => losses === 1);
-    expect(reasons[0]).toMatch(/expected member/);
+    expect(reasons[0]).toMatch(/expected node/);
   });
 
   it('drops what waits once it is more than memory should hold', async () => {

@@ -87,7 +87,7 @@ export class PeerLinks implements Transport {
   #checkHello(to: string, address: string, theirs: Hello): void {
     this.#dependencies.checkHello(theirs, address);
     if (theirs.role !== 'node' || theirs.nodeId !== to) {
-      throw new Error(`expected member ${to}, got ${theirs.role} ${theirs.nodeId}`);
+      throw new Error(`expected node ${to}, got ${theirs.role} ${theirs.nodeId}`);
     }
   }
 }

@@ -74,7 +74,7 @@ export async function readCredentials(files: CredentialFiles, owner: Owner): Pro
   const expiresAt = new Date(Math.min(expires, Date.parse(certificate.validTo)));
   const usages = certificate.keyUsage as readonly string[] | undefined;
   if (usages !== undefined && ![serverUsage, clientUsage].every((usage) => usages.includes(usage))) {
-    const reason = `${named} must be for servers and for clients (serverAuth and clientAuth): members are both`;
+    const reason = `${named} must be for servers and for clients (serverAuth and clientAuth): nodes are both`;
     throw new StartError('CERTIFICATE_UNFIT', reason);
   }
   if (!isOfMember(certificate, owner, owner.address)) {
@@ -122,7 +122,7 @@ function certificatesOf(text: string, path: string): [X509Certificate, ...X509Ce
     const [first, ...others] = blocks.map((block) => new X509Certificate(block));
     if (first !== undefined) return [first, ...others];
   } catch (error) {
-    throw unreadable(path, 'it holds a damaged certificate', error);
+    throw unreadable(path, 'it holds a corrupted certificate', error);
   }
   throw unreadable(path, 'it must hold certificates as PEM');
 }

@@ -158,7 +158,7 @@ export class Gate implements ServerTls {
     }
     const address = members().find(({ id }) => id === member)?.address;
     if (!isOfMember(certificate, { clusterId, id: member }, address)) {
-      const detail = `the certificate is that of ${holder}, not of member ${member}`;
+      const detail = `the certificate is that of ${holder}, not of node ${member}`;
       throw this.#refuse(socket, 'other-member', detail, { holder, claimed: member });
     }
     return caller;

@@ -83,7 +83,7 @@ export const countedBy = {
   acceptorPrepares: ['kv_acceptor_prepares_total', 'Promises asked of this node.'],
   acceptorAccepts: ['kv_acceptor_accepts_total', 'Values offered to this node to accept.'],
   acceptorQueries: ['kv_acceptor_queries_total', 'Queries of what this node accepted.'],
-  replicaRefusals: ['kv_replica_refusals_total', 'Requests of other members that were refused.'],
+  replicaRefusals: ['kv_replica_refusals_total', 'Requests of other nodes that were refused.'],
   diskFullRefusals: [
     'kv_disk_full_refusals_total',
     "Writes that this node's own storage refused because its disk is full.",
@@ -104,12 +104,15 @@ export const countedBy = {
   scrubbedBytes: ['kv_scrubbed_bytes_total', 'Bytes that this node read to verify its files.'],
   lossesCutOut: [
     'kv_damaged_files_cut_total',
-    "Damaged files of this node's storage from which the damaged part was removed.",
+    "Corrupted files of this node's storage from which the corrupted part was removed.",
   ],
-  rangesHealed: ['kv_ranges_healed_total', 'Ranges with damaged data here that were restored from their other owners.'],
-  framesReceived: ['kv_frames_received_total', 'Frames of members and clients.'],
+  rangesHealed: [
+    'kv_ranges_healed_total',
+    'Ranges with corrupted data here that were restored from their other owners.',
+  ],
+  framesReceived: ['kv_frames_received_total', 'Frames of nodes and clients.'],
   framesRefused: ['kv_frames_refused_total', 'Frames that were malformed or not expected.'],
-  linksLost: ['kv_links_lost_total', 'Times that a connection to another member broke or could not be opened.'],
+  linksLost: ['kv_links_lost_total', 'Times that a connection to another node broke or could not be opened.'],
 } as const;
 
 export type Counters = { -readonly [Name in keyof typeof countedBy]: number };

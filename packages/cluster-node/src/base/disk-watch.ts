@@ -177,7 +177,7 @@ export class DiskWatch {
 }
 
 export function describeCall({ kind, path }: DiskCall): string {
-  return `its disk does not answer a ${kind} of ${path || 'the data folder'}`;
+  return `its disk does not answer a ${kind} of ${path || 'the data directory'}`;
 }
 
 /** The usual duration is the shorter of the last two calls that did not overlap, so that a single pause of the disk does not count. */

@@ -232,7 +232,7 @@ export class Coordinator {
 
   /** @param name `r` for a read, `w` for a write */
   #plan(request: GetRequest & DeleteRequest, name: 'r' | 'w', mode: KeyspaceMode, keyspaceId?: number): RequestPlan {
-    if (!this.#dependencies.ready()) throw new RequestError('NOT_READY', 'this member is still starting');
+    if (!this.#dependencies.ready()) throw new RequestError('NOT_READY', 'this node is still starting');
     const quorum = { name, number: name === 'r' ? request.r : request.w, level: request.level };
     return this.#plans.ofRequest(request, quorum, mode, keyspaceId);
   }
@@ -250,7 +250,7 @@ export class Coordinator {
     const { number, level } = unpackQuorum(w);
     const { remoteGroups } = this.#plans.of(keyspace, partition);
     const { replicas, epoch } = this.#plans.of(keyspace, partition, level && this.#plans.home);
-    if (!replicas.includes(self)) throw new RequestError('NOT_SUPPORTED', 'this member does not own the key any more');
+    if (!replicas.includes(self)) throw new RequestError('NOT_SUPPORTED', 'this node does not own the key any more');
     const needed = Math.max(Math.min(number, replicas.length), isMajority ? majority(replicas.length) : 0);
     return { keyspace, recordKey: { partition, keyspaceId, key }, replicas, remoteGroups, needed, epoch };
   }

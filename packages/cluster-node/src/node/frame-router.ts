@@ -35,7 +35,7 @@ export function receiveFrame(parts: Parts, from: string, bytes: Uint8Array, hasL
   }
   hlc.merge(frame.header.stamp);
   if (isReply(frame.message)) parts.responsiveness.replied(from, frame.header.deadlineMs);
-  if (hasLeft) refuse(parts, from, frame, 'this member has left the cluster');
+  if (hasLeft) refuse(parts, from, frame, 'this node has left the cluster');
   else route(parts, from, frame);
 }
 
@@ -98,11 +98,11 @@ function holdOff(parts: Parts, from: string, frame: TracedFrame): void {
   const { header, message } = frame;
   if (isReply(message))
     parts.peers.receiveReply(from, header.operationId, message.type === 'error' ? message : tooEarly);
-  else decline(parts, from, frame, 'this member has not heard yet what the sender remembers of it');
+  else decline(parts, from, frame, 'this node has not heard yet what the sender remembers of it');
 }
 
 /** Fails a call whose reply does not count. The member may still have executed the request. */
-const tooEarly = refusal('NOT_GREETED', 'it has not said yet what it remembers of this member');
+const tooEarly = refusal('NOT_GREETED', 'it has not said yet what it remembers of this node');
 
 /**
  * Sends the topology to a former member, which may not know that it has left, and stops once it does. Its requests are
@@ -164,5 +164,5 @@ function reply(parts: Parts, to: string, operationId: number, answer: Message, r
 }
 
 const expiredRefusal = refusal(expired.code, expired.message);
-const swamped = refusal(busy, 'this member is far behind with its work');
-const sendQueueFull = refusal(busy, 'too much waits to be sent to this member already');
+const swamped = refusal(busy, 'this node is far behind with its work');
+const sendQueueFull = refusal(busy, 'too much waits to be sent to this node already');

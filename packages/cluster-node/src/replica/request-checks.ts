@@ -41,11 +41,11 @@ export function refusalOf(
 ): Refusal | undefined {
   const { keyspaceId, from, isRepair } = request;
   const message = request.message as RangeMessage;
-  if (!parts.ready()) return refusal('NOT_READY', 'this member is still starting');
+  if (!parts.ready()) return refusal('NOT_READY', 'this node is still starting');
   const topology = parts.topology();
   const { epoch = topology.epoch } = request;
   if (epoch > topology.epoch) {
-    return refusal('EPOCH_AHEAD', `this member is at epoch ${topology.epoch}, the request at ${epoch}`);
+    return refusal('EPOCH_AHEAD', `this node is at epoch ${topology.epoch}, the request at ${epoch}`);
   }
   const keyspace = topology.keyspaceById(keyspaceId);
   if (keyspace === undefined) return refusal('UNKNOWN_KEYSPACE', `there is no keyspace with id ${keyspaceId}`);
@@ -77,7 +77,7 @@ function refusalOfOthers(
   for (const partition of message.others) {
     const range = { partition, keyspaceId: keyspace.id };
     const code = ownership.refusal(range, epoch)?.code ?? (ownership.owns(range) ? undefined : 'NOT_AN_OWNER');
-    if (code !== undefined) return refusal(code, `this member does not serve partition ${partition} now`);
+    if (code !== undefined) return refusal(code, `this node does not serve partition ${partition} now`);
     if (isLost(parts, range, keyspace, message)) return lostRefusal;
   }
   return undefined;
@@ -93,7 +93,7 @@ function validate(
   const { partition } = message;
   const isInPartition = !('key' in message) || topology.partitionOf(message.key) === partition;
   if (servedBy === 'owner' && !(isInPartition && ownership.owns({ partition, keyspaceId: keyspace.id }))) {
-    return refusal('NOT_AN_OWNER', `this member does not own the keys of partition ${partition} that it was asked for`);
+    return refusal('NOT_AN_OWNER', `this node does not own the keys of partition ${partition} that it was asked for`);
   }
   const kind = kindOf(keyspace);
   if (!kinds.includes(kind)) return refusal(otherwise, `keyspace ${keyspace.name} is ${kind}, ${message.type} is not`);
@@ -103,7 +103,7 @@ function validate(
     return refusal('MALFORMED', 'the record meta is not one that this keyspace understands');
   }
   if ('ballot' in message && !isPlausibleBallot(message.ballot, hlc.latest)) {
-    return refusal('MALFORMED', `the ballot ${message.ballot.counter} is too far ahead of this member's clock`);
+    return refusal('MALFORMED', `the ballot ${message.ballot.counter} is too far ahead of this node's clock`);
   }
   return undefined;
 }

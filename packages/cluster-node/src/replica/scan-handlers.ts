@@ -17,7 +17,7 @@ export interface ScanHandlerParts
     Uses<'clock' | 'counters' | 'engine' | 'slices'> {}
 
 const intact: Requirements = { ...atOwner, needsIntact: true };
-const tooLate = refusal(busy, 'this member has too many scans to answer in time');
+const tooLate = refusal(busy, 'this node has too many scans to answer in time');
 
 export function scanHandlers(parts: ScanHandlerParts): Handlers {
   const { clock, slices, topology } = parts;

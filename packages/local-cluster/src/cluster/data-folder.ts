@@ -41,7 +41,7 @@ export class DataFolder {
     if (path !== '') return;
     throw new LocalClusterError(
       'INVALID_OPTION',
-      `the data folder needs a name, got an empty one: ${this.commands.startElsewhere()}`,
+      `the data directory needs a name, got an empty one: ${this.commands.startElsewhere()}`,
     );
   }
 

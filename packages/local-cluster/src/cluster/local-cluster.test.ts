@@ -312,7 +312,7 @@ describe('a start that is refused leaves nothing running', () => {
     await expect(start({ data: join(file, 'below') })).rejects.toMatchObject({
       code: 'DATA_UNWRITABLE',
       message: expect.stringMatching(
-        new RegExp(`cannot make the folder ${file}: something that is no folder has that name .*: npm start -- `),
+        new RegExp(`cannot make the directory ${file}: something that is no directory has that name .*: npm start -- `),
       ) as unknown,
     });
     expect(readFileSync(file, 'utf8')).toBe('');
@@ -323,8 +323,8 @@ describe('a start that is refused leaves nothing running', () => {
     await expect(start({ port: 7800 })).rejects.toMatchObject({
       code: 'DATA_FOREIGN',
       message:
-        `${data} is not the data folder of a cluster, but holds package.json and 1 more: choose a new or empty ` +
-        'folder: npm start -- --nodes 3 --port 7800 --data DIR',
+        `${data} is not the data directory of a cluster, but holds package.json and 1 more: choose a new or empty ` +
+        'directory: npm start -- --nodes 3 --port 7800 --data DIR',
     });
     expect(readdirSync(data).sort()).toEqual(['package.json', 'src']);
   });
@@ -332,9 +332,9 @@ describe('a start that is refused leaves nothing running', () => {
   it('when the folder has no name', async () => {
     await expect(start({ data: '' })).rejects.toMatchObject({
       code: 'INVALID_OPTION',
-      message: expect.stringContaining('the data folder needs a name') as unknown,
+      message: expect.stringContaining('the data directory needs a name') as unknown,
     });
-    expect(() => openLocalNode({ data: '', number: 1, program })).toThrow('the data folder needs a name');
+    expect(() => openLocalNode({ data: '', number: 1, program })).toThrow('the data directory needs a name');
   });
 
   it('when the folder is in use', async () => {
@@ -348,7 +348,7 @@ describe('a start that is refused leaves nothing running', () => {
   it.each([
     ['is not JSON', '{'],
     ['has a version of the future', '{"version":2}'],
-    ['names no members', '{"version":1,"clusterId":"c","members":[]}'],
+    ['names no nodes', '{"version":1,"clusterId":"c","members":[]}'],
     ['names a stranger', '{"version":1,"clusterId":"c","members":[{"id":"a","name":"b","created":true}]}'],
   ])('when cluster.json %s', async (_what, text) => {
     writeFileSync(join(data, 'cluster.json'), text);

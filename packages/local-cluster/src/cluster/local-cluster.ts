@@ -332,7 +332,7 @@ async function inUse(folder: DataFolder, pid: number, nodes = defaultNodes): Pro
   const [port] = await findFreePorts(nodes);
   return new LocalClusterError(
     'DATA_IN_USE',
-    `${folder.path} is in use by a running cluster (process ${pid}): stop that one, or choose another folder and ` +
+    `${folder.path} is in use by a running cluster (process ${pid}): stop that one, or choose another directory and ` +
       `other ports: ${folder.commands.startElsewhere({ port })}`,
   );
 }

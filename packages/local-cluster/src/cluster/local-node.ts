@@ -222,9 +222,12 @@ export class LocalNode {
     const reason = describeExit(await ended.exited);
     if (/holds no identity|acknowledged are missing/.test(reason)) {
       const loss = reason.includes('holds no identity') ? 'holds no identity' : 'has lost files';
-      const found = `${this.name} did not start: its folder ${folder.nodeFolder(this.name)} ${loss}, so writes that it acknowledged are missing`;
+      const found = `${this.name} did not start: its directory ${folder.nodeFolder(this.name)} ${loss}, so writes that it acknowledged are missing`;
       const replace = `start the other nodes by their numbers, and then ${folder.commands.node(this.number)} --replace`;
-      return new LocalClusterError('NODE_FAILED', `${found}. Put the original folder back. If it is lost, ${replace}`);
+      return new LocalClusterError(
+        'NODE_FAILED',
+        `${found}. Put the original directory back. If it is lost, ${replace}`,
+      );
     }
     return new LocalClusterError('NODE_FAILED', `${this.name} did not start: it ${reason} (its log: ${log})`);
   }

@@ -45,7 +45,7 @@ export async function openOrAddNode(options: NodeCommandOptions): Promise<LocalN
 async function openHeir(folder: DataFolder, options: NodeCommandOptions): Promise<LocalNode> {
   const { name, address } = openLocalNode(options);
   if (folder.hasData(name)) {
-    const remedy = `start it again with ${folder.commands.node(options.number)}, or delete that folder if it is damaged`;
+    const remedy = `start it again with ${folder.commands.node(options.number)}, or delete that directory if it is corrupted`;
     throw new LocalClusterError('DATA_IN_USE', `${name} still has its data in ${folder.nodeFolder(name)}: ${remedy}`);
   }
   const { joinAt, members } = await findRunning(folder, readTopology(folder).members, name);

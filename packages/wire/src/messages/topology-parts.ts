@@ -104,5 +104,5 @@ export function hasParts(value: TopologyParts): boolean {
 
 function unknownPart(tag: number): WireError {
   const what = `a topology with a part that this version does not know (${tag})`;
-  return new WireError('UNSUPPORTED_VERSION', `got ${what}: install the version that the other members run`);
+  return new WireError('UNSUPPORTED_VERSION', `got ${what}: install the version that the other nodes run`);
 }

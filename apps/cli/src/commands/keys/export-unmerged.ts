@@ -23,7 +23,7 @@ export async function run({ options, args: [folder = ''], kv }: Invocation<Optio
   const files = new NodeFileSystem(folder);
   if (!(await files.exists('manifest.db'))) {
     throw new CommandError(
-      `${folder} is not the folder of a member: ${kv} status names those of removed ones`,
+      `${folder} is not the directory of a node: ${kv} status names those of removed ones`,
       'NOT_FOUND',
     );
   }
@@ -38,8 +38,9 @@ export async function run({ options, args: [folder = ''], kv }: Invocation<Optio
     const found = `keyspace ${options.keyspace} has no unmerged keys in ${folder}`;
     throw new CommandError(`${found}${elsewhere}`, 'NO_UNMERGED_KEYS');
   }
-  if (result === undefined) warn('no hand-back of this folder has ended, so the export has all its values');
-  if (result?.unreadable !== undefined) warn(`a part of the folder is missing from the export: ${result.unreadable}`);
+  if (result === undefined) warn('no hand-back of this directory has ended, so the export has all its values');
+  if (result?.unreadable !== undefined)
+    warn(`a part of the directory is missing from the export: ${result.unreadable}`);
 
   const stored = { stores: [store], partitions: countBuckets(topology), codec: new ZstdCodec(), nowMs: Date.now() };
   async function* lines(): AsyncGenerator<string> {

@@ -80,7 +80,7 @@ function findInputs(files: readonly string[]): [Input, ...Input[]] {
   const inputOf = (file: string): Input => {
     const stats = file === '-' ? fstatSync(0) : statSync(file, { throwIfNoEntry: false });
     if (stats === undefined) throw new CommandError(`there is no file ${file}`, 'ENOENT');
-    if (stats.isDirectory()) throw new CommandError(`${file} is a folder: name its files`, 'EISDIR');
+    if (stats.isDirectory()) throw new CommandError(`${file} is a directory: name its files`, 'EISDIR');
     return { file, label: files.length > 1 ? `${file}: ` : '', bytes: stats.size, notes: new Notes() };
   };
   const [first = '', ...others] = files;

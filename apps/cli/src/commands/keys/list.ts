@@ -49,7 +49,7 @@ async function* ascending(scan: Scan): AsyncGenerator<Entry, void, undefined> {
   let entries = scan('ascending');
   const first = await entries.next().catch((error: unknown) => {
     if (!(error instanceof KvError) || error.code !== 'MEMBERS_TOO_OLD') throw error;
-    warn('the keys are not in order, because some members run an earlier release');
+    warn('the keys are not in order, because some nodes run an earlier release');
     entries = scan(undefined);
     return entries.next();
   });

@@ -151,7 +151,7 @@ it.each([
   ['import - --key id', '{"id":"\\ud800"}', 'line 1: the key has half a surrogate pair'],
   ['import - --key id --charset klingon', 'id\n1', '--charset takes an encoding'],
   ['import no-such.csv --key id', '', 'there is no file no-such.csv'],
-  ['import . --key id', '', 'is a folder'],
+  ['import . --key id', '', 'is a directory'],
 ])('%s refuses %j', async (line, input, message) => {
   expect(await shell(line, { input })).toMatchObject({ code: 1, err: expect.stringContaining(message) as unknown });
 });

@@ -18,7 +18,7 @@ export async function run({ options, args: [name = ''], kv }: Invocation<Options
     const changed = await keyspaces.alter(name, settings);
     if (options.wait) await awaitStill(endpoint);
     const mayMove = settings.replicas !== undefined && !options.wait;
-    const hint = mayMove ? `, and its copies follow: ${kv} plan --wait shows how far they are` : '';
+    const hint = mayMove ? `, and its replicas follow: ${kv} plan --wait shows how far they are` : '';
     return reportKeyspace(keyspaces, changed, `keyspace ${name} is changed${hint}`);
   });
 }

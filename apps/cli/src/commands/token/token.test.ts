@@ -123,7 +123,7 @@ it.each([
   [['create', 'web', '--allow', 'read shop'], 'expected one of "get"|"put"|"delete"|"scan"'],
   [['create', 'a b', '--admin'], 'name has 1 to 64 letters'],
   [['delete', 'x'], 'there is no command token delete'],
-  [['list', '--ca', '/nowhere'], 'name the folder that kv init wrote'],
+  [['list', '--ca', '/nowhere'], 'name the directory that kv init wrote'],
 ])('%j says what to write', async (args, message) => {
   await expect(kv(...args)).rejects.toThrow(message);
 });

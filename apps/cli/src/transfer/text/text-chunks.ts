@@ -47,7 +47,7 @@ async function* decompressed(chunks: AsyncGenerator<Uint8Array>): AsyncGenerator
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     if (!code?.startsWith('Z_')) throw error;
-    throw new CommandError(`the compressed input is damaged or cut off: ${message}`, 'DAMAGED_INPUT');
+    throw new CommandError(`the compressed input is corrupted or cut off: ${message}`, 'DAMAGED_INPUT');
   }
 }
 

@@ -82,7 +82,7 @@ function Browser(props: ViewProps & { readonly keyspace: Keyspace }): VNode {
               onChoose={(name) => go({ view: 'keys', keyspace: name })}
             />
             <span class="muted">
-              {kindOf(keyspace)} · {plural(keyspace.replicas, 'copy', 'copies')}
+              {kindOf(keyspace)} · {plural(keyspace.replicas, 'replica', 'replicas')}
             </span>
             {prefixesFor(session.caller, 'put', keyspace.name).length > 0 && (
               <button type="button" class="push" onClick={() => setNaming(true)}>

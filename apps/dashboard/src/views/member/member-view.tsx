@@ -24,8 +24,8 @@ export function MemberView(props: ClusterViewProps): VNode {
   const member = props.cluster.members.find(({ name }) => name === props.route.member);
   if (member !== undefined) return <Details key={member.id} {...props} member={member} />;
   return (
-    <Empty icon="overview" title="The cluster has no such member">
-      It may have left. <a href={linkTo({ view: 'overview' })}>See the members</a>
+    <Empty icon="overview" title="The cluster has no such node">
+      It may have left. <a href={linkTo({ view: 'overview' })}>See the nodes</a>
     </Empty>
   );
 }
@@ -45,11 +45,11 @@ function Details({ member, ...props }: ClusterViewProps & { readonly member: Mem
     ...(rack && { Rack: rack }),
     Release: figures?.version ?? '–',
     'Running for': orDash(figures?.uptimeMs, formatDuration),
-    Processor: orDash(busyCores, (cores) => `${formatCount(100 * cores)} % of a core`),
+    CPU: orDash(busyCores, (cores) => `${formatCount(100 * cores)} % of a core`),
     Memory: figures?.process
       ? `${formatBytes(figures.process.memoryBytes)} of ${formatBytes(figures.process.memoryLimitBytes)}`
       : '–',
-    'Share of the copies': formatShare(share),
+    'Share of the replicas': formatShare(share),
     Voter: voter ? 'Yes' : 'No',
   };
   return (
@@ -57,7 +57,7 @@ function Details({ member, ...props }: ClusterViewProps & { readonly member: Mem
       {(member.state !== 'up' || health?.reason || health?.overloaded || figures?.catchingUp) && (
         <HealthBanner status={props.status} cluster={props.cluster} />
       )}
-      <section class="card" aria-label="The member">
+      <section class="card" aria-label="The node">
         <div class="body">
           <Facts of={facts} />
         </div>
@@ -81,7 +81,7 @@ function Keyspaces({ figures }: FiguresProps): VNode {
   return (
     <Card title="Busiest keyspaces" aside="as the coordinator">
       {figures === undefined || figures.keyspaces.length === 0 ? (
-        <p class="body muted">{figures ? 'No requests in the last five seconds.' : 'The member does not report.'}</p>
+        <p class="body muted">{figures ? 'No requests in the last five seconds.' : 'The node does not report.'}</p>
       ) : (
         <table>
           <thead>

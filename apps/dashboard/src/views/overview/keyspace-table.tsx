@@ -42,7 +42,7 @@ export function KeyspaceTable(props: ClusterViewProps): VNode {
           <tr>
             <th>Name</th>
             <th>Kind</th>
-            <th class="number optional">Copies</th>
+            <th class="number optional">Replicas</th>
             <th class="number">Keys</th>
             <th class="number">Size</th>
             <th class="number optional">Time to live</th>
@@ -86,7 +86,7 @@ export function KeyspaceTable(props: ClusterViewProps): VNode {
       )}
       <p class="footnote">
         Each keyspace has {formatCount(status.partitions)} partitions. Keys and sizes are estimates. The size is what
-        one copy takes in storage.
+        one replica takes in storage.
       </p>
     </Card>
   );

@@ -10,7 +10,7 @@ const upOf = (members: readonly Member[]): string =>
 
 export function MemberTable({ members }: { readonly members: readonly Member[] }): VNode {
   return (
-    <Card title="Members" aside={upOf(members)}>
+    <Card title="Nodes" aside={upOf(members)}>
       <table>
         <thead>
           <tr>

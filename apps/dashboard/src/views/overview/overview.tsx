@@ -57,12 +57,12 @@ function Autoscaler({ scaling: { members, decision, decidedBy } }: Pick<Status, 
     <Card title="Autoscaler" aside={mode}>
       <div class="body stack">
         {decision === undefined ? (
-          <p class="muted">No decision yet. The members first measure their load.</p>
+          <p class="muted">No decision yet. The nodes first measure their load.</p>
         ) : (
           <>
             <p class="figure">
               {decision.members === members ? 'Keep' : decision.members > members ? 'Grow to' : 'Shrink to'}{' '}
-              {plural(decision.members, 'member')}
+              {plural(decision.members, 'node')}
             </p>
             <p class="muted">
               {asSentence(decision.because)} {decidedBy !== undefined && `Decided by ${decidedBy}.`}

@@ -22,7 +22,7 @@ export function RingView(props: ClusterViewProps): VNode {
   if (keyspace !== undefined) return <KeyspaceRing {...props} keyspace={keyspace} />;
   return (
     <Empty icon="ring" title="No keyspace">
-      The ring shows the copies of a keyspace. Create one with <code>kv keyspace create</code>.
+      The ring shows the replicas of a keyspace. Create one with <code>kv keyspace create</code>.
     </Empty>
   );
 }
@@ -52,10 +52,10 @@ function KeyspaceRing(props: ClusterViewProps & { readonly keyspace: Keyspace })
           {partitions.some(({ goal }) => goal) && (
             <>
               <span>
-                <i class="mark moving" /> a copy moves
+                <i class="mark moving" /> a replica moves
               </span>
               <span>
-                <i class="mark" /> a copy waits to move
+                <i class="mark" /> a replica waits to move
               </span>
             </>
           )}
@@ -85,7 +85,7 @@ function Centre({
     return (
       <>
         <strong class="huge">{formatCount(ring.partitions.length)}</strong>
-        <span class="muted">partitions, {plural(copies, 'copy', 'copies')} of each</span>
+        <span class="muted">partitions, {plural(copies, 'replica', 'replicas')} of each</span>
       </>
     );
   }
@@ -143,7 +143,7 @@ function FindKey({ route, cluster, keyspace, number, partition }: FindProps): VN
                 );
               })}
             </ol>
-            {arriving.length > 0 && <p class="muted">A copy moves to {arriving.join(' and ')}.</p>}
+            {arriving.length > 0 && <p class="muted">A replica moves to {arriving.join(' and ')}.</p>}
           </>
         )}
       </div>
@@ -163,7 +163,7 @@ function Steps({ partitions }: Pick<Ring, 'partitions'>): VNode | null {
           <li key={number}>
             <span class="muted partition">{number}</span>
             {from !== undefined && <MemberName name={from} />}
-            {to === undefined ? 'gives up its copy' : <span class="muted">→</span>}
+            {to === undefined ? 'gives up its replica' : <span class="muted">→</span>}
             {to !== undefined && <MemberName name={to} />}
             <span class="muted push">{phase === 'copying' ? 'copying' : 'handing over'}</span>
           </li>
@@ -183,11 +183,11 @@ function Copies({ partitions, members, onPoint }: CopiesProps): VNode {
   const after = tally(partitions.flatMap(({ owners, goal = owners }) => goal));
   const all = [...now.values()].reduce((sum, count) => sum + count, 0);
   return (
-    <Card title="Copies">
+    <Card title="Replicas">
       <table>
         <thead>
           <tr>
-            <th>Member</th>
+            <th>Node</th>
             <th>State</th>
             <th class="number">Partitions</th>
             <th class="number">Share</th>

@@ -97,7 +97,7 @@ function Load({ load, press }: Pick<TryItState, 'load'> & { readonly press: Pres
             One client sends about 200 reads and writes a second to the keyspace{' '}
             {succeeded > 0 ? <a href={linkTo({ view: 'keys', keyspace })}>{keyspace}</a> : keyspace}. Kill a node or
             hang its disk: requests go on, and hints wait for the node's return. In a cluster that was started with{' '}
-            <code>--heal-after 20s</code>, the others restore its copies.
+            <code>--heal-after 20s</code>, the others restore its replicas.
           </p>
           <div class="figures">
             <Facts of={{ Succeeded: formatCount(succeeded), Failed: formatCount(failed) }} />
@@ -119,7 +119,7 @@ function SmallRing({ session, cluster, keyspace }: ClusterViewProps & { readonly
           <strong class="huge">
             {members.filter(({ state }) => state === 'up').length}/{members.length}
           </strong>
-          <span class="muted">members up</span>
+          <span class="muted">nodes up</span>
         </RingDrawing>
       )}
     </Card>

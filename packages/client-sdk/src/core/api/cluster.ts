@@ -342,7 +342,7 @@ export class Cluster implements ClusterView {
   #checkFounding(founding: string): void {
     if (founding === '') return;
     if (this.#topology === undefined || this.#founding === undefined) this.#founding = founding;
-    if (founding !== this.#founding) throw new OtherCluster('its cluster has the same id, but was founded again');
+    if (founding !== this.#founding) throw new OtherCluster('its cluster has the same id, but was bootstrapped again');
   }
 
   #heard(address: string, { stamp, epoch }: FrameHeader, clock: NodeClock | undefined): void {

@@ -15,23 +15,20 @@ export function understoodWith(known: number, message: Message): Message {
       throw new AdditionNotSupported('the node runs an earlier version, which cannot make this addition');
   }
   if ('waitMs' in message && (known & features.watches) === 0)
-    throw new Error('watches need release 0.3.0 on all members');
+    throw new Error('watches need release 0.3.0 on all nodes');
   if (
     message.type === 'change' &&
     message.to.type === 'put' &&
     message.to.contentType === lockContentType &&
     (known & features.watches) === 0
   )
-    throw new KvError('MEMBERS_TOO_OLD', 'locks need release 0.3.0 on all members');
+    throw new KvError('MEMBERS_TOO_OLD', 'locks need release 0.3.0 on all nodes');
   if (message.type === 'scan' && message.order !== undefined && (known & features.orderedScans) === 0) {
-    const remedy = 'upgrade all members, or scan without an order';
+    const remedy = 'upgrade all nodes, or scan without an order';
     throw new KvError('MEMBERS_TOO_OLD', `the release on this node has no ordered scans: ${remedy}`);
   }
   if ((message.type === 'atomic-change' || message.type === 'atomic-read') && (known & features.intents) === 0) {
-    throw new KvError(
-      'MEMBERS_TOO_OLD',
-      'the release on this node has no atomic changes and reads: upgrade all members',
-    );
+    throw new KvError('MEMBERS_TOO_OLD', 'the release on this node has no atomic changes and reads: upgrade all nodes');
   }
   if (message.type === 'topology-request' && (known & features.spreads) === 0) return { type: message.type };
   if ((known & features.watches) === 0) {
@@ -41,7 +38,7 @@ export function understoodWith(known: number, message: Message): Message {
       'settings' in message.change &&
       message.change.settings.changesKeptMs !== undefined
     ) {
-      throw new Error('changesKeptMs needs release 0.3.0 on all members');
+      throw new Error('changesKeptMs needs release 0.3.0 on all nodes');
     }
   }
   const sent = message.type === 'put-sibling' && message.retry === true ? asRetry(known, message) : message;

@@ -37,7 +37,7 @@ describe('beside members of earlier releases', () => {
     const handshake = handshakeOf(1);
     const check = (hello: Hello) => () => handshake.check(hello, new RingTopology(first));
     expect(check(helloWithout(features.release4 | features.release5))).toThrow(
-      /^m2 runs a release before 0\.4\.0.* upgrade all members to 0\.4\.0 first, or stop all members/,
+      /^m2 runs a release before 0\.4\.0.* upgrade all nodes to 0\.4\.0 first, or stop all nodes/,
     );
     expect(check(helloWithout(~0, 'client'))).not.toThrow();
     expect(handshake.hasGreeted(idOf(2))).toBe(false);
@@ -53,7 +53,7 @@ describe('beside members of earlier releases', () => {
     expect(check).not.toThrow();
     handshake.check(helloWithout(0), new RingTopology(first));
     handshake.check(handshakeOf(3).hello('node'), new RingTopology(first));
-    expect(check).toThrow('install the release that the members run');
+    expect(check).toThrow('install the release that the nodes run');
   });
 
   it('the topology gains a part of this release only if every remaining member has said that it reads it', () => {

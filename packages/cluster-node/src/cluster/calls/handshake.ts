@@ -28,7 +28,7 @@ const known = Object.values(features).reduce((bits, feature) => bits | feature, 
 export const upgradedVersion = 2;
 
 const tooFarApart =
-  'cannot run beside this one: upgrade all members to 0.4.0 first, or stop all members and start them on this release';
+  'cannot run beside this one: upgrade all nodes to 0.4.0 first, or stop all nodes and start them on this release';
 
 export class Handshake {
   readonly identity: Identity;
@@ -102,7 +102,7 @@ export class Handshake {
     }
     if (!canRead) {
       const found = `the version that ${name} runs cannot read the topology of this cluster`;
-      throw new WireError('UNSUPPORTED_VERSION', `${found}: install the version that the other members run`);
+      throw new WireError('UNSUPPORTED_VERSION', `${found}: install the version that the other nodes run`);
     }
     this.#features.set(nodeId, theirs.features);
     this.#foundings.set(nodeId, foundingIn(theirs));
@@ -182,14 +182,14 @@ export class Handshake {
       );
     }
     const found = 'this server runs a release before 0.5.0, and the cluster has been upgraded';
-    throw new RequestError('MEMBERS_TOO_OLD', `${found}: install the release that the members run, and start it again`);
+    throw new RequestError('MEMBERS_TOO_OLD', `${found}: install the release that the nodes run, and start it again`);
   }
 
   /** A folder from an earlier founding of the cluster has a member's id, but the data and epochs of another cluster. */
   #checkFounding(hello: Hello): void {
     const theirs = foundingIn(hello);
     if (this.founding === undefined || theirs === undefined || theirs === this.founding) return;
-    const found = `the cluster was founded twice: this node belongs to founding ${this.founding}, the other to ${theirs}`;
+    const found = `the cluster was bootstrapped twice: this node has the bootstrap id ${this.founding}, the other ${theirs}`;
     throw new ClusterNodeError('IDENTITY_MISMATCH', found);
   }
 }

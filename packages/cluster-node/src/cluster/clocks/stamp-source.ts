@@ -14,10 +14,9 @@ import { decodeWholeNumber, encodeWholeNumber } from '../../base/whole-number.ts
 import { DurableCeiling, type Waiting } from './durable-ceiling.ts';
 
 const ceilingKey = systemKey('clock-ceiling');
-const noRoom = "this member's disk is full, so it cannot issue a version; nothing was written: free some space";
+const noRoom = "this node's disk is full, so it cannot issue a version; nothing was written: free some space";
 
-const noAnswer =
-  "this member's disk does not answer, so it cannot issue a version; nothing was written: ask another one";
+const noAnswer = "this node's disk does not answer, so it cannot issue a version; nothing was written: ask another one";
 /** The reserve is renewed when half of it is used. That write may wait for another sync before its own, and needs a margin. */
 const syncsInReserve = 6;
 const maxReserveMs = 20_000;

@@ -66,7 +66,7 @@ type Done = (result: TopologyChangeResult) => void;
 
 const memberWentSilent = new RequestError(
   'MEMBER_DOWN',
-  'a member stopped answering, and nothing was changed: ask again',
+  'a node stopped answering, and nothing was changed: ask again',
 );
 
 export class TopologyChanger {
@@ -217,7 +217,7 @@ export class TopologyChanger {
       const silent = members.filter((_, index) => answers[index] === false).map(({ name }) => name);
       if (silent.length > 0) {
         const why = `${silent.join(', ')} did not answer`;
-        throw new RequestError('MEMBER_DOWN', `${why}: all members that are not lost for good have to run`);
+        throw new RequestError('MEMBER_DOWN', `${why}: all nodes that are not lost for good have to run`);
       }
       fetched = ids;
     }

@@ -139,6 +139,6 @@ export class TopologyFollower {
  */
 function tooFewVoters({ length }: readonly string[], answers: number): RequestError | undefined {
   if (2 * answers > length) return undefined;
-  const text = `this member does not know the keyspace, and only ${answers} of ${length} voters answered`;
+  const text = `this node does not know the keyspace, and only ${answers} of ${length} voters answered`;
   return new RequestError('TOO_FEW_VOTERS', `${text}: start a majority of them`);
 }

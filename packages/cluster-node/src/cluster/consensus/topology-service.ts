@@ -59,7 +59,7 @@ export function changeKeyspaces(
   { id, change, timeoutMs }: KeyspaceChangeRequest,
   done: (result: TopologyChangeResult) => void,
 ): void {
-  if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
+  if (!ready()) throw new RequestError('NOT_READY', 'this node is still starting');
   const deadline = clock.monotonicMs() + timeoutMs;
   const refused = (error: RequestError): void => done({ outcome: 'refused', error });
   const begin = (known: string): void => {
@@ -117,7 +117,7 @@ export interface TopologyHandlerParts extends Uses<'failures' | 'ready'> {
 export function topologyHandlers(parts: TopologyHandlerParts): Handlers {
   const { addresses, failures, ready, recentTopologies: recent, store, voter } = parts;
   const vote = (message: TopologyPrepare | TopologyAccept, reply: (answer: TopologyReply | Refusal) => void): void => {
-    if (!ready()) return reply(refusal('NOT_READY', 'this member is still starting'));
+    if (!ready()) return reply(refusal('NOT_READY', 'this node is still starting'));
     voter.serve(message, reply, (error) => {
       reply(refusal('STORAGE_FAILED', 'this voter could not make its word durable'));
       failures.writeFailed(error);
@@ -126,11 +126,11 @@ export function topologyHandlers(parts: TopologyHandlerParts): Handlers {
   const adopt = (topology: TopologyState, reply: Reply): void =>
     store.adoptDurably(topology, (stored) => {
       if (stored) reply({ type: 'topology-adopted', epoch: store.current.epoch });
-      else reply(refusal('DISK_FULL', 'this member could not make the topology durable'));
+      else reply(refusal('DISK_FULL', 'this node could not make the topology durable'));
     });
   const read = (delta: TopologyDelta, reply: Reply, use: (topology: TopologyState) => void): void => {
     const topology = recent.apply(delta);
-    if (topology === undefined) reply(refusal(unknownBase, 'this member needs the whole topology'));
+    if (topology === undefined) reply(refusal(unknownBase, 'this node needs the whole topology'));
     else if (topology instanceof Error) reply(refusal('MALFORMED', topology.message));
     else use(topology);
   };

@@ -37,7 +37,7 @@ it.each([
     expect(statusOf(at).canLose).toEqual({ data: 1, availability: 0 });
   }
   expect(hung.warned).toEqual(['disk-stalled', 'stepped-back']);
-  expect(() => getThroughEntrance(hung)).toThrow(`this member has stepped back: ${reason}`);
+  expect(() => getThroughEntrance(hung)).toThrow(`this node has stepped back: ${reason}`);
   expect((await cluster.put(first, 'key', 'value')).outcome).toBe('applied');
 
   await cluster.elapse(20_000);

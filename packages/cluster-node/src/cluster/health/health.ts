@@ -52,7 +52,7 @@ export class Health {
 
   /** The message with which requests are refused. Undefined unless this member has stepped back. */
   get refusal(): string | undefined {
-    return this.#fault && `this member has stepped back: ${this.#fault.reason}; ask another one`;
+    return this.#fault && `this node has stepped back: ${this.#fault.reason}; ask another one`;
   }
 
   /** The member's last report. Undefined if it has not been heard yet. */
@@ -73,9 +73,9 @@ export class Health {
     const fault = this.#judgeDisk();
     const found = new Map<HealthProblem, string>();
     if (fault !== undefined) found.set(fault.problem, fault.reason);
-    if (failures.freeSpace.isShort) found.set('no-room', 'it has no room for writes');
+    if (failures.freeSpace.isShort) found.set('no-room', 'it has no disk space for writes');
     if (this.#judgeMajority()) found.set('no-majority', 'it does not hear a majority of the voters');
-    if (losses.ranges.length > 0) found.set('damaged', 'it has damaged data that is not restored yet');
+    if (losses.ranges.length > 0) found.set('damaged', 'it has corrupted data that is not restored yet');
     const disk = failures.freeSpace.space;
     this.own = {
       problems: [...found.keys()],

@@ -27,15 +27,15 @@ export async function readIdentity(fileSystem: FileSystem, expected: ExpectedIde
     if (expected.create) return undefined;
     throw new ClusterNodeError(
       'IDENTITY_MISSING',
-      `the data folder of member ${expected.nodeId} of cluster ${expected.clusterId} holds no identity. If the member ` +
-        'has started before, writes that it acknowledged are missing: put the original folder back; until then the other ' +
-        'members go on without this one. Set the option create only for a member that has never started',
+      `the data directory of node ${expected.nodeId} of cluster ${expected.clusterId} holds no identity. If the node ` +
+        'has started before, writes that it acknowledged are missing: put the original directory back; until then the other ' +
+        'nodes go on without this one. Set the option create only for a node that has never started',
     );
   }
   const bytes = await withFile(fileSystem, identityFile, 'read', async (file) => file.read(0, await file.size()));
   const identity = decodeIdentity(new TextDecoder().decode(bytes));
   checkSame('cluster', expected.clusterId, identity.clusterId);
-  checkSame('member', expected.nodeId, identity.nodeId);
+  checkSame('node', expected.nodeId, identity.nodeId);
   return identity;
 }
 
@@ -51,13 +51,13 @@ export async function raiseGeneration(
 ): Promise<Identity> {
   const { clusterId, nodeId } = expected;
   const recorded = engine.getSync(ownerKey);
-  if (recorded !== undefined) checkSame('member', nodeId, new TextDecoder().decode(recorded));
+  if (recorded !== undefined) checkSame('node', nodeId, new TextDecoder().decode(recorded));
   else if (previous === undefined) await engine.put(ownerKey, new TextEncoder().encode(nodeId));
   else {
     throw new ClusterNodeError(
       'STORAGE_MISSING',
-      `member ${nodeId} has started ${previous.generation} times, but its storage is empty: writes that it ` +
-        'acknowledged are missing. Put the original folder back; until then the other members go on without this one',
+      `node ${nodeId} has started ${previous.generation} times, but its storage is empty: writes that it ` +
+        'acknowledged are missing. Put the original directory back; until then the other nodes go on without this one',
     );
   }
   const identity = { ...previous, clusterId, nodeId, generation: (previous?.generation ?? 0) + 1 };
@@ -88,6 +88,6 @@ export function ownerRecord({ nodeId }: Identity): BatchOperation {
 /** Checks to which cluster or member the folder belongs. @throws ClusterNodeError IDENTITY_MISMATCH */
 export function checkSame(what: string, expected: string, got: string): void {
   if (got === expected) return;
-  const found = `the data folder belongs to ${what} ${got}, not to ${expected}`;
-  throw new ClusterNodeError('IDENTITY_MISMATCH', `${found}: name the folder of this member`);
+  const found = `the data directory belongs to ${what} ${got}, not to ${expected}`;
+  throw new ClusterNodeError('IDENTITY_MISMATCH', `${found}: name the directory of this node`);
 }

@@ -158,7 +158,7 @@ export class Membership {
     if (member === self) return;
     if (dialed === addresses.given.own) {
       const found = `${this.#nameOf(member)} listens at ${dialed} already`;
-      return fatal(new ClusterNodeError('ADDRESS_TAKEN', `${found}: start this member with another address`));
+      return fatal(new ClusterNodeError('ADDRESS_TAKEN', `${found}: start this node with another address`));
     }
     if (!this.#check.hasStarted) return;
     incarnations.sendTo(member);
@@ -174,7 +174,7 @@ export class Membership {
   receiveIncarnations(from: string, message: IncarnationReport): void {
     const { incarnations, fatal, self } = this.#parts;
     if (incarnations.receive(from, message)) return this.#check.advance();
-    fatal(folderBehind(`others have heard of later writes of member ${self} than its data folder holds`));
+    fatal(folderBehind(`others have heard of later writes of node ${self} than its data directory holds`));
   }
 
   /** Called when the link to a member is lost or cannot be opened. */
@@ -323,7 +323,7 @@ export class Membership {
         return;
       }
       case 'generation-conflict': {
-        const found = `member ${self} started with generation ${identity.generation}`;
+        const found = `node ${self} started with generation ${identity.generation}`;
         return fatal(folderBehind(`${found}, but others have seen its generation ${effect.seen}`));
       }
       case 'refused': {

@@ -7,19 +7,19 @@ export function hasLeft(self: string, state: TopologyState): ClusterNodeError {
   if (mayRejoin(state, self)) return wasRemoved(self, state);
   return new ClusterNodeError(
     'LEFT',
-    `member ${self} has left the cluster, or was declared lost: delete its folder, unless the cluster lacks data that it had`,
+    `node ${self} has left the cluster, or was declared lost: delete its directory, unless the cluster lacks data that it had`,
   );
 }
 
 export function wasRemoved(self: string, { members }: TopologyState): ClusterNodeError {
   const rejoinAt = members.flatMap(({ id, address }) => (id === self ? [] : address));
-  return new ClusterNodeError('LEFT', `the cluster has removed member ${self}, because it stayed down`, { rejoinAt });
+  return new ClusterNodeError('LEFT', `the cluster has removed node ${self}, because it stayed down`, { rejoinAt });
 }
 
 export function folderBehind(proof: string): ClusterNodeError {
   return new ClusterNodeError(
     'GENERATION_BEHIND',
-    `${proof}: the folder was emptied or replaced by an older copy, so writes that the member acknowledged are missing. Put ` +
-      'the original folder back; until then the other members go on without this one',
+    `${proof}: the directory was emptied or replaced by an older copy, so writes that the node acknowledged are missing. Put ` +
+      'the original directory back; until then the other nodes go on without this one',
   );
 }

@@ -60,7 +60,7 @@ describe('a keyspace that is created while servers join or leave', () => {
       keyspaces,
       nextKeyspaceId: 65,
     };
-    expect(() => create(state)).toThrow('add members, or drop a keyspace first');
+    expect(() => create(state)).toThrow('add nodes, or drop a keyspace first');
   });
 
   it('is refused if the topology could not list its data centres', () => {

@@ -58,7 +58,7 @@ describe('copies by data centre', () => {
   });
 
   it.each([
-    [{ rome: 1 }, 'cannot have replicas in rome: no member is in this data centre'],
+    [{ rome: 1 }, 'cannot have replicas in rome: no node is in this data centre'],
     [{ berlin: 3 }, 'must have 1 to 2 replicas in berlin, got 3'],
     [{ berlin: 0.5 }, 'must have 1 to 2 replicas in berlin, got 0.5'],
     [{}, 'must have 1 to 12 replicas, got 0'],
@@ -70,7 +70,7 @@ describe('copies by data centre', () => {
   it('need that many servers there, also when one leaves or is replaced', () => {
     const change = (asked: MemberChange): TopologyState =>
       changeMembers(first, asked, (id) => (id === idOf(4) ? 'down' : 'alive'));
-    const refusal = 'without m3 there are 1 members in paris, and keyspace wide has more replicas there';
+    const refusal = 'without m3 there are 1 nodes in paris, and keyspace wide has more replicas there';
     expect(() => change({ kind: 'leave', name: 'm3' })).toThrow(refusal);
     const member = { id: idOf(6), name: 'm4', address: 'm:6', weight: 1 };
     const { members } = change({ kind: 'join', member, instead: 'm4' });

@@ -102,7 +102,7 @@ export function centreProblems(
 ): string[] {
   const problems = Object.entries(copies).flatMap(([dataCentre, count]) => {
     const max = Math.min(maxPerCentre, members.filter((member) => member.dataCentre === dataCentre).length);
-    if (max === 0) return [`keyspace ${name} cannot have replicas in ${dataCentre}: no member is in this data centre`];
+    if (max === 0) return [`keyspace ${name} cannot have replicas in ${dataCentre}: no node is in this data centre`];
     if (Number.isInteger(count) && count >= 1 && count <= max) return [];
     return [`keyspace ${name} must have 1 to ${max} replicas in ${dataCentre}, got ${count}`];
   });

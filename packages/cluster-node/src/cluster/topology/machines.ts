@@ -36,7 +36,7 @@ function machineProblem(state: TopologyState): RequestError | undefined {
     if (other === undefined) first.set(machineOf(member), member);
     else if (rackOf(other) !== rackOf(member)) {
       const found = `${member.name} and ${other.name} would be on one machine, but not in one rack`;
-      return new RequestError('NOT_SUPPORTED', `${found}: that machine could get two copies of a key`);
+      return new RequestError('NOT_SUPPORTED', `${found}: that machine could get two replicas of a key`);
     }
   }
   if (first.size === state.members.length) return undefined;
@@ -53,7 +53,7 @@ function machineProblem(state: TopologyState): RequestError | undefined {
       ? [[undefined, copies] as const]
       : Object.entries(copies)) {
       if (count > racksIn(centre))
-        return tooFew(`each of the ${count} copies of keyspace ${keyspace.name} needs its own`, centre);
+        return tooFew(`each of the ${count} replicas of keyspace ${keyspace.name} needs its own`, centre);
     }
   }
   return racksIn() < minRacks ? tooFew('one of them would have most voters') : undefined;
@@ -82,7 +82,7 @@ export function checkClocks(before: TopologyState, after: TopologyState, newcome
   const there = after.members.filter((member) => machineOf(member) === machineOf(newcomer));
   const grows = largestShare(after.members, machineOf) > largestShare(before.members, machineOf);
   if (!grows || 2 * there.length < after.members.length || !guardsMachines(before)) return;
-  const found = `${machineOf(newcomer)} would have ${there.length} of ${after.members.length} members`;
+  const found = `${machineOf(newcomer)} would have ${there.length} of ${after.members.length} nodes`;
   throw new RequestError(
     'TOO_MANY_MEMBERS',
     `${found}, and its clock could outvote the others: add to another machine first`,

@@ -8,7 +8,7 @@ import { maxRanges } from './range-limit.ts';
 /** Call it before the number of copies changes. @throws RequestError NOT_SUPPORTED, MEMBER_DOWN */
 export function checkMoves(state: TopologyState, stateOf: StateOf): void {
   if (mustCountMoves(state)) checkMoveCount((state.elastic?.moving.length ?? 0) + state.partitions, 'planned');
-  checkUp(state, state.members, stateOf, 'its data gets no other number of copies before it is back');
+  checkUp(state, state.members, stateOf, 'the replication factor of its data cannot change before it is back');
 }
 
 /** A dead member is unheard for a while after this one has started. So an unheard member counts as down if it has copies. */

@@ -129,7 +129,7 @@ export function startResizing(state: TopologyState, next: TopologyState, id: num
   const other = resizing?.keyspaceId === id ? undefined : resizing;
   if (replicas < before && other !== undefined) {
     const name = keyspaces.find((keyspace) => keyspace.id === other.keyspaceId)?.name ?? 'another keyspace';
-    const found = `copies of ${name} are still being given up`;
+    const found = `replicas of ${name} are still being given up`;
     throw new RequestError('KEYSPACE_RESIZING', `${found}: try again when that is over`);
   }
   const lowered = replicas < before ? { keyspaceId: id, replicas, before } : other;

@@ -45,9 +45,9 @@ describe('checkTopologyConfig', () => {
     for (const fault of [
       'clusterId must be a lowercase UUID, got mine',
       'partitions must be a power of two from 8 to 65536, got 100',
-      "a member's weight must be above 0 and at most 1000, got 0",
-      'a member\'s address must be host:port, got "here"',
-      `two members with the id: ${first!.id}`,
+      "a node's weight must be above 0 and at most 1000, got 0",
+      'a node\'s address must be host:port, got "here"',
+      `two nodes with the id: ${first!.id}`,
       "a keyspace's id must be 1 to 2^32-1, got 0",
       "a keyspace's name must match",
       'must have 1 to 2 replicas in a cluster of 2, got 3',
@@ -68,7 +68,7 @@ describe('checkTopologyConfig', () => {
 
   it('requires at least one member and one keyspace', () => {
     expect(faultsOf({ ...valid, members: [], keyspaces: [] })).toMatch(
-      /1 to 1024 members, got 0; .*at least one keyspace/,
+      /1 to 1024 nodes, got 0; .*at least one keyspace/,
     );
   });
 });

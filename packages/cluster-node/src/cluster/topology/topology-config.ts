@@ -65,27 +65,26 @@ function clusterProblems({ clusterId, partitions, members, keyspaces }: Topology
     Number.isInteger(partitions) && partitions >= 8 && partitions <= 65_536 && (partitions & (partitions - 1)) === 0;
   if (!powerOfTwo) problems.push(`partitions must be a power of two from 8 to 65536, got ${partitions}`);
   if (members.length < 1 || members.length > 1024)
-    problems.push(`a cluster has 1 to 1024 members, got ${members.length}`);
+    problems.push(`a cluster has 1 to 1024 nodes, got ${members.length}`);
   if (keyspaces.length < 1) problems.push('a cluster has at least one keyspace, got none');
   return problems;
 }
 
 function memberProblems({ id, name, address, weight = 1 }: MemberConfig): string[] {
   const problems: string[] = [];
-  if (!uuidForm.test(id)) problems.push(`a member's id must be a lowercase UUID, got ${id}`);
+  if (!uuidForm.test(id)) problems.push(`a node's id must be a lowercase UUID, got ${id}`);
   if (!memberNameForm.test(name))
-    problems.push(`a member's name must match ${memberNameForm.source}, got ${JSON.stringify(name)}`);
-  if (!addressForm.test(address)) problems.push(`a member's address must be host:port, got ${JSON.stringify(address)}`);
-  if (!(weight > 0 && weight <= 1000))
-    problems.push(`a member's weight must be above 0 and at most 1000, got ${weight}`);
+    problems.push(`a node's name must match ${memberNameForm.source}, got ${JSON.stringify(name)}`);
+  if (!addressForm.test(address)) problems.push(`a node's address must be host:port, got ${JSON.stringify(address)}`);
+  if (!(weight > 0 && weight <= 1000)) problems.push(`a node's weight must be above 0 and at most 1000, got ${weight}`);
   return problems;
 }
 
 function uniqueFields({ members, keyspaces }: TopologyConfig): [string, (string | number)[]][] {
   return [
-    ['members with the id', members.map(({ id }) => id)],
-    ['members with the name', members.map(({ name }) => name)],
-    ['members with the address', members.map(({ address }) => address)],
+    ['nodes with the id', members.map(({ id }) => id)],
+    ['nodes with the name', members.map(({ name }) => name)],
+    ['nodes with the address', members.map(({ address }) => address)],
     ['keyspaces with the id', keyspaces.map(({ id }) => id)],
     ['keyspaces with the name', keyspaces.map(({ name }) => name)],
   ];

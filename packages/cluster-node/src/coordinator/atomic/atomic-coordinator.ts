@@ -244,7 +244,7 @@ export class AtomicCoordinator implements Intents, Settler {
     readonly run: Run;
   } {
     const { clock, options, ready, topology } = this.#parts;
-    if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
+    if (!ready()) throw new RequestError('NOT_READY', 'this node is still starting');
     const { keyspace: name, timeoutMs } = request;
     const keyspace = knownKeyspace(topology(), name);
     if (keyspace.mode !== 'strong') {

@@ -160,7 +160,7 @@ export class KeyspaceRegisters implements Registers {
     const { clock, deadlineClock, ready } = this.#parts;
     const { keyspaceId, origin } = this.#scope;
     const planAgain = (): RequestPlan => {
-      if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
+      if (!ready()) throw new RequestError('NOT_READY', 'this node is still starting');
       return this.#shared.plans.ofRequest({ keyspace: '', key }, { name: 'w' }, 'strong', keyspaceId);
     };
     const [startedAt, deadline, nowMs] = [clock.monotonicMs(), this.deadline, deadlineClock()];

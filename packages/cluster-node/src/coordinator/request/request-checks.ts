@@ -62,7 +62,7 @@ export function checkMode({ name, mode }: TopologyKeyspace, needed: KeyspaceMode
 
 /** @throws RequestError INVALID_VERSION */
 export function checkVersion(version: Version): void {
-  if (!isVersion(version)) throw new RequestError('INVALID_VERSION', 'a version has a stamp and a 16-byte actor');
+  if (!isVersion(version)) throw new RequestError('INVALID_VERSION', 'a version has a timestamp and a 16-byte actor');
 }
 
 /**

@@ -307,7 +307,7 @@ export function checkSendQueues(
   if (withRoom >= needed || reachableServers(plan) < needed) return;
   counters.busyRefusals += 1;
   counters.memoryRefusals += 1;
-  const waits = `the queues to other members are full: only ${withRoom} can take more`;
+  const waits = `the queues to other nodes are full: only ${withRoom} can take more`;
   const message = `needed ${needed} servers for the write, but ${waits}; nothing was done: try again later`;
   throw new RequestError('BUSY', message);
 }

@@ -62,7 +62,7 @@ export class Scanner {
    */
   page(request: ScanRequest, done: (result: PageResult) => void, pool?: FramePool): void {
     const { ready, topology, clock, clocks, codec, options, deadlineClock } = this.#parts;
-    if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
+    if (!ready()) throw new RequestError('NOT_READY', 'this node is still starting');
     const { timeoutMs = options.requestTimeoutMs, r, level } = request;
     const plan = planScan(topology(), request, this.#cursorOrigin());
     const kind = kindOf(plan.keyspace);

@@ -155,7 +155,7 @@ function presentPartitions(
   allowed: readonly [number, number],
 ): readonly [number, number] {
   if (then > splits)
-    throw new RequestError('NOT_READY', 'the cursor is from after a split that this member does not know yet');
+    throw new RequestError('NOT_READY', 'the cursor is from after a split that this node does not know yet');
   const parts = 2 ** (splits - then);
   const [first, end] = [Math.max(allowed[0], partition * parts), Math.min(allowed[1], (partition + 1) * parts)];
   if (first < end) return [first, end];

@@ -39,9 +39,6 @@ export class SlowOwnerRefusals {
     this.#refused.add(id);
     const [oldest = ''] = this.#refused;
     if (this.#refused.size > maxRemembered) this.#refused.delete(oldest);
-    throw new RequestError(
-      'NOT_READY',
-      "this member's disk is slow; nothing was written: ask another owner of the key",
-    );
+    throw new RequestError('NOT_READY', "this node's disk is slow; nothing was written: ask another owner of the key");
   }
 }

@@ -87,7 +87,7 @@ export class ClientServer {
         checkName(topology.state, keyspace, epoch);
         // The refresh has failed, so this member may have missed a restore, after which the lock must wait.
         if (epoch > topology.epoch && takesLock(message)) {
-          throw new RequestError('NOT_READY', 'this member has an older topology than the client: ask another one');
+          throw new RequestError('NOT_READY', 'this node has an older topology than the client: ask another one');
         }
         const timeoutMs = deadlineMs === 0 ? undefined : deadlineMs;
         const parent = span?.traceparent ?? traceparent;

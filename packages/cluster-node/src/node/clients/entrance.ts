@@ -182,7 +182,7 @@ export class Entrance {
   serve(message: Message, call: ClientCall): void {
     this.authorize(call.caller, call.keyspace, message);
     const handle = this.#handle;
-    if (handle === undefined) throw new RequestError('NOT_SUPPORTED', 'this member serves no messages');
+    if (handle === undefined) throw new RequestError('NOT_SUPPORTED', 'this node serves no messages');
     const { caller, client, keyspace, epoch, timeoutMs, maxWaitMs, traceparent } = call;
     this.#inTurn<Waitable, Message>(
       clientRequest(message.type).work?.(message, this.#idOf(keyspace)),
@@ -243,7 +243,7 @@ export class Entrance {
   ): void {
     this.authorize(caller, request.keyspace, { type: 'atomic-change', parts: request.parts });
     if (this.#member.atomicChange === undefined)
-      throw new RequestError('NOT_SUPPORTED', 'this member makes no atomic changes');
+      throw new RequestError('NOT_SUPPORTED', 'this node makes no atomic changes');
     const work = workOfParts(request.parts, this.#idOf(request.keyspace));
     this.#inTurn(work, request, done, refused, (...call) => this.#member.atomicChange?.(...call));
   }
@@ -256,7 +256,7 @@ export class Entrance {
   ): void {
     this.authorize(caller, request.keyspace, { type: 'atomic-read', keys: request.keys });
     if (this.#member.atomicRead === undefined)
-      throw new RequestError('NOT_SUPPORTED', 'this member makes no atomic reads');
+      throw new RequestError('NOT_SUPPORTED', 'this node makes no atomic reads');
     const work = workOfKeys(request.keys.length, request.transaction === 'begins' ? [] : undefined);
     this.#inTurn(work, request, done, refused, (...call) => this.#member.atomicRead?.(...call));
   }

@@ -42,7 +42,7 @@ export const lostRefusal: Refusal = {
   type: 'error',
   code: 'STORAGE_DAMAGED',
   message:
-    'the copy of the key on this member was damaged, and is not restored from the other owners yet; nothing was done',
+    'the replica of the key on this node was corrupted, and is not restored from the other owners yet; nothing was done',
 };
 
 const none: readonly KeyRange[] = [];

@@ -12,9 +12,9 @@ import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { IncomingRanges } from './incoming-ranges.ts';
 
 /** A request can wait after this refusal: a handover usually takes milliseconds, unless the sender is down. */
-export const notReceivedYet: Refusal = refusal('NOT_READY', 'this member is taking the range over from another one');
-const elsewhere = refusal('NOT_AN_OWNER', 'this member does not own the keys that it was asked for');
-const movedSince = refusal('EPOCH_TOO_OLD', 'copies of the range have moved since the request was planned');
+export const notReceivedYet: Refusal = refusal('NOT_READY', 'this node is taking the range over from another one');
+const elsewhere = refusal('NOT_AN_OWNER', 'this node does not own the keys that it was asked for');
+const movedSince = refusal('EPOCH_TOO_OLD', 'replicas of the range have moved since the request was planned');
 
 export class RangeOwnership {
   readonly incomingRanges: IncomingRanges;

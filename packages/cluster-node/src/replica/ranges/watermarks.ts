@@ -257,7 +257,7 @@ export function refusedUpTo({ watermark, sealed }: PurgeRecord, readUnder: Stamp
 export const belowWatermark: Refusal = {
   type: 'error',
   code: 'BELOW_WATERMARK',
-  message: 'the write is too old: this member may have forgotten that the key was deleted later; nothing was written',
+  message: 'the write is too old: this node may have forgotten that the key was deleted later; nothing was written',
 };
 
 function highest(a: PurgeRecord, b: PurgeRecord): PurgeRecord {

@@ -157,7 +157,7 @@ export class Journals implements Service {
       (answer) => reply(isThere() ? answer : noJournal),
       (error: unknown) => {
         if (!(error instanceof StorageError)) throw error;
-        if (ready()) reply(refusal('STORAGE_DAMAGED', 'this member could not read or write its journal'));
+        if (ready()) reply(refusal('STORAGE_DAMAGED', 'this node could not read or write its journal'));
       },
     );
   }
@@ -189,7 +189,7 @@ export function overlaps(ranges: readonly EngineRange[], { gte, lt }: KeyRange):
   return ranges.some(({ from, to }) => compareKeys(from, lt) < 0 && (to === undefined || compareKeys(gte, to) < 0));
 }
 
-export const noJournal: ReturnType<typeof refusal> = refusal('NOT_READY', 'this member does not keep this journal now');
+export const noJournal: ReturnType<typeof refusal> = refusal('NOT_READY', 'this node does not keep this journal now');
 
 /**
  * Gives each journal a new id, and erases the journals of other members. After a folder is restored, cursors may name positions that it

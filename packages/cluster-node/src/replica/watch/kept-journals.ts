@@ -57,7 +57,7 @@ interface Copy {
 }
 
 const sweepEveryMs = 60_000;
-const notTheNextPage = refusal('NOT_READY', 'this member does not have the earlier pages of the journal');
+const notTheNextPage = refusal('NOT_READY', 'this node does not have the earlier pages of the journal');
 
 export class KeptJournals implements Service {
   readonly handlers: Handlers = {
@@ -244,7 +244,7 @@ export class KeptJournals implements Service {
     answer.then(reply, (error: unknown) => {
       if (!(error instanceof StorageError)) throw error;
       const code = isShortage(error) ? 'DISK_FULL' : 'NOT_READY';
-      if (this.#parts.ready()) reply(refusal(code, `this member cannot keep a journal: ${error.code}`));
+      if (this.#parts.ready()) reply(refusal(code, `this node cannot keep a journal: ${error.code}`));
     });
   }
 }

@@ -33,7 +33,7 @@ export class KeySignals implements Service {
     this.handlers = {
       'replica-watch': {
         serve: (message, { keyspaceId }, reply, { from }) => {
-          if (!parts.ready()) return reply(refusal('NOT_READY', 'this member is still starting'));
+          if (!parts.ready()) return reply(refusal('NOT_READY', 'this node is still starting'));
           const create = (wake: () => void): Subscriber => new Subscriber(this.#keysOf(keyspaceId), wake);
           this.#polls.serve({ from, keyspaceId }, message, create, ({ watcher, sent }, signals) =>
             reply({ type: 'replica-watch-reply', watcher, sent, signals }),

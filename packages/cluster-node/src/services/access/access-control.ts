@@ -85,7 +85,7 @@ export class AccessControl implements Service {
     if (!this.#hasHeard) this.tick();
     const unheardForMs = this.#hasHeard ? (this.cutOffForMs ?? 0) : Number.POSITIVE_INFINITY;
     if (unheardForMs > this.#parts.options.refuseCutOffAfterMs) {
-      const detail = 'this member is cut off, and does not know which tokens were revoked';
+      const detail = 'this node is cut off, and does not know which tokens were revoked';
       throw new RequestError('NOT_READY', `${detail}: ask another one`);
     }
     const entry = this.find(id);
@@ -113,7 +113,7 @@ export class AccessControl implements Service {
   /** Changes the tokens of the whole cluster. @throws RequestError NOT_READY */
   change(change: AccessChange, timeoutMs: number, done: (result: TopologyChangeResult) => void): void {
     const { ready, agree } = this.#parts;
-    if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
+    if (!ready()) throw new RequestError('NOT_READY', 'this node is still starting');
     agree((current) => changeAccess(current, change), timeoutMs, done);
   }
 

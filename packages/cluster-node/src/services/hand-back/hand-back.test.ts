@@ -246,7 +246,7 @@ describe('a removed member that returns', () => {
     await cutOff();
     await untilRemoved();
     const refusalOf = (known: number) => () => first.node!.checkHello({ ...hello, features: known });
-    expect(refusalOf(hello.features & ~features.release5)).toThrow('install the version that the other members run');
+    expect(refusalOf(hello.features & ~features.release5)).toThrow('install the version that the other nodes run');
     expect(refusalOf(hello.features)).toThrow(expect.objectContaining({ code: 'REMOVED' }));
   });
 

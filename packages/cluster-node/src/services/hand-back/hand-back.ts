@@ -137,9 +137,9 @@ export class HandBack implements Service {
     const { state, ...fields } = progressOf(folder, result);
     const { log } = this.#parts;
     if (state === 'complete') {
-      log.info('hand-back-complete', { ...fields, advice: 'the folder is safe to delete' });
+      log.info('hand-back-complete', { ...fields, advice: 'the directory is safe to delete' });
       void this.#deletable.add(folder);
-    } else log.warn('hand-back-incomplete', { ...fields, advice: 'keep the folder, and see kv status' });
+    } else log.warn('hand-back-incomplete', { ...fields, advice: 'keep the directory, and see kv status' });
   }
 
   #progress(): FolderStatus[] {

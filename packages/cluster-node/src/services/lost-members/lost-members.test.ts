@@ -67,7 +67,7 @@ describe('a member that stays down', () => {
     await cluster.put(first, 'key', 'value');
     await cluster.kill(third);
     await cluster.elapseUntil(() => holdsAt(first).length > 0);
-    expect(holdsAt(first)[0]?.because).toMatch(/^start it again\. If it is gone for good, add a server: 2 members/);
+    expect(holdsAt(first)[0]?.because).toMatch(/^start it again\. If it is gone for good, add a server: 2 nodes/);
     await cluster.elapse(longMs);
     expect(rulesAt(first)).toEqual(['node-3 too-few-members']);
     await cluster.addMember();
@@ -155,7 +155,7 @@ describe('healing removes nobody', () => {
       if (decodeFrame(frame).message.type !== 'room-request') second.node?.receive(from, frame);
     };
     await cluster.elapse(10_000);
-    expect(holdsAt(first)).toMatchObject([{ rule: 'no-room', because: 'the room of node-2 is not known yet' }]);
+    expect(holdsAt(first)).toMatchObject([{ rule: 'no-room', because: 'the disk space of node-2 is not known yet' }]);
     second.intercept = undefined;
     isFull = false;
     await untilHealed(first, 3);

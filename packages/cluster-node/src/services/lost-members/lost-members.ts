@@ -199,7 +199,7 @@ export class LostMembers implements Service {
     if (verdict !== undefined && clock.monotonicMs() - verdict.at < freshMs) return verdict.hold;
     if (Number.isFinite(options.removeDownAfterMs)) return asking;
     const advice = `${startItAgain} run kv remove ${name}`;
-    return { rule: 'off', because: `${advice}: without --heal-after nothing restores its copies` };
+    return { rule: 'off', because: `${advice}: without --heal-after nothing restores its replicas` };
   }
 
   #advise(lost: Lost): void {
@@ -262,7 +262,7 @@ export class LostMembers implements Service {
     const { unchecked = [] } = (await plans.preview(change)).room ?? {};
     // The room is checked in every round, so one late report would otherwise let a refused removal through.
     const unsure = topology().state.members.find(({ id, name }) => answers.has(id) && unchecked.includes(name));
-    if (unsure !== undefined) return { rule: 'no-room', because: `the room of ${unsure.name} is not known yet` };
+    if (unsure !== undefined) return { rule: 'no-room', because: `the disk space of ${unsure.name} is not known yet` };
     const result = await this.#agree((current) => {
       const isCurrent = lost.every(({ id }) => current.members.some((member) => member.id === id));
       const isFresh = clock.monotonicMs() - askedAt < freshMs;

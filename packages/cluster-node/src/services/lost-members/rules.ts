@@ -118,9 +118,9 @@ function liveOwners(lost: Lost, { topology, isUp, damaged = [], hasDamage }: Sit
     const live = holders.filter((holder): holder is string => holder !== undefined && isUp(holder));
     const harmed = live.filter((holder) => hasDamage(holder, range));
     if (live.length - harmed.length >= majority(owners.length)) continue;
-    const damage = harmed[0] === undefined ? '' : `, and ${topology.member(harmed[0])?.name} has damaged data`;
+    const damage = harmed[0] === undefined ? '' : `, and ${topology.member(harmed[0])?.name} has corrupted data`;
     const keyspace = topology.keyspaceById(range.keyspaceId)?.name;
-    const found = `${live.length} of the ${owners.length} copies of some keys of keyspace ${keyspace} answer`;
+    const found = `${live.length} of the ${owners.length} replicas of some keys of keyspace ${keyspace} answer`;
     const advice = `Start the others, or run kv invite --replace ${lost[0].name}`;
     return `only ${found}${damage}: acknowledged writes could be lost. ${advice}`;
   }
@@ -133,7 +133,7 @@ function enoughMembers([member]: Lost, { topology: { state }, isUp }: Situation)
   const near = left.filter((other) => dataCentreOf(other) === centre);
   for (const keyspace of state.keyspaces) {
     const tooFew = (members: number, copies: number, where = ''): string =>
-      `${startItAgain} add a server: ${members} members are left${where}, and keyspace ${keyspace.name} has ${copies} copies`;
+      `${startItAgain} add a server: ${members} nodes are left${where}, and keyspace ${keyspace.name} has ${copies} replicas`;
     const copies = copiesWanted(state, keyspace);
     const copiesNear = centresOf(state, keyspace)?.[centre] ?? 0;
     if (near.length < copiesNear) return tooFew(near.length, copiesNear, ` in ${centre}`);
@@ -152,5 +152,5 @@ function oneAtATime(_: Lost, { topology, isUp }: Situation): string | undefined 
     const needed = [...owners, ...sender, ...topology.targetOwners(keyspace, range.partition)];
     return needed.every((member) => isVacant(member) || isUp(member));
   });
-  return restoring.length === 0 ? undefined : `the missing copies of ${restoring.length} ranges are made first`;
+  return restoring.length === 0 ? undefined : `the missing replicas of ${restoring.length} ranges are made first`;
 }

@@ -26,27 +26,27 @@ export function checkCanJoin(
   // The others remember the incarnations of a former member, and would refuse one that starts from the beginning.
   if (elastic?.former.includes(id) === true) {
     const isLost = isDown(named) || removedByHealing(state, name) !== undefined;
-    const found = `member ${id} has left the cluster, and cannot join again: the server needs an empty folder`;
+    const found = `node ${id} has left the cluster, and cannot join again: the server needs an empty directory`;
     const invite = isLost ? toReplace(name) : `kv invite --new ${address}`;
     throw new RequestError('MEMBER_LEFT', `${found}, and a new invitation if it had one: run ${invite}`);
   }
   const others = members.filter((member) => member.name !== instead);
   if (others.length >= maxMembers) {
-    throw new RequestError('TOO_MANY_MEMBERS', `a cluster has at most ${maxMembers} members`);
+    throw new RequestError('TOO_MANY_MEMBERS', `a cluster has at most ${maxMembers} nodes`);
   }
   const there = others.find((member) => member.address === address);
   const toRename = `give it a name of its own, with --node NAME or kv invite --new NAME=${address}`;
   // The address tells better than the name which member this server was.
   if (named !== undefined && name !== instead && (there === named || !isDown(there))) {
     const remedy = ifDown(named) || `: to add this server, ${toRename}`;
-    throw new RequestError('NAME_TAKEN', `there is a member ${name} already${remedy}`);
+    throw new RequestError('NAME_TAKEN', `there is a node named ${name} already${remedy}`);
   }
   if (there !== undefined) throw addressTaken(there, ifDown(there));
   if (instead === undefined) return;
   const replaced = members.find((member) => member.name === instead);
   if (replaced === undefined) {
     const remedy = `to add this server, leave out --replace, or run kv invite --new ${address}`;
-    throw new RequestError('UNKNOWN_MEMBER', `there is no member ${instead}: ${remedy}`);
+    throw new RequestError('UNKNOWN_MEMBER', `there is no node named ${instead}: ${remedy}`);
   }
   // Another server may have got the name of one that healing removed.
   if (!isDown(replaced) && replaced.address !== address) {

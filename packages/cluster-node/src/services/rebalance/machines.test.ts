@@ -71,7 +71,7 @@ describe('several members on each machine', () => {
     ] as const) {
       const more = () => changeKeyspace(first, idOf('1'), { kind, name, replicas: 4, settings: {} });
       expect(more).toThrow(expect.objectContaining({ code: 'INVALID_KEYSPACE' }));
-      expect(more).toThrow(`3 machines or racks, and each of the 4 copies of keyspace ${name} needs its own`);
+      expect(more).toThrow(`3 machines or racks, and each of the 4 replicas of keyspace ${name} needs its own`);
     }
   });
 
@@ -82,7 +82,7 @@ describe('several members on each machine', () => {
   });
 
   it('refuses to give one machine half of the clocks', () => {
-    expect(() => change(change(first, join('a3')), join('a4'))).toThrow('a would have 4 of 8 members');
+    expect(() => change(change(first, join('a3')), join('a4'))).toThrow('a would have 4 of 8 nodes');
   });
 
   it('leaves a cluster alone that never kept its machines apart', () => {

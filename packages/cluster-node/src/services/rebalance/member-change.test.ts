@@ -33,7 +33,7 @@ describe('a server that joins', () => {
       { name: 'node-4', weight: 1 },
       { name: 'node-5', weight: 1 },
     ]);
-    expect(() => changed(first, join(5, { name: 'm1' }))).toThrow('there is a member m1 already');
+    expect(() => changed(first, join(5, { name: 'm1' }))).toThrow('there is a node named m1 already');
   });
 
   it('gets the name, the weight and the rack of the member that it replaces, unless it brings its own', () => {
@@ -74,7 +74,7 @@ describe('a server that was admitted and did not start', () => {
 
   it('does not count as a remaining member when another wants to leave', () => {
     expect(() => changed(first, { kind: 'remove', name: 'm3' })).toThrow('or have one take its place');
-    expect(() => changed(joined, { kind: 'leave', name: 'm3' })).toThrow('without m3 there are 2 members for its data');
+    expect(() => changed(joined, { kind: 'leave', name: 'm3' })).toThrow('without m3 there are 2 nodes for its data');
     expect(changed(joined, { kind: 'leave', name: 'm4' }).elastic?.leaving).toEqual([3]);
   });
 });

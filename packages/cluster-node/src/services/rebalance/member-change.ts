@@ -169,7 +169,7 @@ function* joined(
   const known = members.find(({ id }) => id === member.id);
   if (known !== undefined) return withAddress(state, known, member.address, stateOf);
   if (dataCentre !== undefined && member.dataCentre !== dataCentre) {
-    const why = `${instead} was in the data centre ${dataCentre}, and its copies belong there`;
+    const why = `${instead} was in the data centre ${dataCentre}, and its replicas belong there`;
     throw new RequestError('NOT_SUPPORTED', `${why}: do not name another one`);
   }
   checkCanJoin(state, member, instead, stateOf);
@@ -183,8 +183,8 @@ function* joined(
 function checkShareLeft(state: TopologyState, joined: TopologyState): void {
   const [sharing, needed] = [countSharing(state), countSharing(joined)];
   if (needed === sharing || needed <= Math.max(state.partitions, mostPartitions(state))) return;
-  const found = `${sharing} members share the ${state.partitions} partitions of this cluster, so another one would hold nothing`;
-  throw new RequestError('TOO_MANY_MEMBERS', `${found}: wait until the new members have their shares`);
+  const found = `${sharing} nodes share the ${state.partitions} partitions of this cluster, so another one would hold nothing`;
+  throw new RequestError('TOO_MANY_MEMBERS', `${found}: wait until the new nodes have their shares`);
 }
 
 /** A member that joined, but could not listen on its address, asks again with another address. */
@@ -214,8 +214,8 @@ function checkEnoughRemain(
   if (short === undefined && left.length >= most) return;
   const found =
     short === undefined
-      ? `${left.length} members for its data, and a keyspace has ${most} replicas`
-      : `${there} members in ${dataCentre}, and keyspace ${short.name} has more replicas there`;
+      ? `${left.length} nodes for its data, and a keyspace has ${most} replicas`
+      : `${there} nodes in ${dataCentre}, and keyspace ${short.name} has more replicas there`;
   throw new RequestError('TOO_FEW_MEMBERS', `without ${name} there are ${found}: add a server first, or ${remedy}`);
 }
 
@@ -227,7 +227,7 @@ function leaving(state: TopologyState, leaver: TopologyMember, stateOf: StateOf)
   if (elastic.leaving.includes(index)) return state;
   checkEnoughRemain(state, leaver, stayingOwners(state), 'lower the number of replicas');
   const others = members.filter((member) => member !== leaver);
-  checkUp(state, others, stateOf, 'nobody leaves before it is back, or copies would be too few');
+  checkUp(state, others, stateOf, 'nobody leaves before it is back, or replicas would be too few');
   return { ...state, epoch: epoch + 1, elastic: { ...elastic, leaving: [...elastic.leaving, index] } };
 }
 

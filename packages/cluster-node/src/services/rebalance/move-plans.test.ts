@@ -88,5 +88,5 @@ it('another number of copies is not called off, but changed back', async () => {
   await started();
   const { state } = first.node!.topology;
   const fewer = startResizing(state, { ...state, epoch: state.epoch + 1 }, 1, 2);
-  expect(() => changePlan(fewer, 'call-off')).toThrow('only the number of copies of keyspace default changes');
+  expect(() => changePlan(fewer, 'call-off')).toThrow('only the replication factor of keyspace default changes');
 });

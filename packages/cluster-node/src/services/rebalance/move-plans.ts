@@ -211,7 +211,7 @@ function movesIn({ state: { elastic = emptyElastic } }: PlacedTopology): string 
 export function changePlan(state: TopologyState, change: PlanChange): TopologyState {
   const { elastic, epoch } = state;
   if (elastic === undefined || elastic.moving.length === 0) {
-    throw new RequestError('NOTHING_MOVES', 'no copy moves at the moment');
+    throw new RequestError('NOTHING_MOVES', 'no replica moves at the moment');
   }
   if (change === 'call-off') return calledOff(state, elastic);
   const paused = change === 'pause';
@@ -222,7 +222,7 @@ export function changePlan(state: TopologyState, change: PlanChange): TopologySt
 function calledOff(state: TopologyState, elastic: Elastic): TopologyState {
   const { ringBefore, leaving, moving } = elastic;
   if (moving.some(({ owners }) => owners.includes(vacant))) {
-    throw new RequestError('MEMBER_DOWN', 'copies of a lost member are restored: this cannot be called off');
+    throw new RequestError('MEMBER_DOWN', 'replicas of a lost node are restored: this cannot be called off');
   }
   const ringMembers = new Set(ringBefore);
   const newcomers = [...state.members.keys()].filter((index) => !ringMembers.has(index));
@@ -232,7 +232,7 @@ function calledOff(state: TopologyState, elastic: Elastic): TopologyState {
       moving.some((range) => range.keyspaceId === keyspace.id && range.owners.length !== copiesWanted(state, keyspace));
     const resized = newcomers.length > 0 ? undefined : state.keyspaces.find(isResized);
     if (resized === undefined) return state;
-    const why = `only the number of copies of keyspace ${resized.name} changes`;
+    const why = `only the replication factor of keyspace ${resized.name} changes`;
     throw new RequestError('NOT_SUPPORTED', `${why}: give it the replicas that it had before`);
   }
   const members = { ...state, elastic: { ...elastic, leaving: newcomers, paused: false } };

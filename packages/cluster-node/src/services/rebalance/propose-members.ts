@@ -67,6 +67,6 @@ export function topologyAfter(
   state: TopologyState,
   change: MemberChange,
 ): Promise<TopologyState> {
-  if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
+  if (!ready()) throw new RequestError('NOT_READY', 'this node is still starting');
   return slices.run(changeMembersInSteps(addresses.applyTo(state), change, stateOf));
 }

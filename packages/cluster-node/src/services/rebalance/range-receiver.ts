@@ -78,7 +78,7 @@ export class RangeReceiver {
         onProgress();
       })
       .catch((error: unknown) => {
-        const reason = (error instanceof Error && error.message) || 'the copies could not be compared or stored';
+        const reason = (error instanceof Error && error.message) || 'the replicas could not be compared or stored';
         this.failure = { reason, since: this.failure?.since ?? this.#dependencies.clock.monotonicMs() };
         if (!(error instanceof Interrupted) && !this.copy.isStopped) this.#dependencies.failures.writeFailed(error);
       })
@@ -168,7 +168,7 @@ export class RangeReceiver {
     }
     // An owner that is down may have records that damaged copies lack, so this waits for it, unless all owners answered.
     if (whole < minOwners && others.length < this.#otherOwners().length)
-      throw new Interrupted('too few owners have a whole copy');
+      throw new Interrupted('too few owners have a whole replica');
   }
 
   /**

@@ -97,7 +97,7 @@ export class Rebalancer {
       const others = [step.from ?? self, ...owners].filter((member) => member !== self && !isVacant(member));
       if (others.length === 0) continue;
       if (!others.some((member) => stateOf(member) === 'alive')) {
-        throw new StorageError('NOT_FOUND', 'no member with another copy of a damaged range answers');
+        throw new StorageError('NOT_FOUND', 'no node with another replica of a corrupted range answers');
       }
       begun.set(range, step.since);
     }

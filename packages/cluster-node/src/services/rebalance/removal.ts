@@ -34,7 +34,7 @@ export function* recovered(
   const gone = options.lost.map((name) => deadNamed(state, name, stateOf));
   const isLeft = (voter: string): boolean => !gone.includes(voter);
   if (votersOf(state).every((set) => 2 * set.filter(isLeft).length > set.length)) {
-    const why = 'most members that decide about the topology are left';
+    const why = 'most nodes that decide about the topology are left';
     throw new RequestError('MEMBER_ALIVE', `${why}: remove or replace the lost ones, one after the other`);
   }
   const { elastic = emptyElastic, epoch } = state;
@@ -48,7 +48,7 @@ export function memberNamed(state: TopologyState, name: string): TopologyMember 
   const member = state.members.find((each) => each.name === name);
   if (member !== undefined) return member;
   const why = removedByHealing(state, name) === undefined ? '' : ': the cluster has removed it, because it stayed down';
-  throw new RequestError('UNKNOWN_MEMBER', `there is no member ${name}${why}`);
+  throw new RequestError('UNKNOWN_MEMBER', `there is no node named ${name}${why}`);
 }
 
 /** Returns the last member of this name that healing has removed, unless a present member has the name. */
@@ -188,7 +188,7 @@ function dataLoss(
     const partitions = lost.flatMap(({ partition, keyspaceId }) => (keyspaceId === keyspace.id ? [partition] : []));
     return partitions.length === 0 ? [] : [`${keyspace.name} (${partitions.join(', ')})`];
   });
-  const why = `without ${names} too few copies are left of these partitions to know all that was acknowledged`;
+  const why = `without ${names} too few replicas are left of these partitions to know all that was acknowledged`;
   return new RequestError(
     'DATA_LOSS',
     `${why}: ${ranges.join('; ')}. Start ${names} again, or accept the loss with --accept-data-loss, or with KV_ACCEPT_DATA_LOSS=true for kv join`,

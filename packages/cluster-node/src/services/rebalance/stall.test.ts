@@ -23,7 +23,7 @@ it.each<[RegExp, TopologyState, number[], string[]]>([
   [/^a majority of the voters .* no answer from m2, m3$/, leaving, [2, 3], ['m2']],
   [/^there is no answer from m2: start, replace or remove/, leaving, [2], ['m2']],
   [/^too few owners .* no answer from m4$/, waiting, [4], []],
-  [/^too few members would hold the copies without m4/, leaving, [], []],
+  [/^too few nodes would hold the replicas without m4/, leaving, [], []],
   [/^m4 may still keep hints .* start or remove it$/, emptied, [4], []],
   [/^m4 is a voter/, { ...emptied, voters: [1, 2, 4].map(idOf) }, [3], []],
   [/^m4 is still handing over the hints/, emptied, [], []],

@@ -35,11 +35,11 @@ export function explainStall(topology: PlacedTopology, facts: StallFacts): strin
   const [leaver = 0] = elastic.leaving.toSorted((a, b) => Number(owners.includes(b)) - Number(owners.includes(a)));
   const { id = '', name = '' } = members[leaver] ?? {};
   if (owners.includes(leaver)) {
-    return `too few members would hold the copies without ${name}: add a server, or lower the number of replicas`;
+    return `too few nodes would hold the replicas without ${name}: add a server, or lower the number of replicas`;
   }
-  if (!isUp(id)) return `${name} may still keep hints for other members, and does not answer: start or remove it`;
-  if (state.voters.includes(id)) return `${name} is a voter, and too few other members answer to take its vote`;
-  const hints = `${name} is still handing over the hints that it keeps for other members`;
+  if (!isUp(id)) return `${name} may still keep hints for other nodes, and does not answer: start or remove it`;
+  if (state.voters.includes(id)) return `${name} is a voter, and too few other nodes answer to take its vote`;
+  const hints = `${name} is still handing over the hints that it keeps for other nodes`;
   if (state.journals === undefined) return hints;
   const silent = members.filter((member) => !isUp(member.id)).map((member) => member.name);
   const cause =

@@ -86,7 +86,7 @@ export class Room implements Service {
     });
     if (waiting.length === 0 || (elastic?.moving.length ?? 0) === 0) return undefined;
     const found = waiting.map((each) => each.found).join('; ');
-    const because = `${found}. The move goes on by itself when there is room: add a server, or free some space`;
+    const because = `${found}. The move goes on by itself when there is space: add a server, or free some space`;
     return { names: waiting.map(({ name }) => name), because };
   }
 
@@ -142,11 +142,13 @@ export class Room implements Service {
       const disk = reports.get(id)?.disk;
       if (disk === undefined || Number.isNaN(bytes)) unchecked.push(name);
       else if (bytes > spareOf(disk)) {
-        short.push(`${name} would get about ${describeBytes(bytes)}, and has room for ${describeBytes(spareOf(disk))}`);
+        short.push(
+          `${name} would get about ${describeBytes(bytes)}, and has space for ${describeBytes(spareOf(disk))}`,
+        );
       }
     }
     if (short.length === 0) return { unchecked };
-    const more = short.length > maxNamed ? [`${short.length - maxNamed} more members lack room`] : [];
+    const more = short.length > maxNamed ? [`${short.length - maxNamed} more nodes lack disk space`] : [];
     const found = [...short.slice(0, maxNamed), ...more].join('; ');
     throw new RequestError('NO_ROOM', `${found}: add a server first, or free some space`);
   }

@@ -71,7 +71,7 @@ describe('the wanted number of members', () => {
     await cluster.elapse(5000);
     const wanted = { members: 3, wanted: 4, decision: { acts: true, members: 4, because: 'the test wants it' } };
     expect(scalingOf(cluster)).toMatchObject([wanted, wanted, wanted]);
-    expect(policy.last?.waitingFor).toBe('4 members are wanted, and there are 3');
+    expect(policy.last?.waitingFor).toBe('4 nodes are wanted, and there are 3');
     await cluster.addMember();
     await cluster.elapse(1000);
     expect(policy.last?.waitingFor).toMatch(/node-4 is|copies move/);

@@ -59,7 +59,7 @@ const keptMs = 5000;
 /** If the wanted number is not reached within this time, the leader decides again. */
 const wantedTimeoutMs = 900_000;
 const agreeWithinMs = 2000;
-const noShrinking = { rule: 'waits', because: 'copies wait for disk space, so no member may leave' };
+const noShrinking = { rule: 'waits', because: 'replicas wait for disk space, so no node may leave' };
 
 export class Scaling implements Service {
   readonly handlers: Handlers = {
@@ -115,9 +115,9 @@ export class Scaling implements Service {
 
   serve(from: string | undefined, { type: _, ...load }: LoadTold, reply: (message: Message) => void): void {
     const { self, clock, leader } = this.#parts;
-    if (from === undefined || leader() !== self) return reply(refusal('NOT_READY', 'another member decides'));
+    if (from === undefined || leader() !== self) return reply(refusal('NOT_READY', 'another node decides'));
     this.#loads.set(from, { at: clock.monotonicMs(), value: load });
-    if (this.#decision === undefined) return reply(refusal('NOT_READY', 'this member has not decided anything yet'));
+    if (this.#decision === undefined) return reply(refusal('NOT_READY', 'this node has not decided anything yet'));
     reply({ type: 'scaling-told', ...this.#decision.value });
   }
 
@@ -149,7 +149,7 @@ export class Scaling implements Service {
     });
     const copies = Math.max(1, ...state.keyspaces.map(({ replicas }) => replicas));
     const isComplete = loads.length + down.length === counted.length;
-    const silent = isComplete ? undefined : 'some members have not told their load yet';
+    const silent = isComplete ? undefined : 'some nodes have not told their load yet';
     const isExpected = down.length > 0 && lostMembers.status().maintenanceMs !== undefined;
     const maintained = isExpected ? `${down[0]?.name} is down during maintenance` : undefined;
     const waitingFor = maintained ?? reasonToWait(topology(), this.#parts) ?? silent;
@@ -262,5 +262,5 @@ function reasonToWait(topology: PlacedTopology, { room, stateOf }: ScalingParts)
   };
   if (elastic.moving.some(canMove)) return elastic.paused ? 'the move of copies is paused' : 'copies move';
   const staying = members.length - elastic.leaving.length;
-  return elastic.wanted > staying ? `${elastic.wanted} members are wanted, and there are ${staying}` : undefined;
+  return elastic.wanted > staying ? `${elastic.wanted} nodes are wanted, and there are ${staying}` : undefined;
 }

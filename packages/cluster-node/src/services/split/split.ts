@@ -25,10 +25,10 @@ export function withSplit(state: TopologyState, partitions: number): TopologySta
   }
   const most = mostPartitions(state);
   if (partitions > most) {
-    const why = `a member would hold more than ${maxRangesOfMember} ranges, and could not be replaced`;
+    const why = `a node would hold more than ${maxRangesOfMember} ranges, and could not be replaced`;
     throw new RequestError(
       'INVALID_PARTITIONS',
-      `with more than ${most} partitions ${why}: add members or drop keyspaces first`,
+      `with more than ${most} partitions ${why}: add nodes or drop keyspaces first`,
     );
   }
   const moving = state.elastic?.moving.length ?? 0;

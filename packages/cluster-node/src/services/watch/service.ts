@@ -62,7 +62,7 @@ export class Watches implements Service {
   /** @throws RequestError NOT_READY */
   checkAvailable(): void {
     if (this.#isStopped || !this.#parts.ready())
-      throw new RequestError('NOT_READY', 'this member is starting or stopping');
+      throw new RequestError('NOT_READY', 'this node is starting or stopping');
   }
 
   /** Calls `done` once. */

@@ -56,14 +56,14 @@ export const describeList: DescribeRouteOptions = {
   summary: 'The tokens that are valid',
   operationId: 'listTokens',
   tags: ['access'],
-  responses: { 200: jsonAnswer('The tokens and their rights.', z.object({ tokens: z.array(tokenSchema) })) },
+  responses: { 200: jsonAnswer('The tokens and their permissions.', z.object({ tokens: z.array(tokenSchema) })) },
 };
 
 export const describeWhoami: DescribeRouteOptions = {
   summary: 'What the caller may do',
   operationId: 'whoami',
   tags: ['access'],
-  responses: { 200: jsonAnswer('The caller and its rights.', callerSchema), ...problemResponses([400]) },
+  responses: { 200: jsonAnswer('The caller and its permissions.', callerSchema), ...problemResponses([400]) },
 };
 
 export const describeCreate: DescribeRouteOptions = {
@@ -77,7 +77,7 @@ export const describeCreate: DescribeRouteOptions = {
 
 export const describeRotate: DescribeRouteOptions = {
   summary: 'Replace a token',
-  description: 'Another one gets the same rights. The one before is still valid for a while.',
+  description: 'Another one gets the same permissions. The one before is still valid for a while.',
   operationId: 'rotateToken',
   tags: ['access'],
   parameters: [idParameter, timeoutParameter],
@@ -91,8 +91,8 @@ export const describeRevoke: DescribeRouteOptions = {
   tags: ['access'],
   parameters: [idParameter, timeoutParameter],
   responses: {
-    204: { description: 'No member takes it any more.' },
-    202: { description: 'It is revoked. The members that `KV-Behind` names take it until they hear of that.' },
+    204: { description: 'No node takes it any more.' },
+    202: { description: 'It is revoked. The nodes that `KV-Behind` names take it until they hear of that.' },
     ...problemResponses([400, 404, 503, 504]),
   },
 };

@@ -27,7 +27,7 @@ export function addActivityRoute(
   app.get(
     '/v1/cluster/activity',
     describeRoute({
-      summary: 'What all members have done in the last five seconds',
+      summary: 'What all nodes have done in the last five seconds',
       operationId: 'getClusterActivity',
       tags: ['cluster'],
       parameters: [

@@ -41,7 +41,7 @@ const reportedMember = z.object({
   }),
   repairDebtMs: amount.optional(),
   process: z.object({ processorMs: amount, memoryBytes: amount, memoryLimitBytes: amount }).optional().meta({
-    description: 'Processor time since the start, resident memory, and the memory of the machine or container.',
+    description: 'CPU time since the start, resident memory, and the memory of the machine or container.',
   }),
 });
 
@@ -70,7 +70,7 @@ const slowRequest = z.object({
 });
 
 export const activitySchema = z.object({
-  atMs: described('When the node asked the members, in milliseconds since 1970.'),
+  atMs: described('When the node asked the nodes, in milliseconds since 1970.'),
   ...sums,
   refusedPerSecond,
   keyspaces: z.array(z.object({ name: z.string(), ...sums })).meta({ description: 'The busiest first.' }),

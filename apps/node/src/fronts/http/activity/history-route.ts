@@ -21,7 +21,7 @@ const described = (description: string) => amount.meta({ description });
 
 const sampleSchema = z.object({
   atMs: described('When the period ended, in milliseconds since 1970.'),
-  members: described('How many members have figures of this period. A member forgets them when it stops.'),
+  members: described('How many nodes have figures of this period. A node forgets them when it stops.'),
   readsPerSecond: described('Reads and pages of scans that did not fail.'),
   writesPerSecond: described('Writes that did not fail.'),
   failedPerSecond: amount,
@@ -35,17 +35,14 @@ const sampleSchema = z.object({
   diskReadsPerSecond: amount,
   diskSyncsPerSecond: amount,
   diskWrittenBytesPerSecond: amount,
-  hints: described('The sum of the most hints that each member kept in the period.'),
+  hints: described('The sum of the most hints that each node kept in the period.'),
 });
 
 export const historySchema = z.object({
-  atMs: described('When the node asked the members, in milliseconds since 1970.'),
+  atMs: described('When the node asked the nodes, in milliseconds since 1970.'),
   stepMs: described('The length of a period.'),
   samples: z.array(sampleSchema).meta({ description: 'One for each period that has figures, the oldest first.' }),
-  missing: z
-    .array(z.string())
-    .readonly()
-    .meta({ description: 'The members that are down, or did not answer in time.' }),
+  missing: z.array(z.string()).readonly().meta({ description: 'The nodes that are down, or did not answer in time.' }),
 });
 
 export type HistoryView = z.infer<typeof historySchema>;
@@ -54,7 +51,7 @@ export function addHistoryRoute(app: Hono<{ Bindings: HttpBindings }>, { member 
   app.get(
     '/v1/cluster/history',
     describeRoute({
-      summary: 'What the members have done in the last five minutes or the last hour',
+      summary: 'What the nodes have done in the last five minutes or the last hour',
       operationId: 'getClusterHistory',
       tags: ['cluster'],
       parameters: [
@@ -68,7 +65,7 @@ export function addHistoryRoute(app: Hono<{ Bindings: HttpBindings }>, { member 
           name: 'member',
           in: 'query',
           schema: { type: 'string' },
-          description: 'The name of one member. Default: the sum of all.',
+          description: 'The name of one node. Default: the sum of all.',
         },
       ],
       responses: {
@@ -83,7 +80,7 @@ export function addHistoryRoute(app: Hono<{ Bindings: HttpBindings }>, { member 
         throw new Problem('INVALID_PARAMETER', `span is 5m or 1h, got ${quote(span)}`);
       const { history, topology } = member();
       const members = topology.state.members.filter((each) => name === undefined || each.name === name);
-      if (members.length === 0) throw new Problem('UNKNOWN_MEMBER', `there is no member ${quote(name ?? '')}`);
+      if (members.length === 0) throw new Problem('UNKNOWN_MEMBER', `there is no node named ${quote(name ?? '')}`);
       context.header('cache-control', 'no-store');
       return context.json(viewHistory(await history.collect(span, members)));
     },

@@ -22,13 +22,13 @@ export interface BackupRoutesDependencies {
 }
 
 const momentSchema = z.object({
-  epoch: z
+  epoch: z.number().int().meta({ description: 'If all nodes have the same one, no replicas have moved meanwhile.' }),
+  partitions: z
     .number()
     .int()
-    .meta({ description: 'If all members have the same one, no copies of keys have moved meanwhile.' }),
-  partitions: z.number().int().meta({ description: 'The number at the founding. Storage keys keep it after a split.' }),
+    .meta({ description: 'The number at the bootstrap. Storage keys keep it after a split.' }),
   keyspaces: z.array(keyspaceSchema),
-  nowMs: z.number().int().meta({ description: 'Nothing in the copy has a later stamp.' }),
+  nowMs: z.number().int().meta({ description: 'Nothing in the copy has a later timestamp.' }),
 });
 
 const copySchema = z.object({
@@ -53,7 +53,7 @@ const maxVerifyRequestBytes = 8 * 1024 * 1024;
 
 const verificationSchema = z.object({
   done: z.boolean().meta({ description: 'False: ask again.' }),
-  damage: z.array(z.string()).meta({ description: 'A sentence for each damaged file.' }),
+  damage: z.array(z.string()).meta({ description: 'A sentence for each corrupted file.' }),
 });
 
 const momentParameter = {
@@ -124,7 +124,7 @@ export function addBackupRoutes(
 
   const describeRelease = describeBackup('releaseWrites', 'Lets writes continue', {
     200: jsonAnswer(
-      '`held` is true if writes waited until now. Only then are the copies of all members from one moment.',
+      '`held` is true if writes waited until now. Only then are the copies of all nodes from one moment.',
       z.object({ held: z.boolean() }),
     ),
   });

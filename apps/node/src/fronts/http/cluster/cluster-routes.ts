@@ -60,8 +60,8 @@ export function addClusterRoutes(
           in: 'query',
           schema: { type: 'string' },
           description:
-            'For load balancers. If it is given, the node must also hear a majority of the voters. While most members are ' +
-            'healthy, it must also have room and no damaged data.',
+            'For load balancers. If it is given, the node must also hear a majority of the voters. While most nodes are ' +
+            'healthy, it must also have disk space and no corrupted data.',
         },
       ],
       responses: { 200: plain('It serves.'), ...problemResponses([503]) },
@@ -93,7 +93,7 @@ export function addClusterRoutes(
       summary: 'The cluster as this node sees it',
       operationId: 'getClusterStatus',
       tags: ['cluster'],
-      responses: { 200: jsonAnswer('Members, keyspaces, storage.', statusSchema), ...problemResponses([503]) },
+      responses: { 200: jsonAnswer('Nodes, keyspaces, storage.', statusSchema), ...problemResponses([503]) },
     }),
     (context) => {
       const current = status();

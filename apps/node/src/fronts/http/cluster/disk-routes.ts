@@ -29,9 +29,9 @@ export const scrubStatusSchema = z
 export const scrubSchema = scrubStatusSchema.extend({
   generation: count.meta({ description: 'Of this node. If it changes, the node has forgotten the request.' }),
   bytes: count.meta({ description: 'What the present or last pass has read.' }),
-  damagedFiles: count.meta({ description: 'Files in which the present or last pass has found damage.' }),
+  damagedFiles: count.meta({ description: 'Files in which the present or last pass has found corruption.' }),
   healing: z.object({ files: count, ranges: count }).meta({ description: 'What is still being repaired.' }),
-  unhealed: z.array(z.string()).readonly().meta({ description: 'Damaged files that this node cannot repair.' }),
+  unhealed: z.array(z.string()).readonly().meta({ description: 'Corrupted files that this node cannot repair.' }),
 });
 
 export const roomSchema = z.object({
@@ -39,7 +39,7 @@ export const roomSchema = z.object({
     z.object({
       name: z.string(),
       spareBytes: count.optional().meta({
-        description: 'What moves and restores may add to its disk. Absent if it is silent.',
+        description: 'What moves and restores may add to its disk. Absent if it is unresponsive.',
       }),
     }),
   ),
@@ -50,7 +50,7 @@ export function addDiskRoutes(app: Hono<{ Bindings: HttpBindings }>, { member }:
     '/v1/cluster/scrub',
     describeRoute({
       summary: 'This node verifies all its files now',
-      description: 'It repairs the damage that it finds. To verify the whole cluster, send it to every member.',
+      description: 'It repairs the corruption that it finds. To verify the whole cluster, send it to every node.',
       operationId: 'beginScrub',
       tags: ['cluster'],
       responses: { 202: jsonAnswer('The pass has begun.', scrubSchema), ...problemResponses([400, 503]) },
@@ -78,10 +78,10 @@ export function addDiskRoutes(app: Hono<{ Bindings: HttpBindings }>, { member }:
   app.get(
     '/v1/cluster/room',
     describeRoute({
-      summary: 'How much more data each member can take',
+      summary: 'How much more data each node can take',
       operationId: 'getRoom',
       tags: ['cluster'],
-      responses: { 200: jsonAnswer('The room of each member.', roomSchema), ...problemResponses([400, 503]) },
+      responses: { 200: jsonAnswer('The headroom of each node.', roomSchema), ...problemResponses([400, 503]) },
     }),
     async (context) => {
       readParameters(context.env.incoming, []);

@@ -9,11 +9,11 @@ export function addFoundingRoute(app: Hono<{ Bindings: HttpBindings }>, view: ()
   app.get(
     foundingPath,
     describeRoute({
-      summary: 'The founding state of this node',
-      description: 'A node waits if it has a ticket and no founding id. It answers this before it serves.',
+      summary: 'The bootstrap state of this node',
+      description: 'A node waits if it has a ticket and no bootstrap id. It answers this before it serves.',
       operationId: 'getFounding',
       tags: ['cluster'],
-      responses: { 200: jsonAnswer('The founding as this node has stored it.', foundingViewSchema) },
+      responses: { 200: jsonAnswer('The bootstrap state as this node has stored it.', foundingViewSchema) },
     }),
     (context) => context.json(view()),
   );

@@ -32,12 +32,12 @@ export const healingSchema = z.object({
       }),
     )
     .readonly()
-    .meta({ description: 'The members that are down.' }),
+    .meta({ description: 'The nodes that are down.' }),
   awaited: z
     .array(z.object({ name: z.string(), forMs: z.number() }))
     .readonly()
     .optional()
-    .meta({ description: 'Removed members that can still hand their writes back, and for how much longer.' }),
+    .meta({ description: 'Removed nodes that can still hand their writes back, and for how much longer.' }),
 });
 
 const maintenanceSchema = z.strictObject({
@@ -70,7 +70,7 @@ export function addMaintenanceRoutes(
     path,
     describeRoute({
       summary: 'Announces maintenance',
-      description: 'Until it ends, the cluster removes no member by itself. It replaces an earlier announcement.',
+      description: 'Until it ends, the cluster removes no node by itself. It replaces an earlier announcement.',
       operationId: 'announceMaintenance',
       ...common,
       requestBody: {
@@ -88,7 +88,7 @@ export function addMaintenanceRoutes(
     path,
     describeRoute({
       summary: 'Ends the maintenance',
-      description: 'A member that is still down gets the whole time of `--heal-after` to come back.',
+      description: 'A node that is still down gets the whole time of `--heal-after` to come back.',
       operationId: 'endMaintenance',
       ...common,
       responses: { 200: state, ...problemResponses([400, 503, 504]) },

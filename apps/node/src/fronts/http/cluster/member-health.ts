@@ -11,9 +11,9 @@ export const healthSchema = z.object({
       description: 'Empty if it is healthy. With `cannot-sync` or `cannot-read` it has stepped back, and is `down`.',
     }),
   reason: z.string().optional().meta({ description: 'The problems in words.' }),
-  slow: z.literal(true).optional().meta({ description: 'Its disk answers slowly, so requests prefer other members.' }),
+  slow: z.literal(true).optional().meta({ description: 'Its disk answers slowly, so requests prefer other nodes.' }),
   overloaded: z.literal(true).optional().meta({
-    description: 'It lacks processor time, so requests wait or are refused. Send fewer, or add processors or servers.',
+    description: 'It lacks CPU time, so requests wait or are refused. Send fewer, or add cores or servers.',
   }),
   disk: z.object({ free: z.number(), total: z.number() }).optional().meta({ description: 'Bytes of its disk.' }),
 });

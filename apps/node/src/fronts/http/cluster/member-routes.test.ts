@@ -63,7 +63,7 @@ describe('a server that joins', () => {
     for (const body of [told, { ...told, instead: 'node-1' }, named]) await ask('PUT', id, body);
     const joining = { kind: 'join', member: { id, ...told } };
     expect(changes).toEqual([joining, { ...joining, instead: 'node-1' }, { kind: 'join', member: { id, ...named } }]);
-    result = { outcome: 'refused', error: new RequestError('NAME_TAKEN', 'there is a member mine already') };
+    result = { outcome: 'refused', error: new RequestError('NAME_TAKEN', 'there is a node named mine already') };
     expect((await ask('PUT', id, named)).code).toBe('NAME_TAKEN');
   });
 });

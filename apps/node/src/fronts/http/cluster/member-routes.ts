@@ -41,7 +41,7 @@ const joinSchema = z.strictObject({
   rack: z.string().max(64).optional().meta({ description: 'Default: that of `instead`.' }),
   dataCentre: z.string().max(64).optional(),
   instead: z.string().optional().meta({
-    description: 'Name of a member that is down for good: it is none any more, and this one gets all that it had.',
+    description: 'Name of a node that is down for good: it is removed, and this one gets all that it had.',
   }),
   formerly: z.string().regex(idForm).optional().meta({
     description:
@@ -52,8 +52,8 @@ const joinSchema = z.strictObject({
 
 const joinedSchema = z.object({
   name: z.string(),
-  topology: z.string().meta({ description: 'The topology with which the member starts, in Base64.' }),
-  founding: z.string().optional().meta({ description: 'The founding id of the cluster, if this node knows it.' }),
+  topology: z.string().meta({ description: 'The topology with which the node starts, in Base64.' }),
+  founding: z.string().optional().meta({ description: 'The bootstrap id of the cluster, if this node knows it.' }),
 });
 
 export const dryParameter = {
@@ -68,7 +68,7 @@ export const ignoreRoomParameter = {
   in: 'query',
   schema: { type: 'boolean' },
   description:
-    'Makes the change even if a member seems to lack room for its new copies. Without it the answer is `NO_ROOM` then. ' +
+    'Makes the change even if a node seems to lack disk space for its new replicas. Without it the answer is `NO_ROOM` then. ' +
     'The move still pauses before it fills a disk.',
 } as const;
 
@@ -100,12 +100,12 @@ const describeJoin: DescribeRouteOptions = {
 };
 
 const describeLeave: DescribeRouteOptions = {
-  summary: 'A member leaves',
+  summary: 'A node leaves',
   description: 'It gives all its data to the others first, and then stops by itself. Until then it serves.',
   operationId: 'leaveCluster',
   tags: ['cluster'],
   parameters: [
-    { name: 'name', in: 'path', required: true, schema: { type: 'string' }, description: 'The name of the member.' },
+    { name: 'name', in: 'path', required: true, schema: { type: 'string' }, description: 'The name of the node.' },
     ignoreRoomParameter,
     timeoutParameter,
     dryParameter,
@@ -118,16 +118,16 @@ const describeLeave: DescribeRouteOptions = {
 };
 
 const weighSchema = z.strictObject({
-  weight: weightSchema.meta({ description: 'Its capacity in relation to the other members.' }),
+  weight: weightSchema.meta({ description: 'Its capacity in relation to the other nodes.' }),
 });
 
 const describeWeigh: DescribeRouteOptions = {
-  summary: 'A member gets another part of the data',
-  description: 'A member of weight 2 gets twice as much as one of weight 1.',
+  summary: 'A node gets another part of the data',
+  description: 'A node of weight 2 gets twice as much as one of weight 1.',
   operationId: 'weighMember',
   tags: ['cluster'],
   parameters: [
-    { name: 'name', in: 'path', required: true, schema: { type: 'string' }, description: 'The name of the member.' },
+    { name: 'name', in: 'path', required: true, schema: { type: 'string' }, description: 'The name of the node.' },
     ignoreRoomParameter,
     timeoutParameter,
     dryParameter,

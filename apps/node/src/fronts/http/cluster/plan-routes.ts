@@ -23,7 +23,7 @@ export function addPlanRoutes(app: Hono<{ Bindings: HttpBindings }>, { member }:
   app.get(
     '/v1/cluster/plan',
     describeRoute({
-      summary: 'Which copies move',
+      summary: 'Which replicas move',
       operationId: 'getPlan',
       tags: ['cluster'],
       responses: { 200: jsonAnswer('The plan, and how far it is.', planSchema), ...problemResponses([400, 503]) },
@@ -39,7 +39,7 @@ export function addPlanRoutes(app: Hono<{ Bindings: HttpBindings }>, { member }:
     describeRoute({
       summary: 'Pauses, resumes or calls off what moves',
       description:
-        'A copy that is being handed over is handed over first. After `call-off` the copies return to where they were: members that ' +
+        'A replica that is being handed over is handed over first. After `call-off` the replicas return to where they were: nodes that ' +
         'have joined leave again, and those that were to leave stay.',
       operationId: 'changePlan',
       tags: ['cluster'],

@@ -11,31 +11,31 @@ export const planSchema = z
     state: z.enum(['still', 'moving', 'paused']),
     partitions: count.optional().meta({ description: 'How many the cluster has now. Absent before release 0.4.0.' }),
     split: z.object({ from: count, to: count }).optional().meta({
-      description: 'In the dry run of a join: the numbers of partitions, if they split before the copies move.',
+      description: 'In the dry run of a join: the numbers of partitions, if they split before the replicas move.',
     }),
     copies: z
       .object({
         left: count.meta({ description: 'Still to move.' }),
         moved: count,
-        ideal: count.meta({ description: 'At least this many must move for each member to have its share.' }),
+        ideal: count.meta({ description: 'At least this many must move for each node to have its share.' }),
       })
-      .meta({ description: 'Copies of partitions, over all keyspaces.' }),
+      .meta({ description: 'Replicas of partitions, over all keyspaces.' }),
     bytesLeft: count.optional().meta({
-      description: 'About, by the size of the copies that the answering node has; absent: it has none.',
+      description: 'About, by the size of the replicas that the answering node has; absent: it has none.',
     }),
     secondsLeft: count.optional().meta({
-      description: 'About, by the time that the copies before took; absent before the first one, and while paused.',
+      description: 'About, by the time that the replicas before took; absent before the first one, and while paused.',
     }),
     members: z.array(
       z.object({
         name: z.string(),
         isLeaving: z.boolean(),
-        shareBefore: share.meta({ description: 'Its part of all copies of the oldest keyspace, 0 to 1.' }),
+        shareBefore: share.meta({ description: 'Its part of all replicas of the oldest keyspace, 0 to 1.' }),
         shareAfter: share,
       }),
     ),
     waitingFor: z.array(z.string()).meta({
-      description: 'Names of members that have a part in a move and do not answer.',
+      description: 'Names of nodes that have a part in a move and do not answer.',
     }),
     stalled: z.object({ seconds: count, because: z.string() }).optional().meta({
       description: 'For how long no step has begun or ended, and why. Absent for the first 30 s, and while paused.',
@@ -44,17 +44,17 @@ export const planSchema = z
       .object({ names: z.array(z.string()).readonly(), because: z.string() })
       .optional()
       .meta({
-        description: 'Members that receive no copies until their disks have room again.',
+        description: 'Nodes that receive no replicas until their disks have space again.',
       }),
     room: z
       .object({ unchecked: z.array(z.string()).readonly() })
       .optional()
       .meta({
         description:
-          'In a dry run that fits: `unchecked` names the members that get data and did not say how much room they have.',
+          'In a dry run that fits: `unchecked` names the nodes that get data and did not report their free space.',
       }),
   })
-  .meta({ description: 'Which copies move, or would move.' });
+  .meta({ description: 'Which replicas move, or would move.' });
 
 export type PlanView = z.input<typeof planSchema>;
 
@@ -75,8 +75,8 @@ export const ringSchema = z.object({
   partitions: z
     .array(
       z.object({
-        owners: names.meta({ description: 'Names of the members that are written to and read; null: a lost one.' }),
-        goal: names.optional().meta({ description: 'Where its copies are to be, if they are not there yet.' }),
+        owners: names.meta({ description: 'Names of the nodes that are written to and read; null: a lost one.' }),
+        goal: names.optional().meta({ description: 'Where its replicas are to be, if they are not there yet.' }),
         step: z
           .object({
             kind: z.enum(['relieve', 'fill', 'drop']),

@@ -20,19 +20,19 @@ const acceptsLossParameter = {
   in: 'query',
   schema: { type: 'boolean' },
   description:
-    'Removes the member even if the remaining copies may lack acknowledged writes. Without it the answer is ' +
+    'Removes the node even if the remaining replicas may lack acknowledged writes. Without it the answer is ' +
     '`DATA_LOSS` then, and names the partitions.',
 } as const;
 
 const describeRemoval: DescribeRouteOptions = {
-  summary: 'A member is gone for good',
+  summary: 'A node is gone for good',
   description:
-    'The others fill its places from the copies that they have. Its data folder is of no use any more. A new server can take all of ' +
+    'The others fill its places from the replicas that they have. Its data directory is of no use any more. A new server can take all of ' +
     'its places instead: see the field `instead` of `joinCluster`.',
   operationId: 'removeMember',
   tags: ['cluster'],
   parameters: [
-    { name: 'name', in: 'path', required: true, schema: { type: 'string' }, description: 'The name of the member.' },
+    { name: 'name', in: 'path', required: true, schema: { type: 'string' }, description: 'The name of the node.' },
     acceptsLossParameter,
     ignoreRoomParameter,
     timeoutParameter,
@@ -46,9 +46,9 @@ const describeRemoval: DescribeRouteOptions = {
 };
 
 const describeRecovery: DescribeRouteOptions = {
-  summary: 'Most members that decide about the topology are gone for good',
+  summary: 'Most nodes that decide about the topology are gone for good',
   description:
-    'All other members go on without the lost ones. Each of them has to run. A lost member that comes back stops at once.',
+    'All other nodes go on without the lost ones. Each of them has to run. A lost node that comes back stops at once.',
   operationId: 'recoverCluster',
   tags: ['cluster'],
   parameters: [
@@ -57,7 +57,7 @@ const describeRecovery: DescribeRouteOptions = {
       in: 'query',
       required: true,
       schema: { type: 'string' },
-      description: 'Names of all lost members, with commas between them.',
+      description: 'Names of all lost nodes, with commas between them.',
     },
     acceptsLossParameter,
     timeoutParameter,
@@ -74,8 +74,8 @@ export function addRemovalRoute(app: Hono<{ Bindings: HttpBindings }>, { member 
   const decide = async (change: Change, timeoutMs: number): Promise<void> => {
     const here = member();
     const result = await new Promise<TopologyChangeResult>((done) => here.changeMembers(change, timeoutMs, done));
-    const again = 'repeat it until it succeeds or there is no such member, and start no lost member before that';
-    requireDecided(result, here.topology, change.kind === 'recover' ? again : 'look at the members to find out');
+    const again = 'repeat it until it succeeds or there is no such node, and start no lost node before that';
+    requireDecided(result, here.topology, change.kind === 'recover' ? again : 'look at the nodes to find out');
   };
 
   app.post('/v1/cluster/members/:name/remove', describeRoute(describeRemoval), async (context) => {
@@ -97,7 +97,7 @@ export function addRemovalRoute(app: Hono<{ Bindings: HttpBindings }>, { member 
   app.post('/v1/cluster/recover', describeRoute(describeRecovery), async (context) => {
     const { parameters, timeoutMs } = readParameters(context.env.incoming, ['lost', acceptsLoss, 'timeout']);
     const lost = (parameters.get('lost') ?? '').split(',').filter(Boolean);
-    if (lost.length === 0) throw new Problem('INVALID_PARAMETER', 'lost names the members that are gone for good');
+    if (lost.length === 0) throw new Problem('INVALID_PARAMETER', 'lost names the nodes that are gone for good');
     await decide({ kind: 'recover', lost, acceptDataLoss: booleanOf(parameters, acceptsLoss) }, timeoutMs);
     return context.body(null, 202);
   });

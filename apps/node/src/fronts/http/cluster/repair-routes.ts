@@ -21,7 +21,7 @@ export const repairSchema = z
     comparisons: count.meta({ description: 'One for each range of this node and each other owner of that range.' }),
     left: count.meta({ description: 'Requested comparisons that have not succeeded yet. 0 ends the repair.' }),
     waitingFor: z.array(z.object({ name: z.string(), left: count })).meta({
-      description: 'Members that do not answer, and how many of the comparisons that are left need them.',
+      description: 'Nodes that do not answer, and how many of the comparisons that are left need them.',
     }),
     repaired: count.meta({ description: 'Records that its comparisons have copied since this node started.' }),
   })
@@ -41,8 +41,8 @@ export function addRepairRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
   app.post(
     '/v1/cluster/repair',
     describeRoute({
-      summary: 'This node compares its copies with the other owners now',
-      description: 'To repair the whole cluster, send it to every member.',
+      summary: 'This node compares its replicas with the other owners now',
+      description: 'To repair the whole cluster, send it to every node.',
       operationId: 'beginRepair',
       tags: ['cluster'],
       parameters: [keyspaceParameter],

@@ -23,7 +23,7 @@ export const scalingSchema = z
     decidedBy: z
       .string()
       .optional()
-      .meta({ description: 'Name of the member that decides; absent: none that could is up.' }),
+      .meta({ description: 'Name of the node that decides; absent: none that could is up.' }),
     decision: z
       .object({
         acts: z
@@ -36,7 +36,7 @@ export const scalingSchema = z
       .optional()
       .meta({ description: 'The latest one; absent: the answering node has not heard of any.' }),
   })
-  .meta({ description: 'How many members the cluster wants.' });
+  .meta({ description: 'How many nodes the cluster wants.' });
 
 const autoscalerSchema = scalingSchema.extend({
   hotSpot: z
@@ -53,7 +53,7 @@ const autoscalerSchema = scalingSchema.extend({
       truncated: z.literal(true).optional().meta({ description: 'The key may be longer than these 256 bytes.' }),
     })
     .optional()
-    .meta({ description: 'The key or hash tag because of which more members would not help.' }),
+    .meta({ description: 'The key or hash tag because of which more nodes would not help.' }),
 });
 
 export type AutoscalerView = z.input<typeof autoscalerSchema>;
@@ -86,7 +86,7 @@ export function addScalingRoute(
   app.get(
     '/v1/cluster/autoscaler',
     describeRoute({
-      summary: 'How many members the cluster wants, and why',
+      summary: 'How many nodes the cluster wants, and why',
       operationId: 'getAutoscaler',
       tags: ['cluster'],
       responses: { 200: jsonAnswer('The decision.', autoscalerSchema), ...problemResponses([400, 503]) },

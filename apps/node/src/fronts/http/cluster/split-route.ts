@@ -29,7 +29,7 @@ export function addSplitRoute(app: Hono<{ Bindings: HttpBindings }>, { member }:
     describeRoute({
       summary: 'Splits the partitions',
       description:
-        'Every key keeps its owners, so no copy moves. A split cannot be undone. If the cluster has that many partitions ' +
+        'Every key keeps its owners, so no replica moves. A split cannot be undone. If the cluster has that many partitions ' +
         'already, nothing changes, so the request can be repeated.',
       operationId: 'splitPartitions',
       tags: ['cluster'],

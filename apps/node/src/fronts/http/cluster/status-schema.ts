@@ -10,8 +10,8 @@ import { scalingSchema, withoutHotSpot } from './scaling-route.ts';
 const count = z.number().int().nonnegative();
 
 const lostDomainSchema = z.object({
-  data: z.boolean().meta({ description: 'Every key still has a copy.' }),
-  availability: z.boolean().meta({ description: "A majority of every key's copies still answers." }),
+  data: z.boolean().meta({ description: 'Every key still has a replica.' }),
+  availability: z.boolean().meta({ description: "A majority of every key's replicas still answers." }),
   voters: z.boolean().meta({ description: 'A majority of the voters still answers.' }),
 });
 
@@ -20,15 +20,15 @@ const memberSchema = z.object({
   name: z.string(),
   address: z.string(),
   state: z.enum(['alive', 'suspect', 'down']).meta({ description: "The answering node's opinion." }),
-  health: healthSchema.optional().meta({ description: 'Its own judgement. Absent if it is silent.' }),
-  share: z.number().meta({ description: 'Its part of all copies of the oldest keyspace, 0 to 1.' }),
-  copies: count.meta({ description: 'Copies of partitions that it holds for this keyspace.' }),
+  health: healthSchema.optional().meta({ description: 'Its own judgement. Absent if it is unresponsive.' }),
+  share: z.number().meta({ description: 'Its part of all replicas of the oldest keyspace, 0 to 1.' }),
+  copies: count.meta({ description: 'Replicas of partitions that it holds for this keyspace.' }),
   weight: z.number(),
-  voter: z.boolean().meta({ description: 'True for a member that votes on the topology.' }),
+  voter: z.boolean().meta({ description: 'True for a node that votes on the topology.' }),
   change: z
     .enum(['joining', 'leaving'])
     .optional()
-    .meta({ description: 'While it waits for its first share of the copies, or gives them all away.' }),
+    .meta({ description: 'While it waits for its first share of the replicas, or gives them all away.' }),
   rack: z.string().optional(),
   dataCentre: z.string().optional(),
   generation: count.optional().meta({ description: 'Raised at every start; absent when it was not heard yet.' }),
@@ -36,17 +36,17 @@ const memberSchema = z.object({
 });
 
 const handBackSchema = z.object({
-  member: z.string().meta({ description: 'Name of the member on whose server the folder is.' }),
+  member: z.string().meta({ description: 'Name of the node on whose server the directory is.' }),
   folder: z.string(),
   state: z
     .enum(['running', 'complete', 'incomplete'])
-    .meta({ description: 'The folder is safe to delete only if the hand-back is `complete`.' }),
+    .meta({ description: 'The directory is safe to delete only if the hand-back is `complete`.' }),
   merged: count.meta({ description: 'Keys that were sent to owners which lacked them.' }),
   unmerged: count.meta({ description: 'Keys that the cluster no longer accepts.' }),
   postponed: count
     .optional()
     .meta({ description: 'Keys that wait for a retry, because too few owners accepted them.' }),
-  unreadable: z.string().optional().meta({ description: 'Why a part of the folder could not be read.' }),
+  unreadable: z.string().optional().meta({ description: 'Why a part of the directory could not be read.' }),
 });
 
 const storageSchema = z.object({
@@ -110,7 +110,7 @@ export const keyspaceSchema = z.object({
   id: count,
   name: z.string(),
   replicas: count.meta({
-    description: 'N: distinct servers that hold each key. A lower number shows once the other copies are given up.',
+    description: 'N: distinct servers that hold each key. A lower number shows once the other replicas are given up.',
   }),
   dataCentres: z
     .record(z.string(), count)
@@ -133,7 +133,7 @@ export const statusSchema = z.object({
   clusterId: z.string(),
   founding: z.string().meta({
     description:
-      'A UUID that changes when the cluster is founded anew on empty folders. All zero if the founders drew none.',
+      'A UUID that changes when the cluster is bootstrapped anew on empty directories. All zero if its initial nodes drew none.',
   }),
   id: z.string(),
   name: z.string(),
@@ -164,34 +164,34 @@ export const statusSchema = z.object({
     .meta({
       description: 'Tokens that expire soon, and such certificates that clients have shown to the answering node.',
     }),
-  clockAheadMs: z.number().meta({ description: 'How far its stamps are ahead of its wall clock.' }),
+  clockAheadMs: z.number().meta({ description: 'How far its timestamps are ahead of its wall clock.' }),
   clockCorrectionMs: z.number().meta({
     description: 'How far its corrected clock is ahead of its wall clock.',
   }),
   clockOffsets: z
     .array(
       z.object({
-        member: z.string().meta({ description: 'Name of the member.' }),
+        member: z.string().meta({ description: 'Name of the node.' }),
         offsetMs: z.number().meta({ description: "How far its wall clock is ahead of the answering node's." }),
         errorMs: z.number().nonnegative().meta({ description: 'The offset is accurate to within this time.' }),
         ageMs: z.number().nonnegative().meta({ description: 'Since it was heard.' }),
       }),
     )
-    .meta({ description: 'One entry for each member whose clock is known.' }),
+    .meta({ description: 'One entry for each node whose clock is known.' }),
   members: z.array(memberSchema),
   canLose: z
     .object({
-      data: z.number().int().min(-1).meta({ description: 'Until some key has no copy left. -1: one has none now.' }),
+      data: z.number().int().min(-1).meta({ description: 'Until some key has no replica left. -1: one has none now.' }),
       availability: z.number().int().min(-1).meta({
-        description: "Until fewer than a majority of some key's copies accept writes. -1: fewer do now.",
+        description: "Until fewer than a majority of some key's replicas accept writes. -1: fewer do now.",
       }),
       reads: z.number().int().min(-1).optional().meta({
-        description: 'The same for reads, where members without room count too. Absent if it does not differ.',
+        description: 'The same for reads, where nodes with a full disk count too. Absent if it does not differ.',
       }),
       rack: lostDomainSchema.optional().meta({ description: 'After the loss of any one rack. Absent: no racks.' }),
       dataCentre: lostDomainSchema.optional().meta({ description: 'The same for any one data centre.' }),
     })
-    .meta({ description: 'How many more members may be lost, whichever they are.' }),
+    .meta({ description: 'How many more nodes may be lost, whichever they are.' }),
   keyspaces: z.array(keyspaceSchema),
   estimatedSizes: z
     .array(z.object({ keyspace: z.string(), keys: count, bytes: count }))
@@ -199,7 +199,7 @@ export const statusSchema = z.object({
     .optional()
     .meta({
       description:
-        'The keys of each keyspace and the stored bytes of one copy, estimated from the ranges of this node.',
+        'The keys of each keyspace and the stored bytes of one replica, estimated from the ranges of this node.',
     }),
   storage: storageSchema,
   cutOffForMs: z
@@ -214,9 +214,9 @@ export const statusSchema = z.object({
   disk: z
     .object({ free: count, total: count })
     .optional()
-    .meta({ description: 'Bytes of the disk that holds its data folder.' }),
+    .meta({ description: 'Bytes of the disk that holds its data directory.' }),
   diskFullForMs: z.number().nonnegative().optional().meta({
-    description: 'Milliseconds since it began to refuse writes because its disk is full; absent: there is room.',
+    description: 'Milliseconds since it began to refuse writes because its disk is full; absent: it is not full.',
   }),
   repairDebt: z
     .object({
@@ -234,10 +234,10 @@ export const statusSchema = z.object({
     .object({
       partition: count,
       keyspaceId: count,
-      member: z.string().meta({ description: 'Name of the member that holds it back.' }),
+      member: z.string().meta({ description: 'Name of the node that holds it back.' }),
       reason: z.string().meta({
         description:
-          'MEMBER_AWAY, HINTS_KEPT (it has hints from before the deletions), NOT_COMPARED (its copy still differs), or the code of its refusal.',
+          'MEMBER_AWAY, HINTS_KEPT (it has hints from before the deletions), NOT_COMPARED (its replica still differs), or the code of its refusal.',
       }),
       ageMs: z.number().nonnegative(),
     })
@@ -247,16 +247,16 @@ export const statusSchema = z.object({
         'The range that has been unable to purge its tombstones for the longest time, as far as the answering node knows.',
     }),
   lostRanges: count.meta({
-    description: 'Ranges with damaged data on its disk that are not restored from their other owners yet.',
+    description: 'Ranges with corrupted data on its disk that are not restored from their other owners yet.',
   }),
   scrub: scrubStatusSchema.optional(),
   waitingForRoom: z.array(z.string()).readonly().optional().meta({
-    description: 'Names of the members that receive no copies until their disks have room again.',
+    description: 'Names of the nodes that receive no replicas until their disks have space again.',
   }),
   hints: z
     .array(
       z.object({
-        owner: z.string().meta({ description: 'Name of the member that they are for.' }),
+        owner: z.string().meta({ description: 'Name of the node that they are for.' }),
         count: count.meta({ description: 'Kept here now.' }),
         bytes: count.meta({ description: 'Uncompressed, as they count towards the bound.' }),
         oldestAgeMs: z.number().nonnegative(),
@@ -266,11 +266,11 @@ export const statusSchema = z.object({
         }),
       }),
     )
-    .meta({ description: 'The hints that the answering node keeps for each member.' }),
+    .meta({ description: 'The hints that the answering node keeps for each node.' }),
   requestBytes: count.meta({ description: 'Bytes that requests coordinated by the answering node hold.' }),
   work: z
     .object({
-      processorDelayMs: count.meta({ description: 'How long work has recently waited for the processor.' }),
+      processorDelayMs: count.meta({ description: 'How long work has recently waited for the CPU.' }),
       limit: count.meta({ description: 'The work from which new requests wait, in keys.' }),
       running: count.meta({ description: 'The work in progress, in keys.' }),
       waiting: count.meta({ description: 'Requests that wait to start.' }),
@@ -282,12 +282,12 @@ export const statusSchema = z.object({
     .object({ keys: count, feeds: count })
     .optional()
     .meta({ description: 'The keys and prefixes that clients watch through the answering node.' }),
-  healing: healingSchema.optional().meta({ description: 'Why members that are down have not been removed.' }),
+  healing: healingSchema.optional().meta({ description: 'Why nodes that are down have not been removed.' }),
   handBacks: z
     .array(handBackSchema)
     .readonly()
     .optional()
-    .meta({ description: 'The folders that servers of the cluster still have of members that healing removed.' }),
+    .meta({ description: 'The directories that servers of the cluster still have of nodes that healing removed.' }),
   scaling: scalingSchema,
   counters: z.record(z.string(), count),
 });

@@ -35,7 +35,7 @@ const changesKeptMs = z
 
 export const creationSchema = z.strictObject({
   replicas: replicas.meta({
-    description: `N, 1 to 7. Default: 3, or as many as there are members. ${orByCentre}`,
+    description: `N, 1 to 7. Default: 3, or as many as there are nodes. ${orByCentre}`,
   }),
   mode: z.enum(['eventual', 'strong']).optional(),
   conflict: z.enum(['last-write-wins', 'siblings']).optional(),
@@ -46,7 +46,7 @@ export const creationSchema = z.strictObject({
 
 export const changesSchema = z.strictObject({
   replicas: replicas.meta({
-    description: `N, 1 to 7. Copies are made or given up while the keyspace is used. ${orByCentre}`,
+    description: `N, 1 to 7. Replicas are made or given up while the keyspace is used. ${orByCentre}`,
   }),
   mode: z.enum(['eventual', 'strong']).optional().meta({ description: 'It never changes. Another one is refused.' }),
   conflict: z
@@ -79,11 +79,11 @@ const keyspacesSchema = z.object({ epoch: z.number().int().nonnegative(), keyspa
 const behindHeader = {
   'KV-Behind': {
     schema: { type: 'string' },
-    description: 'Names of the members that may not have the change yet: a list in JSON.',
+    description: 'Names of the nodes that may not have the change yet: a list in JSON.',
   },
 } as const;
 const notEverywhere =
-  'It is decided, and will not be undone; but some members that are not believed down did not confirm it in time. ' +
+  'It is decided, and will not be undone; but some nodes that are not believed down did not confirm it in time. ' +
   'Until they hear of it they serve what was before; asked again under the same idempotency key, the answer waits for them anew.';
 
 export const describeKeyspaces: DescribeRouteOptions = {

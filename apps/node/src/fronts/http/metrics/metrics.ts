@@ -139,7 +139,7 @@ export class NodeMetrics {
     collectDefaultMetrics({ register: this.#registry });
     this.#connections = new Gauge({
       name: 'kv_connections',
-      help: 'Connections of members and clients that carry frames or the Redis protocol.',
+      help: 'Connections of nodes and clients that carry frames or the Redis protocol.',
       registers,
     });
     this.#ready = new Gauge({ name: 'kv_ready', help: '1 while this node serves requests.', registers });
@@ -159,7 +159,7 @@ export class NodeMetrics {
     });
     this.#purgeDebt = new Gauge({
       name: 'kv_purge_debt_seconds',
-      help: 'How long some range has kept old deletions, by the member that is the cause, and the reason.',
+      help: 'How long some range has kept old deletions, by the node that is the cause, and the reason.',
       labelNames: ['member', 'reason'],
       registers,
     });
@@ -170,7 +170,7 @@ export class NodeMetrics {
     });
     this.#diskBytes = new Gauge({
       name: 'kv_disk_bytes',
-      help: 'Bytes of the disk that holds the data folder: `free` and `total`.',
+      help: 'Bytes of the disk that holds the data directory: `free` and `total`.',
       labelNames: ['kind'],
       registers,
     });
@@ -186,7 +186,7 @@ export class NodeMetrics {
     });
     this.#lostRanges = new Gauge({
       name: 'kv_lost_ranges',
-      help: 'Ranges with damaged data here that are not restored from their other owners yet.',
+      help: 'Ranges with corrupted data here that are not restored from their other owners yet.',
       registers,
     });
     this.#clockCorrection = new Gauge({
@@ -194,11 +194,11 @@ export class NodeMetrics {
       help: "How far the corrected clock is ahead of this node's wall clock.",
       registers,
     });
-    const help = 'Members of the cluster by what this node believes of them.';
+    const help = 'Nodes of the cluster by what this node believes of them.';
     this.#members = new Gauge({ name: 'kv_members', help, labelNames: ['state'], registers });
     this.#membersWanted = new Gauge({
       name: 'kv_members_wanted',
-      help: 'Members that the cluster should have. The label names the rule that decided.',
+      help: 'Nodes that the cluster should have. The label names the rule that decided.',
       labelNames: ['rule'],
       registers,
     });

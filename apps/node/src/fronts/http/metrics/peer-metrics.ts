@@ -15,7 +15,7 @@ type SetMetrics = (status: NodeStatus) => void;
 export function addClockOffsetMetric(registry: Registry): SetMetrics {
   const gauge = new Gauge({
     name: 'kv_clock_offset_seconds',
-    help: "How far the wall clocks of the other members are ahead of this node's.",
+    help: "How far the wall clocks of the other nodes are ahead of this node's.",
     labelNames: ['member'],
     registers: [registry],
   });

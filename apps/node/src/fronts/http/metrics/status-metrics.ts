@@ -16,7 +16,7 @@ export function addHealthMetrics(registry: Registry): (status: NodeStatus) => vo
   const slow = new Gauge({ name: 'kv_disk_slow', help: '1 while the disk of this node answers slowly.', registers });
   const losable = new Gauge({
     name: 'kv_can_lose_members',
-    help: 'Members that may still fail before some key loses its last copy (data) or its majority (availability). -1: it has.',
+    help: 'Nodes that may still fail before some key loses its last replica (data) or its majority (availability). -1: it has.',
     labelNames: ['keeping'],
     registers,
   });
@@ -32,13 +32,13 @@ export function addHandBackMetrics(registry: Registry): (status: NodeStatus) => 
   const registers = [registry];
   const folders = new Gauge({
     name: 'kv_hand_back_folders',
-    help: 'Folders of removed members on this node, by the state of their hand-back.',
+    help: 'Directories of removed nodes on this node, by the state of their hand-back.',
     labelNames: ['state'],
     registers,
   });
   const unmerged = new Gauge({
     name: 'kv_hand_back_unmerged_keys',
-    help: 'Keys in these folders that the cluster no longer accepts.',
+    help: 'Keys in these directories that the cluster no longer accepts.',
     registers,
   });
   return ({ name, handBacks = [] }) => {
@@ -55,7 +55,10 @@ export function addSizeMetrics(registry: Registry): (status: NodeStatus) => void
     new Gauge({ name, help, labelNames: ['keyspace'], registers: [registry] });
   const gauges = {
     keys: gauge('kv_keyspace_estimated_keys', 'Keys of the whole keyspace, estimated from the ranges of this node.'),
-    bytes: gauge('kv_keyspace_estimated_bytes', 'Stored bytes of one copy of the keyspace, estimated in the same way.'),
+    bytes: gauge(
+      'kv_keyspace_estimated_bytes',
+      'Stored bytes of one replica of the keyspace, estimated in the same way.',
+    ),
   };
   return ({ estimatedSizes = [] }) => {
     for (const field of ['keys', 'bytes'] as const) {
@@ -68,11 +71,14 @@ export function addSizeMetrics(registry: Registry): (status: NodeStatus) => void
 /** The admission of requests, and overload. */
 export function addWorkMetrics(registry: Registry): (status: NodeStatus) => void {
   const gauge = (name: string, help: string): Gauge => new Gauge({ name, help, registers: [registry] });
-  const overloaded = gauge('kv_overloaded', '1 while this node lacks processor time.');
-  const delay = gauge('kv_processor_delay_seconds', 'How long work has recently waited for the processor.');
+  const overloaded = gauge('kv_overloaded', '1 while this node lacks CPU time.');
+  const delay = gauge('kv_processor_delay_seconds', 'How long work has recently waited for the CPU.');
   const limit = gauge('kv_work_limit', 'The work in progress from which new requests wait.');
   const running = gauge('kv_work_running', 'The work of the requests in progress here.');
-  const waiting = gauge('kv_requests_waiting', 'Requests that wait here to start, for the limit or for a crowded key.');
+  const waiting = gauge(
+    'kv_requests_waiting',
+    'Requests that wait here to start, for the limit or for a contended key.',
+  );
   return ({ health, work }) => {
     overloaded.set(health?.overloaded ? 1 : 0);
     if (work === undefined) return;
