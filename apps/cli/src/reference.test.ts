@@ -25,35 +25,40 @@ const rowsOf = ({ options }: Command): string[][] =>
     .map(([term, help]) => [`\`${term}\``, prose(help)]);
 const isSameRow = (row: readonly string[]) => (other: readonly string[]) => row.join() === other.join();
 
-/** The page explains an option only once if at least three commands have it with the same help. */
-const commonRows = allCommands
-  .flatMap(rowsOf)
-  .filter((row, index, all) => all.findIndex(isSameRow(row)) === index && all.filter(isSameRow(row)).length >= 3);
+const nameIn = ([term = '']: readonly string[]): string | undefined => /--[\w-]+/.exec(term)?.[0];
+
+/** The page explains an option only once if three commands have it with the same help, or the only two that have it. */
+const commonRows = allCommands.flatMap(rowsOf).filter((row, index, all) => {
+  const same = all.filter(isSameRow(row)).length;
+  const named = all.filter((other) => nameIn(other) === nameIn(row)).length;
+  return all.findIndex(isSameRow(row)) === index && (same >= 3 || (same === 2 && named === 2));
+});
+const codeBlock = (lines: readonly string[]): string => `\`\`\`\n${lines.join('\n')}\n\`\`\``;
 const isCommon = (row: readonly string[]): boolean => commonRows.some(isSameRow(row));
 
 /** A block that an earlier command has too, such as the exit codes, becomes a link. */
 function describeParagraph(paragraph: string, command: Command): string {
   if (!paragraph.includes('\n')) return prose(paragraph);
   const first = allCommands.find(({ about }) => about?.includes(paragraph)) ?? command;
-  return first === command ? `\`\`\`\n${paragraph}\n\`\`\`` : `${paragraph.split('\n')[0]} see ${link(first)}.`;
+  return first === command ? codeBlock([paragraph]) : `${paragraph.split('\n')[0]} see ${link(first)}.`;
 }
 
 function describeCommand(command: Command): string[] {
   const { name, summary, about = [], examples } = command;
   const rows = rowsOf(command);
   const own = rows.filter((row) => !isCommon(row));
-  const common = rows.filter(isCommon).map(([term = '']) => `\`${/--[\w-]+/.exec(term)?.[0]}\``);
+  const common = rows.filter(isCommon).map((row) => `\`${nameIn(row)}\``);
+  const forms = formsOf(command, 'kv');
+  const lines = examples.map(([words]) => `kv ${name} ${words}`.trimEnd());
+  const shown = lines.filter((line) => line !== `kv ${name}` && !forms.includes(line));
   return [
     `### kv ${name}`,
     `${summary.charAt(0).toUpperCase()}${prose(summary.slice(1))}.`,
-    `\`\`\`\n${formsOf(command, 'kv').join('\n')}\n\`\`\``,
+    codeBlock(forms),
     ...about.map((paragraph) => describeParagraph(paragraph, command)),
     ...(own.length === 0 ? [] : [table(['option', 'meaning'], own)]),
     ...(common.length === 0 ? [] : [`[Common options](#common-options): ${common.join(', ')}`]),
-    table(
-      ['example', 'effect'],
-      examples.map(([words, effect]) => [`\`${`kv ${name} ${words}`.trimEnd()}\``, prose(effect)]),
-    ),
+    ...(shown.length === 0 ? [] : [codeBlock(shown)]),
   ];
 }
 
