@@ -34,7 +34,8 @@ export class HintTraffic {
   /** Call it in each tick. */
   sample(): void {
     const { replayer, replica, self } = this.#parts;
-    for (const [owner, delivered] of replayer.replayed) this.#note(owner, delivered);
+    // A node keeps hints for itself when its own disk is late. They count among those that it receives.
+    for (const [owner, delivered] of replayer.replayed) if (owner !== self) this.#note(owner, delivered);
     this.#note(self, replica.hintsReceived);
   }
 

@@ -1,0 +1,40 @@
+import { expect, it } from 'vitest';
+import { defaultOptions } from '../../base/options.ts';
+import { VirtualTime } from '../../testing/virtual-time.ts';
+import { HintTraffic } from './hint-traffic.ts';
+
+function node() {
+  const clock = new VirtualTime();
+  const replayed = new Map<string, number>();
+  const replica = { hintsReceived: 0 };
+  const traffic = new HintTraffic({ clock, options: defaultOptions, self: 'a', replayer: { replayed }, replica });
+  /** Returns the peers with which repair waits after that time. */
+  const elapse = (ms: number, eachTick = (): unknown => undefined) => {
+    for (let passed = 0; passed < ms; passed += 250) {
+      eachTick();
+      clock.advance(250);
+      traffic.sample();
+    }
+    return ['b', 'c'].filter((peer) => traffic.delaysRepairWith(peer));
+  };
+  return { replayed, replica, elapse };
+}
+
+it('a node that replays hints delays repair with their owner, until they end', () => {
+  const { replayed, elapse } = node();
+  replayed.set('b', 1);
+  expect([elapse(250), elapse(2000)]).toEqual([['b'], []]);
+});
+
+it('a node that receives hints delays all repair until they end, also if some were its own', () => {
+  const { replayed, replica, elapse } = node();
+  replica.hintsReceived = 100;
+  replayed.set('a', 3);
+  expect([elapse(250), elapse(2000)]).toEqual([['b', 'c'], []]);
+});
+
+it('hints that never end delay repair for ten intervals', () => {
+  const { replica, elapse } = node();
+  const receive = () => (replica.hintsReceived += 1);
+  expect([elapse(599_000, receive), elapse(2000, receive), elapse(60_000, receive)]).toEqual([['b', 'c'], [], []]);
+});
