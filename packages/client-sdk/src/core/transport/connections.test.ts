@@ -67,6 +67,36 @@ describe('links that died without a word', () => {
   });
 });
 
+describe('a node that stays away', () => {
+  const freeze = (): void => void (cluster.node(0).isDumb = true);
+  const powerOff = (): void => {
+    cluster.stop(cluster.node(0));
+    cluster.route = (address) => cluster.nodes.find((node) => node.isUp && node.address === address) ?? 'dropped';
+  };
+
+  it.each([
+    ['frozen', freeze],
+    ['switched off', powerOff],
+  ])('delays no further call while it is %s, and is used again when it is back', async (_, leave) => {
+    const kv = await cluster.connect();
+    await useAllNodes(kv);
+    leave();
+    await useAllNodes(kv);
+    const getAll = () => Promise.all(Array.from({ length: 40 }, (_, key) => kv.keyspace().get(`${key}`)));
+    for (let second = 0; second < 12; second += 1) {
+      await cluster.time.pass(1000);
+      expect(await timeOf(getAll)).toBeLessThan(75);
+    }
+    Object.assign(cluster.node(0), { isUp: true, isDumb: false });
+    cluster.node(0).received.length = 0;
+    for (let second = 0; second < 7; second += 1) {
+      await cluster.time.pass(1000);
+      await useAllNodes(kv);
+    }
+    expect(cluster.node(0).got('get').length).toBeGreaterThan(0);
+  });
+});
+
 describe.each(['dropped', undefined] as const)('a tunnel, beside which dials are %s', (others) => {
   const tunnel = '127.0.0.1:9000';
   let kv: KvClient;

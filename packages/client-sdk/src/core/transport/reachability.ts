@@ -1,9 +1,9 @@
 /** Records which addresses answer, so that requests go there first. */
 import type { Clock } from './ports.ts';
 
-/** How long a lost node is tried last. It may be back soon. */
+/** How long a lost node is tried last before it is dialled again. It may be back soon. */
 const avoidLostForMs = 1000;
-/** How long a silent node is tried last, unless it answers. Each attempt there costs a caller the hedge delay. */
+/** How long a silent node is tried last, unless it answers, before its link is checked again. */
 const avoidSilentForMs = 5000;
 /** The pauses between dials to an address that was never reached. Longer: a node that was down from the start is used later. */
 const firstRedialMs = 250;

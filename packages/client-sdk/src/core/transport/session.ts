@@ -154,6 +154,10 @@ export class Session {
     return this.#heardAt;
   }
 
+  get owesPing(): boolean {
+    return this.#pingId !== undefined;
+  }
+
   /** The bytes of requests that were sent and not answered: they may still be on their way. */
   get sentBytes(): number {
     return this.#sentBytes;

@@ -96,8 +96,8 @@ export class Sessions {
   }
 
   /**
-   * The same addresses, those of nodes that were lost or silent lately behind the others. Unreached addresses come last. They are dialled
-   * here, so that no request has to wait for them.
+   * The same addresses, those of lost or silent nodes behind the others. Unreached addresses come last. Both are probed
+   * here, so that no request has to wait to learn that a node is still gone.
    */
   bestFirst(addresses: readonly string[]): readonly string[] {
     const reachability = this.#reachability;
@@ -105,7 +105,12 @@ export class Sessions {
     const [ready, avoided, unreached]: [string[], string[], string[]] = [[], [], []];
     for (const address of addresses) {
       if (reachability.isUnreached(address)) unreached.push(address);
-      else (reachability.isAvoided(address) ? avoided : ready).push(address);
+      else if (reachability.isAvoided(address)) avoided.push(address);
+      else if (this.#mayBeBack(address)) ready.push(address);
+      else {
+        avoided.push(address);
+        this.#probe(address);
+      }
     }
     const isCutOff = !addresses.some((address) => this.isOpen(address));
     for (const address of unreached) if (isCutOff || reachability.takeRedial(address)) this.with(address);
@@ -160,6 +165,20 @@ export class Sessions {
       spare?.close();
     }
     for (const session of [...this.#sessions.values(), ...this.#outdated]) session.close();
+  }
+
+  /** False for a node that has failed, and has answered neither a hello nor a ping since. */
+  #mayBeBack(address: string): boolean {
+    if (!this.#reachability.hasFailed(address)) return true;
+    const session = this.#sessions.get(address);
+    return session?.isOpen === true && !session.owesPing;
+  }
+
+  /** Dials the node or checks its link, and avoids it meanwhile. */
+  #probe(address: string): void {
+    this.#reachability.silent(address);
+    this.with(address);
+    this.checkLink(address);
   }
 
   #dial(address: string, greetWithinMs?: number): Session {
