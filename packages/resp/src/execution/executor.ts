@@ -11,7 +11,7 @@ import { Draft } from './draft.ts';
 import { maxBatch, needsThread, type Plan, type Waiting } from './plan.ts';
 import { SeveralKeys } from './several-keys.ts';
 import { requestOptions, transact } from './transact.ts';
-import { Turns } from './turns.ts';
+import { FairSemaphore } from './fair-semaphore.ts';
 
 /**
  * Batches that use the store at once. Redis clients expect to wait for a busy server. If all their pipelines went to the
@@ -25,12 +25,12 @@ export class Executor {
   readonly #store: Store;
   /** Has the keys that are in use. */
   readonly #queues = new Map<string, Waiting[]>();
-  readonly #turns = new Turns(maxRunning);
+  readonly #semaphore = new FairSemaphore(maxRunning);
   readonly #severalKeys: SeveralKeys;
 
   private constructor(store: Store) {
     this.#store = store;
-    this.#severalKeys = new SeveralKeys(store, this.#turns);
+    this.#severalKeys = new SeveralKeys(store, this.#semaphore);
   }
 
   static of(store: Store): Executor {
@@ -81,7 +81,7 @@ export class Executor {
   async #drain(key: string, queue: Waiting[]): Promise<void> {
     this.#queues.set(key, queue);
     while (queue.length > 0) {
-      const turn = this.#turns.begin(queue[0]?.memory.tenant);
+      const turn = this.#semaphore.begin(queue[0]?.memory.tenant);
       if (turn !== undefined) await turn;
       for (let batch = queue.splice(0, maxBatch); batch[0] !== undefined; ) {
         const plans = batch.map(({ plan }) => plan);
@@ -95,7 +95,7 @@ export class Executor {
           batch = rejectBatch(batch, error);
         }
       }
-      this.#turns.end();
+      this.#semaphore.end();
     }
     this.#queues.delete(key);
   }

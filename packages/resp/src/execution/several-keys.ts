@@ -8,7 +8,7 @@ import { isOutcomeUnknown, ReplyError } from '../protocol/reply.ts';
 import type { Store } from '../store/store.ts';
 import { maxBatch, type Plan, type Waiting } from './plan.ts';
 import { giveUpAfterMs, transact } from './transact.ts';
-import { Turns } from './turns.ts';
+import { FairSemaphore } from './fair-semaphore.ts';
 
 interface Batch {
   readonly waiting: [Waiting, ...Waiting[]];
@@ -27,14 +27,14 @@ const maxJoinedKeys = 64;
 
 export class SeveralKeys {
   readonly #store: Store;
-  readonly #turns: Turns;
-  readonly #largeTurns = new Turns(maxRunningLarge);
+  readonly #semaphore: FairSemaphore;
+  readonly #largeSemaphore = new FairSemaphore(maxRunningLarge);
   /** For each key, the last batch that uses it. */
   readonly #last = new Map<string, Batch>();
 
-  constructor(store: Store, turns: Turns) {
+  constructor(store: Store, semaphore: FairSemaphore) {
     this.#store = store;
-    this.#turns = turns;
+    this.#semaphore = semaphore;
   }
 
   add(waiting: Waiting): void {
@@ -85,15 +85,15 @@ export class SeveralKeys {
     }
     const plans = waiting.map(({ plan }) => plan);
     const [{ memory }] = waiting;
-    const turns = plans.some(({ keys }) => keys.length > largeKeys) ? this.#largeTurns : this.#turns;
+    const semaphore = plans.some(({ keys }) => keys.length > largeKeys) ? this.#largeSemaphore : this.#semaphore;
     const waitsSince = performance.now();
-    await turns.begin(memory.tenant);
+    await semaphore.begin(memory.tenant);
     try {
       return (await transact(this.#store, waiting, { waitsSince, once })) ? undefined : { error: undefined };
     } catch (error) {
       return { error };
     } finally {
-      turns.end();
+      semaphore.end();
     }
   }
 }

@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
-import { Turns } from './turns.ts';
+import { FairSemaphore } from './fair-semaphore.ts';
 
 it('gives turns to owners, and shares the turns of an owner between its connections', async () => {
-  const turns = new Turns(1);
+  const semaphore = new FairSemaphore(1);
   const order: string[] = [];
   const work = async (name: string, owner: number, connection: number) => {
-    await turns.begin({ owner, connection });
+    await semaphore.begin({ owner, connection });
     order.push(name);
-    turns.end();
+    semaphore.end();
   };
   await Promise.all([
     ...[...'0abc'].map((name) => work(name, 1, 1)),
@@ -16,5 +16,5 @@ it('gives turns to owners, and shares the turns of an owner between its connecti
     work('y', 2, 3),
   ]);
   expect(order.join('')).toBe('0axdybc');
-  expect(turns.begin()).toBeUndefined();
+  expect(semaphore.begin()).toBeUndefined();
 });

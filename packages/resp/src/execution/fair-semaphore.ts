@@ -3,7 +3,7 @@ import type { Tenant } from '../store/store.ts';
 type ByNumber<Value> = Map<number | undefined, Value>;
 
 /** Limits how much work runs at once. Of the work that waits, each owner gets a turn, and passes it round its connections. */
-export class Turns {
+export class FairSemaphore {
   /** By owner, then by connection. Both are in the order of their turns. */
   readonly #waiting: ByNumber<ByNumber<(() => void)[]>> = new Map();
   #free: number;
