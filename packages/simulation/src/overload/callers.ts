@@ -1,11 +1,11 @@
-/** The callers of a run of `overload`. They use the real SDK with its default options, and record every call. */
+/** The callers of a run of `overload`. They use the real SDK, and record every call. */
 import { connectWith, type KvClient, type WriteResult } from '@kv/client-sdk/core';
 import { sdkPorts } from '../cluster/sdk-ports.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
 import { type Call, failureOf } from './calls.ts';
-import type { WorkKind } from './draw.ts';
+import type { Load, WorkKind } from './draw.ts';
 
 const counters = Array.from({ length: 50 }, (_, index) => `counter-${index}`);
 const value = 'v'.repeat(100);
@@ -22,14 +22,16 @@ export class Callers {
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
   readonly #work: WorkKind;
+  readonly #options: Pick<Load, 'timeoutMs'>;
   #keys = 0;
   #isStopped = false;
 
-  constructor(world: World, cluster: SimulatedCluster, random: SeededRandom, work: WorkKind) {
+  constructor(world: World, cluster: SimulatedCluster, random: SeededRandom, { work, timeoutMs }: Load) {
     this.#world = world;
     this.#cluster = cluster;
     this.#random = random;
     this.#work = work;
+    this.#options = { timeoutMs };
   }
 
   connect(name: string, connectClient: typeof connectWith = connectWith): Promise<KvClient> {
@@ -84,11 +86,11 @@ export class Callers {
     const work = this.#work === 'mix' ? this.#random.pick(['put', 'strong-put', 'atomic'] as const) : this.#work;
     const keyspace = kv.keyspace(work === 'put' ? 'eventual' : 'strong');
     const outcome = await this.#record(false, async () => {
-      if (work === 'put' || work === 'strong-put') return await keyspace.set(this.#newKey(), value);
+      if (work === 'put' || work === 'strong-put') return await keyspace.set(this.#newKey(), value, this.#options);
       const change = keyspace.atomic().set(this.#newKey(), value);
       if (work === 'shared') change.increment(this.#random.pick(counters));
       else change.set(this.#newKey(), value);
-      await change.commit();
+      await change.commit(this.#options);
       return undefined;
     });
     if (work === 'shared') this.increments[outcome] += 1;

@@ -27,6 +27,8 @@ export interface Load {
   readonly crowdSeconds: number;
   /** The number of SDK clients that the crowd's callers share. */
   readonly crowdClients: number;
+  /** The timeout that the writing callers pass. Undefined for the default one, which pauses in queues. */
+  readonly timeoutMs?: number | undefined;
 }
 
 export function drawLoad(seed: number): Load {
@@ -37,6 +39,8 @@ export function drawLoad(seed: number): Load {
   const work = random.pick(workKinds.filter((kind) => !waitsLonger || kind !== 'shared'));
   const nodes = random.pick([3, 3, 4, 5]);
   const hasCrowd = random.chance(0.5) || waitsLonger || cause.kind === 'burst';
+  // On these CPUs an atomic change can take seconds, and one that runs into its deadline ends as unknown.
+  const writesOneKey = work === 'put' || work === 'strong-put';
   return {
     work,
     cause,
@@ -44,6 +48,7 @@ export function drawLoad(seed: number): Load {
     slowdown: random.integer(8, 12) * nodes,
     crowdSeconds: hasCrowd ? random.integer(3, 7) : 0,
     crowdClients: random.pick([1, 4, 16]),
+    timeoutMs: writesOneKey ? random.fork('timeout').pick([undefined, 5000]) : undefined,
   };
 }
 
