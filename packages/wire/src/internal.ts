@@ -65,3 +65,4 @@ export {
   maxChangedKeys,
 } from './messages/rebalance.ts';
 export { metaWithVersion } from './records/record-meta.ts';
+export { WaitQueue, waitShare } from './connection/wait-queue.ts';

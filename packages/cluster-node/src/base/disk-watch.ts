@@ -4,7 +4,7 @@
  */
 import type { FileSystem, Manifest, StorageFile } from '@kv/lsm-storage/core';
 import type { ClusterNodePorts, Timer } from './ports.ts';
-import type { LagMonitor } from './lag-monitor.ts';
+import { type LagMonitor, lagsPerIteration } from './lag-monitor.ts';
 
 export interface DiskCall {
   /** `write` stands for every call that changes a file or a folder. */
@@ -23,8 +23,8 @@ interface OpenCall extends DiskCall {
 const tickMs = 250;
 /** A call that waits this long is logged. */
 const stalledAfterMs = 2000;
-/** The end of a call may be seen three turns of the event loop late, and a turn takes about four times the processor's delay. */
-const delaysPerCall = 12;
+/** The end of a call may be seen this many iterations of the event loop late. */
+const iterationsPerCall = 3;
 
 export class DiskWatch {
   /** When the last sync ended, in monotonic milliseconds. */
@@ -58,7 +58,7 @@ export class DiskWatch {
 
   /** How much of the duration of a call may be a wait for the processor at present, in milliseconds. */
   get processorWaitMs(): number {
-    return delaysPerCall * (this.lag?.delayMs ?? 0);
+    return iterationsPerCall * lagsPerIteration * (this.lag?.delayMs ?? 0);
   }
 
   /** How long the disk itself takes for its slowest kind of call at present, in milliseconds. */

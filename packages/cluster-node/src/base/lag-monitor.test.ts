@@ -1,13 +1,12 @@
 import { expect, it } from 'vitest';
 import { BusyProcess } from '../testing/busy-process.ts';
-import { targetDelayMs } from './lag-monitor.ts';
 
 it('follows the lateness of timers, and returns to 0', () => {
   const process = new BusyProcess();
   process.run(2000, 40);
   expect(process.lag.delayMs).toBeCloseTo(40, 0);
   process.run(2000);
-  expect(process.lag.delayMs).toBeLessThan(targetDelayMs / 2);
+  expect(process.lag.delayMs).toBeLessThan(5);
 });
 
 it('remembers its highest delay for some seconds', () => {

@@ -1,11 +1,22 @@
 /**
- * Measures how long work waits for this member's processor: a timer fires late by the work that was ahead of it. Distance and a slow
- * disk do not delay a timer, so this delay tells overload from other slowness.
+ * Measures the event-loop lag of this node: a timer fires late by the work that was ahead of it. Distance and a slow
+ * disk do not delay a timer, so the lag tells overload from other slowness.
  */
 import type { Clock, Timer, Timers } from './ports.ts';
 
-/** The delay that admission aims at. Higher: more work shares each sync and each socket write. Lower: quiet clients wait less. */
-export const targetDelayMs = 10;
+/** The lag that admission aims at. Higher: more work shares each sync. Lower: quiet clients wait less. */
+const targetLagMs = 10;
+export const starvedLagMs = 50;
+/** An iteration of the event loop takes about this many times the lag. A node sends once in each. */
+export const lagsPerIteration = 4;
+
+/** `busy`: more work would only wait. `starved`: even the work in progress is too much, or the CPU is shared. */
+export type Load = 'calm' | 'busy' | 'starved';
+
+export function loadAt(lagMs: number): Load {
+  if (lagMs >= starvedLagMs) return 'starved';
+  return lagMs > targetLagMs ? 'busy' : 'calm';
+}
 
 /** The intervals of the samples: while the delay matters, and otherwise. */
 const quickMs = 20;
@@ -13,10 +24,8 @@ const relaxedMs = 250;
 /** The weight of the newest sample in the average. */
 const newestShare = 0.3;
 const peakHalfLifeMs = 1500;
-/** A sample that is this late means that the process did not run at all. */
+/** A sample that is this late means that the process did not run at all, or would soon seem so to its clients. */
 const pauseFromMs = 1000;
-/** A busy member that takes on more work after this long in one turn would soon seem silent to its clients. */
-const maxTurnMs = 1000;
 /** The longest time after a pause in which frames count as sent before or during it. */
 const maxCatchUpMs = 500;
 
@@ -26,12 +35,10 @@ interface Pause {
 }
 
 export class LagMonitor {
-  /** The recent wait for the processor, in milliseconds. A single pause does not count. */
+  /** The recent lag, in milliseconds. A single pause does not count. */
   delayMs = 0;
   /** The highest `delayMs` of the last seconds. A starved member is idle now and then, while its work is at other members. */
   peakDelayMs = 0;
-  /** How late the last sample was, even if a pause caused that. */
-  lastLateMs = 0;
   /** Called after each sample. Returns true to get the next one soon. */
   onSample: () => boolean = () => false;
   readonly #ports: { readonly clock: Clock; readonly timers: Timers };
@@ -39,11 +46,16 @@ export class LagMonitor {
   /** When the next sample is due, in monotonic milliseconds. */
   #dueAt = Number.POSITIVE_INFINITY;
   #isQuick = false;
+  #lastLateMs = 0;
   #totalLateMs = 0;
   #pause: Pause | undefined;
 
   constructor(ports: { readonly clock: Clock; readonly timers: Timers }) {
     this.#ports = ports;
+  }
+
+  get load(): Load {
+    return loadAt(this.delayMs);
   }
 
   start(): void {
@@ -64,13 +76,13 @@ export class LagMonitor {
     this.#sampleIn(quickMs);
   }
 
-  /** True late in a very long turn of the event loop that follows other long ones: more work arrives than this member can do. */
+  /** True late in a very long iteration that follows other long ones: more work arrives than this node can do. */
   get isSwamped(): boolean {
-    return this.delayMs >= 10 * targetDelayMs && this.overdueMs() >= maxTurnMs;
+    return this.load === 'starved' && this.#overdueMs() >= pauseFromMs;
   }
 
-  /** How long the next sample has waited for the processor so far. */
-  overdueMs(): number {
+  /** How long the next sample is overdue. */
+  #overdueMs(): number {
     return Math.max(0, this.#ports.clock.monotonicMs() - this.#dueAt);
   }
 
@@ -99,16 +111,16 @@ export class LagMonitor {
   }
 
   readonly #sample = (): void => {
-    const lateMs = this.overdueMs();
-    const isCatchingUp = this.backlogAgeMs() > 0 && lateMs > targetDelayMs;
+    const lateMs = this.#overdueMs();
+    const isCatchingUp = this.backlogAgeMs() > 0 && lateMs > targetLagMs;
     if (!isCatchingUp) this.#pause = undefined;
-    this.delayMs += newestShare * (Math.min(lateMs, this.lastLateMs) - this.delayMs);
+    this.delayMs += newestShare * (Math.min(lateMs, this.#lastLateMs) - this.delayMs);
     const passedMs = lateMs + (this.#isQuick ? quickMs : relaxedMs);
     this.peakDelayMs = Math.max(this.delayMs, this.peakDelayMs * 0.5 ** (passedMs / peakHalfLifeMs));
-    this.lastLateMs = lateMs;
+    this.#lastLateMs = lateMs;
     this.#totalLateMs += lateMs;
-    // The listener may use this watch, so the next sample is set first.
-    this.#sampleIn(Math.max(lateMs, this.delayMs) > targetDelayMs / 2 ? quickMs : relaxedMs);
+    // The listener may use this monitor, so the next sample is set first.
+    this.#sampleIn(Math.max(lateMs, this.delayMs) > targetLagMs / 2 ? quickMs : relaxedMs);
     if (this.onSample()) this.hurry();
   };
 }

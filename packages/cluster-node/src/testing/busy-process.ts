@@ -2,12 +2,9 @@
 import { LagMonitor } from '../base/lag-monitor.ts';
 
 export class BusyProcess {
-  /** The share of all time so far in which its thread was busy. */
-  busyShare = 0;
   readonly clock = {
     monotonicMs: (): number => this.#now,
     wallMs: (): number => this.#now,
-    busyMs: (): number => this.busyShare * this.#now,
   };
   readonly lag: LagMonitor = new LagMonitor({
     clock: this.clock,

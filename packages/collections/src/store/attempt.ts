@@ -33,7 +33,7 @@ export type Write =
 export type Rule = (value: unknown) => void;
 
 const maxKeys = 128;
-/** An internal option of the client: it refuses the call at once if others have waited this many milliseconds in its queue. */
+/** An internal option of the client: it sheds the call as if it could wait only this many milliseconds. */
 const maxBacklog = Symbol.for('kv.maxBacklogMs');
 /** An option of the client. Without it, commits that share a key, such as the signal of a queue, would run one by one. */
 const unordered = { [Symbol.for('kv.unordered')]: true };

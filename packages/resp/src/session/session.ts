@@ -15,7 +15,6 @@ import { CommandTooLarge, Parser, parserLimits, type ParserLimits, ProtocolError
 import { bytesOf, Fixed, type Reply, ReplyBuffer, ReplyError } from '../protocol/reply.ts';
 import type { Host, Reservation } from '../store/host.ts';
 import type { Store } from '../store/store.ts';
-import { Backlog, type BacklogEntry } from './backlog.ts';
 import { KeyOrder } from './key-order.ts';
 import { Outbox } from './outbox.ts';
 import { paceRefusal } from './refusal-pace.ts';
@@ -245,25 +244,20 @@ export class Session {
       this.#answer(refusal);
       return true;
     }
-    const backlog = this.#backlogOf(job, reservation);
-    if (backlog !== undefined && this.#host.isOverloaded?.() === true && backlog.refuses()) {
-      reservation.release();
-      void this.#refuse(this.#newSlot(), store, overloaded, 0);
-    } else void this.#run(job, reservation, backlog?.enter());
-    return true;
-  }
-
-  /** Returns undefined within a pipeline or after `WATCH`: a refusal would waste the work for the earlier commands. */
-  #backlogOf({ store, demand, isBarrier, isLocal }: Job, { tenant }: Reservation): Backlog | undefined {
-    const isContinued = this.#isContinued || this.#slots.length > 0;
+    const follows = this.#isContinued || hasEarlier;
     const { watched, hasFailedWatch } = this.#client;
     // `hasFailedWatch` is also true while a `WATCH` runs.
     this.#isContinued = this.#parser.hasInput || watched.size > 0 || hasFailedWatch;
-    const isAlone = !isContinued && !this.#isContinued && !isBarrier && isLocal !== true;
-    return isAlone ? Backlog.of(store, demand, tenant?.owner) : undefined;
+    // Within a pipeline or after `WATCH`, a refusal would waste the work for the other commands.
+    const isAlone = !follows && !this.#isContinued && !isBarrier && job.isLocal !== true;
+    if (isAlone && this.#host.shed?.(demand, reservation.tenant) === true) {
+      reservation.release();
+      void this.#refuse(this.#newSlot(), store, overloaded, 0);
+    } else void this.#run(job, reservation);
+    return true;
   }
 
-  async #run(job: Job, reservation: Reservation, entry: BacklogEntry | undefined): Promise<void> {
+  async #run(job: Job, reservation: Reservation): Promise<void> {
     const { store, demand, isBarrier } = job;
     const keys = Math.max(1, demand.keys);
     this.#runningKeys += keys;
@@ -289,7 +283,6 @@ export class Session {
     this.#replyBytes = Math.max(isRefused ? unknownReplyBytes : encoded.bytes / keys, 0.9 * this.#replyBytes);
     // The reply was reserved while it grew. The buffers take that memory over before another command can.
     if (encoded.bytes > smallBytes) this.#reportBuffers(encoded.bytes);
-    entry?.backlog.leave(entry, !isRefused);
     if (isRefused) void this.#refuse(slot, store, encoded, performance.now() - startedAt);
     else this.#reply(slot, encoded);
   }

@@ -13,7 +13,12 @@ export interface Host {
   readonly scripts?: ScriptRunner | undefined;
   /** Returns why the server cannot serve keys now, or undefined if it can. `PING` then fails, so that health checks notice. */
   whyDown?(): string | undefined;
-  /** True while the server lacks processor time. It then refuses at once the commands that would wait too long. Default: false. */
+  /**
+   * Returns true if a command would wait too long in the server's queues. It is then refused with `TRYAGAIN`. Commands
+   * in a pipeline or after `WATCH` do not ask. Default: false.
+   */
+  shed?(demand: Demand, tenant: Tenant | undefined): boolean;
+  /** @deprecated It is not called: use {@link shed}. */
   isOverloaded?(): boolean;
   /** Returns where this client can reach this server. Clients of Sentinel ask for it. Default: `SENTINEL` is refused. */
   announce?(): Address;

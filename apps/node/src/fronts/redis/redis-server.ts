@@ -13,6 +13,7 @@ import { ConnectionHost } from './connection-host.ts';
 import type { Overflow } from './connection-memory.ts';
 import { KeyspaceStore, type RedisMember } from './keyspace-store.ts';
 import { type PeerView, viewPeers } from './peers.ts';
+import { tryTimeoutMs } from './retries.ts';
 
 export interface RedisServerDependencies {
   /** The keyspace of each database number. */
@@ -146,7 +147,7 @@ export class RedisServer {
       onBusy,
       onError: (error) => log.error('request-failed', { error }),
       whyDown: () => whyDown(member),
-      isOverloaded: () => member.entrance.lacksProcessor,
+      shed: (demand, tenant) => member.entrance.shed(demand, tenant?.owner, tryTimeoutMs),
       announce,
       name,
       peers: () => this.#viewPeers(member).peers,

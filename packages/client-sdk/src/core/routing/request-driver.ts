@@ -5,6 +5,7 @@
  */
 import type { HedgeBudget } from '@kv/quorum';
 import type { Alarm, Frame, Message, Sleeper } from '@kv/wire';
+import { waitShare } from '@kv/wire/internal';
 import type { ClientPorts, Timer } from '../transport/ports.ts';
 import type { LossCause, PendingRequest, RequestHeader, Session, Waiter } from '../transport/session.ts';
 import type { Sessions } from '../transport/sessions.ts';
@@ -12,7 +13,6 @@ import { closedError, KvError, messageOf, shedError } from '../values/errors.ts'
 import { Attempts, type Candidates, hasLeft, maxHedgeDelayMs } from './attempts.ts';
 import { abortError, type CallContext } from './call-context.ts';
 import { goneOr } from './keyspace-gone.ts';
-import { runTimeShare } from './line.ts';
 import { lostLinkError, type Request, type RequestHistory, timeoutError, type Verdict, writeError } from './request.ts';
 import type { Queued, SendQueue } from './send-queue.ts';
 import { onAbort } from './signals.ts';
@@ -214,7 +214,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
    * unknown outcome. An unsent write has certainly not been applied.
    */
   get #beginWithinMs(): number {
-    return Math.max(0, this.#remainingMs - this.#timeMs * runTimeShare);
+    return Math.max(0, this.#remainingMs - (1 - waitShare) * this.#timeMs);
   }
 
   #dropUnsent(): void {

@@ -3,10 +3,10 @@
  * a request that waits here has certainly not been applied. Reads and writes alternate, each in call order, so that a
  * burst of one kind does not starve the other.
  */
+import { WaitQueue, waitShare } from '@kv/wire/internal';
 import { closedError, KvError, shedError } from '../values/errors.ts';
 import type { CallContext } from './call-context.ts';
 import { type QueuePorts, QueueWait } from './queue-wait.ts';
-import { Line, runTimeShare, type WaitTerms } from './line.ts';
 import { RefusalTimer } from './refusal-timer.ts';
 import type { Request } from './request.ts';
 import { SendLimit } from './send-limit.ts';
@@ -19,6 +19,19 @@ const maxWaitingBytes = 256 * 1024 * 1024;
 const overheadBytes = 2048;
 /** The nodes count as overloaded for this long after one has refused a request as busy. */
 const overloadedForMs = 3000;
+
+/**
+ * An option for `@kv/collections`: the patience of a call that has the default timeout, in milliseconds. A transaction
+ * must be shed like a call with an explicit timeout, but such a timeout could end its commit with an unknown outcome.
+ */
+const patience: unique symbol = Symbol.for('kv.maxBacklogMs');
+
+interface WaitTerms {
+  /** Undefined for the default timeout, which pauses in the queue. */
+  readonly timeoutMs?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+  readonly [patience]?: number;
+}
 
 type Kind = Request<unknown>['kind'];
 
@@ -37,9 +50,9 @@ export class SendQueue {
   /** When a node last refused a request as busy. */
   busyAt: number = Number.NEGATIVE_INFINITY;
   readonly #ports: QueuePorts;
-  readonly #waiting = { read: new Line(), write: new Line() };
+  readonly #waiting = { read: new WaitQueue<QueueWait>(), write: new WaitQueue<QueueWait>() };
   /** The requests that a node has refused. They go before the others of their kind. */
-  readonly #takenBack = { read: new Line(), write: new Line() };
+  readonly #takenBack = { read: new WaitQueue<QueueWait>(), write: new WaitQueue<QueueWait>() };
   #lastLetIn: Kind = 'write';
   #waitingBytes = 0;
   readonly #limit = new SendLimit();
@@ -57,9 +70,13 @@ export class SendQueue {
   /** Returns undefined if a new call may {@link enter}. Otherwise the promise resolves when the call must fail. */
   refusalFor(kind: Kind, terms: WaitTerms): Promise<void> | undefined {
     if (this.#hasRoom || terms.signal?.aborted === true) return undefined;
+    const { timeoutMs = 0, [patience]: patienceMs = waitShare * timeoutMs } = terms;
     const now = this.#ports.clock.monotonicMs();
-    const isRefused = this.#waiting[kind].isTooLongFor(terms, now) && this.#ports.outage() === undefined;
-    return isRefused ? this.#refusals.due(now, terms.timeoutMs) : undefined;
+    const queue = this.#waiting[kind];
+    const isTooLong = patienceMs > 0 && queue.isTooLongFor(patienceMs, now, timeoutMs > 0);
+    if (!isTooLong || this.#ports.outage() !== undefined) return undefined;
+    queue.refused(patienceMs, now);
+    return this.#refusals.due(now, terms.timeoutMs);
   }
 
   /** True if a node has lately refused a request as busy. */
@@ -142,27 +159,29 @@ export class SendQueue {
     return this.#takenBack[kind].first ?? this.#waiting[kind].first;
   }
 
-  #wait(queued: Queued, lines: Record<Kind, Line>): void {
+  #wait(queued: Queued, queues: Record<Kind, WaitQueue<QueueWait>>): void {
     const { call } = queued;
     const { kind, bytes } = queued.request;
+    const queue = queues[kind];
     const release = this.reserve(bytes);
     if (release instanceof KvError) return queued.refuse(release);
     const over = (error?: KvError): void => {
-      lines[kind].remove(waiting, error === undefined);
-      if (error === shedError) lines[kind].expired(call, this.#ports.clock.monotonicMs());
+      queue.remove(waiting, error === undefined);
+      if (error === shedError && call.hasOwnTimeout)
+        queue.refused(waitShare * call.timeoutMs, this.#ports.clock.monotonicMs());
       release();
       if (error === undefined) this.#begin(queued);
       else queued.refuse(error);
     };
     const late = (): KvError => this.#ports.outage() ?? shedError;
     const waiting = new QueueWait(this.#ports, { call, neededMs: neededMsOf(call), late, over });
-    lines[kind].add(waiting);
+    queue.add(waiting, waiting.since);
   }
 }
 
 /** The milliseconds that a request must have left when it leaves a queue. */
 export function neededMsOf(call: CallContext): number {
-  return call.hasOwnTimeout ? call.timeoutMs * runTimeShare : 0;
+  return call.hasOwnTimeout ? (1 - waitShare) * call.timeoutMs : 0;
 }
 
 function queueFull(): KvError {

@@ -204,7 +204,7 @@ export class PeerRequests {
     if (address === '') return;
     const planned = epoch ?? topology().epoch;
     const stamp = clocks.outgoingStamp();
-    // A reply has no deadline. Its field tells the asker how long work waits for the processor here.
+    // A reply has no deadline. Its field tells the asker this node's event-loop lag.
     const replies = isReply(message);
     const ms = replies ? Math.round(lag.delayMs) : deadlineMs;
     const header = { operationId, keyspaceId, deadlineMs: ms, epoch: planned, stamp, tenant: origin?.tenant };

@@ -1,9 +1,9 @@
 /**
  * Tells a slow member from a silent one. Repeating a request helps only if its member is silent: a slow one just gets more to do.
  *
- * Only replies count, because a member that merely sends may not hear this one. Each reply names its sender's wait for the processor.
+ * Only replies count, because a member that merely sends may not hear this one. Each reply names its sender's lag.
  */
-import { type LagMonitor, targetDelayMs } from '../../base/lag-monitor.ts';
+import { type LagMonitor, lagsPerIteration, type Load, loadAt, starvedLagMs } from '../../base/lag-monitor.ts';
 
 interface Peer {
   /** The last reply, or the first request after it, by {@link LagMonitor.listenedMs}. */
@@ -18,20 +18,20 @@ interface Peer {
 /** A request that is late, but whose member is not silent, checks again after this long. */
 export const lookAgainMs = 50;
 
-/** A member sends once in each turn of its event loop, and a turn takes about this many times its delay. */
-const turnFactor = 4;
+/** The rounds of a change of a strong key, from its coordinator to the voters and back. */
+export const roundsPerChange = 8;
+
 /** The delay of a member counts for this long after its last reply. */
 const recentMs = 1500;
-const starvedByMs = 5 * targetDelayMs;
 /** With three owners, the replies of one are half of all. So a single slow owner, which a quorum does not need, stays below this. */
-const delayedShare = 0.6;
+const busyShare = 0.6;
 
 export class Responsiveness {
   readonly #lag: LagMonitor;
   readonly #peers = new Map<string, Peer>();
-  /** Counts since the last call of {@link areMostDelayed}. */
+  /** Counts since the last call of {@link sampleLoad}. */
   #replies = 0;
-  #delayedReplies = 0;
+  #busyReplies = 0;
 
   constructor(lag: LagMonitor) {
     this.#lag = lag;
@@ -52,7 +52,7 @@ export class Responsiveness {
     peer.silentSince = this.#lag.listenedMs();
     peer.delayMs = delayMs;
     this.#replies += 1;
-    if (delayMs > targetDelayMs) this.#delayedReplies += 1;
+    if (loadAt(delayMs) !== 'calm') this.#busyReplies += 1;
   }
 
   /** Records that the member has answered a request which was sent at this time. */
@@ -69,7 +69,7 @@ export class Responsiveness {
   /** True if a member that was {@link asked} has answered nothing at all for this long, beside its usual pauses. */
   isSilent(member: string, forMs: number): boolean {
     const peer = this.#peers.get(member);
-    return peer !== undefined && this.#lag.listenedMs() - peer.silentSince >= forMs + turnFactor * peer.delayMs;
+    return peer !== undefined && this.#lag.listenedMs() - peer.silentSince >= this.timeoutFor(member, forMs, 1);
   }
 
   /** Like {@link isSilent}, but false for a member that owes no reply. */
@@ -77,29 +77,47 @@ export class Responsiveness {
     return this.#peers.get(member)?.isAsked === true && this.isSilent(member, forMs);
   }
 
-  /** The wait for the processor that the member last reported, in milliseconds. */
-  delayOf(member: string): number {
-    return this.#peers.get(member)?.delayMs ?? 0;
+  /**
+   * How long to wait for work that takes at most `baseMs` between calm nodes. Each of its rounds may wait for an
+   * iteration of the event loop, here or at the peer.
+   * @param peer undefined if the work may involve any node that has answered lately
+   */
+  timeoutFor(peer: string | undefined, baseMs: number, rounds: number): number {
+    return baseMs + rounds * lagsPerIteration * this.#lagWith(peer);
   }
 
-  /** The longest wait for the processor here, or at a member that has answered lately. */
-  highestDelayMs(): number {
+  /** The load of the peer, or that of this node if it was higher in the last seconds. */
+  loadWith(peer: string): Load {
+    return loadAt(this.#lagWith(peer));
+  }
+
+  /** True if the peer lags far more than this node. Work that this node can do should not wait for it. */
+  isStarved(peer: string): boolean {
+    return this.#lagOf(peer) >= starvedLagMs + lagsPerIteration * this.#lag.peakDelayMs;
+  }
+
+  /**
+   * Ends a sample, and returns the load that this node's requests met in it. That is its own, but at least `busy` if
+   * most replies came from nodes that were not calm.
+   */
+  sampleLoad(): Load {
+    const areMostBusy = this.#busyReplies > busyShare * this.#replies;
+    this.#replies = 0;
+    this.#busyReplies = 0;
+    const { load } = this.#lag;
+    return load === 'calm' && areMostBusy ? 'busy' : load;
+  }
+
+  #lagOf(peer: string): number {
+    return this.#peers.get(peer)?.delayMs ?? 0;
+  }
+
+  #lagWith(peer: string | undefined): number {
+    const ownMs = this.#lag.peakDelayMs;
+    if (peer !== undefined) return Math.max(ownMs, this.#lagOf(peer));
     const now = this.#lag.listenedMs();
     const recent = [...this.#peers.values()].filter(({ silentSince }) => now - silentSince < recentMs);
-    return Math.max(this.#lag.peakDelayMs, ...recent.map(({ delayMs }) => delayMs));
-  }
-
-  /** True if the member waits far longer for its processor than this one. Work that this member can do should not wait for it. */
-  isStarved(member: string): boolean {
-    return this.delayOf(member) >= starvedByMs + 4 * this.#lag.peakDelayMs;
-  }
-
-  /** True if most replies since the last call came from members that lack processor time. */
-  areMostDelayed(): boolean {
-    const areMost = this.#delayedReplies > delayedShare * this.#replies;
-    this.#replies = 0;
-    this.#delayedReplies = 0;
-    return areMost;
+    return Math.max(ownMs, ...recent.map(({ delayMs }) => delayMs));
   }
 
   #peerOf(member: string): Peer {

@@ -48,7 +48,7 @@ interface AtomicParts
   extends BatchParts,
     OneWriteParts,
     RequirementParts,
-    Uses<'durations' | 'log' | 'lag' | 'self' | 'timers' | 'traffic'> {
+    Uses<'durations' | 'log' | 'self' | 'timers' | 'traffic'> {
   readonly addresses: AddressBook;
   readonly membership: Membership;
   readonly peers: PeerRequests;

@@ -13,10 +13,12 @@ import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { nearestFirst } from '../request/request-plan.ts';
 import type { RegisterReading, StrongRequest } from '../strong/dependencies.ts';
+import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import { patienceMs } from '../strong/strong-read.ts';
 import type { KeyspaceRegisters } from './keyspace-registers.ts';
 
-export interface BatchParts extends Uses<'clock' | 'latencies' | 'options' | 'lag' | 'self' | 'timers'> {
+export interface BatchParts extends Uses<'clock' | 'latencies' | 'options' | 'self' | 'timers'> {
+  readonly responsiveness: Responsiveness;
   readonly clocks: MemberClocks;
   readonly handshake: Handshake;
   readonly membership: Membership;

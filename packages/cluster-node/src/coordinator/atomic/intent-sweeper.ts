@@ -3,7 +3,7 @@
  * two more reads, and depend on its primary key. Watchers hear of a committed value only when it is released.
  */
 import type { Uses } from '../../base/basics.ts';
-import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
+import { type Responsiveness, roundsPerChange } from '../../cluster/calls/responsiveness.ts';
 import type { Service } from '../../cluster/service.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { StoredIntent, StoredIntents } from '../../replica/ranges/stored-intents.ts';
@@ -24,8 +24,8 @@ interface SweeperParts extends Uses<'clock' | 'random'> {
  */
 const lookAfterMs = 1000;
 
-/** The sweeper waits longer by this multiple of the members' longest wait for a processor, up to a limit. */
-const patienceFactor = 100;
+/** The sweeper waits longer by the lag of this many rounds, up to a limit: an attempt holds, commits and releases. */
+const roundsPerAttempt = 3 * roundsPerChange;
 const maxPatienceMs = 5000;
 
 /** Keys that are read or settled at once. */
@@ -46,7 +46,8 @@ export class IntentSweeper implements Service {
     // The steps would only wait.
     if (backupBarrier.areHeld) return;
     // Under overload most old intents belong to changes that are only slow, and reading them would slow these down further.
-    const now = clock.monotonicMs() - Math.min(maxPatienceMs, patienceFactor * responsiveness.highestDelayMs());
+    const patienceMs = Math.min(maxPatienceMs, responsiveness.timeoutFor(undefined, 0, roundsPerAttempt));
+    const now = clock.monotonicMs() - patienceMs;
     for (const stored of storedIntents.all) {
       const dueAt = this.#dueAt.get(stored);
       if (topology().keyspaceById(stored.recordKey.keyspaceId) === undefined) storedIntents.forget(stored.recordKey);

@@ -14,6 +14,7 @@ import type { Uses } from '../../base/basics.ts';
 import type { Timer } from '../../base/ports.ts';
 import { nameOfKey, type RecordKey } from '../../base/range.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import { type Responsiveness, roundsPerChange } from '../../cluster/calls/responsiveness.ts';
 import type { Priority, Retry, StrongRequest } from '../strong/dependencies.ts';
 import { reassureEveryMs } from '../strong/forward-change.ts';
 
@@ -26,7 +27,8 @@ export interface Settler {
   settleIfAbandoned(recordKey: RecordKey, intent: Intent): Promise<void>;
 }
 
-interface WaiterParts extends Uses<'clock' | 'counters' | 'lag' | 'timers'> {
+interface WaiterParts extends Uses<'clock' | 'counters' | 'self' | 'timers'> {
+  readonly responsiveness: Responsiveness;
   readonly peers: PeerRequests;
 }
 
@@ -35,10 +37,8 @@ interface WaiterParts extends Uses<'clock' | 'counters' | 'lag' | 'timers'> {
  * dead coordinator. Each look also reassures the members whose forwarded changes wait.
  */
 const lookMs = reassureEveryMs;
-/** An attempt waits for a processor about this often. On a busy member, earlier looks would only add work. */
-const delaysPerAttempt = 30;
 /** Well below a quarter of the default timeout, after which a sender gives up even on a busy member. */
-const maxExtraGapMs = 6 * lookMs;
+const maxGapMs = 6 * lookMs;
 /** In a line that moves, a request waits for this share of its time. The rest is for its answer to arrive in time. */
 const waitShare = 0.75;
 
@@ -171,13 +171,13 @@ export class IntentWaiters {
   }
 
   #lookLater(line: Line): void {
-    const { clock, lag, timers } = this.#parts;
+    const { clock, responsiveness, self, timers } = this.#parts;
     line.timer = timers.set(lookMs, () => {
       const { recordKey, intent, since, waiters } = line;
       this.#lookLater(line);
       for (const { forwardedBy } of waiters) this.reassure(forwardedBy);
-      // The key changes hands, so its holder lives.
-      if (clock.monotonicMs() - since < lookMs / 2 + delaysPerAttempt * lag.peakDelayMs) return;
+      // The key changes hands, so its holder lives. On a busy node, earlier looks would only add work.
+      if (clock.monotonicMs() - since < responsiveness.timeoutFor(self, lookMs / 2, roundsPerChange)) return;
       this.#once(line, 'look', async () => {
         if (await this.#settler.isHeld(recordKey, intent.attempt))
           await this.#settler.settleIfAbandoned(recordKey, intent);
@@ -194,10 +194,10 @@ export class IntentWaiters {
 
   /** A member that hears nothing of a forwarded change makes it itself, and would outbid this one on a busy key. */
   reassure(member: string | undefined): void {
-    const { clock, peers, lag } = this.#parts;
+    const { clock, peers, responsiveness, self } = this.#parts;
     const now = clock.monotonicMs();
     // Senders wait longer for a busy member, whose time these messages would take.
-    const gapMs = lookMs / 2 + Math.min(maxExtraGapMs, (delaysPerAttempt / 2) * lag.peakDelayMs);
+    const gapMs = Math.min(maxGapMs, responsiveness.timeoutFor(self, lookMs / 2, roundsPerChange / 2));
     if (member === undefined || now - (this.#reassuredAt.get(member) ?? Number.NEGATIVE_INFINITY) < gapMs) return;
     this.#reassuredAt.set(member, now);
     peers.send(member, { type: 'changes-waiting' });

@@ -7,7 +7,6 @@
  */
 import type { ReplicaAnswer, Version, WriteEffect, WriteOperation, WriteResult } from '@kv/quorum';
 import type { ReplicaWrite } from '@kv/wire';
-import { targetDelayMs } from '../../base/lag-monitor.ts';
 import type { StoredRecord } from '../../base/record.ts';
 import { busy } from '../../base/refusals.ts';
 import type { PutResult } from '../../base/requests.ts';
@@ -61,7 +60,7 @@ export class PlainWrite extends RequestDriver<WriteEffect, PutResult> {
 
   /**
    * A hint adds one more write to the owner's load. So once the client has its answer, hints are stored only after
-   * {@link slowOwnerWaits}, and for an owner that lacks processor time only at the deadline.
+   * {@link slowOwnerWaits}, and for an owner that is busy only at the deadline.
    */
   protected override onTimer(now: number): void {
     if (now < this.lateAt) return;
@@ -70,7 +69,7 @@ export class PlainWrite extends RequestDriver<WriteEffect, PutResult> {
     const hintAt = this.#begunAt + slowOwnerWaits * options.hintAfterMs;
     this.lateAt = now + (answered ? options.hintAfterMs : lookAgainMs);
     const isBusy = (owner: string): boolean =>
-      !responsiveness.isSilent(owner, options.hintAfterMs) && responsiveness.delayOf(owner) > targetDelayMs;
+      !responsiveness.isSilent(owner, options.hintAfterMs) && responsiveness.loadWith(owner) !== 'calm';
     if (!answered) this.run(this.machine.late(replaceableOwners(this.dependencies, this.requestContext, awaited, now)));
     else if (now < hintAt) this.lateAt = hintAt;
     else if (!awaited.some(isBusy)) this.run(this.machine.expire());

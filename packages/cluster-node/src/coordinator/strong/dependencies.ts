@@ -18,7 +18,7 @@ import type { changeOnce } from './register-change.ts';
 
 export interface StrongDependencies
   extends ReadDriverDependencies,
-    Uses<'codec' | 'durations' | 'hlc' | 'log' | 'lag' | 'random' | 'ready' | 'timers' | 'traffic'> {
+    Uses<'codec' | 'durations' | 'hlc' | 'log' | 'random' | 'ready' | 'timers' | 'traffic'> {
   readonly atomic: Intents;
   readonly ballots: BallotSource;
   readonly clocks: MemberClocks;

@@ -8,12 +8,13 @@ import { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
 import type { StampedChange, StrongDependencies, StrongRequest } from './dependencies.ts';
 import { forward } from './forward-change.ts';
+import { OwnerRecords } from './owner-records.ts';
 import type { PlannedChange } from './plan-change.ts';
 
 const stamp: Version = { ms: 7, counter: 0, actor: 'a'.repeat(32) };
 
 /** The second owner of a key stamps a change, and forwards it to the first owner. */
-function forwarded(timeoutMs = 5000, answeredAt = new Map<string, number>(), usualMs = new Map<string, number>()) {
+function forwarded(timeoutMs = 5000, owners = new OwnerRecords()) {
   const time = new VirtualTime();
   const asked: PeerRequest[] = [];
   const made: (StampedChange & { mayBeMade: boolean })[] = [];
@@ -21,7 +22,6 @@ function forwarded(timeoutMs = 5000, answeredAt = new Map<string, number>(), usu
   const [responsiveness, hedges] = [new Responsiveness(lag), new HedgeBudget(0.05)];
   responsiveness.asked('first');
   const dependencies = {
-    lag,
     responsiveness,
     hedges,
     self: 'second',
@@ -51,8 +51,7 @@ function forwarded(timeoutMs = 5000, answeredAt = new Map<string, number>(), usu
     timeOut: () => void results.push('timed out'),
     change: (_: StrongRequest, its: PlannedChange) => void anew.push(its),
   };
-  const links = { lostAt: new Map(), answeredAt, waitedAt: new Map(), silentAt: new Map(), usualMs };
-  expect(forward(dependencies, links, stamped, here)).toBe(true);
+  expect(forward(dependencies, owners, stamped, here)).toBe(true);
   expect(asked).toMatchObject([{ to: 'first', message: { operation: stamp } }]);
   return { time, stamped, made, anew, results, own, responsiveness, hedges, question: asked[0]! };
 }
@@ -74,7 +73,7 @@ describe('a change that the first owner of its key does not make', () => {
   });
 
   it.each([
-    ['lacks processor time', 30, 10, 0],
+    ['is busy', 30, 10, 0],
     ['is idle, but the budget for repeats is used up', 0, 0, 0],
     ['is idle, and so probably stuck', 0, 10, 1],
   ])('whose owner answers other requests and %s', (_, delayMs, tokens, takeovers) => {
@@ -100,18 +99,18 @@ describe('a change that the first owner of its key does not make', () => {
         responsiveness.answered('first', 1);
         time.advance(50);
       }
-      expect(time.monotonicMs()).toBe({ 0: 600, 10: 900, 1000: 2500 }[delayMs]);
+      expect(time.monotonicMs()).toBe({ 0: 600, 10: 950, 1000: 2500 }[delayMs]);
       expect(made).toHaveLength(1);
     }
   });
 
   it('stays with a starved owner that makes other changes, also after half of its time', () => {
-    const answeredAt = new Map<string, number>();
-    const { time, made, responsiveness } = forwarded(5000, answeredAt);
+    const owners = new OwnerRecords();
+    const { time, made, responsiveness } = forwarded(5000, owners);
     for (let waited = 0; waited < 4500; waited += 500) {
       responsiveness.replied('first', 200);
       responsiveness.answered('first', 1);
-      answeredAt.set('first', waited);
+      owners.of('first').progressAt = waited;
       time.advance(500);
     }
     expect(made).toEqual([]);
@@ -128,10 +127,10 @@ describe('a change that the first owner of its key does not make', () => {
   });
 
   it('waits as long as the owner answers others: it is busy, not gone', () => {
-    const answeredAt = new Map<string, number>();
-    const { time, made } = forwarded(5000, answeredAt);
+    const owners = new OwnerRecords();
+    const { time, made } = forwarded(5000, owners);
     for (let waited = 0; waited < 2000; waited += 200) {
-      answeredAt.set('first', waited);
+      owners.of('first').progressAt = waited;
       time.advance(200);
     }
     expect(made).toEqual([]);
@@ -140,10 +139,10 @@ describe('a change that the first owner of its key does not make', () => {
   });
 
   it('does not wait for an owner that answers only that it failed', () => {
-    const answeredAt = new Map<string, number>();
-    const { made, results, question } = forwarded(5000, answeredAt);
+    const owners = new OwnerRecords();
+    const { made, results, question } = forwarded(5000, owners);
     question.answered({ type: 'change-reply', outcome: 'unavailable', reason: 'deadline', receipt: {} as Receipt });
-    expect([answeredAt.size, made.length, results]).toEqual([0, 1, []]);
+    expect([owners.of('first').progressAt, made.length, results]).toEqual([-Infinity, 1, []]);
   });
 
   it('ends once at its deadline, without waiting for the next tick and without a round', () => {
@@ -163,12 +162,16 @@ describe('a first owner behind a slow network or disk', () => {
    * made them.
    */
   function makersOf(answersAfterMs: readonly number[], timeoutMs = 5000): string[] {
-    const usualMs = new Map<string, number>();
+    let usualMs = 0;
     return answersAfterMs.map((ms) => {
-      const { time, made, results, question } = forwarded(timeoutMs, new Map(), usualMs);
+      // Each change has a clock of its own, so only the usual time carries over.
+      const owners = new OwnerRecords();
+      owners.of('first').usualMs = usualMs;
+      const { time, made, results, question } = forwarded(timeoutMs, owners);
       time.advance(ms);
       question.answered({ type: 'change-reply', outcome: 'applied', version: stamp, receipt: {} as Receipt });
       expect(results).toEqual(['applied']);
+      usualMs = owners.of('first').usualMs;
       return made.length > 0 ? 'both' : 'owner';
     });
   }
@@ -201,7 +204,9 @@ describe('a first owner behind a slow network or disk', () => {
   });
 
   it('is not outbid by a round that has less time than the owner usually needs', () => {
-    const slow = () => forwarded(400, new Map(), new Map([['first', 150]]));
+    const owners = new OwnerRecords();
+    owners.of('first').usualMs = 150;
+    const slow = () => forwarded(400, owners);
     const [silent, late, lost] = [slow(), slow(), slow()];
     for (const { time } of [silent, late, lost]) time.advance(370);
     silent.time.advance(30);

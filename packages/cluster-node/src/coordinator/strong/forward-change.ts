@@ -11,18 +11,13 @@ import {
   type Sleeper,
 } from '@kv/wire';
 import type { RegisterConfirm } from '@kv/wire/internal';
-import { targetDelayMs } from '../../base/lag-monitor.ts';
 import type { ChangeResult } from '../../base/requests.ts';
-import { lookAgainMs } from '../../cluster/calls/responsiveness.ts';
+import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
+import { lookAgainMs, roundsPerChange } from '../../cluster/calls/responsiveness.ts';
 import { appliedResult } from './change-messages.ts';
 import type { StampedChange, StrongDependencies, StrongRequest, Withdraw } from './dependencies.ts';
+import type { OwnerRecord, OwnerRecords } from './owner-records.ts';
 import type { PlannedChange } from './plan-change.ts';
-
-/**
- * A member whose link was lost gets no forwarded changes until it answers on a new link, or for this long: the outcome of
- * a change that is lost on the way is unknown.
- */
-const linkDistrustMs = 10_000;
 
 /**
  * The minimum time to wait for the first owner before this member makes the change itself. The change has the same
@@ -37,27 +32,6 @@ export const reassureEveryMs: number = minTimeoutMs / 3;
  * time.
  */
 const timeoutFactor = 2;
-/**
- * The usual time rises to a slower answer's at once, and falls towards a faster one's by this share of the difference.
- */
-const fallRate = 0.2;
-
-/** A forwarded change waits for a processor about this often. */
-const delaysPerChange = 30;
-
-/** Times for each other member, in monotonic milliseconds. */
-export interface LinkTimes {
-  /** When the link to the member was last lost. */
-  readonly lostAt: Map<string, number>;
-  /** When the member last settled a forwarded change, refused one as busy, or said that one still waits there. */
-  readonly answeredAt: Map<string, number>;
-  /** When the member last said that a forwarded change still waits there. */
-  readonly waitedAt: Map<string, number>;
-  /** When this member last gave up waiting for the member. Removed by its next answer. */
-  readonly silentAt: Map<string, number>;
-  /** How long the member usually takes to settle a forwarded change. */
-  readonly usualMs: Map<string, number>;
-}
 
 /** The methods of `StrongCoordinator` that make or end a change at this member. */
 interface LocalProposer {
@@ -96,14 +70,14 @@ export interface Forwardable<Asking extends Forwarded> {
  */
 export function forward(
   dependencies: StrongDependencies,
-  links: LinkTimes,
+  owners: OwnerRecords,
   stamped: StampedChange,
   here: LocalProposer,
 ): boolean {
   const { request, change, operation, done } = stamped;
   const { message: build } = change;
   if (build === undefined) return false;
-  return forwardToOwner<Change>(dependencies, links, {
+  return forwardToOwner<Change>(dependencies, owners, {
     request,
     message: () => build(operation),
     make: (mayBeMade) => here.make(stamped, mayBeMade),
@@ -120,134 +94,179 @@ export function forward(
 /** Returns false if this member must make it itself. */
 export function forwardToOwner<Asking extends Forwarded>(
   dependencies: StrongDependencies,
-  links: LinkTimes,
+  owners: OwnerRecords,
   job: Forwardable<Asking>,
 ): boolean;
 export function forwardToOwner(
   dependencies: StrongDependencies,
-  { lostAt, answeredAt, waitedAt, silentAt, usualMs }: LinkTimes,
+  owners: OwnerRecords,
   job: Forwardable<Forwarded>,
 ): boolean {
-  const { self, membership, handshake, clock, alarm, hedges, peers, lag, responsiveness } = dependencies;
-  const { keyspaceId, plan, deadline, origin } = job.request;
+  const { self, clock } = dependencies;
   const now = clock.monotonicMs();
-  const isRecent = (at: number): boolean => now - at < linkDistrustMs;
-  // Until a dead owner is believed down, all members would take its changes over and outbid each other. So they turn to the next owner.
-  const isSilent = (owner: string): boolean => {
-    const at = silentAt.get(owner);
-    if (at === undefined || !isRecent(at)) return false;
-    return job.avoidsSilent === true || (membership.viewOf(owner)?.lastHeardAt ?? at) <= at;
-  };
-  // The distrust ends with the owner's first answer. Otherwise this member and the owner would outbid each other for ten seconds.
-  const isCutOff = (owner: string): boolean => {
-    const at = lostAt.get(owner);
-    return at !== undefined && isRecent(at) && !responsiveness.hasRead(owner, at);
-  };
-  const isUp = (owner: string): boolean =>
-    membership.stateOf(owner) === 'alive' &&
-    !isCutOff(owner) &&
-    !isSilent(owner) &&
-    !responsiveness.isStarved(owner) &&
-    handshake.hasGreeted(owner);
-  const first = plan.replicas.find((owner) => owner === self || isUp(owner));
+  const isFit = (owner: string): boolean => owner === self || isUp(dependencies, owners.of(owner), job, now);
+  const first = job.request.plan.replicas.find(isFit);
   if (first === undefined || first === self) return false;
-  const [totalMs, ownersMs] = [deadline - now, usualMs.get(first) ?? 0];
-  // If the owner has died, this member needs the other half of the time.
-  const timeoutMs = Math.max(minTimeoutMs, Math.min(timeoutFactor * ownersMs, totalMs / 2));
-  // This member is no faster than the owner. A round that starts later would only outbid the owner's other changes.
-  const latestStart = now + Math.max(totalMs / 2, totalMs - ownersMs);
-  if (timeoutMs > totalMs / 2 && job.unheard?.includes(first) === true) return false;
-  const message = job.message();
-  const isTooLate = (): boolean => clock.monotonicMs() > latestStart;
-  /** Set once this member makes the change beside the owner. */
-  let withdraw: Withdraw | undefined;
-  const lastChance = now + totalMs / 2;
-  let unreadAt = now;
-  const progressAt = (): number => Math.max(now, answeredAt.get(first) ?? 0);
-  /** An owner that answers other requests but makes no changes is busy or stuck, for example cut off from the voters. */
-  const mayTakeOver = (at: number): boolean => {
-    if (responsiveness.isSilent(first, timeoutMs)) return true;
-    const delayMs = Math.max(lag.peakDelayMs, responsiveness.delayOf(first));
-    // While processor time is short, this member and an owner that still works would outbid each other until the deadline.
-    const isOnlySlow = delayMs > targetDelayMs && at - progressAt() < totalMs / 4;
-    if (at + lookAgainMs > lastChance && !isOnlySlow) return true;
-    // It is still working through earlier frames.
-    if (!responsiveness.hasRead(first, now)) unreadAt = at;
-    const idleMs = at - Math.max(progressAt(), unreadAt);
-    if (idleMs >= 2 * timeoutMs + delaysPerChange * delayMs) return true;
-    return idleMs >= timeoutMs && delayMs < targetDelayMs / 2 && hedges.take();
-  };
-  let nextLookAt = 0;
-  // A getter in the literal below would give each timeout a slow shape of its own.
-  const dueAt = (): number => {
-    const at = Math.max(nextLookAt, progressAt() + timeoutMs);
-    return at <= latestStart ? at : deadline;
-  };
-  hedges.earn();
-  // The next tick would also notice the missing answer, but perhaps long after the deadline.
-  const timeout: Omit<Sleeper, 'wakesAt'> & { wakesAt: number } = {
-    operationId: 0,
-    wakesAt: dueAt(),
-    wake: (at) => {
-      if (at >= deadline) return end(job.timeOut);
-      // The owner's progress moves the time on.
-      timeout.wakesAt = dueAt();
-      if (at < timeout.wakesAt) return;
-      if (!mayTakeOver(at)) {
-        nextLookAt = at + lookAgainMs;
-        timeout.wakesAt = dueAt();
-        return;
-      }
-      end(() => {
-        silentAt.set(first, at);
-        withdraw = job.make(true);
-      });
-    },
-  };
-  const end = (next: () => void): void => {
-    if (timeout.operationId === 0) return;
-    alarm.delete(timeout);
-    timeout.operationId = 0;
-    next();
-  };
-  const take = (reply: AnswerTo<Forwarded>): void => {
-    const reason = 'reason' in reply ? reply.reason : undefined;
-    const isFinal = reason === undefined || reason === 'forgotten' || reason === 'busy';
-    if (isFinal || (reason === 'deadline' && isTooLate())) job.answered(reply, message);
-    // This member may reach more owners, and has more time.
-    else job.make(reply.outcome === 'unknown');
-  };
-  alarm.add(timeout);
-  peers.ask({
-    to: first,
-    keyspaceId,
-    epoch: plan.epoch,
-    message,
-    origin,
-    // Slightly earlier, so that the owner's own timeout reply arrives in time.
-    deadline: deadline - totalMs / 10,
-    answered: (reply) => {
-      silentAt.delete(first);
-      // An owner that reaches too few others answers too, but makes no changes.
-      if (!('reason' in reply) || reply.reason === 'busy') answeredAt.set(first, clock.monotonicMs());
-      // Late answers count too: they show that this member gave up too early. A wait that the owner announced does not.
-      const mayHaveWaited = (waitedAt.get(first) ?? Number.NEGATIVE_INFINITY) >= now;
-      if (!('reason' in reply) && !mayHaveWaited)
-        usualMs.set(first, nextUsualMs(usualMs.get(first), clock.monotonicMs() - now));
-      if (withdraw === undefined) end(() => take(reply));
-      else if (!('reason' in reply) && withdraw()) job.answered(reply, message);
-    },
-    failed: (failure, reason) =>
-      end(() => {
-        if (reason === 'DEADLINE' && isTooLate()) job.timeOut();
-        else job.make(failure === 'unreachable');
-      }),
-  });
+  const forwarding = new Forwarding(dependencies, owners.of(first), job, now);
+  if (!forwarding.hasTimeToTakeOver && job.unheard?.includes(first) === true) return false;
+  forwarding.start();
   return true;
 }
 
-function nextUsualMs(usualMs: number | undefined, tookMs: number): number {
-  return usualMs === undefined || tookMs > usualMs ? tookMs : usualMs - fallRate * (usualMs - tookMs);
+function isUp(
+  { membership, handshake, responsiveness }: StrongDependencies,
+  owner: OwnerRecord,
+  { avoidsSilent = false }: Forwardable<Forwarded>,
+  now: number,
+): boolean {
+  const { id, lostAt, silentAt } = owner;
+  if (membership.stateOf(id) !== 'alive' || !handshake.hasGreeted(id) || responsiveness.isStarved(id)) return false;
+  // The distrust ends with the owner's first answer. Otherwise the two would outbid each other for ten seconds.
+  if (owner.wasLostLately(now) && !responsiveness.hasRead(id, lostAt)) return false;
+  // Until a dead owner is believed down, all nodes would take its changes over and outbid each other.
+  if (!owner.wasSilentLately(now)) return true;
+  return !avoidsSilent && (membership.viewOf(id)?.lastHeardAt ?? silentAt) > silentAt;
+}
+
+/**
+ * - `waiting`: only the owner has the change.
+ * - `taken-over`: this node makes it beside the owner, whose success may still arrive first.
+ * - `ended`: replies of the owner no longer matter to the change.
+ */
+type State = { readonly name: 'waiting' | 'ended' } | { readonly name: 'taken-over'; readonly withdraw: Withdraw };
+
+/** One change at its first owner. All times are monotonic milliseconds. */
+class Forwarding implements Sleeper {
+  operationId = 0;
+  wakesAt = 0;
+  readonly #dependencies: StrongDependencies;
+  readonly #owner: OwnerRecord;
+  readonly #job: Forwardable<Forwarded>;
+  readonly #sentAt: number;
+  /** The time from `#sentAt` to the deadline. */
+  readonly #totalMs: number;
+  /** How long the owner may be idle or silent. */
+  readonly #timeoutMs: number;
+  /** This node is no faster than the owner. A round that starts later would only outbid the owner's other changes. */
+  readonly #latestStart: number;
+  /** When the owner was last seen working through the frames before this change. */
+  #unreadAt: number;
+  #state: State = { name: 'waiting' };
+
+  constructor(dependencies: StrongDependencies, owner: OwnerRecord, job: Forwardable<Forwarded>, now: number) {
+    const totalMs = job.request.deadline - now;
+    this.#dependencies = dependencies;
+    this.#owner = owner;
+    this.#job = job;
+    this.#sentAt = now;
+    this.#unreadAt = now;
+    this.#totalMs = totalMs;
+    // If the owner has died, this node needs the other half of the time.
+    this.#timeoutMs = Math.max(minTimeoutMs, Math.min(timeoutFactor * owner.usualMs, totalMs / 2));
+    this.#latestStart = now + Math.max(totalMs / 2, totalMs - owner.usualMs);
+  }
+
+  get hasTimeToTakeOver(): boolean {
+    return this.#timeoutMs <= this.#totalMs / 2;
+  }
+
+  start(): void {
+    const { alarm, hedges, peers } = this.#dependencies;
+    const { keyspaceId, plan, deadline, origin } = this.#job.request;
+    const message = this.#job.message();
+    hedges.earn();
+    this.#sleepUntil(this.#idleAt);
+    alarm.add(this);
+    peers.ask({
+      to: this.#owner.id,
+      keyspaceId,
+      epoch: plan.epoch,
+      message,
+      origin,
+      // Slightly earlier, so that the owner's own timeout reply arrives in time.
+      deadline: deadline - this.#totalMs / 10,
+      answered: (reply) => this.#answered(reply, message),
+      failed: (failure, reason) => this.#failed(failure, reason),
+    });
+  }
+
+  wake(now: number): void {
+    if (now >= this.#job.request.deadline) {
+      this.#stopWaiting();
+      return this.#job.timeOut();
+    }
+    if (now < this.#idleAt) return this.#sleepUntil(this.#idleAt);
+    if (!this.#dependencies.responsiveness.hasRead(this.#owner.id, this.#sentAt)) this.#unreadAt = now;
+    if (!this.#mustTakeOver(now) && !this.#hedge(now)) return this.#sleepUntil(now + lookAgainMs);
+    this.#stopWaiting();
+    this.#owner.silentAt = now;
+    this.#state = { name: 'taken-over', withdraw: this.#job.make(true) };
+  }
+
+  #answered(reply: AnswerTo<Forwarded>, message: Forwarded): void {
+    const reason = 'reason' in reply ? reply.reason : undefined;
+    this.#owner.answered(reason, this.#sentAt, this.#dependencies.clock.monotonicMs());
+    const state = this.#state;
+    if (state.name === 'taken-over' && reason === undefined && state.withdraw()) this.#job.answered(reply, message);
+    if (state.name !== 'waiting') return;
+    this.#stopWaiting();
+    const isFinal = reason === undefined || reason === 'forgotten' || reason === 'busy';
+    if (isFinal || (reason === 'deadline' && this.#isTooLate)) this.#job.answered(reply, message);
+    // This node may reach more owners, and has more time.
+    else this.#job.make(reply.outcome === 'unknown');
+  }
+
+  #failed(failure: PeerFailure, reason: string): void {
+    if (this.#state.name !== 'waiting') return;
+    this.#stopWaiting();
+    if (reason === 'DEADLINE' && this.#isTooLate) this.#job.timeOut();
+    else this.#job.make(failure === 'unreachable');
+  }
+
+  /** An owner that answers other requests but makes no changes is busy, or stuck: it may be cut off from the voters. */
+  #mustTakeOver(now: number): boolean {
+    const { responsiveness } = this.#dependencies;
+    const { id } = this.#owner;
+    if (responsiveness.isSilent(id, this.#timeoutMs)) return true;
+    const isLastChance = now + lookAgainMs > this.#sentAt + this.#totalMs / 2;
+    // While CPU time is short, this node and an owner that still works would outbid each other until the deadline.
+    const isOnlySlow = responsiveness.loadWith(id) !== 'calm' && now - this.#progressAt < this.#totalMs / 4;
+    if (isLastChance && !isOnlySlow) return true;
+    return this.#idleMs(now) >= responsiveness.timeoutFor(id, 2 * this.#timeoutMs, roundsPerChange);
+  }
+
+  /** Takes from the budget for an early takeover, if both nodes have the CPU time for it. */
+  #hedge(now: number): boolean {
+    const { hedges, responsiveness } = this.#dependencies;
+    return this.#idleMs(now) >= this.#timeoutMs && responsiveness.loadWith(this.#owner.id) === 'calm' && hedges.take();
+  }
+
+  get #progressAt(): number {
+    return Math.max(this.#sentAt, this.#owner.progressAt);
+  }
+
+  /** When the owner will have made no change for the timeout. Its progress moves this time on. */
+  get #idleAt(): number {
+    return this.#progressAt + this.#timeoutMs;
+  }
+
+  #idleMs(now: number): number {
+    return now - Math.max(this.#progressAt, this.#unreadAt);
+  }
+
+  get #isTooLate(): boolean {
+    return this.#dependencies.clock.monotonicMs() > this.#latestStart;
+  }
+
+  /** The next tick would also notice a missing answer, but perhaps long after the deadline. */
+  #sleepUntil(at: number): void {
+    this.wakesAt = at <= this.#latestStart ? at : this.#job.request.deadline;
+  }
+
+  #stopWaiting(): void {
+    this.#dependencies.alarm.delete(this);
+    this.#state = { name: 'ended' };
+  }
 }
 
 function resultIn(message: ChangeReply, { deadline }: Change): ChangeResult {

@@ -7,7 +7,8 @@
  */
 import type { RegisterConfirm, RegisterConfirmReply } from '@kv/wire/internal';
 import type { StrongDependencies, StrongRequest, Withdraw } from './dependencies.ts';
-import { forwardToOwner, type LinkTimes } from './forward-change.ts';
+import { forwardToOwner } from './forward-change.ts';
+import type { OwnerRecords } from './owner-records.ts';
 import { emptyReceipt, type Proposal } from './proposal-queue.ts';
 import { planOfRound, withPlan } from './strong-request.ts';
 
@@ -26,7 +27,7 @@ export interface Confirmation {
  */
 export function forwardConfirm(
   dependencies: StrongDependencies,
-  links: LinkTimes,
+  owners: OwnerRecords,
   { request, nowMs, unheard, done }: Confirmation,
   make: () => Withdraw,
 ): boolean {
@@ -34,7 +35,7 @@ export function forwardConfirm(
   const { recordKey } = request.plan;
   const { partition, keyspaceId, key } = recordKey;
   if (topology.keyspaceById(keyspaceId) === undefined) return false;
-  return forwardToOwner<RegisterConfirm>(dependencies, links, {
+  return forwardToOwner<RegisterConfirm>(dependencies, owners, {
     // A read has sorted the owners of its plan by distance.
     request: withPlan(request, planOfRound(topology, recordKey)),
     unheard,

@@ -16,7 +16,7 @@ const lateFactor = 3;
 /** After a voter was late, this many requests go to all voters, because it may still rank first. */
 const cautiousRequests = 16;
 
-type Parts = Pick<StrongDependencies, 'alarm' | 'clock' | 'membership' | 'lag' | 'responsiveness' | 'self'>;
+type Parts = Pick<StrongDependencies, 'alarm' | 'clock' | 'membership' | 'responsiveness' | 'self'>;
 
 export class SpareVoters {
   readonly #parts: Parts;
@@ -42,7 +42,7 @@ export class SpareVoters {
    * @param deadline of the round, in monotonic milliseconds
    */
   deferSpares(ask: AskVoter<RegisterValue>, plan: RequestPlan, deadline: number): AskVoter<RegisterValue> {
-    const { alarm, clock, lag, responsiveness, self } = this.#parts;
+    const { alarm, clock, responsiveness, self } = this.#parts;
     const needed = majority(plan.replicas.length);
     if (needed === plan.replicas.length) return ask;
     if (this.#cautionLeft > 0) {
@@ -50,7 +50,7 @@ export class SpareVoters {
       return ask;
     }
     const now = clock.monotonicMs();
-    const waitMs = Math.max(minWaitMs, lateFactor * (this.#rounds.roundMs + lag.delayMs));
+    const waitMs = Math.max(minWaitMs, responsiveness.timeoutFor(self, lateFactor * this.#rounds.roundMs, 1));
     // The wait must leave enough time for the rounds that follow.
     if (lateFactor * waitMs > deadline - now) return ask;
     const order = { replicas: plan.replicas, receiver: plan.receiver };

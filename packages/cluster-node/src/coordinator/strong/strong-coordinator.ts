@@ -32,7 +32,8 @@ import type {
   StrongRequest,
   Withdraw,
 } from './dependencies.ts';
-import { forward, type Forwardable, forwardToOwner, type LinkTimes } from './forward-change.ts';
+import { forward, type Forwardable, forwardToOwner } from './forward-change.ts';
+import { OwnerRecords } from './owner-records.ts';
 import { type Confirmation, confirmReply, forwardConfirm } from './forward-confirm.ts';
 import type { PlannedChange } from './plan-change.ts';
 import { emptyReceipt, type Proposal, ProposalQueue } from './proposal-queue.ts';
@@ -52,13 +53,7 @@ export class StrongCoordinator {
   readonly proposer: Proposer;
   readonly #dependencies: StrongDependencies;
   readonly #queue: ProposalQueue;
-  readonly #links: LinkTimes = {
-    lostAt: new Map(),
-    answeredAt: new Map(),
-    waitedAt: new Map(),
-    silentAt: new Map(),
-    usualMs: new Map(),
-  };
+  readonly #owners = new OwnerRecords();
 
   constructor(dependencies: StrongDependencies) {
     this.#dependencies = dependencies;
@@ -79,7 +74,7 @@ export class StrongCoordinator {
   change(request: StrongRequest, change: PlannedChange, done: StampedChange['done'], isHere = false): void {
     const begin = (operation: Version): void => {
       const stamped = { request, change, operation, done };
-      if (isHere || !forward(this.#dependencies, this.#links, stamped, this)) this.make(stamped, false);
+      if (isHere || !forward(this.#dependencies, this.#owners, stamped, this)) this.make(stamped, false);
     };
     if (change.operation !== undefined) return begin(change.operation);
     const { stamps } = this.#dependencies;
@@ -88,20 +83,17 @@ export class StrongCoordinator {
 
   /** Forwards a step to the first live owner of its key. Returns false if this member must make the step itself. */
   forward(step: Forwardable<AtomicStep>): boolean {
-    return forwardToOwner(this.#dependencies, this.#links, step);
+    return forwardToOwner(this.#dependencies, this.#owners, step);
   }
 
   /** The owner is alive, so this member must not take over its changes: the two would outbid each other. */
   changesWaitAt(owner: string): void {
-    const now = this.#dependencies.clock.monotonicMs();
-    this.#links.answeredAt.set(owner, now);
-    this.#links.waitedAt.set(owner, now);
-    this.#links.silentAt.delete(owner);
+    this.#owners.of(owner).reassured(this.#dependencies.clock.monotonicMs());
   }
 
   /** @param wasUp false for a failed dial to a member that is down. Such a dial must not delay forwarding once the member is back */
   linkLost(member: string, wasUp: boolean): void {
-    if (wasUp) this.#links.lostAt.set(member, this.#dependencies.clock.monotonicMs());
+    if (wasUp) this.#owners.of(member).lostAt = this.#dependencies.clock.monotonicMs();
     this.#queue.linkLost();
   }
 
@@ -197,7 +189,7 @@ export class StrongCoordinator {
 
   #confirm(confirmation: Confirmation): void {
     const make = (): Withdraw => this.#confirmHere(confirmation);
-    if (!forwardConfirm(this.#dependencies, this.#links, confirmation, make)) make();
+    if (!forwardConfirm(this.#dependencies, this.#owners, confirmation, make)) make();
   }
 
   #confirmHere({ request, nowMs, done }: Omit<Confirmation, 'unheard'>): Withdraw {

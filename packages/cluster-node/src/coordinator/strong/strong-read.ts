@@ -12,7 +12,6 @@ import {
   Voters,
 } from '@kv/quorum';
 import type { RegisterValue } from '@kv/wire';
-import type { Uses } from '../../base/basics.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import { ReadDriver } from '../request/read-driver.ts';
 import type { Answer, ReplicaCall } from '../request/request-driver.ts';
@@ -25,12 +24,15 @@ interface RegisterAnswer {
   readonly receipt: Receipt;
 }
 
-/** A read that asks a third owner waits for a processor about this often. */
-const delaysPerRead = 12;
+/** The rounds of a read that asks a third owner. */
+const roundsPerRead = 3;
 
 /** How long a read waits for a silent owner. More work follows then, so it is at most half of the time that is left. */
-export function patienceMs({ options, lag }: Uses<'options' | 'lag'>, leftMs: number): number {
-  return Math.min(options.hedgeAfterMs + delaysPerRead * lag.delayMs, leftMs / 2);
+export function patienceMs(
+  { options, responsiveness, self }: Pick<StrongDependencies, 'options' | 'responsiveness' | 'self'>,
+  leftMs: number,
+): number {
+  return Math.min(responsiveness.timeoutFor(self, options.hedgeAfterMs, roundsPerRead), leftMs / 2);
 }
 
 /** It asks the nearest majority first, and only the nearest owner for the value. */

@@ -46,7 +46,7 @@ import type { ClientCall, KeyspaceRef } from './client-call.ts';
 import { clientRequest, type Operation, type RequestKind } from './client-requests.ts';
 import type { DataMember } from './data-member.ts';
 import type { Slot, Work, WorkQueue } from './work-queue.ts';
-import { readWork, scanWork, workOfChange, workOfKeys, workOfParts, writeWork } from './work.ts';
+import { readWork, scanWork, workOfChange, workOfCommand, workOfKeys, workOfParts, writeWork } from './work.ts';
 
 /** A write of one key, in a keyspace of any mode. */
 export interface KeyWrite {
@@ -121,9 +121,21 @@ export class Entrance {
     return this.#member.topology;
   }
 
-  /** True if work has waited for this member's processor in the last seconds. Its health says so only when that lasts. */
+  /** True if this node has lacked CPU time in the last seconds. Its health says so only when that lasts. */
   get lacksProcessor(): boolean {
     return this.#pacing?.queue.lacksProcessor === true;
+  }
+
+  /**
+   * Returns true if the caller must refuse a command, because it would wait too long. See {@link WorkQueue.shed}. Only
+   * for the packages of this workspace.
+   */
+  shed(
+    { kind, keys }: { readonly kind: 'read' | 'write' | 'scan'; readonly keys: number },
+    owner: number | undefined,
+    timeoutMs: number,
+  ): boolean {
+    return this.#pacing?.queue.shed(workOfCommand(kind, keys), owner, timeoutMs) === true;
   }
 
   /** If false, call {@link refresh} before you answer that there is no such keyspace: the member may have been cut off. */

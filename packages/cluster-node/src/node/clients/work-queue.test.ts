@@ -50,22 +50,14 @@ describe('the limit', () => {
 
   it('grows past requests that wait for a disk or a distant member, and shrinks when it is not used', () => {
     const crowd = calls(4000, writeWork);
-    process.run(500);
+    process.run(1100);
     expect(started(crowd)).toBe(4000);
     for (const { slot } of crowd) slot?.();
     process.run(1000);
     expect([queue.limit, queue.isOverloaded]).toEqual([32, false]);
   });
 
-  it('grows slowly once it is ample, if the thread is busy though no delay shows yet', () => {
-    process.busyShare = 0.9;
-    const crowd = calls(4000, writeWork);
-    process.run(500);
-    expect(started(crowd)).toBeGreaterThan(128);
-    expect(started(crowd)).toBeLessThan(300);
-  });
-
-  it('shrinks while this member lacks processor time, which counts as overload until some time after', () => {
+  it('shrinks while this member lacks CPU time, which counts as overload until some time after', () => {
     calls(4000, writeWork);
     process.run(1000, 30);
     expect([queue.limit, queue.isOverloaded, queue.lacksProcessor]).toEqual([32, false, true]);
@@ -78,37 +70,11 @@ describe('the limit', () => {
   });
 
   it.each([
-    ['slowly while its requests are slow', true, 4, 8],
-    ['quickly to its usual size if the delay had another cause', false, 32, 48],
-  ])('falls further on a starved member, and then grows %s', (_, isSlow, low, high) => {
-    const [first] = calls(4000, writeWork);
-    if (!isSlow) first?.slot?.();
-    process.run(2000, 400);
-    if (isSlow) first?.slot?.();
-    expect(queue.limit).toBe(4);
-    process.run(500);
-    expect(queue.limit).toBeGreaterThan(low);
-    expect(queue.limit).toBeLessThan(high);
-  });
-
-  it('stops a burst within its turn if even its starts take long', () => {
-    const earlier = calls(100, writeWork);
-    process.run(200);
-    for (const { slot } of earlier) slot?.();
-    expect(queue.limit).toBeGreaterThan(100);
-    const crowd = Array.from({ length: 100 }, () => {
-      process.pause(2);
-      return call(writeWork);
-    });
-    expect(started(crowd)).toBeLessThan(64);
-  });
-
-  it.each([
     ['grows although one of two other members is slow', [100, 0], 4000],
     ['stays small if both are slow', [100, 100], 32],
   ])('%s', (_, delays, expected) => {
     const crowd = calls(4000, writeWork);
-    for (let sample = 0; sample < 30; sample += 1) {
+    for (let sample = 0; sample < 55; sample += 1) {
       for (const [member, delayMs] of delays.entries()) responsiveness.replied(`${member}`, delayMs);
       process.run(20);
     }
@@ -151,6 +117,25 @@ describe('a request that waits', () => {
     for (const { slot } of running) slot?.();
     expect(invalid.every(({ refusal }) => refusal === 'KEY_EMPTY')).toBe(true);
     expect([queue.running, queue.waiting]).toEqual([0, 0]);
+  });
+});
+
+describe('shedding', () => {
+  it('refuses more of the work that has waited too long, but not that of other lanes or owners', () => {
+    calls(2000, writeWork, { flow: [1] });
+    process.run(1400, 30);
+    expect(queue.shed(writeWork, 1, 3000)).toBe(false);
+    process.run(200, 30);
+    expect(queue.shed(writeWork, 1, 3000)).toBe(true);
+    expect(queue.shed(writeWork, 2, 3000)).toBe(false);
+    expect(queue.shed(readWork, 1, 3000)).toBe(false);
+  });
+
+  it('refuses nothing for the changes that wait for a contended key', () => {
+    const hot = change('hot', 'other');
+    calls(2000, hot, { flow: [1] });
+    process.run(2000);
+    expect(queue.shed(hot, 1, 3000)).toBe(false);
   });
 });
 

@@ -3,19 +3,19 @@
  * others, and most would miss their deadline half done. So a request waits here before it starts, or is refused with nothing done.
  * A request that has started never waits here again: steps, releases and the requests of other members bypass this limit.
  *
- * The limit follows the wait for the processor, here and at the members that answer (see `LagMonitor`). While they keep up, it grows
- * past any requests that wait for a key, a disk or a distant member.
- *
  * Each kind of work has a lane, so that cheap requests do not wait behind dear ones. Within a lane, tenants take turns.
  */
 import { FairQueue, type Flow } from '@kv/lsm-storage/internal';
+import { WaitQueue, waitShare } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
-import { targetDelayMs } from '../../base/lag-monitor.ts';
+import type { Load } from '../../base/lag-monitor.ts';
 import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import type { Service } from '../../cluster/service.ts';
 import type { Refused } from '../../coordinator/request/request-driver.ts';
+import { ConcurrencyLimit } from './concurrency-limit.ts';
 import { CrowdedKeys } from './crowded-keys.ts';
+import { OverloadState } from './overload-state.ts';
 
 const laneNames = ['read', 'write', 'scan', 'atomic-read', 'atomic-change', 'bulk'] as const;
 
@@ -44,6 +44,7 @@ export type Slot = () => void;
 
 interface Waiter {
   readonly work: Work;
+  readonly queue: WaitQueue<Waiter>;
   /** Both in monotonic milliseconds. */
   readonly deadline: number;
   readonly refuseAt: number;
@@ -56,63 +57,38 @@ class Lane {
   running = 0;
   /** The moving average of the time that its requests take from their start, in milliseconds. */
   usualMs = 0;
-  /** The time that its last request took. */
-  lastMs = 0;
+  /** Decides which request starts next. */
   readonly waiting = new FairQueue<Waiter>();
+  /** The same requests by the owner of their tenant, so that one owner's backlog sheds no requests of another. */
+  readonly queues = new Map<number | undefined, WaitQueue<Waiter>>();
+
+  queueOf(owner: number | undefined): WaitQueue<Waiter> {
+    const queue = this.queues.get(owner) ?? new WaitQueue<Waiter>();
+    this.queues.set(owner, queue);
+    return queue;
+  }
 }
 
 interface WorkQueueParts extends Uses<'clock' | 'counters' | 'lag'> {
   readonly responsiveness: Responsiveness;
 }
 
-/**
- * The limit of a member that has not been busy lately. A moderate delay does not lower it further: other programs may take the
- * processor too, and then less work would not help. Higher: a burst needs no wait. Lower: fewer expensive requests start at once.
- */
-const minLimit = 32;
-/** The lowest limit of a member whose delay is far above `starvedFromMs`. */
-const starvedLimit = 4;
-/**
- * From this limit on, a thread that is busy for more than `busyShare` of the time grows its limit slowly. The work that it starts
- * causes a delay only some rounds later, and by then a quick growth would have started many times too much.
- */
-const ampleLimit = 128;
-const busyShare = 0.7;
 /** Each lane may use this share of the limit even while the others use all of it. */
 const reservedShare = 0.25;
-/** The factors for the limit after a sample: far below the target delay, near it, and above it. */
-const [quickGrowth, slowGrowth, decline] = [1.25, 1.03, 0.9];
-/** The share of its timeout that a request may spend waiting. */
-const waitShare = 0.5;
-/** `isOverloaded` changes only after this long, so a short burst or lull does not change it. */
-const overloadAfterMs = 2000;
-/** With this delay a member is overloaded even if no request waits here: others send it the work, or it shares its processor. */
-const starvedFromMs = 5 * targetDelayMs;
-/** Requests that take less would end in time at `minLimit` too. */
-const quickRequestMs = 150;
 
 export class WorkQueue implements Service {
-  /** The most work that may be in progress, in keys. The request that reaches it may exceed it. */
-  limit: number = minLimit;
   /** The cost of all requests in progress. */
   running = 0;
-  /** True while processor time has been short for some seconds. */
-  isOverloaded = false;
+  /** The number of requests that wait. */
+  waiting = 0;
   readonly #parts: WorkQueueParts;
+  readonly #limit = new ConcurrencyLimit();
+  readonly #overload = new OverloadState();
   readonly #lanes = Object.fromEntries(laneNames.map((name) => [name, new Lane()])) as Record<Work['lane'], Lane>;
-  readonly #waiters = new Set<Waiter>();
   readonly #crowded = new CrowdedKeys<Waiter>();
   /** The highest value of `running` since the last sample. */
   #peak = 0;
-  /** When a sample was last late by `starvedFromMs`, in monotonic milliseconds. */
-  #starvedAt = Number.NEGATIVE_INFINITY;
-  #isDelayed = false;
-  /** The clock's `monotonicMs` and `busyMs` at the last sample. */
-  #sampled = { at: 0, busyMs: 0 };
-  /** When the present shortage of processor time began, and when it was last seen, in monotonic milliseconds. */
-  #shortSince = 0;
-  #shortAt = Number.NEGATIVE_INFINITY;
-  #wasShort = false;
+  #load: Load = 'calm';
   /** Guards against recursion: a request may end within the call that starts it. */
   #isStarting = false;
 
@@ -121,14 +97,36 @@ export class WorkQueue implements Service {
     parts.lag.onSample = (): boolean => this.#adjust();
   }
 
-  /** The number of requests that wait. */
-  get waiting(): number {
-    return this.#waiters.size;
+  /** The most work that may be in progress, in keys. The request that reaches it may exceed it. */
+  get limit(): number {
+    return this.#limit.value;
   }
 
-  /** Like `isOverloaded`, but true from the first moment of the shortage. */
+  /** See {@link OverloadState.isOverloaded}. */
+  get isOverloaded(): boolean {
+    return this.#overload.isOverloaded;
+  }
+
+  /** See {@link OverloadState.isShort}. */
   get lacksProcessor(): boolean {
-    return this.#parts.clock.monotonicMs() - this.#shortAt <= overloadAfterMs;
+    return this.#overload.isShort(this.#parts.clock.monotonicMs());
+  }
+
+  /**
+   * Applies the rule of `WaitQueue` to a request that has not arrived yet. Only a protocol that paces its refusals may
+   * ask: clients that repeat a prompt refusal at once would leave no time for other work.
+   * @returns true if the caller must refuse the request
+   */
+  shed({ lane }: Work, owner: number | undefined, timeoutMs: number): boolean {
+    const queue = this.#lanes[lane].queues.get(owner);
+    // Without a shortage the requests wait for contended keys, which says nothing about the next one.
+    if (queue === undefined || !this.lacksProcessor) return false;
+    const now = this.#parts.clock.monotonicMs();
+    const patienceMs = waitShare * timeoutMs;
+    if (!queue.isTooLongFor(patienceMs, now)) return false;
+    queue.refused(patienceMs, now);
+    this.#parts.counters.busyRefusals += 1;
+    return true;
   }
 
   /** Returns undefined if the request must {@link wait}. */
@@ -147,16 +145,15 @@ export class WorkQueue implements Service {
     const { clock, lag } = this.#parts;
     const { flow, timeoutMs, maxWaitMs = Number.POSITIVE_INFINITY } = terms;
     const lane = this.#lanes[work.lane];
-    const neededMs = Math.max((1 - waitShare) * timeoutMs, this.#isDelayed ? 2 * lane.usualMs : 0);
-    if (neededMs >= timeoutMs || maxWaitMs <= 0) return this.#refuse(terms);
+    const queue = lane.queueOf(flow?.[0]);
+    // A request that starts with less time than this would probably end with an unknown outcome.
+    const neededMs = this.#load === 'calm' ? 0 : 2 * lane.usualMs;
+    const patienceMs = Math.min(waitShare * timeoutMs, timeoutMs - neededMs, maxWaitMs);
+    if (patienceMs <= 0) return this.#refuse(queue, terms);
     const now = clock.monotonicMs();
-    const waiter = {
-      work,
-      deadline: now + timeoutMs,
-      refuseAt: now + Math.min(timeoutMs - neededMs, maxWaitMs),
-      terms,
-    };
-    this.#waiters.add(waiter);
+    const waiter = { work, queue, deadline: now + timeoutMs, refuseAt: now + patienceMs, terms };
+    queue.add(waiter, now);
+    this.waiting += 1;
     lane.waiting.push(waiter, flow);
     lag.hurry();
     this.#startWaiting();
@@ -164,7 +161,8 @@ export class WorkQueue implements Service {
 
   stop(): void {
     const stopped = new RequestError('NOT_READY', 'this member is stopping');
-    for (const waiter of this.#waiters) this.#end(waiter)?.refuse(stopped);
+    const queues = Object.values(this.#lanes).flatMap((lane) => [...lane.queues.values()]);
+    for (const waiter of queues.flatMap(({ all }) => all)) this.#end(waiter, false)?.refuse(stopped);
   }
 
   #hasRoom(lane: Lane): boolean {
@@ -176,32 +174,25 @@ export class WorkQueue implements Service {
   }
 
   #occupy({ lane: name, cost, keys }: Work): Slot {
-    const { clock } = this.#parts;
+    const { clock, lag } = this.#parts;
     const startedAt = clock.monotonicMs();
     const lane = this.#lanes[name];
     if (keys !== undefined) this.#crowded.enter(keys);
     lane.running += cost;
     this.running += cost;
     this.#peak = Math.max(this.#peak, this.running);
-    if (this.running >= minLimit / 2) this.#watchBurst();
+    if (this.running >= this.limit / 2) lag.hurry();
     let isHeld = true;
     return () => {
       if (!isHeld) return;
       isHeld = false;
       lane.running -= cost;
       this.running -= cost;
-      lane.lastMs = clock.monotonicMs() - startedAt;
-      lane.usualMs += (lane.lastMs - lane.usualMs) / 32;
+      const tookMs = clock.monotonicMs() - startedAt;
+      lane.usualMs += (tookMs - lane.usualMs) / 32;
       if (keys !== undefined) this.#crowded.leave(keys);
-      if (keys !== undefined || this.#waiters.size > 0) this.#startWaiting();
+      if (keys !== undefined || this.waiting > 0) this.#startWaiting();
     };
-  }
-
-  /** On a slow processor, one turn of the event loop could start more than can finish in time, before any sample shows the delay. */
-  #watchBurst(): void {
-    const { lag } = this.#parts;
-    lag.hurry();
-    if (lag.overdueMs() > starvedFromMs) this.limit = Math.min(this.limit, this.running);
   }
 
   #startWaiting(): void {
@@ -238,10 +229,10 @@ export class WorkQueue implements Service {
   }
 
   #start(waiter: Waiter): void {
-    const terms = this.#end(waiter);
-    if (terms === undefined) return;
     const now = this.#parts.clock.monotonicMs();
-    if (now > waiter.refuseAt) return this.#refuse(terms);
+    if (now > waiter.refuseAt) return this.#expire(waiter);
+    const terms = this.#end(waiter, true);
+    if (terms === undefined) return;
     const slot = this.#occupy(waiter.work);
     try {
       terms.start(slot, Math.ceil(waiter.deadline - now));
@@ -252,64 +243,47 @@ export class WorkQueue implements Service {
     }
   }
 
-  #end(waiter: Waiter): WaitTerms | undefined {
+  /** Returns undefined if the wait has ended before. */
+  #end(waiter: Waiter, starts: boolean): WaitTerms | undefined {
     const { terms } = waiter;
+    if (terms === undefined) return undefined;
     waiter.terms = undefined;
-    this.#waiters.delete(waiter);
+    waiter.queue.remove(waiter, starts);
+    this.waiting -= 1;
     return terms;
   }
 
-  #refuse({ refuse }: WaitTerms): void {
-    this.#parts.counters.busyRefusals += 1;
+  #expire(waiter: Waiter): void {
+    const terms = this.#end(waiter, false);
+    if (terms !== undefined) this.#refuse(waiter.queue, terms);
+  }
+
+  #refuse(queue: WaitQueue<Waiter>, { timeoutMs, refuse }: WaitTerms): void {
+    const { clock, counters } = this.#parts;
+    queue.refused(waitShare * timeoutMs, clock.monotonicMs());
+    counters.busyRefusals += 1;
     refuse(overloaded);
   }
 
   /** Returns true while requests wait. */
   #adjust(): boolean {
-    const { clock, lag, responsiveness } = this.#parts;
-    const { delayMs } = lag;
+    const { clock, responsiveness } = this.#parts;
     const now = clock.monotonicMs();
-    const wanted = Object.values(this.#lanes).filter(({ waiting }) => waiting.size > 0);
-    if (lag.lastLateMs >= starvedFromMs) this.#starvedAt = now;
-    const before = this.#sampled;
-    this.#sampled = { at: now, busyMs: clock.busyMs?.() ?? 0 };
-    const isSaturated =
-      this.limit >= ampleLimit && this.#sampled.busyMs - before.busyMs > busyShare * (now - before.at);
-    // A slow processor is idle now and then, while the work that it has started is at other members.
-    const hasTime = delayMs < targetDelayMs / 2 && now - this.#starvedAt > overloadAfterMs && !isSaturated;
-    // The delay that lowered the limit this far had another cause, such as a flood of arrivals.
-    const isTooLow = this.limit < minLimit && wanted.every(({ lastMs }) => lastMs < quickRequestMs);
-    this.#isDelayed = responsiveness.areMostDelayed() || delayMs > targetDelayMs;
-    if (this.#isDelayed)
-      this.limit = lowered(Math.min(this.limit, Math.max(minLimit, 2 * this.#peak)), lag.peakDelayMs);
-    else if (wanted.length > 0) this.limit *= hasTime || isTooLow ? quickGrowth : slowGrowth;
-    // A limit that nobody uses was not tested, and the next burst may be of dearer work.
-    else this.limit = Math.min(slowGrowth * this.limit, Math.max(minLimit, Math.min(this.limit, 2 * this.#peak)));
+    const load = responsiveness.sampleLoad();
+    this.#load = load;
+    this.#limit.adjust(load, this.#peak);
     this.#peak = this.running;
-    this.#judgeOverload((this.#waiters.size > 0 && this.#isDelayed) || delayMs >= starvedFromMs, now);
-    for (const waiter of this.#waiters) {
-      if (now > waiter.refuseAt) this.#refuse(this.#end(waiter) as WaitTerms);
+    // A node can be starved although no request waits here: others send it the work, or it shares its CPU.
+    this.#overload.record(load === 'starved' || (load === 'busy' && this.waiting > 0), now);
+    for (const { queues } of Object.values(this.#lanes)) {
+      for (const [owner, queue] of queues) {
+        for (const waiter of queue.all) if (now > waiter.refuseAt) this.#expire(waiter);
+        if (queue.size === 0 && !queue.isShedding(now)) queues.delete(owner);
+      }
     }
     this.#startWaiting();
-    return this.#waiters.size > 0;
+    return this.waiting > 0;
   }
-
-  #judgeOverload(isShort: boolean, now: number): void {
-    // On a starved member even two consecutive samples may be seconds apart.
-    if (!(isShort && this.#wasShort) && now - this.#shortAt > overloadAfterMs) this.#shortSince = now;
-    this.#wasShort = isShort;
-    if (isShort) this.#shortAt = now;
-    this.isOverloaded = this.#shortAt - this.#shortSince >= overloadAfterMs;
-  }
-}
-
-/**
- * A member that is starved takes few samples, and even `minLimit` may be more than it can finish in time. So from
- * `starvedFromMs` on, the limit falls faster and further the longer the delay is.
- */
-function lowered(limit: number, delayMs: number): number {
-  const share = Math.min(1, starvedFromMs / delayMs);
-  return Math.max(starvedLimit, Math.min(limit, share ** 2 * minLimit), Math.min(decline, share) * limit);
 }
 
 /** One error serves all refusals, because a stack trace would cost more than the rest of a refusal. */

@@ -27,6 +27,13 @@ export function workOfParts(parts: readonly AtomicPart[], keyspaceId: number): W
   );
 }
 
+/** The work of a command that is known only by its kind and its number of keys. */
+export function workOfCommand(kind: 'read' | 'write' | 'scan', keys: number): Work {
+  if (kind === 'scan') return scanWork;
+  if (keys > 1) return workOfKeys(keys, kind === 'write' ? [] : undefined);
+  return kind === 'write' ? writeWork : readWork;
+}
+
 export function workOfChange(change: Change | ChangeRequest): Work {
   return writesLock(change) ? lockWork : writeWork;
 }

@@ -1,0 +1,28 @@
+/**
+ * The most work that a node may have in progress, in keys. It shrinks while the load is high, and otherwise grows, as
+ * Netflix's `AIMDLimit` does. So it grows past any requests that wait for a key, a disk or a distant node.
+ */
+import type { Load } from '../../base/lag-monitor.ts';
+
+/**
+ * The limit of an idle node, and the lowest of a busy one: other programs may take the CPU too, and then less work
+ * would not help. Higher: a burst needs no wait. Lower: fewer expensive requests start at once.
+ */
+const usualLimit = 32;
+/** A starved node cannot finish even the usual limit in time. */
+const starvedLimit = 4;
+/** What a sample of each load multiplies the limit by. A starved node takes few samples, so each must count more. */
+const factors: Readonly<Record<Load, number>> = { calm: 1.1, busy: 0.9, starved: 0.7 };
+
+export class ConcurrencyLimit {
+  /** May have a fraction. */
+  value: number = usualLimit;
+
+  /** @param peak the most work that was in progress since the last call */
+  adjust(load: Load, peak: number): void {
+    // A limit that nobody uses was not tested, and the next burst may be of more expensive work.
+    const ceiling = Math.max(usualLimit, 2 * peak);
+    const floor = load === 'starved' ? starvedLimit : Math.min(usualLimit, this.value);
+    this.value = Math.max(floor, Math.min(ceiling, factors[load] * this.value));
+  }
+}
