@@ -26,7 +26,7 @@ export class Callers {
   #keys = 0;
   #isStopped = false;
 
-  constructor(world: World, cluster: SimulatedCluster, random: SeededRandom, { work, timeoutMs }: Load) {
+  constructor(world: World, cluster: SimulatedCluster, random: SeededRandom, work: WorkKind, timeoutMs?: number) {
     this.#world = world;
     this.#cluster = cluster;
     this.#random = random;

@@ -72,7 +72,7 @@ export class OverloadRun {
       declaredDown: (by, member) => this.#declaredDown(by, member),
     });
     this.#victim = random.fork('victim').pick([...this.#cluster.nodes.values()]);
-    this.#callers = new Callers(this.world, this.#cluster, random.fork('callers'), load);
+    this.#callers = new Callers(this.world, this.#cluster, random.fork('callers'), load.work, load.timeoutMs);
     this.#writers = new Writers(this.world, random.fork('writers'));
   }
 
