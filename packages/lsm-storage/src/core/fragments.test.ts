@@ -74,6 +74,14 @@ async function repairedContents(disk: CrashableFileSystem): Promise<Record<strin
   return Object.fromEntries(contentsOf(engine));
 }
 
+/** Deletes all keys, and writes others until neither the runs nor the log have the tombstone. */
+async function replaceAll(scene: Scene): Promise<void> {
+  await scene.engine.deleteRange(keyOf(0), undefined);
+  await scene.engine.compact();
+  scene.contents.clear();
+  for (let i = 0; i < 2; i++) await writeBatch(scene);
+}
+
 async function versionsOn(disk: CrashableFileSystem): Promise<Set<number | undefined>> {
   return new Set((await filesOf(disk, '.run')).map((name) => disk.contents(name)[VERSION_AT]));
 }
@@ -172,6 +180,58 @@ describe('a compaction in steps', { timeout: soak.timeout }, () => {
     await deletion;
     expect(events.slice(0, 3)).toEqual(['step', 'deleted', 'step']);
     await scene.engine.close();
+  });
+});
+
+describe('a repair while a reader keeps obsolete files', { timeout: soak.timeout }, () => {
+  it.each([
+    ['fragments', true],
+    ['undivided runs', false],
+  ])('brings no key back after all %s were deleted', async (_name, hasFragments) => {
+    const scene = await filled(7, 10, { mayWriteFragments: () => hasFragments });
+    const { disk, engine, contents, random } = scene;
+    const snapshot = engine.snapshot();
+    await replaceAll(scene);
+    const crashed = disk.afterPowerLoss(random);
+    expect(await repairedContents(crashed)).toEqual(Object.fromEntries(contents));
+    snapshot.release();
+    await engine.settled();
+    for (const each of [disk, crashed]) expect(await filesOf(each, '.obsolete')).toEqual([]);
+    await engine.close();
+  });
+
+  it('finds the same contents after many compactions', async () => {
+    for (let seed = 1; seed <= soak.times(20, 2); seed++) {
+      const scene = await filled(seed, 10);
+      const snapshot = scene.engine.snapshot();
+      for (let round = 1; round <= 12; round++) {
+        const start = scene.random() * KEYS;
+        const drop: BatchOperation = { type: 'delete-range', from: keyOf(start), to: keyOf(start + KEYS / 3) };
+        carryOut(drop, scene.contents);
+        await scene.engine.batch([drop]);
+        await writeBatch(scene);
+        await (round % 3 === 0 ? scene.engine.compact() : scene.engine.settled());
+        expect(await repairedContents(scene.disk.clone())).toEqual(Object.fromEntries(scene.contents));
+      }
+      snapshot.release();
+      await scene.engine.close();
+    }
+  });
+});
+
+describe('a repair after the removal of a run failed', () => {
+  it('brings no key back', async () => {
+    const scene = await filled(7, 10);
+    const { disk, engine, contents } = scene;
+    const stuck = await filesOf(disk, '.run');
+    disk.observe(({ operation, path }) => {
+      if (operation === 'remove' && stuck.includes(path)) throw new StorageError('IO_ERROR', path);
+      return undefined;
+    });
+    await replaceAll(scene);
+    expect(await filesOf(disk, '.run')).toEqual(expect.arrayContaining(stuck));
+    expect(await repairedContents(disk.clone())).toEqual(Object.fromEntries(contents));
+    await engine.close();
   });
 });
 

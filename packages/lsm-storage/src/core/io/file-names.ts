@@ -20,6 +20,7 @@ const DIGITS = 10;
 const SEGMENT_PATTERN = /^(\d{10,})\.log$/;
 const RUN_PATTERN = /^(\d{10,})\.run$/;
 const VALUE_FILE_PATTERN = /^(\d{10,})\.values$/;
+const OBSOLETE_MARKER_PATTERN = /^(\d{10,})\.obsolete$/;
 const TEMPORARY_SUFFIX = '.tmp';
 
 export function segmentFileName(segment: number): string {
@@ -32,6 +33,11 @@ export function runFileName(run: number): string {
 
 export function valueFileName(valueFile: number): string {
   return `${digitsOf(valueFile)}.values`;
+}
+
+/** An empty marker file that says that the run file of this number is no longer part of the store. */
+export function obsoleteMarkerName(run: number): string {
+  return `${digitsOf(run)}.obsolete`;
 }
 
 /** The name under which a damaged file is set aside. `copy` distinguishes files of the same name. */
@@ -49,9 +55,9 @@ export function companionsOf(database: string, names: readonly string[]): string
   return names.filter((name) => name.startsWith(`${database}-`));
 }
 
-/** The highest number of any run or value file, including those set aside; 0 if there is none. */
+/** The highest number of any run or value file, including those set aside or marked; 0 if there is none. */
 export function highestFileNumber(names: readonly string[]): number {
-  return Math.max(0, ...numbers(names, /^(\d{10,})\.(?:run|values)(?:\.\d+\.lost)?$/));
+  return Math.max(0, ...numbers(names, /^(\d{10,})\.(?:run|values|obsolete)(?:\.\d+\.lost)?$/));
 }
 
 /** Parses the number at the start of a file name. */
@@ -72,6 +78,11 @@ export function runNumbers(names: readonly string[]): number[] {
 /** The numbers of the value files among file names, ascending. */
 export function valueFileNumbers(names: readonly string[]): number[] {
   return numbers(names, VALUE_FILE_PATTERN);
+}
+
+/** The numbers of the runs that have an {@link obsoleteMarkerName} among file names, ascending. */
+export function obsoleteRunNumbers(names: readonly string[]): number[] {
+  return numbers(names, OBSOLETE_MARKER_PATTERN);
 }
 
 function digitsOf(number: number): string {

@@ -9,6 +9,8 @@ import { beginsAs, FILE_HEADER_BYTES, type FileKind, isWhole, numberIn } from '.
 import {
   DROPPED_FILE,
   fileNumberOf,
+  obsoleteMarkerName,
+  obsoleteRunNumbers,
   runFileName,
   runNumbers,
   segmentFileName,
@@ -30,6 +32,8 @@ export interface FoundFiles {
   readonly foreign: number | undefined;
   /** The runs and value files that the manifest does not name. */
   readonly orphans: readonly string[];
+  /** The markers of obsolete runs. */
+  readonly markers: readonly string[];
   /** No new file may have a number below this one. */
   readonly nextFileNumber: number;
   /** True if {@link DROPPED_FILE} exists. */
@@ -52,6 +56,7 @@ export async function findFiles(fileSystem: FileSystem, state: ManifestState): P
   return {
     ...(await findSegments(fileSystem, state, segmentNumbers(names))),
     orphans,
+    markers: obsoleteRunNumbers(names).map(obsoleteMarkerName),
     nextFileNumber,
     hasDroppedValues: names.includes(DROPPED_FILE),
   };

@@ -40,6 +40,7 @@ export async function recover(use: StoreDependencies, options: ResolvedOptions):
     // If the replay met damage, it has set the orphans aside: they may hold entries that the log lacks.
     const stays = options.readOnly || replayed.report.stoppedAt !== undefined;
     const orphansRemoved = stays ? 0 : await removeOrphans(fileSystem, found.orphans);
+    for (const marker of options.readOnly ? [] : found.markers) await fileSystem.remove(marker);
     const { recovered } = replayed;
     const opening = nextOpening(state.openings ?? [], recovered.nextSegment, use.clock.now());
     const parts = { memtables: [memtable], codec: use.codec, runs: runsOf(files.runs), valueFiles: files.valueFiles };

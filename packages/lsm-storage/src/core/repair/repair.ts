@@ -17,6 +17,7 @@ import {
   LOCK_FILE,
   MANIFEST_FILE,
   NEW_MANIFEST_FILE,
+  obsoleteRunNumbers,
   runFileName,
   runNumbers,
   segmentFileName,
@@ -145,10 +146,12 @@ class Repair {
     }
   }
 
-  /** Adds each intact run and its pages to the new manifest. */
+  /** Adds each intact run and its pages to the new manifest, unless it is marked as obsolete. */
   async #findRuns(): Promise<FoundRun[]> {
     const found: FoundRun[] = [];
+    const obsolete = new Set(obsoleteRunNumbers(this.#names));
     for (const number of runNumbers(this.#names)) {
+      if (obsolete.has(number)) continue;
       const described = await this.#ifSound(runFile(number), () => this.#describe(number));
       // An application's file is not a lost run.
       this.#runLost ||= this.#damaged.has(runFileName(number));

@@ -37,6 +37,10 @@ export class Lifetimes {
     return [...this.#holders.keys()];
   }
 
+  isHeld(part: StorePart): boolean {
+    return this.#holders.has(part);
+  }
+
   hold(part: StorePart): void {
     this.#holders.set(part, (this.#holders.get(part) ?? 0) + 1);
   }

@@ -6,7 +6,6 @@
 
 import { isShortage } from '../base/errors.ts';
 import type { BlockCache } from '../cache/block-cache.ts';
-import { runFileName, valueFileName } from '../io/file-names.ts';
 import { openingsFrom } from '../manifest/openings.ts';
 import { bytesOf, type RunOutline } from '../manifest/run-outline.ts';
 import { Memtable } from '../memtable/memtable.ts';
@@ -26,6 +25,7 @@ import { type Run, runsOf } from '../sorted-run/run.ts';
 import { SortedRun } from '../sorted-run/sorted-run.ts';
 import { ValueFile } from '../value-file/value-file.ts';
 import { EmptyStretches } from './empty-stretches.ts';
+import { ObsoleteFiles } from './obsolete-files.ts';
 import { Lifetimes, type StorePart, type StoreParts, StoreVersion } from './store-version.ts';
 
 export interface StoreDependencies extends Omit<StoragePorts, 'jobs'> {
@@ -49,6 +49,7 @@ export class Store {
   readonly #use: StoreDependencies;
   readonly #lifetimes: Lifetimes = new Lifetimes((part) => this.#discard(part));
   readonly #emptyStretches: EmptyStretches = new EmptyStretches();
+  readonly #obsolete: ObsoleteFiles;
   #current: StoreVersion;
   #position: Pick<ManifestPosition, 'flushedSequence' | 'oldestSegment'>;
   #nextFileNumber: number;
@@ -59,7 +60,6 @@ export class Store {
   /** Stays rejected after a commit failed halfway, so that no other commit follows. */
   #lastCommit: Promise<void> = Promise.resolve();
   #isBroken = false;
-  #removals: Promise<void> = Promise.resolve();
   /** Runs that went out of use since the last edit. */
   #forgotten: number[] = [];
   #closing = false;
@@ -73,6 +73,7 @@ export class Store {
     opening: Opening,
   ) {
     this.#use = dependencies;
+    this.#obsolete = new ObsoleteFiles(dependencies.fileSystem);
     this.#current = new StoreVersion(parts, this.#lifetimes, this.#emptyStretches);
     this.#position = { flushedSequence: state.flushedSequence, oldestSegment: state.oldestSegment };
     this.#nextFileNumber = nextFileNumber;
@@ -180,13 +181,13 @@ export class Store {
   /** Closes all files, even those of versions that are still held. Nothing may be read afterwards. */
   async close(): Promise<void> {
     this.#closing = true;
-    await this.#removals;
+    await this.#obsolete.done;
     for (const part of this.#lifetimes.parts()) if (!(part instanceof Memtable)) await part.close();
   }
 
   /** Resolves when the files that became obsolete so far are removed. */
   removals(): Promise<void> {
-    return this.#removals;
+    return this.#obsolete.done;
   }
 
   /** Runs `work` between two edits, so that its arguments match the manifest until it ends. */
@@ -292,6 +293,9 @@ export class Store {
     for (const number of removedValueFiles) valueFiles.delete(number);
     for (const file of newValueFiles) valueFiles.set(file.description.number, file);
     const memtables = this.#current.memtables.filter((memtable) => !flushed.includes(memtable));
+    const replaced = this.#current.runFiles.filter((file) => removedRuns.has(file.description.number));
+    // This goes before the removal of the other files, which may have the last tombstones for their keys.
+    this.#obsolete.markIfHeld(replaced, (file) => this.#lifetimes.isHeld(file));
     this.#become({ memtables, runs, valueFiles, codec: this.#use.codec });
   }
 
@@ -320,12 +324,6 @@ export class Store {
     }
     if (this.#closing) return;
     if (part instanceof SortedRun) this.#forgotten.push(part.description.number);
-    const { number } = part.description;
-    const path = part instanceof SortedRun ? runFileName(number) : valueFileName(number);
-    // If this fails, the next open removes the file, because the manifest does not list it.
-    this.#removals = this.#removals
-      .then(() => part.close())
-      .then(() => this.#use.fileSystem.remove(path))
-      .catch(() => {});
+    this.#obsolete.remove(part);
   }
 }

@@ -1,0 +1,67 @@
+/**
+ * Removes the files that the manifest no longer lists. A run file that stays on disk for a reader gets an empty marker
+ * file. Otherwise a repair could take it for live after its tombstones are gone, and bring deleted keys back.
+ */
+
+import { obsoleteMarkerName, runFileName, valueFileName } from '../io/file-names.ts';
+import { withFile } from '../io/with-file.ts';
+import type { FileSystem } from '../ports/file-system.ts';
+import { SortedRun } from '../sorted-run/sorted-run.ts';
+import type { ValueFile } from '../value-file/value-file.ts';
+
+/** Does its work in the order of the calls. After a failure, the next open removes what is left. */
+export class ObsoleteFiles {
+  readonly #fileSystem: FileSystem;
+  /** The numbers of the run files that have a marker. */
+  readonly #marked: Set<number> = new Set();
+  #done: Promise<void> = Promise.resolve();
+
+  constructor(fileSystem: FileSystem) {
+    this.#fileSystem = fileSystem;
+  }
+
+  /** Resolves when the work of all earlier calls has ended. Never rejects. */
+  get done(): Promise<void> {
+    return this.#done;
+  }
+
+  /** Marks those of the files that are still held when their turn comes. */
+  markIfHeld(files: readonly SortedRun[], isHeld: (file: SortedRun) => boolean): void {
+    this.#enqueue(() => this.#mark(files.filter(isHeld).map((file) => file.description.number)));
+  }
+
+  remove(file: SortedRun | ValueFile): void {
+    this.#enqueue(async () => {
+      if (file instanceof SortedRun) return this.#removeRun(file);
+      await file.close();
+      await this.#fileSystem.remove(valueFileName(file.description.number));
+    });
+  }
+
+  async #removeRun(file: SortedRun): Promise<void> {
+    const { number } = file.description;
+    try {
+      await file.close();
+      await this.#fileSystem.remove(runFileName(number));
+    } catch {
+      return this.#mark([number]);
+    }
+    if (!this.#marked.delete(number)) return;
+    // A crash must not bring the file back without its marker.
+    await this.#fileSystem.syncDirectory('');
+    await this.#fileSystem.remove(obsoleteMarkerName(number));
+  }
+
+  async #mark(numbers: readonly number[]): Promise<void> {
+    const unmarked = numbers.filter((number) => !this.#marked.has(number));
+    for (const number of unmarked) {
+      await withFile(this.#fileSystem, obsoleteMarkerName(number), 'create', () => Promise.resolve());
+      this.#marked.add(number);
+    }
+    if (unmarked.length > 0) await this.#fileSystem.syncDirectory('');
+  }
+
+  #enqueue(work: () => Promise<void>): void {
+    this.#done = this.#done.then(work).catch(() => undefined);
+  }
+}
