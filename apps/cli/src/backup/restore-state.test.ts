@@ -6,7 +6,7 @@ import { isRestoring } from '@kv/cluster-node';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { useFolder, useSource } from '../testing/backup-setup.ts';
 import { backup, restore } from '../testing/commands.ts';
-import { RestoreState } from './restore-state.ts';
+import { RestoreState, type SavedState, stateKeyspaceName } from './restore-state.ts';
 
 const source = useSource({ nodes: 1 }, 'each');
 const folder = useFolder();
@@ -62,6 +62,24 @@ it('resumes the same backup, repeats only one step, and duplicates no sibling', 
   expect(set.mock.calls.length).toBeLessThan(80);
   expect(await carts()).toEqual(['bread,milk']);
   expect(await temporaryNames()).toEqual([]);
+});
+
+it('names the backup that it resumes, and asks first if the restore stopped more than a day ago', async () => {
+  await interrupt(151);
+  await backup(['--to', folder, '--name', 'second']);
+  const state = source.kv.keyspace<SavedState>(stateKeyspaceName(['carts'], undefined));
+  const savedAt = new Date(Date.now() - 21 * 24 * 3600_000).toISOString();
+  const saved = { ...((await state.get('state')) as SavedState), savedAt };
+  await state.set('state', saved);
+  await expect(restoreCarts()).rejects.toMatchObject({ code: 'CONFIRMATION_NEEDED' });
+  const warnings = vi.mocked(process.stderr).write.mock.calls.map(([text]) => text);
+  expect(warnings.slice(-2)).toEqual([
+    `resuming the unfinished restore of backup first, as of ${saved.source.until}, which stopped at ${savedAt}\n`,
+    expect.stringContaining('to begin anew, choose another backup or moment with --name or --at'),
+  ]);
+  expect(await carts()).toEqual(['bread,milk,tea']);
+  expect(await restoreCarts('--yes')).toMatch(/^backup first/);
+  expect(await carts()).toEqual(['bread,milk']);
 });
 
 it('does not touch the keyspaces that were complete', thorough, async () => {

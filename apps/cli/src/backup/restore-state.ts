@@ -36,6 +36,7 @@ const stateSchema = z.object({
   suffix: z.string(),
   /** Identifies the command that began or resumed the restore last. */
   writer: z.string(),
+  savedAt: z.iso.datetime(),
   /** By the id of the keyspace in the backup. */
   checkpoints: z.record(z.string(), checkpointSchema),
 });
@@ -93,7 +94,7 @@ export class RestoreState {
     this.#client = client;
     this.#keyspace = client.keyspace(name, { schema: stateSchema });
     this.#stopped = stopped;
-    this.#state = { source, suffix: writer, writer, checkpoints: {} };
+    this.#state = { source, suffix: writer, writer, savedAt: new Date().toISOString(), checkpoints: {} };
   }
 
   /**
@@ -130,6 +131,7 @@ export class RestoreState {
     await this.ensureLocked();
     const crowded = checkpoint.crowded.slice(0, 1).map((key) => key.slice(0, maxExampleLength));
     this.#state.checkpoints[keyspaceId] = { ...checkpoint, crowded };
+    this.#state.savedAt = new Date().toISOString();
     const replace = (saved: SavedState | undefined): SavedState => {
       this.#checkWriter(saved);
       return this.#state;

@@ -29,6 +29,9 @@ interface Options extends TargetOptions {
   readonly yes: boolean;
 }
 
+/** After this time without progress, the user may have forgotten a restore, and expect the newest backup. */
+const forgottenAfterMs = 24 * 60 * 60 * 1000;
+
 export async function run({ options, usage }: Invocation<Options>): Promise<Report> {
   const { as, 'dry-run': isDry, 'ignore-room': ignoresRoom } = options;
   if (as !== undefined) checkNewName(as, options.keyspace);
@@ -55,10 +58,8 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Repo
     if (as !== undefined && present.includes(as) && !isDry) {
       await confirm(`this replaces all data of keyspace ${as}`, options.yes);
     }
-    if (saved !== undefined && !isDry) {
-      const action = resumed === undefined ? 'discarding' : 'resuming';
-      warn(`${action} the unfinished restore of backup ${saved.source.backup}, as of ${saved.source.until}`);
-    }
+    if (resumed !== undefined) await announceResumption(resumed, options);
+    else if (saved !== undefined && !isDry) warn(`discarding ${describeUnfinished(saved)}`);
     const plan = { backup, keyspaces, keys, as, present, stateName, source, resumed, isDry, ignoresRoom };
     const { damages, results } = await untilStopped((stopped) =>
       withProgress((show) => restoreBackup(target, { ...plan, client: to, stateClient, endpoint, stopped, show })),
@@ -75,6 +76,19 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Repo
   } finally {
     await target.close();
   }
+}
+
+/** @throws CommandError unless the user agrees to resume an old restore whose backup the command does not name */
+async function announceResumption(saved: SavedState, { name, at, yes, 'dry-run': isDry }: Options): Promise<void> {
+  warn(`${isDry ? 'this command would resume' : 'resuming'} ${describeUnfinished(saved)}`);
+  warn('to begin anew, choose another backup or moment with --name or --at, or drop the keyspaces named restoring.*');
+  const isOld = Date.now() - Date.parse(saved.savedAt) > forgottenAfterMs;
+  if (isDry || !isOld || name !== undefined || at !== undefined) return;
+  await confirm(`this restores the data of ${saved.source.until}, even if there are newer backups`, yes);
+}
+
+function describeUnfinished({ source, savedAt }: SavedState): string {
+  return `the unfinished restore of backup ${source.backup}, as of ${source.until}, which stopped at ${savedAt}`;
 }
 
 /** Otherwise the cluster would refuse the name only after all values are written. @throws CommandError */
