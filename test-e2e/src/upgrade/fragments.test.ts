@@ -1,13 +1,18 @@
 // @module-tag thorough
+import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { connect } from '@kv/client-sdk';
 import { LocalCluster } from '@kv/local-cluster';
 import { expect, it } from 'vitest';
+import { kvScript } from '../bundled-command.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { install, presentProgram, unpackRelease } from './release.ts';
 
-it('a node divides its runs only when all nodes are upgraded, and can be rolled back until then', {
+const batchSize = 100;
+
+it('a node divides its runs only when all nodes are upgraded, can be rolled back until then, and restores such runs', {
   timeout: 600_000,
 }, async () => {
   await using folder = await makeTemporaryFolder();
@@ -35,12 +40,12 @@ it('a node divides its runs only when all nodes are upgraded, and can be rolled 
   // Long keys make large runs with few writes.
   const keys: string[] = [];
   while ((await storage()).compactedBytes < 5e6) {
-    const more = Array.from({ length: 100 }, () => randomBytes(2700).toString('base64url'));
+    const more = Array.from({ length: batchSize }, () => randomBytes(2700).toString('base64url'));
     await Promise.all(more.map((key) => keyspace.set(key, 'value')));
     keys.push(...more.slice(0, 1));
   }
-  const expectKeys = async (): Promise<void> => {
-    for (const key of keys) expect(await keyspace.has(key)).toBe(true);
+  const expectKeys = async (name = 'default'): Promise<void> => {
+    for (const key of keys) expect(await kv.keyspace(name).get(key)).toBe('value');
   };
   await restartAs(1, release.program);
   await expectKeys();
@@ -48,4 +53,12 @@ it('a node divides its runs only when all nodes are upgraded, and can be rolled 
   for (const number of [1, 2]) await restartAs(number, presentProgram);
   await expect.poll(() => storage().then(({ runFiles, runs }) => runFiles - runs)).toBeGreaterThan(0);
   await expectKeys();
+
+  const backups = join(folder.path, 'backups');
+  const env = { ...process.env, KV_URL: `kv://${address}` };
+  const run = (...args: string[]) => promisify(execFile)(process.execPath, [kvScript, ...args], { env });
+  await run('backup', '--to', backups);
+  const { stdout } = await run('restore', '--from', backups, '--keyspace', 'default', '--as', 'restored');
+  expect(stdout).toContain(`keyspace restored is restored: ${keys.length * batchSize} values`);
+  await expectKeys('restored');
 });

@@ -1,0 +1,24 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { CrashableFileSystem } from '@kv/lsm-storage/contract';
+import { expect, it } from 'vitest';
+import { isComplete, readCheckpoint, readResult, unmergedKeys } from './hand-back-files.ts';
+
+const sample = new URL('../../../testdata/hand-back-0.5.0/', import.meta.url);
+
+it('the files of a hand-back that release 0.5.0 wrote are read, and its unmerged keys keep the folder', async () => {
+  const folder = new CrashableFileSystem();
+  for (const name of readdirSync(sample)) folder.place(name, readFileSync(new URL(name, sample)));
+  const result = await readResult(folder);
+  expect(result).toEqual({
+    merged: 12,
+    unmerged: [
+      { id: 1, name: 'default', conflict: 'last-write-wins', keys: 2 },
+      { id: 2, name: 'carts', conflict: 'siblings', keys: 1 },
+    ],
+  });
+  expect(isComplete(result!)).toBe(false);
+  expect(await readCheckpoint(folder)).toBeUndefined();
+  const keys: string[] = [];
+  for await (const key of unmergedKeys(folder, 1)) keys.push(new TextDecoder().decode(key));
+  expect(keys).toEqual(['user/1', 'user/2']);
+});
