@@ -28,6 +28,7 @@ export interface Shape {
 interface ModelFile extends RunDescription {
   readonly from: number;
   readonly to: number;
+  readonly referencedBytes: number;
   /** The shares of all pairs that had survived drops and expiry when the file was written. */
   readonly undropped: number;
   readonly unexpired: number;
@@ -40,6 +41,8 @@ const KEY_BYTES = 6;
 const KEY_END = 2 ** 47;
 /** A drop writes one range tombstone for each partition that it gives up. */
 const PARTITIONS = 1024;
+/** Planning is most of the model's work. No tier merge can be due more often than this. */
+const FLUSHES_PER_PLAN = 4;
 const MAX_PLANS = 10_000;
 
 export class DatalessStore {
@@ -53,6 +56,8 @@ export class DatalessStore {
   readonly #shape: Shape;
   /** By sequence: the share of the first pairs that no flush up to it has overwritten. */
   readonly #survived: number[] = [1];
+  /** By the number of a value file: how many run files point to it. */
+  readonly #referrers: number[] = [];
   #pairs = 0;
   #undropped = 1;
   #unexpired = 1;
@@ -74,10 +79,11 @@ export class DatalessStore {
   write(bytes: number, keys: 'new' | 'existing'): void {
     const { entryBytes, valueBytes, memtableBytes } = this.#shape;
     const entries = memtableBytes / (entryBytes + valueBytes);
-    for (let written = 0; written < bytes; written += memtableBytes) {
+    const flushes = Math.ceil(bytes / memtableBytes);
+    for (let flush = 1; flush <= flushes; flush++) {
       if (keys === 'new') this.#pairs += entries;
       this.#flush({ entries, ranges: 0, references: [] }, keys === 'new' ? 0 : entries / this.#pairs);
-      this.#settle(false);
+      if (flush % FLUSHES_PER_PLAN === 0 || flush === flushes) this.#settle(false);
     }
   }
 
@@ -118,7 +124,7 @@ export class DatalessStore {
       const before = bytesOf(this.valueFiles);
       for (const step of stepsOf(plan, () => this.runs, fragmentBytes)) {
         this.#runStep(plan, step, fragmentBytes);
-        if (!isWorthFinishing(plan, this.runs, this.diskBytes - this.bytes)) break;
+        if (this.diskBytes < Infinity && !isWorthFinishing(plan, this.runs, this.diskBytes - this.bytes)) break;
       }
       this.#droppedBytes = Math.max(0, this.#droppedBytes - (before - bytesOf(this.valueFiles)));
     }
@@ -130,7 +136,7 @@ export class DatalessStore {
     let hiddenBytes = 0;
     let hiddenRunBytes = 0;
     for (const file of this.#files()) {
-      const valueBytes = referencedBytes(file);
+      const valueBytes = file.referencedBytes;
       const dropped = 1 - this.#undropped / file.undropped;
       const overwritten = 1 - this.#survivingShare(file, this.#survived.length - 1);
       if (dropped > 0)
@@ -184,7 +190,7 @@ export class DatalessStore {
       const within = (Math.min(place.to, file.to) - Math.max(place.from, file.from)) / (file.to - file.from);
       const newest = within * this.#survivingShare(file, place.lastSequence);
       const undropped = this.#undropped / file.undropped;
-      this.#droppedBytes += newest * (1 - undropped) * referencedBytes(file);
+      this.#droppedBytes += newest * (1 - undropped) * file.referencedBytes;
       return scaled(file, newest * undropped * (this.#unexpired / file.unexpired));
     });
     const entries = parts.reduce((sum, part) => sum + part.entries, 0);
@@ -219,11 +225,14 @@ export class DatalessStore {
     this.writtenEntries += entries;
     const keys = { smallestKey: keyOf(place.from), largestKey: keyOf(place.to - 1) };
     const description = runOf({ number, bytes, entries, ranges, ...keys }, [...references, ...own]);
-    return Object.assign(description, place, { undropped: this.#undropped, unexpired: this.#unexpired });
+    const shares = { undropped: this.#undropped, unexpired: this.#unexpired };
+    return Object.assign(description, place, shares, { referencedBytes: referencedBytes(description) });
   }
 
   #replace(removed: readonly RunDescription[], added: readonly ModelFile[]): void {
     if (this.bytes + bytesOf(added) > this.diskBytes) throw new Error('the disk has no space for a step');
+    for (const file of added) this.#count(file, 1);
+    const unused = new Set(removed.flatMap((file) => this.#count(file, -1)));
     const changed = new Set([...removed, ...added].map((file) => file.firstSequence));
     const gone = new Set(removed);
     const kept = this.runs.filter((run) => changed.has(run.firstSequence)).flatMap(filesOf);
@@ -231,11 +240,34 @@ export class DatalessStore {
       [...kept.filter((file) => !gone.has(file)), ...added].map((description) => ({ description })),
     );
     this.runs = this.runs.filter((run) => !changed.has(run.firstSequence));
-    this.runs.push(...groups.map((group) => outlineOf(group.map(({ description }) => description))));
+    this.runs.push(...groups.map((group) => lazyOutlineOf(group.map(({ description }) => description))));
     this.runs.sort((left, right) => right.firstSequence - left.firstSequence);
-    const referenced = referencesByFile(this.runs);
-    this.valueFiles = this.valueFiles.filter(({ number }) => referenced.has(number));
+    if (unused.size > 0) this.valueFiles = this.valueFiles.filter(({ number }) => !unused.has(number));
   }
+
+  /** Returns the value files to which no run file points any more. */
+  #count({ references }: RunDescription, change: 1 | -1): number[] {
+    const unused: number[] = [];
+    for (const { file } of references) {
+      const count = (this.#referrers[file] ?? 0) + change;
+      this.#referrers[file] = count;
+      if (count === 0) unused.push(file);
+    }
+    return unused;
+  }
+}
+
+/** Like `outlineOf`, but adds up the references only if a planner reads them. A large run has very many. */
+function lazyOutlineOf(files: readonly RunDescription[]): RunOutline {
+  if (files.length === 1 || files.every(({ references }) => references.length === 0)) return outlineOf(files);
+  let references: readonly ValueReference[] | undefined;
+  return {
+    ...outlineOf(files.map((file) => ({ ...file, references: [] }))),
+    files,
+    get references() {
+      return (references ??= outlineOf(files).references);
+    },
+  };
 }
 
 function scaled({ entries, ranges, references }: Contents, share: number): Contents {

@@ -6,15 +6,16 @@ import { workingBytesOf } from './working-space.ts';
 
 const MIB = 1024 * 1024;
 const REFILLED_SHARE = 0.8;
-/** The memtable grows a little with the store, so that the test needs no more than a thousand flushes to fill it. */
-const SIZES = [
-  { bytes: 1e10, memtableBytes: 64 * MIB },
-  { bytes: 1e11, memtableBytes: 256 * MIB },
-  { bytes: 1e12, memtableBytes: 1024 * MIB },
-];
+const STORE_BYTES = [1e10, 1e11, 1e12];
 
-/** Returns for each phase the bytes written for each byte given or freed. */
-function costsOf(bytes: number, shape: Shape): Record<string, number> {
+interface Costs {
+  /** For each phase, the bytes that flushes and compactions write for each byte given or freed. */
+  readonly phases: Record<string, number>;
+  readonly keysPerFreedByte: number;
+}
+
+/** Throws if the store gets stuck: if its plans do not end, or a step or a flush finds no disk space. */
+function costsOf(bytes: number, shape: Shape): Costs {
   const store = new DatalessStore(shape);
   const costOf = (work: () => void, givenBytes?: number): number => {
     const { writtenBytes, bytes: before } = store;
@@ -34,14 +35,15 @@ function costsOf(bytes: number, shape: Shape): Record<string, number> {
   const fullDisk = costOf(() => store.drop(1 / 10));
   expect(store.bytes / store.liveBytes).toBeLessThan(1.01);
   const refill = writeCostOf(REFILLED_SHARE * lastBytes, 'new');
-  // The refill is short, so its own cost depends on whether the merge of a large tier falls into it.
   const fullDiskCycle = fill + fullDisk + REFILLED_SHARE * refill;
   store.diskBytes = Infinity;
 
   const drop = costOf(() => store.drop(1 / 7));
   expect(store.bytes / store.liveBytes).toBeLessThan(1.05);
 
+  const { writtenEntries, bytes: beforeJoin } = store;
   const joinGiving = costOf(() => store.drop(1 / 4));
+  const keysPerFreedByte = (store.writtenEntries - writtenEntries) / (beforeJoin - store.bytes);
   expect(store.bytes / store.liveBytes).toBeLessThan(1.05);
   const joinReceiving = writeCostOf(store.liveBytes / 3, 'new');
 
@@ -49,39 +51,37 @@ function costsOf(bytes: number, shape: Shape): Record<string, number> {
   const overwrites = writeCostOf(store.liveBytes, 'existing');
   // At the idle rate, this takes about two minutes.
   if (shape.valueBytes > 0) expect(store.maxStepBytes).toBeLessThan(4e9);
-  return { load, fill, fullDisk, fullDiskCycle, drop, joinGiving, joinReceiving, expiry, overwrites };
+  const phases = { load, fill, fullDisk, refill, fullDiskCycle, drop, joinGiving, joinReceiving, expiry, overwrites };
+  return { phases, keysPerFreedByte };
 }
 
-function expectLinear(pair: Omit<Shape, 'memtableBytes'>, sizes: typeof SIZES = SIZES): void {
-  const costs = sizes.map(({ bytes, memtableBytes }) => costsOf(bytes, { ...pair, memtableBytes }));
-  for (const phase of Object.keys(costs[0] ?? {})) {
-    const bySize = costs.map((cost) => cost[phase] as number);
-    expect(Math.max(...bySize) / Math.min(...bySize), `${phase}: ${bySize.join(', ')}`).toBeLessThanOrEqual(2);
+function expectSimilar(costs: readonly Costs[], except: readonly string[] = []): void {
+  for (const phase of Object.keys(costs[0]?.phases ?? {}).filter((name) => !except.includes(name))) {
+    const bySize = costs.map(({ phases }) => phases[phase] as number);
+    expect.soft(Math.max(...bySize) / Math.min(...bySize), `${phase}: ${bySize.join(', ')}`).toBeLessThanOrEqual(2);
   }
 }
 
 describe('stores of 10 GB, 100 GB and 1 TB', { timeout: soak.timeout }, () => {
-  it('write about the same for each byte, and never get stuck, with values of 10 kB', () => {
-    expectLinear({ entryBytes: 50, valueBytes: 10_000 });
+  it('write about the same for each byte, and never get stuck, with values of 10 kB and the same memtable', () => {
+    const shape = { entryBytes: 50, valueBytes: 10_000, memtableBytes: 256 * MIB };
+    const costs = STORE_BYTES.map((bytes) => costsOf(bytes, shape));
+    expectSimilar(costs);
+    const [, middle = 0, large] = costs.map(({ keysPerFreedByte }) => keysPerFreedByte);
+    expect(large).toBeLessThanOrEqual(2 * middle);
   });
 
-  it('do so with the same memtable at every size', { tags: 'soak' }, () => {
-    const sizes = SIZES.map(({ bytes }) => ({ bytes, memtableBytes: 256 * MIB }));
-    expectLinear({ entryBytes: 50, valueBytes: 10_000 }, sizes);
-  });
-
-  it('rewrite at most twice as many keys for each freed byte when they are ten times as large', () => {
-    const [small = 0, large] = SIZES.slice(1).map(({ bytes, memtableBytes }) => {
-      const store = new DatalessStore({ entryBytes: 50, valueBytes: 10_000, memtableBytes });
-      store.write(bytes, 'new');
-      const { writtenEntries, bytes: before } = store;
-      store.drop(1 / 4);
-      return (store.writtenEntries - writtenEntries) / (before - store.bytes);
+  // Values in the runs are rewritten once in each tier, and a store gains a tier whenever it grows fourfold in relation
+  // to its memtable. So this bound needs a memory budget that grows with the number of keys.
+  it('do so with small values, if the memtable grows fourfold for each tenfold size', { tags: 'soak' }, () => {
+    const shapeAt = (index: number): Shape => ({
+      entryBytes: 400,
+      valueBytes: 0,
+      memtableBytes: 64 * MIB * 4 ** index,
     });
-    expect(large).toBeLessThanOrEqual(2 * small);
-  });
-
-  it('write about the same for each byte with small values, which lie in the runs', { tags: 'soak' }, () => {
-    expectLinear({ entryBytes: 400, valueBytes: 0 });
+    const costs = STORE_BYTES.map((bytes, index) => costsOf(bytes, shapeAt(index)));
+    // These two phases write a tenth of the store. The merge of a large tier may fall into them, although it pays for
+    // all writes since the last one. `fullDiskCycle` includes both.
+    expectSimilar(costs, ['fill', 'refill']);
   });
 });
