@@ -200,7 +200,7 @@ describe('a repair while a reader keeps obsolete files', { timeout: soak.timeout
     await engine.close();
   });
 
-  it('finds the same contents after many compactions', async () => {
+  it('finds the same contents after many compactions', { tags: 'thorough' }, async () => {
     for (let seed = 1; seed <= soak.times(20, 2); seed++) {
       const scene = await filled(seed, 10);
       const snapshot = scene.engine.snapshot();

@@ -83,7 +83,8 @@ export class StorageEngine extends StoreReads {
     this.#log = log;
     const commits = (): GroupCommit => this.#commits;
     const reader = readQueue.reader({ background: true });
-    this.#maintenance = new Maintenance({ ...ports, ...opened.recovered, commits, reader }, options, opened.reserve);
+    const maintained = { ...ports, ...opened.recovered, commits, reader, readQueue };
+    this.#maintenance = new Maintenance(maintained, options, opened.reserve);
     const { underWay } = this;
     const assertOpen = (): void => this.assertOpen();
     this.#verifying = { ...ports, store, log, underWay, readOnly: options.readOnly, assertOpen };

@@ -22,13 +22,17 @@ export interface WorkerSettings {
 export interface JobRequest {
   readonly job: Job;
   readonly settings: WorkerSettings;
-  /** Shared between the threads. The first element becomes {@link CANCELLED} to cancel the job. */
+  /**
+   * Shared between the threads. The first element becomes {@link CANCELLED} to cancel the job. The element at
+   * {@link RATE_AT} is its present rate limit in bytes per second, or 0 for none.
+   */
   readonly flag: Int32Array;
   /** Shared between the threads: the bytes read and the bytes written so far. */
   readonly progress: BigUint64Array;
 }
 
 export const CANCELLED = 1;
+export const RATE_AT = 1;
 
 export type JobReply = { readonly result: JobResult } | { readonly error: ThreadError };
 

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import type { Job, JobResult } from '../core/ports/job.ts';
 import { codeOf } from '../testing/store.ts';
-import { CANCELLED, type JobRequest } from './job-messages.ts';
+import { CANCELLED, type JobRequest, RATE_AT } from './job-messages.ts';
 import { JobPool, MAX_THREADS_PER_KIND } from './job-pool.ts';
 import { programOf } from './testing/program.ts';
 import { CONFESS, LAST_UNTIL_CANCELLED, rehearsal, SUCCEED } from './testing/rehearsals.ts';
@@ -14,7 +14,8 @@ const wanted = new AbortController().signal;
 const flags: Int32Array[] = [];
 
 function request(run: number, settings: Partial<JobRequest['settings']> = {}): JobRequest {
-  const [flag, progress] = [new Int32Array(new SharedArrayBuffer(4)), new BigUint64Array(new SharedArrayBuffer(16))];
+  const [flag, progress] = [new Int32Array(new SharedArrayBuffer(8)), new BigUint64Array(new SharedArrayBuffer(16))];
+  flag[RATE_AT] = 1;
   flags.push(flag);
   const job: Job = rehearsal(run);
   return { job, flag, progress, settings: { directory: import.meta.dirname, compression: 'none', ...settings } };

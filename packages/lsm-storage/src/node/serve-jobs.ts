@@ -12,7 +12,14 @@ import { SlabPool } from '../core/memtable/slab-pool.ts';
 import { type Codec, noCodec } from '../core/ports/codec.ts';
 import type { Job, JobResult } from '../core/ports/job.ts';
 import type { JobProgress } from '../core/ports/jobs.ts';
-import { CANCELLED, type JobReply, type JobRequest, transferable, type WorkerSettings } from './job-messages.ts';
+import {
+  CANCELLED,
+  type JobReply,
+  type JobRequest,
+  RATE_AT,
+  transferable,
+  type WorkerSettings,
+} from './job-messages.ts';
 import { NodeFileSystem } from './node-file-system.ts';
 import { lowerThreadPriority } from './system/thread-priority.ts';
 import { packError } from './thread-errors.ts';
@@ -48,7 +55,7 @@ export function serveJobs(execute: (job: Job, ports: JobPorts) => Promise<JobRes
     };
     const pause = async (milliseconds: number): Promise<void> => void Atomics.wait(flag, 0, 0, milliseconds);
     const clock = { now: () => performance.now(), pause };
-    const pace = pacer(job.kind === 'compaction' ? job.bytesPerSecond : 0, clock);
+    const pace = pacer(() => Atomics.load(flag, RATE_AT), clock);
     try {
       const fileSystem = new NodeFileSystem(settings.directory, { blocking: true });
       const codec = codecOf(settings);

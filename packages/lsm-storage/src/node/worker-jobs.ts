@@ -8,7 +8,7 @@ import { pathToFileURL } from 'node:url';
 import { StorageError } from '../core/base/errors.ts';
 import type { Job, JobResult } from '../core/ports/job.ts';
 import type { JobControl, Jobs } from '../core/ports/jobs.ts';
-import { CANCELLED, type WorkerSettings } from './job-messages.ts';
+import { CANCELLED, RATE_AT, type WorkerSettings } from './job-messages.ts';
 import { JobPool } from './job-pool.ts';
 import { workerEntry } from './package-files.ts';
 import { clearInterval, setInterval } from './system/timers.ts';
@@ -18,8 +18,9 @@ export interface WorkerJobsOptions extends WorkerSettings {
   readonly entry?: URL;
 }
 
-/** The interval for polling cancellation and reporting progress. */
+/** The interval for polling cancellation and the rate limit, and for reporting progress. */
 const POLL_MS = 10;
+const MAX_INT32 = 2 ** 31 - 1;
 
 /** The pools of this thread, by entry point. */
 const pools: Map<string, JobPool> = new Map();
@@ -59,9 +60,12 @@ export class WorkerJobs implements Jobs {
 
   async #execute(job: Job, control: JobControl, here?: () => Promise<JobResult>): Promise<JobResult> {
     if (this.#stopped) throw new StorageError('CLOSED', `the ${job.kind} comes after the end of its store`);
-    const flag = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+    const flag = new Int32Array(new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT));
     const progress = new BigUint64Array(new SharedArrayBuffer(2 * BigUint64Array.BYTES_PER_ELEMENT));
     const report = progressReporter(progress, control);
+    const maxRate = job.kind === 'compaction' ? job.bytesPerSecond : 0;
+    const updateRate = (): void => setRate(flag, control.bytesPerSecond?.() ?? maxRate);
+    updateRate();
     const cancellation = new AbortController();
     const poll = setInterval(() => {
       if (control.cancelled()) {
@@ -69,6 +73,7 @@ export class WorkerJobs implements Jobs {
         cancellation.abort();
       }
       report();
+      updateRate();
     }, POLL_MS);
     try {
       return await this.#pool.run({ job, flag, progress, settings: this.#settings }, cancellation.signal, here);
@@ -87,6 +92,12 @@ function progressReporter(progress: BigUint64Array, control: JobControl): () => 
     reported = bytesRead;
     control.progressed?.({ bytesRead, bytesWritten: Number(Atomics.load(progress, 1)) });
   };
+}
+
+/** Lifting the limit ends a pause of the thread. */
+function setRate(flag: Int32Array, bytesPerSecond: number): void {
+  const before = Atomics.exchange(flag, RATE_AT, Math.min(bytesPerSecond, MAX_INT32));
+  if (before > 0 && bytesPerSecond === 0) Atomics.notify(flag, 0);
 }
 
 function cancel(flag: Int32Array): void {

@@ -15,15 +15,16 @@ const MIN_PAUSE_MS = 10;
 /** Slow work earns at most this much credit, so that catching up causes no burst. */
 const MAX_CREDIT_MS = 100;
 
-/** A `bytesPerSecond` of 0 means no limit. A jump of the clock costs or gains at most one pause. */
-export function pacer(bytesPerSecond: number, clock: StorageClock): Pace {
+/** `rate` is in bytes per second, or 0 for no limit. A jump of the clock costs or gains at most one pause. */
+export function pacer(rate: number | (() => number), clock: StorageClock): Pace {
   let owedMs = 0;
   let last = clock.now();
   return async (bytes) => {
-    if (bytesPerSecond === 0) return;
+    const bytesPerSecond = typeof rate === 'number' ? rate : rate();
     const now = clock.now();
     const workedMs = Math.max(0, now - last);
     last = now;
+    if (bytesPerSecond === 0) return;
     owedMs = Math.max(-MAX_CREDIT_MS, owedMs + (bytes * 1000) / bytesPerSecond - workedMs);
     if (owedMs < MIN_PAUSE_MS) return;
     const pausedMs = owedMs;

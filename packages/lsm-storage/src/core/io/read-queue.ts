@@ -60,6 +60,8 @@ export class ReadQueue {
     diskReadMs: 0,
     droppedReads: 0,
   };
+  /** Counts the asynchronous lookups and iterators that are not background work, even if they need no disk read. */
+  foregroundCalls = 0;
   readonly #limit: number;
   readonly #monotonicMs: () => number;
   readonly #requests: Lane = new Lane();
@@ -82,6 +84,7 @@ export class ReadQueue {
   }
 
   reader(options: ReadOptions | undefined): DiskReader {
+    if (options?.background !== true) this.foregroundCalls++;
     return new QueuedReader(this, options);
   }
 

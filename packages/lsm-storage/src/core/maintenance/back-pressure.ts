@@ -33,7 +33,7 @@ export interface BackPressureDependencies
   readonly log: Pick<CommitLog, 'bytesAppended'>;
 }
 
-/** The running pass of garbage collection. The first write during the pass records it. */
+/** The running pass of garbage collection. */
 interface Collection {
   readonly plan: CompactionPlan;
   readonly loggedBytes: number;
@@ -70,8 +70,19 @@ export class BackPressure {
     await this.#stalled(this.#use.clock.pause(pauseMs));
   }
 
-  /** Milliseconds, or at most 0 if the writes are not ahead. Idle work never delays writes. */
+  /** True if writes are slowed down, or soon will be, unless the running compaction is faster. */
+  get isImminent(): boolean {
+    return this.#use.store.current.runs.length >= this.#options.slowdownRuns || this.#bytesAheadOfCollection() > 0;
+  }
+
+  /** Milliseconds, or at most 0 if the writes are within their lead. */
   #pauseForCollection(): number {
+    const excess = this.#bytesAheadOfCollection() - Math.max(MIN_LEAD_BYTES, this.#options.memtableBytes);
+    return Math.min(MAX_COLLECTION_PAUSE_MS, Math.floor(excess / BYTES_PER_PAUSE_MS));
+  }
+
+  /** Idle work never delays writes, so it does not count. */
+  #bytesAheadOfCollection(): number {
     const { compactor, log, store } = this.#use;
     const { plan, shareDone } = compactor.runner;
     if (plan?.reason !== 'garbage' || plan.unhurried === true) return 0;
@@ -84,8 +95,7 @@ export class BackPressure {
     }
     const { loggedBytes, allowance } = this.#collection;
     const earned = allowance * shareDone;
-    const excess = log.bytesAppended - loggedBytes - earned - Math.max(MIN_LEAD_BYTES, this.#options.memtableBytes);
-    return Math.min(MAX_COLLECTION_PAUSE_MS, Math.floor(excess / BYTES_PER_PAUSE_MS));
+    return log.bytesAppended - loggedBytes - earned;
   }
 
   async #stalled(waiting: Promise<void>): Promise<void> {

@@ -46,6 +46,8 @@ export class Compactor {
   #running: Promise<void> | undefined;
   #failure: Error | undefined;
   #stopped = false;
+  /** The calls that wait for compactions. */
+  #waiting = 0;
   /** Limits the disk space of compactions after a larger one ran out of space. */
   #maxBytes = Infinity;
   /** Limits the plans of idle work after a larger one had to give way, until the store is quiet. */
@@ -76,6 +78,10 @@ export class Compactor {
 
   get running(): Promise<void> | undefined {
     return this.#running;
+  }
+
+  get isAwaited(): boolean {
+    return this.#waiting > 0;
   }
 
   /** The time of the next check for expired entries, or `Infinity` if no entry has a deadline. */
@@ -125,12 +131,13 @@ export class Compactor {
     // Fail before the first change. Each plan is made again in its turn, because a rewrite renumbers its run.
     for (const planned of planners) planned();
     let done = 0;
-    await this.#start(async () => {
+    const running = this.#start(async () => {
       for (const planned of planners) {
         if (this.#stopped || !(await this.#attempt(planned()))) return;
         done++;
       }
     });
+    await this.#waitFor(running);
     if (done === planners.length) return;
     throw this.#stopped || this.#failure === undefined ? closed() : this.#failure;
   }
@@ -140,7 +147,7 @@ export class Compactor {
     const { store } = this.#use;
     let runs: readonly Run[] | undefined;
     for (this.keepUp(); this.#running !== undefined; this.keepUp()) {
-      await this.#running;
+      await this.#waitFor(this.#running);
       if (this.#failure !== undefined) throw this.#failure;
       if (store.current.runs === runs) return;
       runs = store.current.runs;
@@ -157,13 +164,20 @@ export class Compactor {
     await this.#idle();
     const plan = planned();
     if (plan === undefined) return;
-    await this.#start(() => this.#attempt(plan));
+    await this.#waitFor(this.#start(() => this.#attempt(plan)));
     if (this.#failure !== undefined) throw this.#failure;
   }
 
   async #idle(): Promise<void> {
-    while (this.#running !== undefined) await this.#running;
+    while (this.#running !== undefined) await this.#waitFor(this.#running);
     if (this.#stopped) throw closed();
+  }
+
+  /** Adds no delay to `running`, so that the caller can start its work before any other does. */
+  #waitFor(running: Promise<void>): Promise<void> {
+    this.#waiting++;
+    void running.then(() => this.#waiting--);
+    return running;
   }
 
   #start(work: () => Promise<unknown>): Promise<void> {

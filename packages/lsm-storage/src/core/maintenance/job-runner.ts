@@ -113,8 +113,7 @@ export class JobRunner {
   }
 
   async run(job: Job, control: JobControl): Promise<JobResult> {
-    const bytesPerSecond = job.kind === 'compaction' ? job.bytesPerSecond : 0;
-    const here = () => runJob(job, this.portsFor(control, bytesPerSecond));
+    const here = () => runJob(job, this.portsFor(control));
     const { fileSystem } = this.#use;
     // A worker thread has no lock, so it would not notice that the directory was replaced.
     if (fileSystem.assertLocked !== undefined) await fileSystem.assertLocked();
@@ -132,9 +131,9 @@ export class JobRunner {
     }
   }
 
-  portsFor(control: JobControl, bytesPerSecond = 0): JobPorts {
+  portsFor(control: JobControl): JobPorts {
     const { fileSystem, codec, clock } = this.#use;
-    return { fileSystem, codec, control, pace: pacer(bytesPerSecond, clock) };
+    return { fileSystem, codec, control, pace: pacer(() => control.bytesPerSecond?.() ?? 0, clock) };
   }
 
   /** The error from the last call of `purge.rules`, if it threw. */

@@ -3,11 +3,12 @@
 import { StorageError } from '../base/errors.ts';
 import type { CommitLog } from '../commit-log/commit-log.ts';
 import type { GroupCommit } from '../commit-log/group-commit.ts';
-import type { DiskReader } from '../io/read-queue.ts';
+import type { DiskReader, ReadQueue } from '../io/read-queue.ts';
 import type { ResolvedOptions } from '../options/options.ts';
 import type { StoragePorts } from '../ports/storage-ports.ts';
 import type { Store } from '../store/store.ts';
 import { BackPressure } from './back-pressure.ts';
+import { CompactionPace } from './compaction-pace.ts';
 import { Compactor } from './compactor.ts';
 import { DiskBudget } from './disk-budget.ts';
 import { DroppedValues } from './dropped-values.ts';
@@ -27,6 +28,7 @@ export interface MaintenanceDependencies extends Omit<StoragePorts, 'manifest'> 
   readonly hasDroppedValues: boolean;
   /** Reads the samples for planning compactions. */
   readonly reader: DiskReader;
+  readonly readQueue: ReadQueue;
   /** Called only after a write or before a flush. */
   readonly commits: () => GroupCommit;
 }
@@ -63,7 +65,9 @@ export class Maintenance {
       },
     });
     const done = (): void => this.#changed();
-    this.compactor = new Compactor({ store, jobs, clock, commits, reader, budget, dropped, findRoom, done }, options);
+    const isUrgent = (): boolean => this.compactor.isAwaited || this.pressure.isImminent;
+    const pace = new CompactionPace({ ...dependencies, budget, isUrgent }, options.scaling);
+    this.compactor = new Compactor({ ...dependencies, jobs, budget, dropped, pace, findRoom, done }, options);
     const { flusher, compactor } = this;
     this.pressure = new BackPressure({ store, log, clock, flusher, compactor }, options);
     const switchMemtable = (): void => {

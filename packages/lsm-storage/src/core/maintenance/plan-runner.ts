@@ -11,6 +11,7 @@ import type { ResolvedOptions } from '../options/options.ts';
 import type { JobProgress } from '../ports/jobs.ts';
 import type { AddedRun, RunDescription } from '../ports/manifest.ts';
 import type { Store } from '../store/store.ts';
+import type { CompactionPace } from './compaction-pace.ts';
 import type { DiskBudget } from './disk-budget.ts';
 import type { DroppedValues } from './dropped-values.ts';
 import type { JobRunner } from './job-runner.ts';
@@ -21,6 +22,7 @@ export interface PlanRunnerDependencies {
   readonly budget: DiskBudget;
   readonly dropped: DroppedValues;
   readonly commits: () => GroupCommit;
+  readonly pace: Pick<CompactionPace, 'bytesPerSecond'>;
   /** Called after runs were merged or dropped, or the estimates changed. */
   readonly done: () => void;
 }
@@ -146,7 +148,7 @@ export class PlanRunner {
   }
 
   async #runStep(pass: Pass, step: Step): Promise<void> {
-    const { jobs, dropped, store } = this.#use;
+    const { jobs, dropped, store, pace } = this.#use;
     const { plan, control, fragmentBytes } = pass;
     const bytesTotal = bytesOf(step.inputs) + relocatedBytes(plan.relocate, step.inputs);
     const inputs = new Set(step.inputs.map((file) => file.firstSequence)).size;
@@ -159,7 +161,11 @@ export class PlanRunner {
     this.#report({ ...progress, stage: 'begun' });
     try {
       const job = await jobs.planCompaction(plan, step, fragmentBytes);
-      const result = await jobs.run(job, { cancelled: () => control.cancelled(), progressed });
+      const bytesPerSecond = (): number => {
+        const rate = Math.min(job.bytesPerSecond || Infinity, pace.bytesPerSecond());
+        return rate === Infinity ? 0 : rate;
+      };
+      const result = await jobs.run(job, { cancelled: () => control.cancelled(), progressed, bytesPerSecond });
       const added = result.added === undefined ? [] : [result.added, ...(result.further ?? [])];
       await dropped.add(result.droppedValueBytes ?? 0);
       pass.freedValueBytes += await this.#replace(step.removed, added);

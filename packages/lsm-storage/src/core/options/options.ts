@@ -75,7 +75,7 @@ export interface StorageOptions {
    * the relocation slow down, by at most 10 ms for each group. Larger: faster overwrites, in more space.
    */
   readonly garbageRatio?: number;
-  /** Bytes per second that compactions may read and write; default 0: no limit. */
+  /** Bytes per second that compactions may read and write at most; default 0: no fixed limit. */
   readonly compactionBytesPerSecond?: number;
   /** Writes slow down above `slowdownRuns` runs and stop above `stopRuns`; defaults 24 and 48. */
   readonly slowdownRuns?: number;

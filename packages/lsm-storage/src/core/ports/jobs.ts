@@ -16,6 +16,8 @@ export interface JobControl {
   cancelled(): boolean;
   /** Called periodically during a compaction, never after it settled. Must not throw. */
   progressed?(progress: JobProgress): void;
+  /** Polled during a compaction: its present rate limit, or 0 for none. It never exceeds the limit in the job. */
+  bytesPerSecond?(): number;
 }
 
 export interface Jobs {

@@ -1,0 +1,80 @@
+/**
+ * Spreads compactions over time while the store serves requests: their rate follows the rate of the writes. A low thread
+ * priority is not enough, because all threads of a process share its CPU quota and its disk.
+ */
+
+import type { CommitLog } from '../commit-log/commit-log.ts';
+import { tierShape } from '../compaction/tiers.ts';
+import { storeBytesOf } from '../compaction/working-space.ts';
+import type { ReadQueue } from '../io/read-queue.ts';
+import { monotonicMsOf, type StorageClock } from '../ports/clock.ts';
+import type { Store } from '../store/store.ts';
+import type { DiskBudget } from './disk-budget.ts';
+
+/** The load is measured over this time. After so long without a request, compactions run at full speed. */
+const WINDOW_MS = 250;
+/** The rate without writes is at least this, and enough for the size of the store in `MAX_SECONDS_PER_STORE`. */
+const MIN_BYTES_PER_SECOND = 4 * 1024 * 1024;
+const MAX_SECONDS_PER_STORE = 4 * 60 * 60;
+/** Each written byte lets compactions read and write this many bytes, and one more for each run. */
+const BYTES_PER_WRITTEN_BYTE = 2;
+
+export interface CompactionPaceDependencies {
+  readonly store: Store;
+  readonly clock: StorageClock;
+  readonly log: Pick<CommitLog, 'bytesAppended'>;
+  readonly readQueue: Pick<ReadQueue, 'foregroundCalls'>;
+  readonly budget: Pick<DiskBudget, 'isShort'>;
+  /** True if a caller waits for the compaction, or writes soon will. */
+  readonly isUrgent: () => boolean;
+}
+
+/** The counters at the start of a window. */
+interface Sample {
+  readonly atMs: number;
+  readonly writtenBytes: number;
+  readonly reads: number;
+}
+
+export class CompactionPace {
+  readonly #use: CompactionPaceDependencies;
+  /** Leveled compaction rewrites an entry this many times as often as tiered compaction. */
+  readonly #rewritesPerTier: number;
+  #sample: Sample;
+  #bytesPerSecond = Infinity;
+
+  constructor(dependencies: CompactionPaceDependencies, scaling: number) {
+    const { growth, threshold } = tierShape(scaling);
+    this.#use = dependencies;
+    this.#rewritesPerTier = growth / threshold;
+    this.#sample = this.#takeSample();
+  }
+
+  /** Returns the present limit for reads and writes together, or `Infinity`. */
+  bytesPerSecond(): number {
+    const sample = this.#takeSample();
+    // A clock without `monotonicMs` may be set back.
+    if (Math.abs(sample.atMs - this.#sample.atMs) >= WINDOW_MS) {
+      this.#bytesPerSecond = this.#rateBetween(this.#sample, sample);
+      this.#sample = sample;
+    }
+    return this.#bytesPerSecond === Infinity || this.#use.isUrgent() ? Infinity : this.#bytesPerSecond;
+  }
+
+  #rateBetween(start: Sample, end: Sample): number {
+    const { store, budget } = this.#use;
+    const writtenBytes = end.writtenBytes - start.writtenBytes;
+    const hadRequests = writtenBytes > 0 || end.reads > start.reads;
+    if (!hadRequests || budget.isShort) return Infinity;
+    const writeRate = (1000 * writtenBytes) / Math.abs(end.atMs - start.atMs);
+    // Runs pile up if the rate is too low for the merges, and so raise it.
+    const factor = (BYTES_PER_WRITTEN_BYTE + store.current.runs.length) * this.#rewritesPerTier;
+    const baseRate = Math.max(MIN_BYTES_PER_SECOND, storeBytesOf(store) / MAX_SECONDS_PER_STORE);
+    return baseRate + factor * writeRate;
+  }
+
+  #takeSample(): Sample {
+    const { clock, log, readQueue } = this.#use;
+    return { atMs: monotonicMsOf(clock), writtenBytes: log.bytesAppended, reads: readQueue.foregroundCalls };
+  }
+}
