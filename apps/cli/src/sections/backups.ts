@@ -83,7 +83,7 @@ export const backups: Section = {
         'ignore-room': flag('write even if a node seems to lack disk space, and do not pause for it'),
         ...keyFile,
         ...aws,
-        yes: { ...yes, help: 'do not ask before --as replaces a keyspace, or an old restore resumes' },
+        yes: { ...yes, help: 'do not ask before --as replaces data, or an old restore resumes' },
         ca,
       },
       args: [0, 0],
