@@ -1,5 +1,6 @@
 /** Sends each key to its owners, with the same ring that the nodes use. A bundle for browsers leaves this out. */
 import { ringOf, tokenOf } from '@kv/hash-ring';
+import { leastLoadedFirst } from './least-loaded.ts';
 import type { Owners, Place } from './placement.ts';
 
 /** Any node can coordinate any request, but no request is tried at more of them than this. */
@@ -13,6 +14,7 @@ export const onRing: Place = ({ members, owners: firstOwners, keyspaces }, seeds
     members.filter(({ dataCentre }) => home !== undefined && dataCentre === home).map(({ id }) => id),
   );
   const isNear = ({ id }: { readonly id: string }): boolean => near.has(id);
+  const centreById = new Map(members.map(({ id, dataCentre }) => [id, dataCentre]));
   const addressOf = ({ id }: { readonly id: string }): string => addressById.get(id) ?? id;
   /** By number of replicas and partition. Filled on first use. */
   const found = new Map<number, (Owners | undefined)[]>(keyspaces.map(({ replicas }) => [replicas, []]));
@@ -22,10 +24,16 @@ export const onRing: Place = ({ members, owners: firstOwners, keyspaces }, seeds
     const owners = lists.of(partition);
     const all = [...owners, ...lists.fallbacks(partition)];
     const ordered = [...all.filter(isNear), ...all.filter((server) => !isNear(server))];
-    const addresses = new Set(ordered.slice(0, maxMembers).map(addressOf));
+    const tried = new Set(ordered.slice(0, maxMembers).map(addressOf));
+    const addresses = [...tried, ...seeds.filter((seed) => !tried.has(seed))];
+    const orderedOwners = ordered.filter((server) => owners.includes(server));
+    // A level such as `local-quorum` means the data centre of the coordinator, so that must not change.
+    const centre = centreById.get(ordered[0]?.id ?? '');
+    const alternatives = orderedOwners.filter(({ id }) => centreById.get(id) === centre).map(addressOf);
     return {
-      addresses: [...addresses, ...seeds.filter((seed) => !addresses.has(seed))],
-      replicas: ordered.filter((server) => owners.includes(server)).map(addressOf),
+      addresses,
+      replicas: orderedOwners.map(addressOf),
+      byLoad: (loadOf) => leastLoadedFirst(addresses, alternatives, loadOf),
     };
   };
 

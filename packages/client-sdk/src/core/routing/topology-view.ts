@@ -105,9 +105,12 @@ export class TopologyView {
     const keyspace = this.keyspace(name);
     const needed = checkQuorum(quorum, keyspace, this.#fitQuorum);
     const { id, mode, conflict, ttlMs = 0 } = keyspace;
-    const { addresses, replicas } = this.#placement.ownersOf(keyspace.replicas, partition);
+    const owners = this.#placement.ownersOf(keyspace.replicas, partition);
+    const { addresses, replicas } = owners;
+    // Strong keys have a preferred coordinator.
+    const byLoad = mode === 'strong' ? undefined : owners.byLoad;
     const { epoch, nameOf } = this;
-    return { keyspaceId: id, mode, epoch, partition, needed, ttlMs, addresses, replicas, conflict, nameOf };
+    return { keyspaceId: id, mode, epoch, partition, needed, ttlMs, addresses, replicas, byLoad, conflict, nameOf };
   }
 
   /** The destination of a request that concerns no keyspace: any node can serve it. */

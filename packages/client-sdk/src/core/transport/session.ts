@@ -99,8 +99,18 @@ export function greetingMsAt(address: string): number {
   return isWebSocketUrl(address) ? webSocketGreetingMs : defaultGreetingMs;
 }
 
+export type NodeLoad = Pick<Session, 'lastPlainMs' | 'plainInFlight' | 'quickestMs'>;
+
+/** True for a get, put or delete of one key. Unlike a watch or a scan, it takes long only if its node is slow. */
+export function isPlain(message: Message | undefined): boolean {
+  return message?.type === 'get' || message?.type === 'put' || message?.type === 'delete';
+}
+
 export class Session {
   readonly address: string;
+  /** The unanswered {@link isPlain} requests, and the latency of the last answered one. */
+  plainInFlight = 0;
+  lastPlainMs = 0;
   readonly #handlers: SessionHandlers;
   readonly #link: Link;
   /** A client trusts its node, so a long frame gets all its memory at once. */
@@ -186,7 +196,15 @@ export class Session {
 
   /** Sends a request as soon as the node has said hello and the window has room. The session must not be closed. */
   ask(waiter: Waiter): PendingRequest {
-    const pending: PendingRequest = { session: this, waiter, operationId: 0, bytes: 0, deadline: undefined, sentAt: 0 };
+    const pending: PendingRequest = {
+      session: this,
+      waiter,
+      operationId: 0,
+      bytes: 0,
+      deadline: undefined,
+      sentAt: 0,
+      isPlain: false,
+    };
     if (this.#state === 'open' && !this.#isFull) this.#send(pending, waiter);
     else this.#unsent.add(pending);
     return pending;
@@ -238,6 +256,7 @@ export class Session {
       const given = withoutRelease4(this.#features, withoutRelease5(this.#features, waiter.message(pending)));
       const message = this.#handlers.understoodWith?.(this.#features, given) ?? given;
       isScan = message.type === 'scan';
+      pending.isPlain = isPlain(message);
       const header = waiter.header(pending.operationId);
       const trace = header.traceparent && traceWith(this.#features, header.traceparent);
       frame = encodeTraced(header, message, trace, this.#link.framePool);
@@ -249,6 +268,7 @@ export class Session {
     pending.bytes = frame.length + overheadBytes;
     this.#sent.add(pending);
     this.#sentBytes += pending.bytes;
+    if (pending.isPlain) this.plainInFlight += 1;
     // Decoding a page of a scan blocks the event loop, so the request for the next page must leave first.
     this.#link.send(frame, isScan);
   }
@@ -298,6 +318,10 @@ export class Session {
     if (pending === undefined) return;
     this.#sent.delete(pending);
     this.#sentBytes -= pending.bytes;
+    if (pending.isPlain) {
+      this.plainInFlight -= 1;
+      this.lastPlainMs = ageMs;
+    }
     this.#quickestMs = Math.min(this.#quickestMs, ageMs);
     this.#lagMs = Math.min(this.#lagMs, ageMs);
     if (pending.waiter === undefined) this.#owed.answered(pending.operationId);
@@ -348,6 +372,7 @@ export interface PendingRequest {
   /** The deadline that the node got, in monotonic milliseconds. */
   deadline: number | undefined;
   sentAt: number;
+  isPlain: boolean;
 }
 
 const refusals: ReadonlyMap<string, LossCause> = new Map([

@@ -3,7 +3,7 @@ import type { Hello } from '@kv/wire';
 import { KvError } from '../values/errors.ts';
 import type { ClientPorts, Timer } from './ports.ts';
 import { Reachability } from './reachability.ts';
-import { type LossCause, Session, type SessionHandlers } from './session.ts';
+import { type LossCause, type NodeLoad, Session, type SessionHandlers } from './session.ts';
 
 export interface SessionsHandlers extends Pick<SessionHandlers, 'understoodWith'> {
   /** A frame has arrived from the node at this address. */
@@ -89,6 +89,10 @@ export class Sessions {
   isOpen(address: string): boolean {
     return this.#sessions.get(address)?.isOpen === true;
   }
+
+  /** Undefined for a node that has failed, or has no session. */
+  readonly loadOf = (address: string): NodeLoad | undefined =>
+    this.#reachability.hasFailed(address) ? undefined : this.#sessions.get(address);
 
   /** As {@link Reachability.isUnreached}. */
   isUnreached(address: string): boolean {

@@ -1,0 +1,32 @@
+import { expect, it } from 'vitest';
+import { writeReply } from '../../testing/fake-answers.ts';
+import { FakeCluster } from '../../testing/fake-cluster.ts';
+
+/** Returns the share of the puts that the first node gets from 16 callers. */
+async function shareOfFirst(worksForMs: number, centres: readonly string[] = []) {
+  const cluster = new FakeCluster();
+  for (const [index, node] of cluster.nodes.entries()) node.dataCentre = centres[index];
+  const values = (await cluster.connect()).keyspace();
+  cluster.everywhere(writeReply(cluster, 'applied'));
+  cluster.node(0).worksForMs = worksForMs;
+  const count = 2000;
+  let next = 0;
+  const keepWriting = async () => {
+    while (next < count) await values.set(`key-${next++}`, 1);
+  };
+  await cluster.settle(Promise.all(Array.from({ length: 16 }, keepWriting)));
+  const firstAttempts = cluster.nodes.reduce((sum, node) => sum + node.got('put').length, 0);
+  return cluster.node(0).got('put').length / firstAttempts;
+}
+
+it('a node that answers slowly gets few of its keys', async () => {
+  expect(await shareOfFirst(90)).toBeLessThan(0.1);
+});
+
+it('a node that answers in time keeps its keys, although the others are quicker', async () => {
+  expect(await shareOfFirst(40)).toBeGreaterThan(0.3);
+});
+
+it('a slow node keeps its keys if the other replicas are in another data centre', async () => {
+  expect(await shareOfFirst(90, ['east', 'west', 'west'])).toBeGreaterThan(0.25);
+});
