@@ -46,6 +46,7 @@ export class Scheduler {
   /** The number of steps in progress. */
   #running = 0;
   #creditMs = maxCreditMs;
+  #chargedMs = 0;
   /** The clock's `monotonicMs` and `busyMs` up to which the credit is calculated. */
   #accountedAt: number;
   #accountedBusyMs: number;
@@ -71,6 +72,12 @@ export class Scheduler {
       this.#account();
       this.#running -= 1;
     }
+  }
+
+  /** The busy time so far in which a step was in progress, in milliseconds. */
+  chargedMs(): number {
+    this.#account();
+    return this.#chargedMs;
   }
 
   stop(): void {
@@ -123,6 +130,7 @@ export class Scheduler {
     const earnedMs = guaranteedShare * busyMs + idleWeight * idleMs;
     const spentMs = this.#running > 0 ? busyMs : 0;
     this.#creditMs = Math.max(-maxDebtMs, Math.min(maxCreditMs, this.#creditMs + earnedMs - spentMs));
+    this.#chargedMs += spentMs;
     this.#accountedAt = now;
     this.#accountedBusyMs = totalBusyMs;
   }

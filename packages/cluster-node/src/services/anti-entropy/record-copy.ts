@@ -26,15 +26,19 @@ interface RecordCopyParts extends Uses<'clock' | 'deadlineClock' | 'options' | '
   readonly topology: () => PlacedTopology;
 }
 
+/** The expected size falls by at most this factor with each record. */
+const sizeDecay = 0.8;
+
 export class RecordCopy {
   readonly #parts: RecordCopyParts;
   readonly #window: SendWindow;
-  /** The size of the last value that was copied. A record's own size is unknown until it has arrived. */
-  #expectedBytes = 0;
+  /** The size of the largest recent value. A record's own size is unknown until it has arrived. */
+  #expectedBytes: number;
 
   constructor(parts: RecordCopyParts) {
     this.#parts = parts;
     this.#window = new SendWindow(parts);
+    this.#expectedBytes = parts.options.maxValueBytes;
   }
 
   /**
@@ -70,7 +74,7 @@ export class RecordCopy {
     // repairs it.
     if (isDropped(held) && !isExpired(held, this.#parts.deadlineClock())) return false;
     const { meta, value } = held;
-    this.#expectedBytes = value.length;
+    this.#noteSize(value.length);
     // The receiver checks this record like any other write.
     const write = { type: 'repair-write', partition, key, meta, value, watermark: readUnder } as const;
     const isScheduled = background && this.#parts.handshake.knowsFeature(to, features.release6);
@@ -89,7 +93,7 @@ export class RecordCopy {
     if (held.type === 'error') return false;
     if (held.accepted?.value === undefined) return held.accepted === undefined;
     const { ballot, value } = held.accepted;
-    this.#expectedBytes = value.value.length;
+    this.#noteSize(value.value.length);
     const taken = await this.#ask(to, recordKey, { type: 'accept', partition, key, ballot, value });
     if (taken.type === 'error' || taken.outcome === 'accepted') return taken.type !== 'error';
     await this.confirm(recordKey);
@@ -101,6 +105,10 @@ export class RecordCopy {
       background,
     });
     return after.type !== 'error' && after.accepted !== undefined && compareBallots(after.accepted.ballot, ballot) >= 0;
+  }
+
+  #noteSize(bytes: number): void {
+    this.#expectedBytes = Math.max(bytes, sizeDecay * this.#expectedBytes);
   }
 
   /** True if the owner answers, and its record has exactly this version, encoded as in hash trees. */

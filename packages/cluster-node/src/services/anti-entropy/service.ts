@@ -22,7 +22,8 @@ export function antiEntropyService(parts: AntiEntropyParts): Service {
   const compare: Handler<ExchangeQuestion> = {
     requires: { ...atOwner, orReceiver: true },
     serve(message, range, reply, { from, deadline }) {
-      if ('background' in message && hintTraffic.isReceiving) return reply(receivingHints);
+      const beginsExchange = message.type === 'tree-compare' && message.level === 1;
+      if (beginsExchange && message.background === true && hintTraffic.isReceiving) return reply(receivingHints);
       const { partitions } = topology().state;
       const answer = (): void => {
         if (topology().state.partitions !== partitions) return reply(splitSince);

@@ -280,7 +280,7 @@ export class DamageRepair implements Service {
   }
 
   async #repair(repair: RangeRepair): Promise<void> {
-    const { repairer, topology } = this.#parts;
+    const { ready, repairer, topology, trees } = this.#parts;
     const { range, sealed, compared } = repair;
     const kind = kindIn(topology(), range);
     if (kind === undefined) return;
@@ -290,7 +290,11 @@ export class DamageRepair implements Service {
     const others = this.#othersOf(range).filter((other) => isStrong || !isVacant(other));
     const seal = (other: string): Promise<boolean> => this.#sealAt(other, repair);
     if (isStrong && !(await this.#withEach(others, sealed, seal, repair))) return;
-    if (!repairer.isCounted(range)) return;
+    if (!repairer.isCounted(range)) {
+      // In the background this tree would wait for the scheduler, and after a crash for all other trees.
+      while (ready() && (await trees.buildRange(range)));
+      return;
+    }
     const compare = (other: string): Promise<boolean> =>
       new Promise((done) => repairer.compare(range, other, done, false));
     if (await this.#withEach(others, compared, compare, repair)) await this.#lift(repair);

@@ -38,3 +38,11 @@ it('hints that never end delay repair for ten intervals', () => {
   const receive = () => (replica.hintsReceived += 1);
   expect([elapse(599_000, receive), elapse(2000, receive), elapse(60_000, receive)]).toEqual([['b', 'c'], [], []]);
 });
+
+it('a trickle of hints with short pauses counts towards the same ten intervals', () => {
+  const { replica, elapse } = node();
+  let ticks = 0;
+  const trickle = () => (replica.hintsReceived += Number(ticks++ % 8 === 0));
+  elapse(600_000, trickle);
+  expect(elapse(250, trickle)).toEqual([]);
+});

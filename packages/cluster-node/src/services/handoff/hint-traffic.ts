@@ -9,7 +9,7 @@ export interface HintTrafficParts extends Uses<'clock' | 'options' | 'self'> {
   readonly replica: { readonly hintsReceived: number };
 }
 
-/** An unbroken series of deliveries to one owner. Its times are monotonic milliseconds. */
+/** The deliveries to one owner since they last paused for a whole repair interval. Its times are monotonic milliseconds. */
 interface Replay {
   /** The number of hints that the owner has got since this node started. */
   readonly delivered: number;
@@ -17,7 +17,7 @@ interface Replay {
   readonly lastAt: number;
 }
 
-/** A replay is over when it has delivered nothing for this long. It exceeds the longest wait in the scheduler. */
+/** Repair goes on when nothing was delivered for this long. It exceeds the longest wait in the scheduler. */
 const quietMs = 1500;
 /** Repair waits for at most this many of its intervals: an owner that is always late always gets hints. */
 const maxIntervals = 10;
@@ -49,10 +49,12 @@ export class HintTraffic {
   }
 
   #note(owner: string, delivered: number): void {
-    const now = this.#parts.clock.monotonicMs();
+    const { clock, options } = this.#parts;
+    const now = clock.monotonicMs();
     const last = this.#replays.get(owner);
     if (delivered === (last?.delivered ?? 0)) return;
-    const beganAt = last !== undefined && now - last.lastAt < quietMs ? last.beganAt : now;
+    const maxPauseMs = Math.max(quietMs, options.repairIntervalMs);
+    const beganAt = last !== undefined && now - last.lastAt < maxPauseMs ? last.beganAt : now;
     this.#replays.set(owner, { delivered, beganAt, lastAt: now });
   }
 

@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest';
-import { diskLoadBetween, diskShareOf } from './load-meter.ts';
+import { createCounters } from '../../base/counters.ts';
+import { VirtualTime } from '../../testing/virtual-time.ts';
+import { diskLoadBetween, diskShareOf, LoadMeter } from './load-meter.ts';
 
 const idle = { diskReads: 0, diskReadMs: 0, syncs: 0, syncMs: 0, stalledMs: 0, stops: 0 };
 
@@ -33,4 +35,25 @@ it.each([
 ])('the share of a disk %s', (_, bytes, share) => {
   const stored = { runBytes: 60, valueBytes: 700, garbageBytes: 0, segmentBytes: 40, compactionFailure: undefined };
   expect(diskShareOf({ ...stored, ...bytes }, 200)).toBeCloseTo(share);
+});
+
+it.each([
+  ['without background work', 0.7, 0, 0.7],
+  ['that background work fills', 0.86, 860, 0.43],
+  ['that is saturated beside background work', 1, 500, 0.75],
+])('the load of an event loop %s', (_, utilisation, chargedMs, load) => {
+  const clock = new VirtualTime();
+  const meter = new LoadMeter({
+    clock,
+    counters: createCounters(),
+    disk: {},
+    durations: {},
+    engine: { stats: () => idle },
+    options: { storage: {} },
+    scheduler: { chargedMs: () => (clock.monotonicMs() === 0 ? 0 : chargedMs) },
+    topology: () => ({ state: { members: [] } }),
+    traffic: { hotSpot: () => undefined },
+  } as never);
+  clock.advance(1000);
+  expect(meter.measure(utilisation).loop).toBeCloseTo(load);
 });

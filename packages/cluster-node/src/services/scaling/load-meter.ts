@@ -8,7 +8,9 @@ import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { TrafficMeter } from '../activity/traffic-meter.ts';
 
 export interface LoadMeterParts
-  extends Uses<'clock' | 'counters' | 'diskSpace' | 'durations' | 'engine' | 'latencies' | 'options' | 'self'> {
+  extends Uses<
+    'clock' | 'counters' | 'diskSpace' | 'durations' | 'engine' | 'latencies' | 'options' | 'scheduler' | 'self'
+  > {
   readonly disk: DiskWatch;
   readonly handBack: { readonly deletableBytes: number };
   readonly topology: () => PlacedTopology;
@@ -22,6 +24,8 @@ interface Reading {
   readonly answered: number;
   readonly refused: number;
   readonly storage: StorageStats;
+  /** See `Scheduler.chargedMs`. */
+  readonly chargedMs: number;
 }
 
 type DiskCounts = Pick<StorageStats, 'diskReads' | 'diskReadMs' | 'syncs' | 'syncMs' | 'stalledMs' | 'stops'>;
@@ -34,6 +38,12 @@ const defaultReadsInFlight = 32;
 /** A sync takes this long only if the disk has more to write than it can take. */
 const overloadedSyncMs = 50;
 
+/**
+ * Background work takes the CPU time that requests leave, which is no reason to add a node. Requests run beside its
+ * steps, so this share of their time counts as background work. A saturated node then still reports 0.75.
+ */
+const backgroundShare = 0.5;
+
 export class LoadMeter {
   readonly #parts: LoadMeterParts;
   #last: Reading;
@@ -43,8 +53,8 @@ export class LoadMeter {
     this.#last = this.#read();
   }
 
-  /** Returns the load since the last call. */
-  measure(): Omit<MemberLoad, 'loop'> {
+  /** Returns the load since the last call. @param utilisation of the event loop in that time, from 0 to 1 */
+  measure(utilisation: number): MemberLoad {
     const { self, disk, diskSpace, handBack, latencies, options, topology, traffic } = this.#parts;
     const [before, now] = [this.#last, this.#read()];
     this.#last = now;
@@ -55,7 +65,9 @@ export class LoadMeter {
     const readsInFlight = options.storage.readsInFlight ?? defaultReadsInFlight;
     const hotSpot = traffic.hotSpot();
     const freeBytes = diskSpace && diskSpace().free + handBack.deletableBytes;
+    const background = (backgroundShare * (now.chargedMs - before.chargedMs)) / ms;
     return {
+      loop: Math.max(0, utilisation - background),
       operations: (answered * 1000) / ms,
       disk: freeBytes === undefined ? 0 : diskShareOf(now.storage, freeBytes, options.storage.garbageRatio),
       // The median over the other members: one slow member is no sign of overload.
@@ -67,12 +79,12 @@ export class LoadMeter {
   }
 
   #read(): Reading {
-    const { clock, counters, durations, engine } = this.#parts;
+    const { clock, counters, durations, engine, scheduler } = this.#parts;
     const storage = engine.stats();
     const answered = (Object.keys(durations) as RequestCounter[]).reduce((sum, name) => sum + counters[name], 0);
     // Other refusals come from overload, which is a measure of its own, or from a crowded key, which no further server relieves.
     const refused = counters.memoryRefusals + storage.droppedReads;
-    return { at: clock.monotonicMs(), answered, refused, storage };
+    return { at: clock.monotonicMs(), answered, refused, storage, chargedMs: scheduler.chargedMs() };
   }
 }
 

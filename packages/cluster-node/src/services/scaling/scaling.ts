@@ -96,7 +96,7 @@ export class Scaling implements Service {
     const now = clock.monotonicMs();
     if (this.#ports === undefined || now < this.#nextAt) return;
     this.#nextAt = now + everyMs;
-    const load = { ...this.#meter.measure(), loop: this.#ports.loop() };
+    const load = this.#meter.measure(this.#ports.loop());
     const decider = leader();
     if (decider === self) {
       this.#loads.set(self, { at: now, value: load });
