@@ -1,3 +1,4 @@
+import { builtinModules } from 'node:module';
 import nx from '@nx/eslint-plugin';
 import tseslint from 'typescript-eslint';
 import * as jsonParser from 'jsonc-eslint-parser';
@@ -94,53 +95,7 @@ const layersOf = {
 };
 
 /** Every module of Node, those included that are known only by their `node:` name. */
-const namesOfNodeModules = [
-  'assert',
-  'async_hooks',
-  'buffer',
-  'child_process',
-  'cluster',
-  'console',
-  'constants',
-  'crypto',
-  'dgram',
-  'diagnostics_channel',
-  'dns',
-  'domain',
-  'events',
-  'fs',
-  'http',
-  'http2',
-  'https',
-  'inspector',
-  'module',
-  'net',
-  'os',
-  'path',
-  'perf_hooks',
-  'process',
-  'punycode',
-  'querystring',
-  'readline',
-  'repl',
-  'sea',
-  'sqlite',
-  'stream',
-  'string_decoder',
-  'sys',
-  'test',
-  'timers',
-  'tls',
-  'trace_events',
-  'tty',
-  'url',
-  'util',
-  'v8',
-  'vm',
-  'wasi',
-  'worker_threads',
-  'zlib',
-];
+const namesOfNodeModules = [...builtinModules, 'sea', 'sqlite', 'test'];
 
 /** Modules that would bring clock, network or disk into the core: Node's own, with and without the prefix. */
 const nodeModules = {
