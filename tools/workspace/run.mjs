@@ -1,4 +1,4 @@
-/** `npm run simulate`, `bench`, `e2e`, `example`, `pack`, `format`, `lint`, and `install` for CI: the name of the task is the first argument. */
+/** The smaller npm scripts, such as `npm run simulate`, and `install` for CI. The first argument names the task. */
 import { enter } from './enter.mjs';
 
 enter(() => import('./commands/run-task.mjs'));

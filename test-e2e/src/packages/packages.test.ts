@@ -1,10 +1,11 @@
 /**
- * What users install, as they install it: the package `kv`, the client alone, and the libraries, which are
- * type-checked under both kinds of module resolution, imported, and used against a running cluster.
+ * A release to a registry on loopback, and what users install from it and from its tarballs: the package `kv`, the client
+ * alone, and the libraries, which are type-checked, imported, and used against a running cluster.
  */
 // @module-tag thorough
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { readdirSync, readFileSync } from 'node:fs';
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { text as readText } from 'node:stream/consumers';
@@ -19,7 +20,10 @@ import { isSoak } from '../soak.ts';
 import { makeTemporaryFolder, type TemporaryFolder } from '../temporary-folder.ts';
 import { embeddedJestTest, embeddedNodeTest } from './embedded-tests.ts';
 import { engineJestTest } from './engine-test.ts';
-import { PackedPackages } from './packed-packages.ts';
+import { runFirstExample } from './first-example.ts';
+import { type LocalRegistry, startRegistry, verdaccio } from './local-registry.ts';
+import { Maintainer } from './maintainer.ts';
+import { PackedPackages, pnpm } from './packed-packages.ts';
 
 const run = promisify(execFile);
 
@@ -122,32 +126,131 @@ for (const file of readdirSync(folder, { recursive: true }).filter((name) => nam
 }
 `;
 
+interface Manifest {
+  readonly version: string;
+  readonly private?: boolean;
+}
+
+const manifestIn = (...path: string[]) => JSON.parse(readFileSync(join(...path, 'package.json'), 'utf8')) as Manifest;
+
+const libraries = readdirSync(join(workspace, 'packages')).filter(
+  (name) => !manifestIn(workspace, 'packages', name).private,
+);
+const libraryNames = libraries.map((name) => `@kv/${name}`);
+const kvByAlias = 'kv@npm:@acme/kv';
+
 let folder: TemporaryFolder;
-let libraries: string[];
 let packed: PackedPackages;
+/** The project that has Verdaccio and pnpm. */
+let tools: string;
+let registry: LocalRegistry;
+let maintainer: Maintainer;
 let running: RunningCluster;
-/** From git it takes minutes, so it begins before the other tests. */
-let installedKv: Promise<string>;
+let installedKv: string;
 
 beforeAll(async () => {
-  [folder, running] = await Promise.all([makeTemporaryFolder(), startCluster(1)]);
-  // These two ship only inside the command.
-  libraries = (await readdir(join(workspace, 'packages'))).filter(
-    (name) => !['admin-client', 'local-cluster'].includes(name),
-  );
-  const bundled = ['client-sdk', 'collections', 'embedded'];
-  const parentOf = (name: string) =>
-    small.includes(name) ? 'dist/small' : bundled.includes(name) ? 'dist' : 'packages';
-  const folders = libraries.map((name) => `./${parentOf(name)}/${name}`);
-  packed = await PackedPackages.pack(folder.path, folders);
-  // From git, npm installs all development tools in a clone, bundles there, and then packs the same tarball.
-  installedKv = packed.install('kv', [isSoak ? `git+${pathToFileURL(workspace).href}` : packed.tarballOf('kv')]);
-  installedKv.catch(() => undefined);
-}, 900_000);
+  folder = await makeTemporaryFolder();
+  packed = await PackedPackages.at(folder.path, join(folder.path, 'maintainer/kv/dist-packages'));
+  tools = await packed.install('tools', [verdaccio, pnpm]);
+  registry = await startRegistry(tools);
+  packed.useRegistry(registry.url);
+
+  maintainer = await Maintainer.create(folder.path, registry);
+  await maintainer.follow('npx nx release minor --skip-publish');
+  // These options save Nx four calls of npm for each package.
+  await maintainer.follow('npx nx release publish', '--first-release', `--registry=${registry.url}`, '--tag=latest');
+  await maintainer.follow('npm pkg set name=@acme/kv && npm pkg delete private');
+  await maintainer.follow('npm publish --access public --ignore-scripts');
+  await maintainer.follow('git restore package.json');
+
+  // From git, npm installs all development tools in a clone, bundles there, and then packs the same files.
+  installedKv = await packed.install('kv', [isSoak ? `git+${pathToFileURL(workspace).href}` : kvByAlias]);
+  running = await startCluster(3);
+}, 1_800_000);
 
 afterAll(async () => {
-  await running[Symbol.asyncDispose]();
+  await running?.[Symbol.asyncDispose]();
+  await registry?.[Symbol.asyncDispose]();
   await folder[Symbol.asyncDispose]();
+});
+
+async function expectFirstExample(project: string, name: string): Promise<void> {
+  const { printed, announced } = await runFirstExample(project, name, running.connection);
+  expect(announced).not.toEqual([]);
+  expect(printed).toEqual(announced);
+}
+
+describe('a release', () => {
+  const previous = manifestIn(workspace).version;
+  const [major, minor] = previous.split('.');
+  const version = `${major}.${Number(minor) + 1}.0`;
+
+  it('publishes all 14 libraries and kv with the new version', async () => {
+    expect(libraries).toHaveLength(14);
+    const names = [...libraryNames, '@acme/kv'];
+    const published = registry.log.filter((request) => request.startsWith('PUT '));
+    expect(published.sort()).toEqual(names.map((name) => `PUT /${name}`).sort());
+    for (const name of names) {
+      expect(await (await fetch(registry.url + name)).json()).toMatchObject({ 'dist-tags': { latest: version } });
+    }
+  });
+
+  it('is one tagged commit, which leaves the old version in no manifest, image or command', async () => {
+    expect(await maintainer.run('git tag --points-at HEAD')).toBe(`v${version}\n`);
+    expect(await maintainer.run('git status --porcelain')).toBe('');
+    const old = previous.replaceAll('.', '\\.');
+    const pattern = `^  "version": "${old}"|"@kv/.*"\\^${old}"|newTag: ${old}|${old}\\.tgz|VERSION = .${old}`;
+    expect(await maintainer.run(`git grep -E '${pattern}' -- ':!CHANGELOG.md' || test $? = 1`)).toBe('');
+    expect(await maintainer.run('cat package-lock.json')).not.toMatch(/"resolved": "http/);
+  });
+
+  it('in this test cannot publish to another registry, even if a manifest names one', async () => {
+    const project = join(folder.path, 'elsewhere');
+    await mkdir(project);
+    await using other = await startRegistry(tools);
+    const manifest = { name: 'elsewhere', version: '1.0.0', publishConfig: { registry: other.url } };
+    await writeFile(join(project, 'package.json'), JSON.stringify(manifest));
+    await expect(maintainer.run(`npm publish '${project}'`)).rejects.toThrow('ENEEDAUTH');
+    expect(other.log).toEqual([]);
+  });
+});
+
+describe('pnpm installs from the registry', () => {
+  let home: string;
+
+  beforeAll(async () => {
+    home = await packed.installWithPnpm('pnpm', [kvByAlias, ...libraryNames, 'zod@4'], tools);
+  }, 900_000);
+
+  it.each(['kv', ...libraryNames])('%s, and the first example of its README runs', (name) =>
+    expectFirstExample(home, name),
+  );
+});
+
+describe.each(['npm', 'pnpm'])('%s installs tarballs without asking the registry for @kv', (manager) => {
+  const install = (name: string, tarballs: readonly string[]) =>
+    manager === 'npm'
+      ? packed.install(`npm-${name}`, tarballs)
+      : packed.installWithPnpm(`pnpm-${name}`, tarballs, tools);
+
+  // One bundle with a peer, and the library with the most peers. The example of collections needs more packages.
+  const cases = isSoak ? libraries.filter((name) => name !== 'collections') : ['embedded', 'simulation'];
+
+  it.each(cases)('by the command in the README of %s', { timeout: 900_000 }, async (name) => {
+    const { stdout: readme } = await run('tar', ['-xzOf', packed.tarballOf(`kv-${name}`), 'package/README.md']);
+    const [, files = ''] = /^npm install (.+)$/m.exec(readme) ?? [];
+    const tarballs = files.split(' ').map((file) => join(maintainer.clone, 'dist-packages', file));
+    const before = registry.log.length;
+    const home = await install(name, tarballs);
+    expect(registry.log.slice(before)).toEqual([]);
+    await expectFirstExample(home, `@kv/${name}`);
+  });
+
+  it('but asks for a peer that the command leaves out', async () => {
+    const before = registry.log.length;
+    await install('incomplete', [packed.tarballOf('kv-wire')]);
+    expect(registry.log.slice(before)).toContain('GET /@kv/quorum');
+  });
 });
 
 async function untilPrinted(child: ChildProcess, text: string): Promise<void> {
@@ -166,12 +269,12 @@ it('the client is one package without compiled parts', { timeout: 120_000 }, asy
   expect(stdout.trim()).toBe('applied 36');
 });
 
-describe('the libraries', () => {
+describe('the libraries that npm installs from the registry', () => {
   let home: string;
 
   beforeAll(async () => {
-    const packages = libraries.map((name) => packed.tarballOf(`kv-${name}`));
-    home = await packed.install('libraries', [...packages, '@types/node@20', 'jest@30', 'jest-environment-jsdom@30']);
+    const others = ['zod@4', '@types/node@20', 'jest@30', 'jest-environment-jsdom@30'];
+    home = await packed.install('libraries', [...libraryNames, ...others]);
     const everything = libraries.map((name, index) => `export * as p${index} from '@kv/${name}';`).join('\n');
     await writeFile(join(home, 'src/program.ts'), typedProgram);
     await writeFile(join(home, 'src/commonjs.cts'), commonJsProgram);
@@ -194,6 +297,8 @@ describe('the libraries', () => {
       throw new Error(error.stdout);
     });
   }
+
+  it.each(libraryNames)('run the first example in the README of %s', (name) => expectFirstExample(home, name));
 
   it.each(['es', 'cjs'] as const)('store data from within a bundle (%s)', { timeout: 120_000 }, async (format) => {
     const entry = join(home, 'src/stores.js');
@@ -239,8 +344,10 @@ describe('the libraries', () => {
   });
 });
 
-it('the installed kv runs the first program of the README as it is printed', { timeout: 900_000 }, async () => {
-  const home = await installedKv;
+it('the installed kv runs the first example of its README', () => expectFirstExample(installedKv, 'kv'));
+
+it('the installed kv runs the embedded program of the README as it is printed', { timeout: 900_000 }, async () => {
+  const home = installedKv;
   const [, program = ''] = /^```js\n([\s\S]*?)^```$/m.exec(await readFile(join(workspace, 'README.md'), 'utf8')) ?? [];
   await writeFile(join(home, 'app.mjs'), program);
   const { stdout } = await run(process.execPath, ['app.mjs'], { cwd: home });
@@ -248,14 +355,14 @@ it('the installed kv runs the first program of the README as it is printed', { t
 });
 
 it('the installed kv has no file that fails when a command loads it', { timeout: 900_000 }, async () => {
-  const home = await installedKv;
+  const home = installedKv;
   await writeFile(join(home, 'parse.mjs'), parsingProgram);
   const { stdout } = await run(process.execPath, ['--experimental-vm-modules', 'parse.mjs'], { cwd: home });
   expect(stdout).toBe('');
 });
 
 it('the installed kv starts a cluster and has the client', { timeout: 900_000 }, async () => {
-  const home = await installedKv;
+  const home = installedKv;
   await writeFile(join(home, 'application.js'), application('kv'));
   const [port = 0, , , redisPort = 0] = await findFreePorts(6);
   const address = `127.0.0.1:${port}`;
@@ -284,7 +391,7 @@ it('the installed kv starts a cluster and has the client', { timeout: 900_000 },
 });
 
 it('the installed kv starts a test cluster, restarts a killed node and cleans up', { timeout: 900_000 }, async () => {
-  const home = await installedKv;
+  const home = installedKv;
   const program = `
     import { createRequire } from 'node:module';
     import { startCluster } from 'kv/testing';

@@ -1,55 +1,98 @@
 /** Packs packages of the workspace as a release does, and installs them as users do. */
 import { execFile } from 'node:child_process';
-import { chmod, mkdir, readdir, readFile, symlink, writeFile } from 'node:fs/promises';
+import { readdirSync } from 'node:fs';
+import { chmod, mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { workspace } from '../bundled-command.ts';
 
 const run = promisify(execFile);
 
+/** The last major version for Node 20. */
+export const pnpm = 'pnpm@10.34.9';
+
 export class PackedPackages {
   /** For npm: without the settings of the npm that runs these tests. */
   readonly environment: NodeJS.ProcessEnv;
   readonly #folder: string;
-  readonly #tarballs: readonly string[];
+  readonly #tarballs: string;
+  #registry: string | undefined;
 
-  private constructor(folder: string, environment: NodeJS.ProcessEnv, tarballs: readonly string[]) {
+  private constructor(folder: string, environment: NodeJS.ProcessEnv, tarballs: string) {
     this.#folder = folder;
     this.environment = environment;
     this.#tarballs = tarballs;
   }
 
   /**
-   * @param folder for all that is packed and installed
-   * @param others folders of packages beside `kv`, such as `./packages/wire`. When `kv` is packed, the client is bundled.
+   * @param folder for all that is installed
+   * @param tarballs the folder that has them, or will have them when they are needed
    */
-  static async pack(folder: string, others: readonly string[] = []): Promise<PackedPackages> {
+  static async at(folder: string, tarballs: string): Promise<PackedPackages> {
     const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('npm_'));
     const environment = { ...Object.fromEntries(inherited), ...(await offerPrebuilds(join(folder, 'prebuilds'))) };
-    const target = join(folder, 'tarballs');
-    await mkdir(target);
-    const argv = ['pack', `--pack-destination=${target}`];
-    await run('npm', argv, { cwd: workspace, env: environment });
-    if (others.length > 0) await run('npm', [...argv, ...others], { cwd: workspace, env: environment });
-    const tarballs = (await readdir(target)).map((name) => join(target, name));
     return new PackedPackages(folder, environment, tarballs);
   }
 
+  /**
+   * @param folder for all that is packed and installed
+   * @param others folders of packages beside `kv`, such as `./dist/client-sdk`. When `kv` is packed, the client is bundled.
+   */
+  static async pack(folder: string, others: readonly string[] = []): Promise<PackedPackages> {
+    const target = join(folder, 'tarballs');
+    await mkdir(target);
+    const packed = await PackedPackages.at(folder, target);
+    const argv = ['pack', `--pack-destination=${target}`];
+    await run('npm', argv, { cwd: workspace, env: packed.environment });
+    if (others.length > 0) await run('npm', [...argv, ...others], { cwd: workspace, env: packed.environment });
+    return packed;
+  }
+
+  /** Later projects ask this registry for the scopes `@kv` and `@acme`, and the user's registry for other packages. */
+  useRegistry(url: string): void {
+    this.#registry = url;
+  }
+
   tarballOf(name: string): string {
-    const found = this.#tarballs.find((path) => new RegExp(`/${name}-\\d[^/]*$`).test(path));
+    const found = readdirSync(this.#tarballs).find((file) => new RegExp(`^${name}-\\d`).test(file));
     if (found === undefined) throw new Error(`npm packed no ${name}`);
-    return found;
+    return join(this.#tarballs, found);
   }
 
   /** Makes an empty project with these packages. @param variables more of the environment of npm @returns its folder */
   async install(name: string, packages: readonly string[], variables: NodeJS.ProcessEnv = {}): Promise<string> {
+    const home = await this.#makeProject(name);
+    const argv = ['install', '--prefer-offline', '--allow-git=all', ...packages];
+    await run('npm', argv, { cwd: home, env: { ...this.environment, ...variables } });
+    return home;
+  }
+
+  /** Like {@link install}, with the settings of the manual. @param tools a project that has {@link pnpm} installed */
+  async installWithPnpm(name: string, packages: readonly string[], tools: string): Promise<string> {
+    const home = await this.#makeProject(name);
+    const page = await readFile(join(workspace, 'docs/install.md'), 'utf8');
+    const [, settings = ''] = /^```yaml\n([\s\S]*?)^```$/m.exec(page) ?? [];
+    await writeFile(join(home, 'pnpm-workspace.yaml'), settings);
+    const folders = [`--store-dir=${join(tools, 'pnpm-store')}`, `--cache-dir=${join(tools, 'pnpm-cache')}`];
+    const options = { cwd: home, env: this.environment };
+    await run(join(tools, 'node_modules/.bin/pnpm'), ['add', ...folders, ...packages], options).catch(
+      (error: Error & { stdout: string }) => {
+        throw new Error(`${error.message}\n${error.stdout}`);
+      },
+    );
+    return home;
+  }
+
+  async #makeProject(name: string): Promise<string> {
     const home = join(this.#folder, name);
     await mkdir(join(home, 'src'), { recursive: true });
     // npm 12 needs to be told that it may run install scripts, and install from git.
     const allowScripts = { 'better-sqlite3': true, 'zstd-napi': true };
     await writeFile(join(home, 'package.json'), JSON.stringify({ private: true, type: 'module', allowScripts }));
-    const argv = ['install', '--prefer-offline', '--allow-git=all', ...packages];
-    await run('npm', argv, { cwd: home, env: { ...this.environment, ...variables } });
+    const settings = ['audit=false', 'update-notifier=false'];
+    if (this.#registry !== undefined)
+      settings.push(`@kv:registry=${this.#registry}`, `@acme:registry=${this.#registry}`);
+    await writeFile(join(home, '.npmrc'), `${settings.join('\n')}\n`);
     return home;
   }
 

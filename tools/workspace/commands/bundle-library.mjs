@@ -106,10 +106,9 @@ export async function bundleLibrary(name, dashboard) {
   }
   writeManifests(name, target, dependencies);
   copyFileSync(join(root, 'LICENSE'), join(target, 'LICENSE'));
-  const ours = Object.keys(dependencies).filter((each) => each.startsWith('@kv/'));
-  const tarballs = [`@kv/${name}`, ...ours].map((each) => `kv-${basename(each)}-${manifestOf(name).version}.tgz`);
-  writePages(`packages/${name}`, target, tarballs);
-  if (ours.length > 0) copyForKv(target, join(root, 'dist/kv', name));
+  writePages(`packages/${name}`, target);
+  const importsOurs = Object.keys(dependencies).some((each) => each.startsWith('@kv/'));
+  if (importsOurs) copyForKv(target, join(root, 'dist/kv', name));
 }
 
 /** @param {string} name @param {string} target @param {ReadonlySet<string>} bundled @returns the packages that the code imports */

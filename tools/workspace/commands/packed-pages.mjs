@@ -7,13 +7,12 @@ import { root } from '../places.mjs';
 const codeOrLink = /^```[\s\S]*?^```$|\[([^\]]+)\]\((?!#|[a-z]+:)([^)#\s]+)[^)]*\)|`[^`\n]*`/gm;
 
 /**
- * Copies the pages. The README also gets the command that installs the package.
+ * Copies the pages.
  *
  * @param {string} folder of the package in the repository
  * @param {string} target the folder that is packed
- * @param {readonly string[]} tarballs of the package, and of our packages that it needs
  */
-export function writePages(folder, target, tarballs) {
+export function writePages(folder, target) {
   const docs = join(root, folder, 'docs');
   const files = ['README.md'];
   if (existsSync(docs)) {
@@ -21,11 +20,21 @@ export function writePages(folder, target, tarballs) {
     files.push(...readdirSync(docs).map((name) => `docs/${name}`));
   }
   const packed = new Set(files.map((file) => posix.join(folder, file)));
-  const install = `\`\`\`sh\nnpm install ${tarballs.map((name) => `./${name}`).join(' ')}\n\`\`\`\n\n`;
   for (const file of files.filter((each) => each.endsWith('.md'))) {
-    const text = withoutDeadLinks(posix.join(folder, file), packed);
-    writeFileSync(join(target, file), file === 'README.md' ? text.replace(/^(?=```|## )/m, install) : text);
+    writeFileSync(join(target, file), withoutDeadLinks(posix.join(folder, file), packed));
   }
+}
+
+/**
+ * Puts the command that installs a package before the first example of its README.
+ *
+ * @param {string} target the folder that is packed
+ * @param {readonly string[]} tarballs of the package, and of our packages that it needs
+ */
+export function addInstallCommand(target, tarballs) {
+  const readme = join(target, 'README.md');
+  const install = `\`\`\`sh\nnpm install ${tarballs.map((name) => `./${name}`).join(' ')}\n\`\`\`\n\n`;
+  writeFileSync(readme, readFileSync(readme, 'utf8').replace(/^(?=```|## )/m, install));
 }
 
 /**

@@ -1,17 +1,15 @@
 /** The smaller npm scripts: each installs and builds what it needs quietly, then becomes the program that it runs. */
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from '../build.mjs';
 import { runChild } from '../children.mjs';
-import { install, npmCommand } from '../install.mjs';
-import { shellWord } from '../options.mjs';
-import { listProjects, readJson, root } from '../places.mjs';
+import { install } from '../install.mjs';
+import { listProjects, root } from '../places.mjs';
 import { createProgress } from '../progress.mjs';
 import { Refusal } from '../refusal.mjs';
 import { showTool } from '../tools.mjs';
-import { publishedFolder } from './bundle-library.mjs';
-import { bundlePackages } from './bundle-packages.mjs';
+import { main as packPackages } from './pack-packages.mjs';
 
 /** @typedef {import('../progress.mjs').Progress} Progress */
 
@@ -51,6 +49,7 @@ const tasks = {
   pack: packPackages,
   format: () => showTool('biome', ['format', '--write', '.']),
   lint: (argv) => showTool('nx', ['run-many', '-t', 'lint', ...argv]),
+  affected: (argv) => showTool('nx', ['affected', '-t', 'lint', 'typecheck', 'test', ...argv]),
 };
 
 /** @param {string[]} argv */
@@ -216,42 +215,4 @@ function soakTests(project, times, argv = [], limited = {}) {
     env: { KV_SOAK: String(times), KV_THOROUGH: '1', KV_MODEL_RUNS: '30' },
     ...limited,
   });
-}
-
-/**
- * Puts what people install into one folder as tarballs: `kv`, the client, and every library.
- *
- * @param {string[]} _argv
- * @param {Progress} progress
- */
-async function packPackages(_argv, progress) {
-  const packages = listProjects().filter(
-    ({ folder }) => folder.startsWith('packages/') && !readJson(join(root, folder, 'package.json')).private,
-  );
-  // A file in dist whose source is gone would be published too, so the build starts from nothing.
-  for (const { folder } of packages) rmSync(join(root, folder, 'dist'), { recursive: true, force: true });
-  await build(
-    packages.map(({ name }) => name),
-    progress,
-  );
-  rmSync(join(root, 'dist'), { recursive: true, force: true });
-  await bundlePackages();
-  const target = join(root, 'dist-packages');
-  rmSync(target, { recursive: true, force: true });
-  mkdirSync(target);
-  const [npm, ...argv] = npmCommand();
-  const folders = packages.map(({ folder }) => publishedFolder(basename(folder)));
-  argv.push('pack', `--pack-destination=${target}`, '--loglevel=error', '.', ...folders);
-  const code = await runChild(npm, argv, { cwd: root, output: 'inherit' });
-  if (code === 0) console.log(installCommand(target));
-  return code;
-}
-
-/**
- * @param {string} folder of the tarballs
- * @returns {string} the command that installs `kv` in another project
- */
-export function installCommand(folder) {
-  const { version } = readJson(join(root, 'package.json'));
-  return `npm install ${shellWord(join(folder, `kv-${version}.tgz`))}`;
 }

@@ -6,7 +6,7 @@ import { listFiles, root } from './repository.ts';
 
 const runner = String.raw`(?:npx|bunx|pnpx|npm (?:exec|x)|(?:pnpm|yarn) dlx)(?! --no-install )`;
 const installer = String.raw`(?:npm|pnpm|yarn|bun|deno) (?:i|install|add|update)`;
-const ourName = String.raw`(?:kv|@kv/[\w-]+)(?![\w.:/-])`;
+const ourName = String.raw`(?:kv|@kv/[\w-]+)(?![\w.:/-]|@npm:)`;
 const fetchesOurName = new RegExp(
   [
     String.raw`\b${runner}(?:\s+-[\w=-]*)*\s+${ourName}`,
@@ -35,6 +35,7 @@ it.each([
   ["import 'npm:kv'", true],
   ['npx --no-install kv join -', false],
   ['npm install --global kv-0.4.0.tgz', false],
+  ['npm install kv@npm:@acme/kv', false],
   ['npm run -s kv -- status', false],
 ])('%j fetches one of our names: %s', (command, fetches) => {
   expect(command.match(fetchesOurName) !== null).toBe(fetches);

@@ -9,6 +9,7 @@ import { formatMessage } from 'publint/utils';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { bundledLibraries, publishedFolder, smallLibraries } from '../commands/bundle-library.mjs';
 import { bundlePackages } from '../commands/bundle-packages.mjs';
+import { neededWith, stageTarball } from '../commands/pack-packages.mjs';
 import { programOf } from '../tools.mjs';
 import { relativeLinks } from './markdown-links.ts';
 import { listFiles, listPackages, root } from './repository.ts';
@@ -33,6 +34,7 @@ interface PackageJson {
   readonly name: string;
   readonly private?: boolean;
   readonly exports: Exports;
+  readonly dependencies?: Readonly<Record<string, string>>;
 }
 
 interface VitestFiles {
@@ -49,7 +51,8 @@ beforeAll(async () => {
   await run(process.execPath, [programOf('tsc'), '--build', ...projects], { cwd: root });
   tarballs = mkdtempSync(join(tmpdir(), 'kv-tarballs-'));
   await bundlePackages();
-  packed = new Map((await pack(['.', ...packages.map(publishedFolder)])).map((entry) => [entry.name, entry]));
+  const folders = packages.map((name) => stageTarball(name, tarballs));
+  packed = new Map((await pack(['.', ...folders])).map((entry) => [entry.name, entry]));
 }, 240_000);
 
 async function pack(folders: readonly string[]): Promise<PackedPackage[]> {
@@ -71,7 +74,7 @@ function readPacked(stdout: string): PackedPackage[] {
 }
 
 function readPackageJson(name: string): PackageJson {
-  return JSON.parse(readFileSync(join(root, publishedFolder(name), 'package.json'), 'utf8')) as PackageJson;
+  return JSON.parse(readFileSync(join(tarballs, name, 'package.json'), 'utf8')) as PackageJson;
 }
 
 function packedAs(name: string): PackedPackage {
@@ -114,9 +117,7 @@ async function complaintsAboutTypes({ filename }: PackedPackage, profile: 'stric
 
 describe('kv', () => {
   const manifest = (folder: string) =>
-    JSON.parse(readFileSync(join(root, folder, 'package.json'), 'utf8')) as PackageJson & {
-      readonly dependencies?: Readonly<Record<string, string>>;
-    };
+    JSON.parse(readFileSync(join(root, folder, 'package.json'), 'utf8')) as PackageJson;
 
   it('depends on what the packages in it depend on', () => {
     const folders = ['apps/node', 'apps/cli', ...packages.map((name) => `packages/${name}`)];
@@ -125,14 +126,14 @@ describe('kv', () => {
     expect(manifest('.').dependencies).toEqual(Object.fromEntries(foreign));
   });
 
-  it('has a README that lets npm run the install scripts that it needs', () => {
+  it('has a manual that lets npm run the install scripts that it needs', () => {
     const { packages: locked } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')) as {
       readonly packages: Readonly<Record<string, { readonly hasInstallScript?: boolean }>>;
     };
     const dependencies = Object.keys(manifest('.').dependencies ?? {});
     const compiled = dependencies.filter((name) => locked[`node_modules/${name}`]?.hasInstallScript);
     const names = compiled.join(' ');
-    expect(readFileSync(join(root, 'README.md'), 'utf8')).toContain(
+    expect(readFileSync(join(root, 'docs/install.md'), 'utf8')).toContain(
       `npm approve-scripts ${names} && npm rebuild ${names}`,
     );
   });
@@ -140,7 +141,8 @@ describe('kv', () => {
   it('carries every file that its README and its guides link to', () => {
     const kv = packed.get('kv')!;
     const guides = readdirSync(join(root, 'docs/guides')).map((name) => `docs/guides/${name}`);
-    expect(['README.md', 'docs/README.md', ...guides].flatMap((page) => deadLinks(kv, '.', page))).toEqual([]);
+    const pages = ['README.md', 'docs/README.md', 'docs/install.md', ...guides];
+    expect(pages.flatMap((page) => deadLinks(kv, root, page))).toEqual([]);
   });
 
   it('has types that need no option of TypeScript', () => {
@@ -190,6 +192,11 @@ describe.each(packages)('@kv/%s', (name) => {
     expect(readPackageJson(name).private).toBeUndefined();
   });
 
+  it('has no dependency of ours in its tarball, which pnpm would look up in the registry', () => {
+    const dependencies = Object.keys(readPackageJson(name).dependencies ?? {});
+    expect(dependencies.filter((each) => each.startsWith('@kv/'))).toEqual([]);
+  });
+
   it('has a README with examples that its tests run', async () => {
     const folder = join(root, 'packages', name);
     expect(readFileSync(join(folder, 'README.md'), 'utf8')).toMatch(/^# @kv\/.+\n\n[\s\S]*^```(ts|js)$/m);
@@ -219,17 +226,26 @@ describe.each(packages)('@kv/%s', (name) => {
 
 /** @returns the relative links of a packed page that lead to no packed file */
 function deadLinks({ files }: PackedPackage, folder: string, page: string): string[] {
-  return relativeLinks(readFileSync(join(root, folder, page), 'utf8'))
+  return relativeLinks(readFileSync(join(folder, page), 'utf8'))
     .filter(({ path }) => path !== '')
     .map(({ path }) => join(dirname(page), path))
     .filter((target) => !files.some(({ path }) => path === target));
 }
 
-it.each(withCommonJs)('the packed pages of @kv/%s say how to install it, and link to no file that it lacks', (name) => {
-  const [tarball, folder] = [packedAs(name), publishedFolder(name)];
-  expect(readFileSync(join(root, folder, 'README.md'), 'utf8')).toContain(`\nnpm install ./${tarball.filename}`);
+it.each(packages)('the packed pages of @kv/%s say how to install it, and link to no file that it lacks', (name) => {
+  const tarball = packedAs(name);
+  const folder = join(tarballs, name);
+  const files = [name, ...neededWith(name)].map((each) => `./${packedAs(each).filename}`);
+  expect(readFileSync(join(folder, 'README.md'), 'utf8')).toContain(`\nnpm install ${files.join(' ')}\n`);
   const pages = tarball.files.map(({ path }) => path).filter((path) => path.endsWith('.md'));
   expect(pages.flatMap((page) => deadLinks(tarball, folder, page))).toEqual([]);
+});
+
+it('the manual lists the tarballs that each library needs', () => {
+  const rows = packages
+    .filter((name) => neededWith(name).length > 0)
+    .map((name) => `| ${name} | ${neededWith(name).join(', ')} |\n`);
+  expect(readFileSync(join(root, 'docs/install.md'), 'utf8')).toContain(`| --- |\n${rows.join('')}`);
 });
 
 it('@kv/lsm-storage carries its manual', () => {

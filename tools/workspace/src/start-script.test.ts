@@ -9,7 +9,7 @@ import { describeOldNode } from '../node-version.mjs';
 import { root } from './repository.ts';
 
 const folder = join(root, 'tools/workspace');
-const entries = ['start.mjs', 'node.mjs', 'kv.mjs', 'test.mjs', 'run.mjs', 'bundle.mjs'];
+const entries = ['start.mjs', 'node.mjs', 'kv.mjs', 'test.mjs', 'run.mjs', 'bundle.mjs', 'pack.mjs'];
 
 /** What an old Node parses and links before the version check has run. */
 const beforeTheCheck = [...entries, 'enter.mjs', 'node-version.mjs'];
