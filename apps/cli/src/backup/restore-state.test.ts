@@ -1,7 +1,7 @@
 /** An interrupted restore resumes. */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { Keyspace } from '@kv/client-sdk';
+import { Keyspace, KvError } from '@kv/client-sdk';
 import { isRestoring } from '@kv/cluster-node';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { useFolder, useSource } from '../testing/backup-setup.ts';
@@ -79,6 +79,19 @@ it('names the backup that it resumes, and asks first if the restore stopped more
   ]);
   expect(await carts()).toEqual(['bread,milk,tea']);
   expect(await restoreCarts('--yes')).toMatch(/^backup first/);
+  expect(await carts()).toEqual(['bread,milk']);
+});
+
+it('waits while an overloaded cluster rejects writes', async () => {
+  const set = Object.getOwnPropertyDescriptor(Keyspace.prototype, 'set')?.value as Keyspace['set'];
+  let refusals = 5;
+  vi.spyOn(Keyspace.prototype, 'set').mockImplementation(function (this: Keyspace, ...call) {
+    const isRefused = !this.name.startsWith('restoring.0.') && refusals-- > 0;
+    return isRefused
+      ? Promise.reject(new KvError('BUSY', 'overloaded', { outcome: 'rejected' }))
+      : set.apply(this, call);
+  });
+  expect(await restoreCarts()).toMatch(/200 values$/);
   expect(await carts()).toEqual(['bread,milk']);
 });
 

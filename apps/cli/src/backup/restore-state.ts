@@ -119,6 +119,10 @@ export class RestoreState {
     return Object.keys(this.#state.checkpoints).length > 0;
   }
 
+  get isLocked(): boolean {
+    return this.#lock?.signal.aborted === false;
+  }
+
   temporaryName(keyspaceId: number): string {
     return restoringName(keyspaceId, this.#state.suffix);
   }
@@ -141,7 +145,7 @@ export class RestoreState {
 
   /** Takes the lock again if it has expired during an outage. @throws CommandError RESTORE_UNDER_WAY */
   async ensureLocked(): Promise<void> {
-    if (this.#lock?.signal.aborted === false) return;
+    if (this.isLocked) return;
     try {
       this.#checkWriter(await this.#lockAndRead());
     } catch (error) {

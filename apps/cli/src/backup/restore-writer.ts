@@ -2,6 +2,7 @@
  * Writes the values of a backup to a temporary keyspace, in steps of several buckets. It saves a checkpoint before the
  * first write of each step, so an interrupted restore repeats only that step.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Keyspace, KvError } from '@kv/client-sdk';
 import type { BucketReader, StoredEntry } from '@kv/cluster-node/internal';
 import { InFlight } from '../data/in-flight.ts';
@@ -26,6 +27,7 @@ const concurrentBuckets = 4;
 /** A checkpoint waits for all writes in flight. With steps of this size, that takes little of the time. */
 const stepBytes = 32 * 2 ** 20;
 const minSteps = 16;
+const overloadPauseMs = 500;
 
 /** Reads all values that a restore would write, and returns their number. */
 export async function countValues({ reader, stopped, onProgress }: KeyspaceSource): Promise<number> {
@@ -114,12 +116,28 @@ export class RestoreWriter {
       // Without a deadline, 0 overrides the time to live of the keyspace.
       const ttlMs = expiresAt === undefined ? 0 : undefined;
       try {
-        await this.#destination.set(key, value, { contentType, expiresAt, ttlMs, context, level, timeoutMs });
+        const options = { contentType, expiresAt, ttlMs, context, level, timeoutMs } as const;
+        await this.#whenAccepted(() => this.#destination.set(key, value, options));
         this.#position.written += 1;
       } catch (error) {
         if ((error as KvError).code !== 'TOO_MANY_SIBLINGS') throw error;
         this.#position.refused += 1;
         this.#position.crowded.push(Buffer.from(key).toString());
+      }
+    }
+  }
+
+  /** A restore takes hours, so it waits out an overload. A rejected write was not applied, and duplicates no sibling. */
+  async #whenAccepted(write: () => Promise<unknown>): Promise<unknown> {
+    for (;;) {
+      try {
+        return await write();
+      } catch (error) {
+        const { code, outcome } = error as KvError;
+        if (code !== 'BUSY' || outcome !== 'rejected') throw error;
+        await sleep(overloadPauseMs);
+        this.#throwIfFailed();
+        if (!this.#state.isLocked) throw error;
       }
     }
   }
