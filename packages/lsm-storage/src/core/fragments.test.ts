@@ -200,6 +200,23 @@ describe('a repair while a reader keeps obsolete files', { timeout: soak.timeout
     await engine.close();
   });
 
+  it('brings no key back if the disk had no space for the markers at first', async () => {
+    const scene = await filled(7, 10);
+    const { disk, engine, contents } = scene;
+    const snapshot = engine.snapshot();
+    disk.observe(({ operation, path }) => {
+      if (operation === 'create' && path.endsWith('.obsolete')) throw new StorageError('DISK_FULL', path);
+      return undefined;
+    });
+    await replaceAll(scene);
+    disk.observe(undefined);
+    await writeBatch(scene);
+    await engine.settled();
+    expect(await repairedContents(disk.clone())).toEqual(Object.fromEntries(contents));
+    snapshot.release();
+    await engine.close();
+  });
+
   it('finds the same contents after many compactions', { tags: 'thorough' }, async () => {
     for (let seed = 1; seed <= soak.times(20, 2); seed++) {
       const scene = await filled(seed, 10);

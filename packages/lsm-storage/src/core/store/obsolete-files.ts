@@ -14,6 +14,8 @@ export class ObsoleteFiles {
   readonly #fileSystem: FileSystem;
   /** The numbers of the run files that have a marker. */
   readonly #marked: Set<number> = new Set();
+  /** The run files that still need one. A full disk may refuse it, so each later call tries again. */
+  readonly #unmarked: Set<number> = new Set();
   #done: Promise<void> = Promise.resolve();
 
   constructor(fileSystem: FileSystem) {
@@ -27,7 +29,9 @@ export class ObsoleteFiles {
 
   /** Marks those of the files that are still held when their turn comes. */
   markIfHeld(files: readonly SortedRun[], isHeld: (file: SortedRun) => boolean): void {
-    this.#enqueue(() => this.#mark(files.filter(isHeld).map((file) => file.description.number)));
+    this.#enqueue(() => {
+      for (const file of files.filter(isHeld)) this.#unmarked.add(file.description.number);
+    });
   }
 
   remove(file: SortedRun | ValueFile): void {
@@ -44,24 +48,34 @@ export class ObsoleteFiles {
       await file.close();
       await this.#fileSystem.remove(runFileName(number));
     } catch {
-      return this.#mark([number]);
+      if (!this.#marked.has(number)) this.#unmarked.add(number);
+      return;
     }
+    this.#unmarked.delete(number);
     if (!this.#marked.delete(number)) return;
     // A crash must not bring the file back without its marker.
     await this.#fileSystem.syncDirectory('');
     await this.#fileSystem.remove(obsoleteMarkerName(number));
   }
 
-  async #mark(numbers: readonly number[]): Promise<void> {
-    const unmarked = numbers.filter((number) => !this.#marked.has(number));
-    for (const number of unmarked) {
-      await withFile(this.#fileSystem, obsoleteMarkerName(number), 'create', () => Promise.resolve());
+  async #mark(): Promise<void> {
+    if (this.#unmarked.size === 0) return;
+    for (const number of this.#unmarked) {
+      if (!this.#marked.has(number)) {
+        await withFile(this.#fileSystem, obsoleteMarkerName(number), 'create', () => Promise.resolve());
+      }
       this.#marked.add(number);
     }
-    if (unmarked.length > 0) await this.#fileSystem.syncDirectory('');
+    await this.#fileSystem.syncDirectory('');
+    this.#unmarked.clear();
   }
 
-  #enqueue(work: () => Promise<void>): void {
-    this.#done = this.#done.then(work).catch(() => undefined);
+  #enqueue(work: () => Promise<void> | void): void {
+    const ignore = (): void => undefined;
+    this.#done = this.#done
+      .then(work)
+      .catch(ignore)
+      .then(() => this.#mark())
+      .catch(ignore);
   }
 }
