@@ -5,6 +5,7 @@ import { CrashableFileSystem, seededRandom } from '../../contract/index.ts';
 import { ManualClock } from '../../testing/manual-clock.ts';
 import { bytes, isSettled, openOn, type StoreOverrides } from '../../testing/store.ts';
 import type { CompactionProgress } from '../options/compaction-progress.ts';
+import type { StorageEngine } from '../storage-engine.ts';
 
 const MIB = 1024 * 1024;
 const COUNT = 200;
@@ -12,6 +13,9 @@ const VALUE = new Uint8Array(MIB / 16);
 const TICK_MS = 50;
 
 const key = (number: number): Uint8Array => bytes(`key${1000 + number}`);
+
+/** In each tick, this is 200 reads a second. */
+const tenReads = (engine: StorageEngine) => Promise.all(Array.from({ length: 10 }, async () => engine.get(key(1))));
 
 /** A store of 12.5 MiB. */
 async function loaded(overrides: StoreOverrides = {}) {
@@ -66,9 +70,9 @@ describe('the pace of compactions', () => {
   });
 
   it('is low while the store serves reads, and full soon after they stop', async () => {
-    const { engine, tick, close } = await reclaiming(({ engine }) => engine.get(key(1)));
+    const { engine, tick, close } = await reclaiming(({ engine }) => tenReads(engine));
     let mib = 0;
-    for (let i = 0; i < 1000 / TICK_MS; i++) mib += await tick(() => engine.get(key(1)));
+    for (let i = 0; i < 1000 / TICK_MS; i++) mib += await tick(() => tenReads(engine));
     expect(mib).toBeGreaterThan(3);
     // The last 256 KiB of each step are not paced, and the steps of so small a store are short.
     expect(mib).toBeLessThan(6);
@@ -80,17 +84,25 @@ describe('the pace of compactions', () => {
     await close();
   });
 
-  it('is full while a caller waits for the compaction', async () => {
+  it('is high beside a few reads', async () => {
     const { engine, tick, close } = await reclaiming(({ engine }) => engine.get(key(1)));
+    let mib = 0;
+    for (let i = 0; i < 1000 / TICK_MS; i++) mib += await tick(() => engine.get(key(1)));
+    expect(mib).toBeGreaterThan(12);
+    await close();
+  });
+
+  it('is full while a caller waits for the compaction', async () => {
+    const { engine, tick, close } = await reclaiming(({ engine }) => tenReads(engine));
     const settled = engine.settled();
     const mibByTick: number[] = [];
-    while (!(await isSettled(settled))) mibByTick.push(await tick(() => engine.get(key(1))));
+    while (!(await isSettled(settled))) mibByTick.push(await tick(() => tenReads(engine)));
     expect(Math.max(...mibByTick)).toBeGreaterThan(2);
     await close();
   });
 
   it('is full while disk space is short', async () => {
-    const { firstMib, close } = await reclaiming(({ engine }) => engine.get(key(1)), 50 * MIB);
+    const { firstMib, close } = await reclaiming(({ engine }) => tenReads(engine), 50 * MIB);
     expect(firstMib).toBeGreaterThan(10);
     await close();
   });

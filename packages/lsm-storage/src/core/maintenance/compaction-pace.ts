@@ -16,6 +16,11 @@ const WINDOW_MS = 250;
 /** The rate without writes is at least this, and enough for the size of the store in `MAX_SECONDS_PER_STORE`. */
 const MIN_BYTES_PER_SECOND = 4 * 1024 * 1024;
 const MAX_SECONDS_PER_STORE = 4 * 60 * 60;
+/** A few requests lower the rate only a little: it is halved by this many a second, and falls in inverse proportion. */
+const QUIET_BYTES_PER_SECOND = 64 * 1024 * 1024;
+const HALVING_REQUESTS_PER_SECOND = 10;
+/** The written bytes that count as one request. */
+const REQUEST_BYTES = 4096;
 /** Each written byte lets compactions read and write this many bytes, and one more for each run. */
 const BYTES_PER_WRITTEN_BYTE = 2;
 
@@ -64,12 +69,14 @@ export class CompactionPace {
   #rateBetween(start: Sample, end: Sample): number {
     const { store, budget } = this.#use;
     const writtenBytes = end.writtenBytes - start.writtenBytes;
-    const hadRequests = writtenBytes > 0 || end.reads > start.reads;
-    if (!hadRequests || budget.isShort) return Infinity;
-    const writeRate = (1000 * writtenBytes) / Math.abs(end.atMs - start.atMs);
+    const requests = end.reads - start.reads + writtenBytes / REQUEST_BYTES;
+    if (requests === 0 || budget.isShort) return Infinity;
+    const seconds = Math.abs(end.atMs - start.atMs) / 1000;
+    const writeRate = writtenBytes / seconds;
+    const quietRate = QUIET_BYTES_PER_SECOND / (1 + requests / seconds / HALVING_REQUESTS_PER_SECOND);
     // Runs pile up if the rate is too low for the merges, and so raise it.
     const factor = (BYTES_PER_WRITTEN_BYTE + store.current.runs.length) * this.#rewritesPerTier;
-    const baseRate = Math.max(MIN_BYTES_PER_SECOND, storeBytesOf(store) / MAX_SECONDS_PER_STORE);
+    const baseRate = Math.max(MIN_BYTES_PER_SECOND, storeBytesOf(store) / MAX_SECONDS_PER_STORE, quietRate);
     return baseRate + factor * writeRate;
   }
 
