@@ -3,8 +3,8 @@ import type { Load } from '../../base/lag-monitor.ts';
 import { ConcurrencyLimit } from './concurrency-limit.ts';
 
 /** Returns the limit after these samples, in each of which it was used up. */
-function after(limit: ConcurrencyLimit, samples: number, load: Load): number {
-  for (let sample = 0; sample < samples; sample += 1) limit.adjust(load, limit.value);
+function after(limit: ConcurrencyLimit, samples: number, load: Load, peakLagMs = 0): number {
+  for (let sample = 0; sample < samples; sample += 1) limit.adjust(load, limit.value, peakLagMs);
   return Math.round(limit.value);
 }
 
@@ -16,19 +16,19 @@ describe('the concurrency limit', () => {
     expect(after(limit, 100, 'busy')).toBe(32);
   });
 
-  it('falls to 4 on a starved node, and rises only when the node is calm', () => {
+  it('falls to 4 on a starved node, and returns to 32 although the node stays busy', () => {
     const limit = new ConcurrencyLimit();
-    expect(after(limit, 100, 'starved')).toBe(4);
-    expect(after(limit, 100, 'busy')).toBe(4);
-    expect(after(limit, 22, 'calm')).toBe(33);
+    expect(after(limit, 100, 'starved', 400)).toBe(4);
+    expect(after(limit, 100, 'busy', 100)).toBe(8);
+    expect(after(limit, 100, 'busy', 30)).toBe(32);
   });
 
   it('stays within twice the work that was in progress, or 32', () => {
     const limit = new ConcurrencyLimit();
     after(limit, 30, 'calm');
-    limit.adjust('calm', 100);
+    limit.adjust('calm', 100, 0);
     expect(limit.value).toBe(200);
-    limit.adjust('calm', 0);
+    limit.adjust('calm', 0, 0);
     expect(limit.value).toBe(32);
   });
 });

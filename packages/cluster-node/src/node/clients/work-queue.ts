@@ -267,11 +267,11 @@ export class WorkQueue implements Service {
 
   /** Returns true while requests wait. */
   #adjust(): boolean {
-    const { clock, responsiveness } = this.#parts;
+    const { clock, lag, responsiveness } = this.#parts;
     const now = clock.monotonicMs();
     const load = responsiveness.sampleLoad();
     this.#load = load;
-    this.#limit.adjust(load, this.#peak);
+    this.#limit.adjust(load, this.#peak, lag.peakDelayMs);
     this.#peak = this.running;
     // A node can be starved although no request waits here: others send it the work, or it shares its CPU.
     this.#overload.record(load === 'starved' || (load === 'busy' && this.waiting > 0), now);
