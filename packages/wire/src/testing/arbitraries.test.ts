@@ -335,14 +335,7 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
     record({ type: fc.constant('replica-read-reply' as const), found: fc.constant('value' as const), meta, value }),
   ),
   'tree-compare': record(
-    {
-      type: fc.constant('tree-compare'),
-      partition: u16,
-      level: u8,
-      nodes,
-      hashes: value,
-      watermark: stamp,
-    },
+    { type: fc.constant('tree-compare'), partition: u16, level: u8, nodes, hashes: value, watermark: stamp },
     background,
   ),
   'tree-compare-reply': record({
@@ -369,14 +362,7 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
   'purge-raise': record({ type: fc.constant('purge-raise'), partition: u16, upTo: stamp }),
   'purge-wanted': record({ type: fc.constant('purge-wanted'), partition: u16 }),
   'repair-write': record(
-    {
-      type: fc.constant('repair-write'),
-      partition: u16,
-      key,
-      meta,
-      value,
-      watermark: stamp,
-    },
+    { type: fc.constant('repair-write'), partition: u16, key, meta, value, watermark: stamp },
     background,
   ),
   'hint-read': record({ type: fc.constant('hint-read'), partition: u16, key }),
