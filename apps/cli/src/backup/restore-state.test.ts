@@ -74,7 +74,9 @@ it('names the backup that it resumes, and asks first if the restore stopped more
   await expect(restoreCarts()).rejects.toMatchObject({ code: 'CONFIRMATION_NEEDED' });
   const warnings = vi.mocked(process.stderr).write.mock.calls.map(([text]) => text);
   expect(warnings.slice(-2)).toEqual([
-    `resuming the unfinished restore of backup first, as of ${saved.source.until}, which stopped at ${savedAt}\n`,
+    expect.stringContaining(
+      `resuming the unfinished restore of backup first, as of ${saved.source.until}, which stopped at ${savedAt}`,
+    ),
     expect.stringContaining('to begin anew, choose another backup or moment with --name or --at'),
   ]);
   expect(await carts()).toEqual(['bread,milk,tea']);

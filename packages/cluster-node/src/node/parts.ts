@@ -77,7 +77,7 @@ import { BackupBarrier } from '../services/backup/backup-barrier.ts';
 import { HandBack } from '../services/hand-back/hand-back.ts';
 import { HintReplayer } from '../services/handoff/hint-replayer.ts';
 import type { HintStore } from '../services/handoff/hint-store.ts';
-import { HintTraffic } from '../services/handoff/hint-traffic.ts';
+import { HintTraffic } from '../services/anti-entropy/hint-traffic.ts';
 import { DirtyRanges, openHints } from '../services/handoff/hinted-handoff.ts';
 import { handoffService } from '../services/handoff/service.ts';
 import { DamageRepair } from '../services/damage/damage-repair.ts';

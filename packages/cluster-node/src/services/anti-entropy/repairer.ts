@@ -12,7 +12,7 @@ import { decodeWholeNumber, encodeWholeNumber } from '../../base/whole-number.ts
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
-import type { HintTraffic } from '../handoff/hint-traffic.ts';
+import type { HintTraffic } from './hint-traffic.ts';
 import { type ExchangeParts, repairWith } from './exchange-driver.ts';
 import { RepairPlan, type Survey } from './repair-plan.ts';
 import { rangesWith, survey, type SurveyParts } from './survey.ts';

@@ -4,7 +4,7 @@ import { busy, refusal } from '../../base/refusals.ts';
 import { atOwner, type Handler } from '../../cluster/calls/handler.ts';
 import type { Service } from '../../cluster/service.ts';
 import { type ReadReplyParts, replyWithRead } from '../../replica/reply-with-read.ts';
-import type { HintTraffic } from '../handoff/hint-traffic.ts';
+import type { HintTraffic } from './hint-traffic.ts';
 import { type AnswerParts, answerTree, type ExchangeQuestion, splitSince } from './exchange-driver.ts';
 import type { Repairer } from './repairer.ts';
 import { type SurveyedParts, surveyHandlers } from './survey.ts';
