@@ -7,18 +7,12 @@ import type { HedgeBudget } from '@kv/quorum';
 import type { Alarm, Frame, Message, Sleeper } from '@kv/wire';
 import { waitShare } from '@kv/wire/internal';
 import type { ClientPorts, Timer } from '../transport/ports.ts';
-import {
-  isPlain,
-  type LossCause,
-  type PendingRequest,
-  type RequestHeader,
-  type Session,
-  type Waiter,
-} from '../transport/session.ts';
+import type { LossCause, PendingRequest, RequestHeader, Session, Waiter } from '../transport/session.ts';
 import type { Sessions } from '../transport/sessions.ts';
 import { closedError, KvError, messageOf, shedError } from '../values/errors.ts';
 import { Attempts, type Candidates, hasLeft, maxHedgeDelayMs } from './attempts.ts';
 import { abortError, type CallContext } from './call-context.ts';
+import { candidatesFor } from './candidates.ts';
 import { goneOr } from './keyspace-gone.ts';
 import { lostLinkError, type Request, type RequestHistory, timeoutError, type Verdict, writeError } from './request.ts';
 import type { Queued, SendQueue } from './send-queue.ts';
@@ -109,13 +103,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
   }
 
   candidates(): readonly string[] {
-    const { topology, sessions, seeds } = this.#dependencies;
-    const { to, isPinned } = this.request;
-    const { addresses, replicas, byLoad } = topology().ownersNow(to);
-    const mayGoByLoad = to.byLoad !== undefined && isPinned !== true && isPlain(this.#message);
-    if (mayGoByLoad) return sessions.bestFirst(byLoad?.(sessions.loadOf) ?? addresses);
-    if (isPinned !== true || replicas.length === 0) return sessions.bestFirst(addresses);
-    return sessions.bestFirst(sessions.areOutOfReach(replicas) ? [...new Set([...replicas, ...seeds])] : replicas);
+    return candidatesFor(this.#dependencies, this.request, this.#message);
   }
 
   isLastResort(address: string): boolean {
