@@ -6,7 +6,7 @@ import type { Request } from './request.ts';
 import type { TopologyView } from './topology-view.ts';
 
 interface CandidateSources {
-  readonly topology: () => TopologyView;
+  readonly topology: () => Pick<TopologyView, 'ownersNow'>;
   readonly sessions: Sessions;
   readonly seeds: readonly string[];
 }
