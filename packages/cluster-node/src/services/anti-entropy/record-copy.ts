@@ -17,8 +17,9 @@ import type { RequestPlan } from '../../coordinator/request/request-plan.ts';
 import { planOfRound, withPlan } from '../../coordinator/strong/strong-request.ts';
 import type { StrongCoordinator } from '../../coordinator/strong/strong-coordinator.ts';
 import type { AcceptorStore } from '../../replica/acceptor-store.ts';
+import { CopyLimit, type CopyLimitParts } from './copy-limit.ts';
 
-interface RecordCopyParts extends Uses<'clock' | 'deadlineClock' | 'options' | 'self' | 'timers'> {
+interface RecordCopyParts extends CopyLimitParts, Uses<'clock' | 'deadlineClock' | 'options' | 'self' | 'timers'> {
   readonly acceptors: AcceptorStore;
   readonly handshake: Handshake;
   readonly peers: PeerRequests;
@@ -31,12 +32,14 @@ const sizeDecay = 0.8;
 
 export class RecordCopy {
   readonly #parts: RecordCopyParts;
+  readonly #limit: CopyLimit;
   readonly #window: SendWindow;
   /** The size of the largest recent value. A record's own size is unknown until it has arrived. */
   #expectedBytes: number;
 
   constructor(parts: RecordCopyParts) {
     this.#parts = parts;
+    this.#limit = new CopyLimit(parts);
     this.#window = new SendWindow(parts);
     this.#expectedBytes = parts.options.maxValueBytes;
   }
@@ -46,16 +49,17 @@ export class RecordCopy {
    * @param readUnder the purge watermark of `from` when the comparison began; it may be higher by now
    * @param background false if requests wait for the record
    */
-  async copy(recordKey: PlannedKey, from: string, to: string, readUnder: Stamp, background = true): Promise<boolean> {
-    const release = background ? await this.#window.reserve(this.#expectedBytes) : undefined;
-    try {
-      const isStrong = kindIn(this.#parts.topology(), recordKey) === 'strong';
-      if (isStrong) return await this.#copyRegister(recordKey, from, to, background);
-      return await this.#copyRecord(recordKey, from, to, readUnder, background);
-    } finally {
+  copy(recordKey: PlannedKey, from: string, to: string, readUnder: Stamp, background = true): Promise<boolean> {
+    const copy = (): Promise<boolean> =>
+      kindIn(this.#parts.topology(), recordKey) === 'strong'
+        ? this.#copyRegister(recordKey, from, to, background)
+        : this.#copyRecord(recordKey, from, to, readUnder, background);
+    if (!background) return copy();
+    return this.#limit.run(async () => {
+      const release = await this.#window.reserve(this.#expectedBytes);
       // The schedule of exchanges pauses after failures, and only for the range that failed.
-      release?.('succeeded');
-    }
+      return copy().finally(() => release('succeeded'));
+    });
   }
 
   async #copyRecord(
