@@ -33,7 +33,7 @@ const oneOfEachScenario = [
   'writes-over-intents',
 ];
 /** A run takes long to reach the checkers of `recovery`, and those of the last phase of `overload`. */
-const lateBugs = process.env['KV_THOROUGH'] === undefined ? [] : ['passes-send-queue', 'background-never-yields'];
+const lateBugs = process.env['KV_THOROUGH'] === undefined ? [] : ['passes-send-queue', 'background-goes-first'];
 const searchedBugs = plantedBugs.filter(({ name }) => isSoak || [...oneOfEachScenario, ...lateBugs].includes(name));
 
 const cleanRuns = new Map<string, Promise<SeedResult>>();

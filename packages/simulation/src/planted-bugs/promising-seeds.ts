@@ -26,9 +26,6 @@ const load =
     drawn.load !== undefined && holds(drawn.load);
 const burstOfChanges = load(({ cause, work }) => cause.kind === 'burst' && work === 'atomic');
 
-const repairsBesideFewCallers: Condition = ({ recovery }) =>
-  recovery?.backlog === 'repair' && recovery.cause.kind === 'burst' && recovery.callers < 50;
-
 const has =
   (...kinds: readonly FaultEpisode['kind'][]): Condition =>
   ({ plan }) =>
@@ -151,7 +148,6 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'answers-before-taken': [keysAreBusy],
   'answers-what-it-lost': [rotsAtRest, readsFromRuns, hasNo('crash', 'wipe')],
   'background-has-fixed-rate': [({ recovery }) => recovery?.backlog === 'hints'],
-  'background-never-yields': [repairsBesideFewCallers],
   'context-not-kept': [keyspace('siblings', readsOneOfMany), operationsMeet, has('loss')],
   'copies-over-leftovers': halvesMove,
   'counts-hint-twice': [keyspace('eventual', ({ sloppy }) => sloppy), ownersMissWrites],

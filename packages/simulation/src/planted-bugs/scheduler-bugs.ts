@@ -21,10 +21,25 @@ function sleep({ timers }: SchedulerParts, ms: number): Promise<void> {
   return new Promise((resume) => void timers.set(ms, resume));
 }
 
-export const backgroundNeverYields: PlantedBug = {
-  name: 'background-never-yields',
-  wrong: 'starts every step of background work at once, however busy it is',
-  strategies: withGate(() => () => Promise.resolve()),
+export const backgroundGoesFirst: PlantedBug = {
+  name: 'background-goes-first',
+  wrong: 'lets requests trickle while it has background work',
+  strategies: (defaults) => {
+    let stepAt = Number.NEGATIVE_INFINITY;
+    const gated = withGate(
+      ({ clock }) =>
+        async () =>
+          void (stepAt = clock.monotonicMs()),
+    );
+    return {
+      ...gated(defaults),
+      workQueue: (parts) => {
+        const queue = defaultStrategies.workQueue(parts);
+        const limit = (): number => (parts.clock.monotonicMs() - stepAt < 1000 ? 1 : 32);
+        return Object.defineProperty(queue, 'limit', { get: limit, set: () => undefined });
+      },
+    };
+  },
 };
 
 export const backgroundNeedsIdleCpu: PlantedBug = {

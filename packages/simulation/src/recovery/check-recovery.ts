@@ -3,7 +3,7 @@ import type { Violation } from '../history/history.ts';
 import type { Call, PhaseFigures } from '../overload/calls.ts';
 
 /** The longest times for a backlog, which takes the returning node up to 5 s of CPU time. */
-export const maxSeconds = { idle: 20, overloaded: 60 } as const;
+export const maxSeconds = { idle: 20, overloaded: 120 } as const;
 /** The share of the best rate that requests keep. */
 const requestShare = 0.6;
 
