@@ -152,6 +152,10 @@ describe('runSeed', () => {
     },
   );
 
+  it('keeps keys available with a memtable that is smaller than a value', { tags: 'soak' }, async () => {
+    expect((await runClean('membership', 720_108)).violations).toEqual([]);
+  });
+
   it('repeats a run for the same seed, and differs for another', async () => {
     // This seed has watchers, a bank and renames.
     const lines: string[][] = [[], []];

@@ -15,6 +15,13 @@ export interface DiskBudgetDependencies extends Pick<StoragePorts, 'fileSystem' 
 /** Readers may keep obsolete files of this share of the usable space before optional work waits for them. */
 const MAX_HELD_SHARE = 1 / 4;
 
+/**
+ * Each step of a merge takes several syncs. With a tiny memtable its fragments are so small that merges fall behind the
+ * flushes. So from this many runs on, fragments have at least the size that the smallest memory budget gives them.
+ */
+const BEHIND_RUNS = 8;
+const EFFICIENT_FRAGMENT_BYTES = 64 * 1024;
+
 export class DiskBudget {
   readonly #use: DiskBudgetDependencies;
 
@@ -40,7 +47,10 @@ export class DiskBudget {
   get fragmentBytes(): number {
     const { store, mayWriteFragments, memtableBytes } = this.#use;
     const isAllowed = mayWriteFragments?.() !== false || store.current.runFiles.some((file) => file.isFragment);
-    return isAllowed ? fragmentBytesOf(store, memtableBytes) : Infinity;
+    if (!isAllowed) return Infinity;
+    const bytes = fragmentBytesOf(store, memtableBytes);
+    const isBehind = bytes < EFFICIENT_FRAGMENT_BYTES && store.current.runs.length >= BEHIND_RUNS;
+    return isBehind && !this.isShort ? EFFICIENT_FRAGMENT_BYTES : bytes;
   }
 
   /** Returns the highest number of a file whose removal frees nothing, because a checkpoint or a reader keeps it. */
