@@ -24,6 +24,6 @@ it('copies double while the CPU has capacity, and halve while it is the bottlene
   expect(await rounds([0.1, 0.1, 0.1, 0.8, 0.8, 0.8, 0.8, 0.8])).toEqual([2, 4, 8, 16, 8, 4, 2, 2]);
 });
 
-it('a saturated node runs two copies for each request', async () => {
-  expect(await rounds([1, 1, 1], 20)).toEqual([40, 40, 40]);
+it('a saturated node runs a copy for every four keys in progress', async () => {
+  expect(await rounds([1, 1, 1], 32)).toEqual([8, 8, 8]);
 });

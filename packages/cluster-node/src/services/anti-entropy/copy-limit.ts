@@ -14,8 +14,11 @@ const maxCopies = 64;
 /** The limit doubles after each sample in which the thread was less busy than this, and otherwise halves. */
 const maxUtilisation = 0.5;
 const sampleMs = 100;
-/** On a saturated node a copy queues behind the requests in each of its rounds. So many keep repair its share. */
-const copiesPerRequest = 2;
+/**
+ * On a saturated node a copy queues behind the requests, so it takes more copies to keep a share of the CPU. This must
+ * stay well below 1: copies delay the requests, which raises the number in progress.
+ */
+const copiesPerKey = 0.25;
 
 export class CopyLimit {
   readonly #parts: CopyLimitParts;
@@ -44,7 +47,7 @@ export class CopyLimit {
 
   #startWaiting(): void {
     this.#adjust();
-    const limit = Math.max(this.#limit, copiesPerRequest * this.#parts.work.running);
+    const limit = Math.max(this.#limit, Math.floor(copiesPerKey * this.#parts.work.running));
     for (const start of this.#waiting.splice(0, Math.max(0, limit - this.#running))) {
       this.#running += 1;
       start();
