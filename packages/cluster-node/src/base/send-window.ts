@@ -11,7 +11,7 @@ export type Release = (outcome: Outcome) => void;
 
 const minWindowBytes = 512 * 1024;
 const maxWindowBytes = 2 * 1024 * 1024;
-/** A smaller request counts as this much, which bounds the number of requests too. */
+/** A request counts as at least this many bytes, so the window also bounds the number of requests. */
 const minRequestBytes = 8 * 1024;
 /** A request that takes longer resets the window to its minimum. Each quicker one widens it by its own size. */
 const slowRequestMs = 500;

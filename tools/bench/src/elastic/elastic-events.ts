@@ -7,13 +7,13 @@ import { type Measured, pollMs, type TestBed } from './test-bed.ts';
 /** In seconds. */
 export interface Durations {
   readonly warmUp: number;
-  /** Of the gets, and of the puts, whose CPU time is measured. */
+  /** The gets run this long to measure their CPU time, and so do the puts. */
   readonly cost: number;
-  /** Of the steady load without an event, and of each measurement of the peak throughput. */
+  /** The steady load without an event lasts this long, and so does each measurement of the peak throughput. */
   readonly phase: number;
   readonly away: number;
   readonly firstMinute: number;
-  /** From the end of the doubling to the end of the last measurement. */
+  /** The time from the end of the doubling to the end of the last measurement. */
   readonly afterDoubling: number;
   readonly window: number;
 }

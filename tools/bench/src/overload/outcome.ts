@@ -18,7 +18,7 @@ export interface RateStage {
 
 export type Stage = CallersStage | RateStage;
 
-/** What a client process is asked to do. */
+/** The job of a client process. */
 export interface Job {
   readonly stages: readonly Stage[];
   /** Bounds the calls that the process runs at once. Default: the client is left to itself. */

@@ -1,4 +1,4 @@
-/** What this node has seen of the owners to which it forwards changes. All times are monotonic milliseconds. */
+/** Records how the owners answer the changes that this node forwards. All times are monotonic milliseconds. */
 
 /**
  * An owner that was lost or silent gets no forwarded changes until it answers, or for this long: the outcome of a

@@ -11,7 +11,7 @@ import { type Load, starvedLagMs } from '../../base/lag-monitor.ts';
 const usualLimit = 32;
 /** A starved node cannot finish even the usual limit in time. */
 const starvedLimit = 4;
-/** What a sample of each load multiplies the limit by. A starved node takes few samples, so each must count more. */
+/** Each sample multiplies the limit by its load's factor. A starved node takes few samples, so each counts more. */
 const factors: Readonly<Record<Load, number>> = { calm: 1.1, busy: 0.9, starved: 0.7 };
 
 export class ConcurrencyLimit {
