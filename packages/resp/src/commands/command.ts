@@ -59,6 +59,8 @@ export interface Job {
    * `several-keys` keep their order only among each other.
    */
   readonly keepsKeyOrder?: boolean | 'several-keys';
+  /** True if each of its keys is a request of its own. */
+  readonly isByKey?: boolean;
   /** True if it needs nothing of the store, and so also works while the store cannot be opened. */
   readonly isLocal?: boolean;
   readonly needs: readonly { readonly keys: readonly string[]; readonly rights: readonly Right[] }[];

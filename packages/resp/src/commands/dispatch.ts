@@ -105,6 +105,7 @@ function keyJob({ plan: planOf, byKey }: KeyCommand, args: Arguments, client: Cl
     ...job,
     demand: { ...job.demand, keys: Math.min(args.length, parallelKeys) },
     keepsKeyOrder: args.length <= parallelKeys,
+    isByKey: true,
     run: (memory) => runByKey(store, args, byKey, memory),
   };
 }

@@ -82,13 +82,14 @@ export class Executor {
     this.#queues.set(key, queue);
     while (queue.length > 0) {
       const turn = this.#semaphore.begin(queue[0]?.memory.tenant);
+      const waitsSince = turn && performance.now();
       if (turn !== undefined) await turn;
       for (let batch = queue.splice(0, maxBatch); batch[0] !== undefined; ) {
         const plans = batch.map(({ plan }) => plan);
         const { memory } = batch[0];
         try {
-          const sums = plans.every(isSafeAddition) ? await this.#add(key, plans, memory) : undefined;
-          if (sums === undefined) await transact(this.#store, batch);
+          const sums = plans.every(isSafeAddition) ? await this.#add(key, plans, memory, waitsSince) : undefined;
+          if (sums === undefined) await transact(this.#store, batch, { waitsSince });
           else batch.forEach(({ resolve }, index) => resolve(sums[index] ?? null));
           break;
         } catch (error) {
@@ -101,10 +102,15 @@ export class Executor {
   }
 
   /** Returns undefined, and changes nothing, if the store's shortcut does not apply. */
-  async #add(key: string, plans: readonly Plan[], memory: CommandMemory): Promise<Reply[] | undefined> {
+  async #add(
+    key: string,
+    plans: readonly Plan[],
+    memory: CommandMemory,
+    waitsSince: number | undefined,
+  ): Promise<Reply[] | undefined> {
     const total = plans.reduce((sum, { adds = 0n }) => sum + adds, 0n);
     if (!isSafe(total)) return undefined;
-    const last = await this.#store.add?.(bytesOf(key), Number(total), requestOptions(memory));
+    const last = await this.#store.add?.(bytesOf(key), Number(total), { ...requestOptions(memory), waitsSince });
     if (last === undefined) return undefined;
     let sum = BigInt(last) - total;
     return plans.map(({ adds = 0n }) => (sum += adds));

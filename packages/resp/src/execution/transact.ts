@@ -18,7 +18,7 @@ export function requestOptions({ tenant }: CommandMemory): RequestOptions & { re
 
 interface TransactOptions {
   /** See {@link RequestOptions}. It counts only for the first request. */
-  readonly waitsSince?: number;
+  readonly waitsSince?: number | undefined;
   /** If true, a conflict ends the transaction. */
   readonly once?: boolean;
 }

@@ -15,6 +15,7 @@ import { CommandTooLarge, Parser, parserLimits, type ParserLimits, ProtocolError
 import { bytesOf, Fixed, type Reply, ReplyBuffer, ReplyError } from '../protocol/reply.ts';
 import type { Host, Reservation } from '../store/host.ts';
 import type { Store } from '../store/store.ts';
+import { Backlog } from './backlog.ts';
 import { KeyOrder } from './key-order.ts';
 import { Outbox } from './outbox.ts';
 import { paceRefusal } from './refusal-pace.ts';
@@ -250,11 +251,23 @@ export class Session {
     this.#isContinued = this.#parser.hasInput || watched.size > 0 || hasFailedWatch;
     // Within a pipeline or after `WATCH`, a refusal would waste the work for the other commands.
     const isAlone = !follows && !this.#isContinued && !isBarrier && job.isLocal !== true;
-    if (isAlone && this.#host.shed?.(demand, reservation.tenant) === true) {
-      reservation.release();
-      void this.#refuse(this.#newSlot(), store, overloaded, 0);
-    } else void this.#run(job, reservation);
+    if (isAlone) this.#runOrShed(job, reservation);
+    else void this.#run(job, reservation);
     return true;
+  }
+
+  #runOrShed(job: Job, reservation: Reservation): void {
+    const host = this.#host;
+    const backlog = host.isOverloaded === undefined ? undefined : Backlog.of(job.store);
+    const isBackedUp = backlog?.isTooLong === true && host.isOverloaded?.() === true;
+    const demand = job.isByKey === true ? { ...job.demand, keys: 1 } : job.demand;
+    if (isBackedUp || host.shed?.(demand, reservation.tenant) === true) {
+      reservation.release();
+      void this.#refuse(this.#newSlot(), job.store, overloaded, 0);
+      return;
+    }
+    const running = this.#run(job, reservation);
+    void backlog?.track(running);
   }
 
   async #run(job: Job, reservation: Reservation): Promise<void> {

@@ -2,6 +2,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { describe, expect, it, vi } from 'vitest';
 import type { Host } from '../store/host.ts';
 import { MemoryStore } from '../store/memory-store.ts';
+import type { RequestOptions } from '../store/store.ts';
 import { open } from '../testing/open-session.ts';
 
 /** Sends each group of commands together, after the replies to the one before. Returns the writes of the server. */
@@ -28,6 +29,12 @@ describe('a host that sheds load', () => {
     expect(release).toHaveBeenCalledTimes(2);
   });
 
+  it('is asked about one key for a command that runs key by key', async () => {
+    const shed = vi.fn<NonNullable<Host['shed']>>(() => true);
+    await writesFor([['MGET a b c'], ['MSET a 1 b 2']], { shed });
+    expect(shed.mock.calls.map(([{ keys }]) => keys)).toEqual([1, 2]);
+  });
+
   it('runs the commands that follow a WATCH', async () => {
     const writes = await writesFor([['WATCH a'], ['GET a'], ['MULTI', 'GET a', 'EXEC']]);
     expect(writes).toEqual(['+OK\r\n', '$-1\r\n', '+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n']);
@@ -40,4 +47,24 @@ describe('a host that sheds load', () => {
   it('answers the queued commands of a transaction that it refuses', async () => {
     expect((await writesFor([['MULTI', 'GET a', 'EXEC']])).join('')).toMatch(/^\+OK\r\n\+QUEUED\r\n-TRYAGAIN /);
   });
+});
+
+it('a store learns since when a command has waited for the commands of other connections', async () => {
+  const store = new MemoryStore();
+  const read = store.read.bind(store);
+  let release = (): void => undefined;
+  const held = new Promise<void>((resolve) => (release = resolve));
+  const waits = new Map<string, number | undefined>();
+  store.read = async (keys, options?: RequestOptions) => {
+    waits.set(String(keys[0]), options?.waitsSince);
+    await held;
+    return read(keys);
+  };
+  for (let index = 0; index < 600; index++) open(store).send(`GET key:${index}`);
+  await turn();
+  const releasedAt = performance.now();
+  release();
+  await vi.waitFor(() => expect(waits.size).toBe(600));
+  expect(waits.get('key:0')).toBeUndefined();
+  expect(waits.get('key:599')).toBeLessThan(releasedAt);
 });

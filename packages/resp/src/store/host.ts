@@ -15,10 +15,14 @@ export interface Host {
   whyDown?(): string | undefined;
   /**
    * Returns true if a command would wait too long in the server's queues. It is then refused with `TRYAGAIN`. Commands
-   * in a pipeline or after `WATCH` do not ask. Default: false.
+   * in a pipeline or after `WATCH` do not ask. A command that runs key by key, such as `MGET`, asks for one key.
+   * Default: false.
    */
   shed?(demand: Demand, tenant: Tenant | undefined): boolean;
-  /** @deprecated It is not called: use {@link shed}. */
+  /**
+   * While it returns true, the session refuses the commands that it expects to wait over 1.5 s in their store.
+   * @deprecated Use {@link shed}.
+   */
   isOverloaded?(): boolean;
   /** Returns where this client can reach this server. Clients of Sentinel ask for it. Default: `SENTINEL` is refused. */
   announce?(): Address;
