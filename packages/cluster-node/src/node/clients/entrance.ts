@@ -46,7 +46,16 @@ import type { ClientCall, KeyspaceRef } from './client-call.ts';
 import { clientRequest, type Operation, type RequestKind } from './client-requests.ts';
 import type { DataMember } from './data-member.ts';
 import type { Slot, Work, WorkQueue } from './work-queue.ts';
-import { readWork, scanWork, workOfChange, workOfCommand, workOfKeys, workOfParts, writeWork } from './work.ts';
+import {
+  changeWork,
+  readWork,
+  scanWork,
+  workOfChange,
+  workOfCommand,
+  workOfKeys,
+  workOfParts,
+  writeWork,
+} from './work.ts';
 
 /** A write of one key, in a keyspace of any mode. */
 export interface KeyWrite {
@@ -215,7 +224,7 @@ export class Entrance {
   ): void {
     this.authorize(caller, request.keyspace, { type: 'get', key: request.key });
     if (refused === undefined) return this.#member.get(request, done);
-    const work = request.transaction === 'begins' ? writeWork : readWork;
+    const work = request.transaction === 'begins' ? changeWork : readWork;
     this.#inTurn(work, request, done, refused, (...call) => this.#member.get(...call));
   }
 

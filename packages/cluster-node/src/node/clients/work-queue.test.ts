@@ -4,7 +4,7 @@ import { RequestError } from '../../base/errors.ts';
 import { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import { BusyProcess } from '../../testing/busy-process.ts';
 import { type Slot, type WaitTerms, type Work, WorkQueue } from './work-queue.ts';
-import { readWork, workOfKeys, writeWork } from './work.ts';
+import { changeWork, readWork, workOfKeys, writeWork } from './work.ts';
 
 interface Call {
   slot?: Slot | undefined;
@@ -48,6 +48,16 @@ describe('the limit', () => {
     expect(started(crowd)).toBe(9);
   });
 
+  it('is twice as high while only requests of one round run', () => {
+    const puts = calls(100, writeWork);
+    expect(started(puts)).toBe(64);
+    const atomic = call(change('a', 'b'));
+    puts[0]?.slot?.();
+    expect(started(puts)).toBe(64);
+    atomic.slot?.();
+    expect(started(puts)).toBe(65);
+  });
+
   it('grows past requests that wait for a disk or a distant member, and shrinks when it is not used', () => {
     const crowd = calls(4000, writeWork);
     process.run(1100);
@@ -73,7 +83,7 @@ describe('the limit', () => {
     ['grows although one of two other members is slow', [100, 0], 4000],
     ['stays small if both are slow', [100, 100], 32],
   ])('%s', (_, delays, expected) => {
-    const crowd = calls(4000, writeWork);
+    const crowd = calls(4000, changeWork);
     for (let sample = 0; sample < 55; sample += 1) {
       for (const [member, delayMs] of delays.entries()) responsiveness.replied(`${member}`, delayMs);
       process.run(20);
@@ -84,8 +94,8 @@ describe('the limit', () => {
 
 describe('a request that waits', () => {
   it('starts with the rest of its time', () => {
-    const [running] = calls(32, writeWork);
-    const waiting = call(writeWork, { timeoutMs: 5000 });
+    const [running] = calls(32, changeWork);
+    const waiting = call(changeWork, { timeoutMs: 5000 });
     process.pause(1000);
     running?.slot?.();
     expect(waiting.leftMs).toBe(4000);
@@ -102,7 +112,7 @@ describe('a request that waits', () => {
   });
 
   it('is refused when the member stops', () => {
-    const last = calls(33, writeWork).at(-1);
+    const last = calls(33, changeWork).at(-1);
     queue.stop();
     expect(last?.refusal).toBe('NOT_READY');
   });

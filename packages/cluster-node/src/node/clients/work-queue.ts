@@ -25,6 +25,8 @@ export interface Work {
   readonly cost: number;
   /** The keys that an atomic change holds. See `CrowdedKeys`. */
   readonly keys?: readonly string[] | undefined;
+  /** True for a get, and for a write in an eventual keyspace. */
+  readonly isOneRound?: boolean;
   /** True if it counts against the limit, but never waits. */
   readonly isUrgent?: boolean;
 }
@@ -75,6 +77,11 @@ interface WorkQueueParts extends Uses<'clock' | 'counters' | 'lag'> {
 
 /** Each lane may use this share of the limit even while the others use all of it. */
 const reservedShare = 0.25;
+/**
+ * The limit is this many times higher while only requests of one round run. They are far from their deadlines, and much
+ * of their CPU time goes to syncs and socket writes, which concurrent ones share. Higher: quiet clients wait longer.
+ */
+const oneRoundFactor = 2;
 
 export class WorkQueue implements Service {
   /** The cost of all requests in progress. */
@@ -86,6 +93,8 @@ export class WorkQueue implements Service {
   readonly #overload = new OverloadState();
   readonly #lanes = Object.fromEntries(laneNames.map((name) => [name, new Lane()])) as Record<Work['lane'], Lane>;
   readonly #crowded = new CrowdedKeys<Waiter>();
+  /** The part of `running` that takes only one round. */
+  #oneRoundRunning = 0;
   /** The highest value of `running` since the last sample. */
   #peak = 0;
   #load: Load = 'calm';
@@ -160,26 +169,28 @@ export class WorkQueue implements Service {
   }
 
   stop(): void {
-    const stopped = new RequestError('NOT_READY', 'this member is stopping');
+    const stopped = new RequestError('NOT_READY', 'this node is stopping');
     const queues = Object.values(this.#lanes).flatMap((lane) => [...lane.queues.values()]);
     for (const waiter of queues.flatMap(({ all }) => all)) this.#end(waiter, false)?.refuse(stopped);
   }
 
   #hasRoom(lane: Lane): boolean {
-    return this.running < this.limit || lane.running < reservedShare * this.limit;
+    const factor = this.#oneRoundRunning === this.running ? oneRoundFactor : 1;
+    return this.running < factor * this.limit || lane.running < reservedShare * this.limit;
   }
 
   #isCrowded({ keys }: Work): boolean {
     return keys !== undefined && this.#crowded.isAnyCrowded(keys);
   }
 
-  #occupy({ lane: name, cost, keys }: Work): Slot {
+  #occupy({ lane: name, cost, keys, isOneRound }: Work): Slot {
     const { clock, lag } = this.#parts;
     const startedAt = clock.monotonicMs();
     const lane = this.#lanes[name];
     if (keys !== undefined) this.#crowded.enter(keys);
     lane.running += cost;
     this.running += cost;
+    if (isOneRound === true) this.#oneRoundRunning += cost;
     this.#peak = Math.max(this.#peak, this.running);
     if (this.running >= this.limit / 2) lag.hurry();
     let isHeld = true;
@@ -188,6 +199,7 @@ export class WorkQueue implements Service {
       isHeld = false;
       lane.running -= cost;
       this.running -= cost;
+      if (isOneRound === true) this.#oneRoundRunning -= cost;
       const tookMs = clock.monotonicMs() - startedAt;
       lane.usualMs += (tookMs - lane.usualMs) / 32;
       if (keys !== undefined) this.#crowded.leave(keys);

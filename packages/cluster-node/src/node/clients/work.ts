@@ -5,10 +5,12 @@ import type { ChangeRequest } from '../../base/requests.ts';
 import { writesLock } from '../../coordinator/request/lock-rules.ts';
 import type { Work } from './work-queue.ts';
 
-export const readWork: Work = { lane: 'read', cost: 1 };
-export const writeWork: Work = { lane: 'write', cost: 1 };
+export const readWork: Work = { lane: 'read', cost: 1, isOneRound: true };
+export const writeWork: Work = { lane: 'write', cost: 1, isOneRound: true };
+/** A change of a strong key. */
+export const changeWork: Work = { lane: 'write', cost: 1 };
 /** A late renewal would end the work of the lock's holder. A call that takes a lock has waited already, to read its key. */
-const lockWork: Work = { lane: 'write', cost: 1, isUrgent: true };
+const lockWork: Work = { ...changeWork, isUrgent: true };
 /** A page asks several owners, and may take some rounds. */
 export const scanWork: Work = { lane: 'scan', cost: 8 };
 
@@ -35,5 +37,5 @@ export function workOfCommand(kind: 'read' | 'write' | 'scan', keys: number): Wo
 }
 
 export function workOfChange(change: Change | ChangeRequest): Work {
-  return writesLock(change) ? lockWork : writeWork;
+  return writesLock(change) ? lockWork : changeWork;
 }
