@@ -4,6 +4,7 @@ import type { Uses } from '../base/basics.ts';
 import type { StateOf } from '../base/member-state.ts';
 import { partitioningOf } from '../base/partitioning.ts';
 import type { Range, RecordKey, RequestedKey } from '../base/range.ts';
+import { StepBatcher } from '../base/step-batcher.ts';
 import { flowOf } from '../base/tenants.ts';
 import { failureIn, type Handler, type InboundRequest, type Reply } from '../cluster/calls/handler.ts';
 import type { Service } from '../cluster/service.ts';
@@ -33,6 +34,8 @@ export class MemberServer {
   readonly #handlers: ReadonlyMap<string, Handler>;
   /** Limits the bytes of held requests, per sender. */
   readonly #held: ByteBudget;
+  /** The background writes of hints and repair. */
+  readonly #writes: StepBatcher;
 
   constructor(parts: MemberServerParts) {
     const { requestBytes: total } = parts.options;
@@ -41,6 +44,7 @@ export class MemberServer {
       parts.services.flatMap(({ handlers = {} }) => Object.entries(handlers) as [string, Handler][]),
     );
     this.#held = new ByteBudget({ total, perClient: total });
+    this.#writes = new StepBatcher(parts);
   }
 
   /** Calls `reply` at most once, often synchronously. */
@@ -77,7 +81,9 @@ export class MemberServer {
     const { ready, scheduler } = this.#parts;
     if (!ready()) return this.#dispatch(request, reply);
     const step = (): Promise<void> => new Promise((done) => this.#dispatch(request, (answer) => done(reply(answer))));
-    void scheduler.run('recovery', step);
+    const { message } = request;
+    if ('value' in message) this.#writes.add(step, bytesIn(message));
+    else void scheduler.run('recovery', step);
   }
 
   #dispatch(received: InboundRequest, reply: Reply): void {

@@ -26,7 +26,7 @@ interface HintReplayerParts extends Uses<'clock' | 'counters' | 'ready' | 'sched
 const pageHints = 64;
 const pageBytes = 256 * 1024;
 /** A range may have only a few hints, and each read waits for the scheduler and the disk. */
-const rangesAtOnce = 4;
+const rangesAtOnce = 16;
 
 export class HintReplayer {
   readonly #parts: HintReplayerParts;
