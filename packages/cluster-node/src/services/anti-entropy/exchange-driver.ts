@@ -186,7 +186,7 @@ export interface AnswerParts extends Uses<'hlc'> {
 /** Answers another owner that compares its tree with this member's. @throws StorageError when the keys cannot be read */
 export async function answerTree(parts: AnswerParts, range: Range, message: ExchangeQuestion): Promise<Message> {
   const rangeTree = parts.trees.peek(range);
-  if (rangeTree?.complete !== true) return refusal('NOT_READY', 'this member has not counted all that it stores');
+  if (rangeTree?.complete !== true) return refusal('NOT_READY', 'this node has not built its hash tree yet');
   if (message.type === 'tree-sketch')
     return { type: 'tree-sketch-reply', sketch: (parts.trees.of(range) as RangeTree).sketch };
   try {

@@ -33,16 +33,16 @@ it('a node that receives hints delays all repair until they end, also if some we
   expect([elapse(250), elapse(2000)]).toEqual([['b', 'c'], []]);
 });
 
-it('hints that never end delay repair for ten intervals', () => {
+it('hints that never end delay repair for three minutes', () => {
   const { replica, elapse } = node();
   const receive = () => (replica.hintsReceived += 1);
-  expect([elapse(599_000, receive), elapse(2000, receive), elapse(60_000, receive)]).toEqual([['b', 'c'], [], []]);
+  expect([elapse(179_000, receive), elapse(2000, receive), elapse(60_000, receive)]).toEqual([['b', 'c'], [], []]);
 });
 
-it('a trickle of hints with short pauses counts towards the same ten intervals', () => {
+it('a trickle of hints with short pauses counts towards the same three minutes', () => {
   const { replica, elapse } = node();
   let ticks = 0;
   const trickle = () => (replica.hintsReceived += Number(ticks++ % 8 === 0));
-  elapse(600_000, trickle);
+  elapse(180_000, trickle);
   expect(elapse(250, trickle)).toEqual([]);
 });

@@ -21,6 +21,8 @@ interface Replay {
 const quietMs = 1500;
 /** Repair waits for at most this many of its intervals: an owner that is always late always gets hints. */
 const maxIntervals = 10;
+/** And never for longer than this, because `kv repair` gives up after five minutes without progress. */
+const maxDelayMs = 180_000;
 
 export class HintTraffic {
   readonly #parts: HintTrafficParts;
@@ -63,6 +65,7 @@ export class HintTraffic {
     const now = clock.monotonicMs();
     const replay = this.#replays.get(owner);
     if (replay === undefined) return false;
-    return now - replay.lastAt < quietMs && now - replay.beganAt < maxIntervals * options.repairIntervalMs;
+    const delayMs = Math.min(maxDelayMs, maxIntervals * options.repairIntervalMs);
+    return now - replay.lastAt < quietMs && now - replay.beganAt < delayMs;
   }
 }

@@ -10,6 +10,7 @@ import { isDropped, isExpired } from '../../base/record.ts';
 import { SendWindow } from '../../base/send-window.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { Membership } from '../../cluster/membership/membership.ts';
 import { isVacant } from '../../cluster/topology/places.ts';
 import { kindIn, ownersIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
@@ -22,6 +23,7 @@ import { CopyLimit, type CopyLimitParts } from './copy-limit.ts';
 interface RecordCopyParts extends CopyLimitParts, Uses<'clock' | 'deadlineClock' | 'options' | 'self' | 'timers'> {
   readonly acceptors: AcceptorStore;
   readonly handshake: Handshake;
+  readonly membership: Membership;
   readonly peers: PeerRequests;
   readonly strong: StrongCoordinator;
   readonly topology: () => PlacedTopology;
@@ -45,7 +47,7 @@ export class RecordCopy {
   }
 
   /**
-   * Copies a record from one member to another. Returns true if `to` now has this record or a newer one.
+   * Copies a record between this node and another. Returns true if `to` now has this record or a newer one.
    * @param readUnder the purge watermark of `from` when the comparison began; it may be higher by now
    * @param background false if requests wait for the record
    */
@@ -55,7 +57,10 @@ export class RecordCopy {
         ? this.#copyRegister(recordKey, from, to, background)
         : this.#copyRecord(recordKey, from, to, readUnder, background);
     if (!background) return copy();
+    const { membership, self } = this.#parts;
     return this.#limit.run(async () => {
+      // All peers share the limit, and each copy with a frozen one would take a place until its timeout.
+      if (membership.stateOf(from === self ? to : from) !== 'alive') return false;
       const release = await this.#window.reserve(this.#expectedBytes);
       // The schedule of exchanges pauses after failures, and only for the range that failed.
       return copy().finally(() => release('succeeded'));
@@ -87,28 +92,22 @@ export class RecordCopy {
 
   async #copyRegister(recordKey: PlannedKey, from: string, to: string, background: boolean): Promise<boolean> {
     const { partition, key } = recordKey;
-    const held = await this.#ask(from, recordKey, {
-      type: 'register-query',
-      partition,
-      key,
-      want: 'value',
-      background,
-    });
+    const query = { type: 'register-query', partition, key, background } as const;
+    const held = await this.#ask(from, recordKey, { ...query, want: 'value' });
     if (held.type === 'error') return false;
     if (held.accepted?.value === undefined) return held.accepted === undefined;
     const { ballot, value } = held.accepted;
     this.#noteSize(value.value.length);
+    const isAtReceiver = async (): Promise<boolean> => {
+      const own = await this.#ask(to, recordKey, { ...query, want: 'ballot' });
+      return own.type !== 'error' && own.accepted !== undefined && compareBallots(own.accepted.ballot, ballot) >= 0;
+    };
     const taken = await this.#ask(to, recordKey, { type: 'accept', partition, key, ballot, value });
     if (taken.type === 'error' || taken.outcome === 'accepted') return taken.type !== 'error';
+    // A key that is in use has a newer value by now, and a round would only compete with its writers.
+    if (await isAtReceiver()) return true;
     await this.confirm(recordKey);
-    const after = await this.#ask(to, recordKey, {
-      type: 'register-query',
-      partition,
-      key,
-      want: 'ballot',
-      background,
-    });
-    return after.type !== 'error' && after.accepted !== undefined && compareBallots(after.accepted.ballot, ballot) >= 0;
+    return isAtReceiver();
   }
 
   #noteSize(bytes: number): void {

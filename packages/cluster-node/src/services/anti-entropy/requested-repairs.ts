@@ -54,7 +54,7 @@ export class RequestedRepairs {
 
   #idOf(name: string | undefined): number | undefined {
     const { ready, topology } = this.#parts;
-    if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
+    if (!ready()) throw new RequestError('NOT_READY', 'this node is still starting');
     if (name === undefined) return undefined;
     const keyspace = topology().keyspace(name);
     if (keyspace !== undefined) return keyspace.id;

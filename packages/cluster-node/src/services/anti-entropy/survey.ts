@@ -156,9 +156,9 @@ function handlerOf<Request extends Message>(
 
 /** The checks that each request about one range passes, for all keyspaces at once. */
 function refusalAt({ ready, topology }: SurveyedParts, epoch: number): Refusal | undefined {
-  if (!ready()) return refusal('NOT_READY', 'this member is still starting');
+  if (!ready()) return refusal('NOT_READY', 'this node is still starting');
   const { state } = topology();
-  const epochs = `this member is at epoch ${state.epoch}, the request at ${epoch}`;
+  const epochs = `this node is at epoch ${state.epoch}, the request at ${epoch}`;
   if (epoch > state.epoch) return refusal('EPOCH_AHEAD', epochs);
   return state.keyspaces.some(({ since }) => epoch < since) ? refusal('EPOCH_TOO_OLD', epochs) : undefined;
 }
