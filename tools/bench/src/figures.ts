@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterReport } from './cluster/report/cluster-report.ts';
 import { makeClusterTable } from './cluster/report/figures-table.ts';
+import { findWorkload } from './cluster/workloads/all-workloads.ts';
 import { plotElastic } from './elastic/elastic-plot.ts';
 import { type ElasticReport, makeElasticTables } from './elastic/elastic-report.ts';
 import { makeOverloadTable, type OverloadReport, plotOverload } from './overload/overload-report.ts';
@@ -26,7 +27,10 @@ if (file === undefined) throw new Error('name the report: figures.js REPORT.json
 const report = JSON.parse(readFileSync(file, 'utf8')) as ClusterReport | ElasticReport | OverloadReport | StorageReport;
 if (report.quick) throw new Error('the figures of a quick run say nothing about speed');
 if (report.suite === 'cluster') {
-  writeTable('tools/bench/README.md', makeClusterTable(report));
+  for (const [name, isCold] of Object.entries({ cold: true, benchmark: false })) {
+    const rows = report.rows.filter(({ workload }) => (findWorkload(workload).cold === true) === isCold);
+    if (rows.length > 0) writeTable('tools/bench/README.md', makeClusterTable({ ...report, rows }), name);
+  }
 } else if (report.suite === 'elastic') {
   const plot = '![Throughput and p99 over time](elastic.svg)';
   writeTable('tools/bench/README.md', `${plot}\n\n${makeElasticTables(report)}`, 'elastic');

@@ -52,7 +52,9 @@ describe('the command line', () => {
       'put-tls',
       'get-one-tls',
       'get-cold',
+      'get-quorum-cold',
       'ycsb-b-cold',
+      'put-cold',
     ]);
   });
 

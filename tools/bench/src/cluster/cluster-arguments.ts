@@ -50,7 +50,7 @@ const options = {
     memoryBudget,
     usualMemoryBudgetMib,
   ),
-  profiles: optional('--profile DIR', 'write processor profiles of our nodes and of the clients there', path),
+  profiles: optional('--profile DIR', 'write CPU profiles of our nodes and of the clients there', path),
 };
 
 export const clusterCommandLine: CommandLine<ClusterArguments> = commandLine(options, (values) => {

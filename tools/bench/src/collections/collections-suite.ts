@@ -102,7 +102,7 @@ function print({ inProcess: stores, targets }: Report, printLine: (line: string)
   const describe = ({ meaning, sides }: Ratio): string => {
     const both = (figure: keyof Sample): string =>
       sides.map((side) => (side?.[figure] === undefined ? '?' : formatNumber(side[figure]))).join(' and ');
-    return `${meaning} (${both('perSecond')} a second; ${both('processorUs')} µs of processor time)`;
+    return `${meaning} (${both('perSecond')} a second; ${both('processorUs')} µs of CPU time)`;
   };
   for (const line of [...describeStores(stores), ...describeTargets(targets, describe)]) printLine(line);
 }

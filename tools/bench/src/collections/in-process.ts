@@ -61,14 +61,7 @@ export async function inProcess(
 export function describeStores(results: readonly StoreResult[]): string[] {
   if (results.length === 0) return [];
   const cells = ({ perSecond, processorUs = 0 }: Sample): string[] => [perSecond, processorUs].map(formatNumber);
-  const head = [
-    'in the process, one caller',
-    'durability',
-    'inserts/s',
-    'processor µs',
-    'changes of two keys/s',
-    'processor µs',
-  ];
+  const head = ['in the process, one caller', 'durability', 'inserts/s', 'CPU µs', 'changes of two keys/s', 'CPU µs'];
   const rows = results.map((each) => [each.title, each.durability, ...cells(each.insert), ...cells(each.change)]);
   const missing = results.some(({ store }) => store === 'deno')
     ? []

@@ -69,7 +69,7 @@ function print(report: CommandReport, printLine: (line: string) => void): void {
   );
   const lines = [
     `\n${formatNumber(rows)} records of ${formatSize(valueBytes)}\n`,
-    ...alignColumns([['', 'seconds', 'processor seconds', 'of the nodes', 'peak memory'], ...table], 1),
+    ...alignColumns([['', 'seconds', 'CPU seconds', 'of the nodes', 'peak memory'], ...table], 1),
     '',
     ...describeTargets(
       targets,

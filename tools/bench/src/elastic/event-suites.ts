@@ -62,7 +62,7 @@ function eventSuite<Found extends object>(
 export const eventSuites: readonly AnySuite[] = [
   eventSuite({
     name: 'join',
-    summary: 'the processor time of a join, beside that of streaming the same files',
+    summary: 'the CPU time of a join, beside that of streaming the same files',
     // The new node then gets 1 GB.
     values: [270_000, 4000],
     valueBytes: [10_000, 10_000],

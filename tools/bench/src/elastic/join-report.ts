@@ -29,7 +29,7 @@ export function printJoinReport(report: JoinReport, print: (line: string) => voi
     `\n${formatNumber(values)} values of ${formatSize(valueBytes)}; the new node got ${formatMiB(streamed.bytes)}\n`,
   );
   const rows = [
-    ['', 'seconds', 'processor seconds'],
+    ['', 'seconds', 'CPU seconds'],
     ['the join', seconds.toFixed(1), (giversSeconds + receiverSeconds).toFixed(2)],
     ['  the three old nodes', '', giversSeconds.toFixed(2)],
     ['  the new node', '', receiverSeconds.toFixed(2)],
@@ -40,7 +40,5 @@ export function printJoinReport(report: JoinReport, print: (line: string) => voi
   for (const line of alignColumns(rows, 1)) print(line);
   print('');
   if (targets.length === 0) print(`${formatNumber(timesStreaming(join))} × bare streaming; not judged below 1 GB`);
-  else
-    for (const line of describeTargets(targets, () => 'processor time, less an empty join ÷ bare streaming'))
-      print(line);
+  else for (const line of describeTargets(targets, () => 'CPU time, less an empty join ÷ bare streaming')) print(line);
 }

@@ -1,4 +1,4 @@
-/** Tells from their processor time when nodes have finished their flushes and compactions. */
+/** Tells from their CPU time when nodes have finished their flushes and compactions. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { LocalNode } from '@kv/local-cluster';
 import { sumProcessorTimeUs } from '../measurement/process-io.ts';
@@ -20,7 +20,6 @@ export async function untilQuiet(nodes: readonly LocalNode[], signal: AbortSigna
 
 export function processorSeconds(nodes: readonly LocalNode[]): number {
   const us = sumProcessorTimeUs(nodes.map(({ pid }) => pid));
-  if (us === undefined)
-    throw new Error('the processor time of a node cannot be read: it has ended, or this is not Linux');
+  if (us === undefined) throw new Error('the CPU time of a node cannot be read: it has ended, or this is not Linux');
   return us / 1e6;
 }

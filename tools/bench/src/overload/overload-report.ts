@@ -112,16 +112,7 @@ function describeRound(round: Round, number: number, effort: Effort): string[] {
     const busy = Object.values(processors).map((count) => count?.toFixed(1) ?? '?');
     return [nameOf(load, effort), ...cells(round[load]), formatRecovery(recoverySeconds), busy.join(' + ')];
   });
-  const head = [
-    'load',
-    'offered/s',
-    'successes/s',
-    'p50',
-    'p99',
-    'unknown',
-    'recovery',
-    'processors of nodes + clients',
-  ];
+  const head = ['load', 'offered/s', 'successes/s', 'p50', 'p99', 'unknown', 'recovery', 'cores of nodes + clients'];
   const notes = loads.flatMap((load) => {
     const { failed, leftOutShare } = round[load];
     const counts = Object.entries(failed).map(([code, count]) => `${count} ${code}`);

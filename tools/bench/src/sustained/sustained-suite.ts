@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { diskEngines, type EngineName } from '../cluster/engines.ts';
 import { findInstalled } from '../cluster/installed.ts';
-import { coldBudgets } from '../cluster/run/campaign.ts';
 import { usualMemoryBudgetMib } from '../cluster/servers/servers.ts';
 import { choice, commandLine, integer, memoryBudget, option, path } from '../command-line.ts';
 import { compressDocuments } from '../measurement/compressed-documents.ts';
@@ -21,12 +20,15 @@ interface SustainedArguments extends Omit<SustainedRequest, 'documents'> {
   readonly plot: string;
 }
 
+/** The compressed documents are so many times as large as the memory budget. */
+const dataBudgets = 5;
+
 const options = {
   namedEngines: choice('--engine', diskEngines),
   seconds: option('--seconds N', 'how long each system is measured, in windows of 10 s', integer(86_400), 600, 10),
   memoryBudgetMib: option(
     '--memory-budget MIB',
-    `of each node; the compressed documents are ${coldBudgets} times as large`,
+    `of each node; the compressed documents are ${dataBudgets} times as large`,
     memoryBudget,
     usualMemoryBudgetMib,
     16,
@@ -52,7 +54,7 @@ async function measure(args: SustainedArguments, { progress, signal }: Context):
   const { namedEngines, memoryBudgetMib, plot } = args;
   const { engines, missing } = findInstalled(namedEngines ?? diskEngines, namedEngines ?? []);
   const compressedBytes = compressDocuments().meanBytes;
-  const documents = Math.ceil((coldBudgets * memoryBudgetMib * 2 ** 20) / compressedBytes);
+  const documents = Math.ceil((dataBudgets * memoryBudgetMib * 2 ** 20) / compressedBytes);
   const systems: Sustained[] = [];
   const data = { documents, compressedBytes, systems };
   writePlot(plot, '');

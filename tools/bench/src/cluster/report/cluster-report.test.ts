@@ -48,7 +48,7 @@ describe('a report', () => {
     const samples = [sample('put', 'ours', 500), sample('get-one', 'ours', 2000), sample('get-one', 'etcd', 1000)];
     const lines = makeClusterTable(makeReport(facts, { samples, failures: [] })).split('\n');
     expect(lines.slice(2, 6).map((line) => line.replace(/ +/g, ' ').replace(/-+/g, '-'))).toEqual([
-      '| workload | values | ours | etcd | our p99 | our processor time |',
+      '| workload | values | ours | etcd | our p99 | our CPU time |',
       '| - | -: | -: | -: | -: | -: |',
       '| `put` | 100 B | 500 | | 2 ms | |',
       '| `get-one` | 100 B | 2,000 | 1,000 | 500 µs | |',
@@ -75,7 +75,7 @@ describe('a report', () => {
 });
 
 describe('the figures to reach', () => {
-  it('compare the processor time of many keys with that of a few', () => {
+  it('compare the CPU time of many keys with that of a few', () => {
     const costing = (workload: string, nodesCpuUs: number): Sample => {
       const one = sample(workload, 'ours', 100);
       return { ...one, valueBytes: documentBytes, measurement: { ...one.measurement, nodesCpuUs } };

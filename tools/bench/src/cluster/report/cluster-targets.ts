@@ -27,7 +27,7 @@ export const targets: readonly ClusterTarget[] = [
   { workload: 'get-one', valueBytes: 100, against: 'redis', must: 1, aim: 2, unit: '×' },
   { workload: 'get-one', valueBytes: 100, against: 'ceiling', must: 0.2, aim: 0.4, unit: '×' },
   { workload: 'get-one', valueBytes: 10_000, against: 'redis', must: 0.75, aim: 0.9, unit: '×' },
-  { workload: 'get-cold', valueBytes: 10_000, against: 'mongodb', must: 2.5, aim: 5, unit: '×' },
+  { workload: 'get-cold', valueBytes: documentBytes, against: 'mongodb', must: 2.5, aim: 5, unit: '×' },
   { workload: 'scan-page', valueBytes: documentBytes, against: 'etcd', must: 1.2, aim: 2, unit: '×' },
   { workload: 'scan-ordered', valueBytes: 100, against: 'scan-tagged', figure: 'time', must: 10, aim: 3, unit: '×' },
   { workload: 'watch-latency', valueBytes: 100, against: 'etcd', figure: 'p99', must: 2, aim: 1, unit: '×' },

@@ -22,7 +22,7 @@ export function makeClusterTable({ platform, rows, startedAt, versions }: Cluste
   return [
     `Operations per second, medians of ${ours[0]?.rounds} rounds on ${startedAt.slice(0, 10)}.`,
     '',
-    ...markdownTable(['workload', 'values', 'ours', ...peers, 'our p99', 'our processor time'], ours.map(cellsOf)),
+    ...markdownTable(['workload', 'values', 'ours', ...peers, 'our p99', 'our CPU time'], ours.map(cellsOf)),
     '',
     `${describeMachine(platform)}; ${platform.fileSystem.type}, ${platform.ceiling.fdatasyncMs.toFixed(2)} ms for a sync.`,
     `Programs: ${programs.join(', ')}.`,

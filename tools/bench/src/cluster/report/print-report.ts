@@ -49,6 +49,6 @@ function describeRow(row: ClusterRow, { ratios }: ClusterReport): string[] {
 
 function describeFigure({ against, figure }: ClusterTarget): string {
   if (figure === 'memory') return "a node's memory for each watched key";
-  if (figure === 'cpu') return `processor time over that of ${against}`;
+  if (figure === 'cpu') return `CPU time over that of ${against}`;
   return `${figure ?? 'operations'} over ${figure === undefined ? 'those' : 'that'} of ${against}`;
 }

@@ -35,7 +35,7 @@ export interface CampaignListener {
 }
 
 /** Cold data is so many times as large as the memory budget. */
-export const coldBudgets = 5;
+export const coldBudgets = 10;
 
 const clientProcess = new URL('./client-process', import.meta.url);
 

@@ -49,10 +49,10 @@ describe('the plan of a run', () => {
   });
 
   it('finishes one table before the next, and loads cold data only once', () => {
-    const steps = planSteps(request(['get-cold', 'put'], { engines: ['ours'], valueBytes: [100, 10_000], rounds: 2 }));
+    const steps = planSteps(request(['get-cold', 'put'], { engines: ['ours'], valueBytes: [100, 10_240], rounds: 2 }));
     expect(steps.map(({ valueBytes, workloads }) => `${valueBytes} ${workloads.join('+')}`)).toEqual([
-      ...['100 put', '100 put', '10000 put', '10000 put'],
-      '10000 get-cold',
+      ...['100 put', '100 put', '10240 put', '10240 put'],
+      '10240 get-cold',
     ]);
   });
 

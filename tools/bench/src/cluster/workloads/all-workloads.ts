@@ -1,4 +1,5 @@
 /** Every workload by its name, in the order in which they run and are reported. */
+import { documentBytes } from '../../measurement/documents.ts';
 import type { Caller, ReadLevel } from '../clients/client.ts';
 import { diskEngines, type EngineName, securedEngines } from '../engines.ts';
 import { httpGet, httpPut } from './http.ts';
@@ -91,10 +92,10 @@ function cold(name: string, workload: Omit<Workload, 'callers'>): Workload {
     ...workload,
     name,
     callers: manyCallers,
-    engines: diskEngines,
+    engines: workload.engines.filter((engine) => diskEngines.includes(engine)),
     cold: true,
     program: 'cc',
-    valueBytes: 10_000,
+    valueBytes: documentBytes,
   };
 }
 
@@ -123,8 +124,10 @@ export const workloads: readonly Workload[] = [
   ...orderedScans,
   overTls(put),
   overTls(get('get-one', 'one', differentEngines)),
-  cold('get-cold', get('get-one', 'one', diskEngines)),
+  cold('get-cold', get('get-one', 'one', differentEngines)),
+  cold('get-quorum-cold', get('get-quorum', 'quorum', quorumEngines)),
   cold('ycsb-b-cold', ycsb('b', 0.05)),
+  cold('put-cold', put),
 ];
 
 export function findWorkload(name: string): Workload {
