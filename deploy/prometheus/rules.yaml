@@ -189,7 +189,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: >-
-            {{ $labels.instance }} and {{ $labels.member }} have not compared their copies for {{ $value | humanizeDuration }}
+            {{ $labels.instance }} and {{ $labels.member }} have not compared their replicas for {{ $value | humanizeDuration }}
           runbook: docs/operations/failure-modes.md#an-owner-is-down-for-hours
       - alert: KvDeletionsKept
         expr: kv_purge_debt_seconds > 86400

@@ -49,7 +49,7 @@ it('tells how far copies are that move, and whom they wait for', async () => {
   expect(await said({}, timed)).toEqual(['copies move: 120 of 192 left, about 1.2 GB and 3 minutes']);
   server.close();
   const paused = { state: 'paused', copies: { left: 1, moved: 0 }, waitingFor: [] };
-  expect(await said({}, paused)).toEqual(['the move of copies is paused: 1 of 1 left']);
+  expect(await said({}, paused)).toEqual(['the move of replicas is paused: 1 of 1 left']);
 });
 
 it('tells why a move makes no progress', async () => {

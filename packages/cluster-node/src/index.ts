@@ -1,5 +1,5 @@
 /**
- * One member of a cluster: ring, gossip, quorums and storage composed, without sockets, clock or globals.
+ * One node of a cluster: ring, gossip, quorums and storage composed, without sockets, clock or globals.
  * @packageDocumentation
  */
 export type { KeyspaceSettings } from '@kv/wire';

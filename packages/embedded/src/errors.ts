@@ -6,7 +6,7 @@
  * - `DATA_OF_CLUSTER`: the folder belongs to a cluster of several nodes.
  * - `DATA_FOREIGN`: the folder holds the files of another program.
  * - `DATA_UNWRITABLE`: the folder cannot be made, or this user cannot write in it.
- * - `DATA_DAMAGED`: files of the store are missing or damaged.
+ * - `DATA_DAMAGED`: files of the store are missing or corrupted.
  * - `OPEN_FAILED`: the store cannot be opened for another reason, such as a full disk. `cause` has the details.
  * - `BUNDLED`: the program is a bundle, and the package that a store in a folder needs is not installed beside it.
  * - `BACKUP_FAILED`, `SERVE_FAILED`: `backup` or `serve` has failed; the message says why.

@@ -44,7 +44,7 @@ it.each(await readdir(samples))('restores the backups that %s made', { timeout: 
   const all = ['default', 'strong', 'siblings', 'mortal'].flatMap((name) => ['--keyspace', name]);
   for (const [name, answers] of Object.entries(kept)) {
     const said = await kv('restore', '--from', folder.path, '--name', name, ...all);
-    expect(said).not.toContain('damaged');
+    expect(said).not.toContain('corrupted');
     expect(said.includes('did not list its segments')).toBe(release === '7e47b67' && name !== 'plain');
     const restored = await readAnswers(`${running.url(1)}/v1/keyspaces`);
     expect(restored.map(contentOf)).toEqual(answers.map(contentOf));

@@ -6,7 +6,7 @@ const plan: Plan = { epoch: 1, state: 'still', copies: { left: 9, moved: 0, idea
 it('a dry run says if the partitions would split', () => {
   expect(reportDryRun(plan).text).not.toContain('split');
   expect(reportDryRun({ ...plan, split: { from: 256, to: 512 } }).text).toContain(
-    'the 256 partitions would first split into 512\n9 copies would move',
+    'the 256 partitions would first split into 512\n9 replicas would move',
   );
 });
 

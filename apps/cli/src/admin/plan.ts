@@ -37,7 +37,7 @@ export function reportPlan(plan: Plan): Report {
 /** @param plan the answer to a request with `dry=true` */
 export function reportDryRun(plan: Plan): Report {
   const size = plan.bytesLeft === undefined ? '' : `, about ${describeBytes(plan.bytesLeft)}`;
-  const summary = `${plan.copies.left} copies would move${size}; nothing was changed`;
+  const summary = `${plan.copies.left} replicas would move${size}; nothing was changed`;
   const unchecked = plan.room?.unchecked ?? [];
   if (unchecked.length > 0) warn(describeUnchecked(unchecked));
   const split = plan.split ? [`the ${plan.split.from} partitions would first split into ${plan.split.to}`] : [];
@@ -102,5 +102,5 @@ export function awaitStill(given: Endpoint): Promise<Plan> {
 
 function progressOf(plan: Plan): Progress {
   const { left, moved } = plan.copies;
-  return { text: describePlan(plan)[0] ?? 'copies are about to move', fraction: moved / (left + moved) };
+  return { text: describePlan(plan)[0] ?? 'replicas are about to move', fraction: moved / (left + moved) };
 }

@@ -293,14 +293,14 @@ describe('of members that are not as they should be', () => {
 
   it('a member that is down is left out where the others have all keys', async () => {
     status.members.push({ id: id.replace(/1$/, '2'), name: 'node-2', state: 'down' });
-    expect(await backUp()).toContain('without node-2: the others have copies of all keys');
+    expect(await backUp()).toContain('without node-2: the others have replicas of all keys');
     status.canLose = { availability: -1 };
     await expect(backUp('--name', 'next')).rejects.toThrow('start node-2 first');
   });
 
   it('nothing is kept that was cut off or altered on its way', async () => {
     sent = Buffer.concat([Buffer.from('altered!'), digest]);
-    await expect(backUp()).rejects.toThrow('a.run of node-1 was damaged on its way');
+    await expect(backUp()).rejects.toThrow('a.run of node-1 was corrupted in transit');
     sent = contents.subarray(0, 4);
     await expect(backUp()).rejects.toThrow('node-1 was cut off while it sent a.run');
     expect(filesIn().filter((name) => /^files|json$/.test(name))).toEqual([]);
@@ -373,7 +373,7 @@ describe('of members that are not as they should be', () => {
     const file = { member: { name: 'node-1', address: `127.0.0.1:${port}` }, path: '/a.run', name: 'a.run', bytes: 8 };
     const target = Object.assign(new FolderTarget(folder), { newFile: () => Promise.resolve(full) });
     await expect(fetchFile(findEndpoint(undefined), file, target)).rejects.toThrow(
-      /^this machine has no room for a\.run/,
+      /^this machine has no disk space for a\.run/,
     );
   });
 

@@ -188,13 +188,13 @@ it('names the latest moment that it has if its last segments are missing or cut'
   await fetchNow(backup);
   const [first = '', second = ''] = [0, 1].map((member) => segmentsOf(member).at(-1));
   rmSync(first);
-  expect(await restoreFrom('--keyspace', 'default')).toContain('the copy of node-1 is damaged: segments of its log');
+  expect(await restoreFrom('--keyspace', 'default')).toContain('the copy of node-1 is corrupted: segments of its log');
   expect(await values.get('key')).toBe('late');
   // Only the header is left, which makes a valid segment.
   truncateSync(second, 64);
   await expect(restoreFrom('--keyspace', 'default')).rejects.toThrow(`written later, add --at ${early}`);
-  await expect(backUp(['--to', folder, '--verify'])).rejects.toThrow(`are missing or damaged after ${early}`);
-  expect(await restoreFrom('--keyspace', 'default', '--at', early)).not.toContain('damaged');
+  await expect(backUp(['--to', folder, '--verify'])).rejects.toThrow(`are missing or corrupted after ${early}`);
+  expect(await restoreFrom('--keyspace', 'default', '--at', early)).not.toContain('corrupted');
   expect(await values.get('key')).toBe('early');
 });
 
@@ -205,7 +205,7 @@ it('refuses a restore if one log is lost and another member was down', { tags: '
   await source.kv.keyspace('default').set('key', 'value');
   await fetchNow(backup);
   for (const segment of segmentsOf(0)) rmSync(segment);
-  await expect(restoreFrom('--keyspace', 'default')).rejects.toThrow('too few copies of it can be read');
+  await expect(restoreFrom('--keyspace', 'default')).rejects.toThrow('too few replicas of it can be read');
 });
 
 it('stays whole if a member restarts, or if its index is damaged while it is followed', {
@@ -217,7 +217,7 @@ it('stays whole if a member restarts, or if its index is damaged while it is fol
   await fetchNow(backup);
   writeFileSync(join(folder, 'logs/followed/until'), '');
   expect(await restoreFrom('--keyspace', 'default')).toMatch(
-    /^logs.followed.until is damaged.*\nbackup followed, made \S+\n/,
+    /^logs.followed.until is corrupted.*\nbackup followed, made \S+\n/,
   );
   await source.cluster.stopNode(1);
   await source.cluster.startNode(1);

@@ -15,7 +15,7 @@ export interface BackupSpan extends Backup {
   /** Equal to `created` if there is no log. */
   readonly latest: Date;
   readonly index: LogIndex | undefined;
-  /** A sentence if the index is damaged: then only the moment `created` can be restored. */
+  /** A sentence if the index is corrupted: then only the moment `created` can be restored. */
   readonly indexDamage: string | undefined;
 }
 
@@ -24,7 +24,7 @@ export async function readSpan(target: Target, backup: Backup): Promise<BackupSp
   const created = new Date(document.created);
   const file = document.follows ? await readIndex(target, name) : undefined;
   const index = file?.state === 'intact' ? file.value : undefined;
-  const indexDamage = file?.state === 'damaged' ? `${pathOfIndex(name)} is damaged: ${file.damage}` : undefined;
+  const indexDamage = file?.state === 'damaged' ? `${pathOfIndex(name)} is corrupted: ${file.damage}` : undefined;
   const latest = index === undefined || new Date(index.until) < created ? created : new Date(index.until);
   return { ...backup, created, latest, index, indexDamage };
 }
@@ -53,7 +53,7 @@ export class IncompleteLog extends StorageError {
 
   constructor(marks: readonly LogMark[], intactMarks: number) {
     const after = marks[intactMarks - 1]?.until ?? 'the backup was made';
-    super('CORRUPTION', `segments of its log are missing or damaged after ${after}`);
+    super('CORRUPTION', `segments of its log are missing or corrupted after ${after}`);
     this.intactMarks = intactMarks;
   }
 }

@@ -17,7 +17,7 @@ export function describeBackup(target: Target, copied: CopiedCluster): string {
     ...warnings,
     `backup ${name} of ${present.length} members is in ${target.name}${document.encryptedFor ? ', encrypted' : ''}: ${files}`,
     ...(skippedFiles === 0 ? [] : [`${skippedFiles} files were verified recently, and were skipped`]),
-    ...(absent.length === 0 ? [] : [`without ${absent.join(', ')}: the others have copies of all keys`]),
+    ...(absent.length === 0 ? [] : [`without ${absent.join(', ')}: the others have replicas of all keys`]),
   ].join('\n');
 }
 

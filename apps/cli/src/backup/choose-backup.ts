@@ -96,7 +96,7 @@ function askForName(target: Target, newest: readonly BackupSpan[]): string {
   return [
     `${target.name} has backups of ${newest.length} clusters: choose one with --name. The newest of each are ${names}`,
     ...(isRefounded
-      ? ['a cluster was founded anew on empty folders: its later backups lack the data from before']
+      ? ['a cluster was bootstrapped again on empty directories: its later backups lack the data from before']
       : []),
   ].join('\n');
 }

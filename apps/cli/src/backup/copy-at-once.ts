@@ -62,7 +62,7 @@ async function tryOnce(endpoint: Endpoint, { follows = false, beside = '' }: Cop
   const { present, epoch: firstEpoch } = await readMembers(endpoint);
   const path = `/v1/backups/${randomUUID()}`;
   const askAll = (method: string, step = ''): Promise<unknown[]> => askEach(endpoint, present, method, path + step);
-  const notAtOnce = 'the members could not be copied in the same moment';
+  const notAtOnce = 'the nodes could not be copied in the same moment';
   const moved = new CommandError(`${notAtOnce}: ranges are being handed over`, unsettled);
   try {
     await askAll('PUT');

@@ -173,7 +173,7 @@ class Transfer {
     const endangered = keyspaces.find(({ replicas }) => areTooFewLeft(replicas, { damaged, absent: absent.length }));
     this.warnings.push(...found.flat());
     if (endangered === undefined) return;
-    const verdict = `no backup is made: keyspace ${endangered.name} may have too few intact copies`;
+    const verdict = `no backup is made: keyspace ${endangered.name} may have too few intact replicas`;
     throw new CommandError([...found.flat(), `${verdict}. The nodes now repair what they can: try again`].join('\n'));
   }
 
@@ -254,7 +254,7 @@ class Transfer {
       })) as { readonly done: boolean; readonly damage: readonly string[] };
       if (!done) continue;
       if (damage.length === 0) this.#intactMembers.add(id);
-      return damage.map((each) => `the disk of ${name} is damaged: ${each}`);
+      return damage.map((each) => `the disk of ${name} is corrupted: ${each}`);
     }
   }
 }

@@ -134,6 +134,6 @@ it('the writer finds a flipped bit without the private key, and a restore uses t
   bytes[bytes.length - 20]! ^= 1;
   writeFileSync(path, bytes);
   await expect(verify()).rejects.toThrow('does not match its checksum');
-  expect(await restoreFrom('--key-file', file)).toMatch(/the copy of node-\d is damaged[^]*is restored/);
+  expect(await restoreFrom('--key-file', file)).toMatch(/the copy of node-\d is corrupted[^]*is restored/);
   expect(await source.kv.keyspace('default').get('key')).toBe('value');
 });

@@ -71,7 +71,7 @@ export class PrivateKeys {
     const keys = new PrivateKeys(path);
     for (const [key] of text.matchAll(/AGE-SECRET-KEY-\S+/g)) {
       // The library's message would show the key.
-      keys.#publicKeys.push(await identityToRecipient(key).catch(() => Promise.reject(refuse('has a damaged key'))));
+      keys.#publicKeys.push(await identityToRecipient(key).catch(() => Promise.reject(refuse('has a corrupted key'))));
       keys.#decrypter.addIdentity(key);
     }
     if (keys.#publicKeys.length === 0) throw refuse('has no private key: such a key begins with AGE-SECRET-KEY-');

@@ -64,11 +64,11 @@ export async function fetchFile(endpoint: Endpoint, file: MemberFile, target: Ta
   await pipeline(response, toLocal, createWriteStream(local)).catch(({ code, message }: NodeJS.ErrnoException) => {
     stopped?.throwIfAborted();
     const isFull = code === 'ENOSPC' || code === 'EDQUOT';
-    const what = isFull ? 'this machine has no room for' : `${member.name} was cut off while it sent`;
+    const what = isFull ? 'this machine has no disk space for' : `${member.name} was cut off while it sent`;
     throw new CommandError(`${what} ${name} (${message})`, code);
   });
   const digest = hash.digest();
-  if (!digest.equals(Buffer.concat(rest))) throw new CommandError(`${name} of ${member.name} was damaged on its way`);
+  if (!digest.equals(Buffer.concat(rest))) throw new CommandError(`${name} of ${member.name} was corrupted in transit`);
   return { path: local, sha256: (encryption === undefined ? digest : encryptedHash.digest()).toString('hex') };
 }
 
@@ -81,7 +81,7 @@ async function getFrom(
   const options = { ...splitAddress(address), path, headers, timeout, signal: stopped, agent: false, ...tls };
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const request = (tls === undefined ? requestPlain : requestTls)(options, resolve);
-    request.on('timeout', () => request.destroy(new Error(`it was silent for ${timeout} ms`)));
+    request.on('timeout', () => request.destroy(new Error(`it sent nothing for ${timeout} ms`)));
     request.on('error', reject).end();
   }).catch(({ message }: Error) => {
     stopped?.throwIfAborted();

@@ -38,12 +38,12 @@ export async function readMembers(endpoint: Endpoint): Promise<Members> {
 
 async function explainShortage(endpoint: Endpoint, status: Status): Promise<CommandError> {
   const [down, suspect] = [namesIn(status, 'down'), namesIn(status, 'suspect')];
-  const tooFew = 'too few copies of some keys can be reached';
+  const tooFew = 'too few replicas of some keys can be reached';
   if (suspect.length > 0) return new CommandError(`${tooFew}: ${suspect.join(', ')} did not answer lately`, unsettled);
   if (down.length > 0) return new CommandError(`${tooFew}: start ${down.join(', ')} first`, 'MEMBER_DOWN');
   const { state } = (await askAny(endpoint, 'GET', '/v1/cluster/plan')) as PlanView;
   if (state === 'paused')
-    return new CommandError(`${tooFew}: resume the move, which replaces lost copies`, 'TOO_FEW_REPLICAS');
+    return new CommandError(`${tooFew}: resume the move, which replaces lost replicas`, 'TOO_FEW_REPLICAS');
   return new CommandError(`${tooFew}: some ranges are still being handed over to their new owners`, unsettled);
 }
 

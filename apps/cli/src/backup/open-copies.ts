@@ -87,7 +87,7 @@ export class OpenCopies {
   /** One line for each copy that is damaged. */
   get damages(): string[] {
     return this.#copies.flatMap(({ member, damage }) =>
-      damage === undefined ? [] : [`the copy of ${member} is damaged: ${damage.message}`],
+      damage === undefined ? [] : [`the copy of ${member} is corrupted: ${damage.message}`],
     );
   }
 
@@ -115,7 +115,7 @@ export class OpenCopies {
     const { document, log } = this.#backup;
     const absent = document.absent + (log?.marks?.at(-1)?.absent ?? 0);
     const isTooMuch = (damaged: number): boolean => areTooFewLeft(replicas, { damaged, absent });
-    const tooFew = 'too few copies of it can be read';
+    const tooFew = 'too few replicas of it can be read';
     if (isTooMuch(closed))
       throw new CommandError(
         `keyspace ${name} is not restored: ${tooFew}. ${this.#remedy(replicas)}`,

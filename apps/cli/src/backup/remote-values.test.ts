@@ -44,7 +44,7 @@ it('a restore from S3 downloads the values of one replica, and of another one wh
   const path = join(directory, readdirSync(directory).find((name) => name.includes('.values-')) ?? '');
   writeFileSync(path, readFileSync(path).fill(1, 100_000, 100_020));
   const sent = await serveBucket();
-  expect(await restore(['--from', 's3://backups', '-k', 'default'])).toMatch(/node-1 is damaged.*\n.*: 40 values$/);
+  expect(await restore(['--from', 's3://backups', '-k', 'default'])).toMatch(/node-1 is corrupted.*\n.*: 40 values$/);
   expect(sent.valueBytes).toBeLessThan(1.5 * entries.length * valueBytes);
   for (const [key, value] of entries) expect(value.equals((await values.get(key)) as Uint8Array)).toBe(true);
 });

@@ -71,7 +71,7 @@ it.each([
   await backUp('monday');
   damage(fileOf('monday', '.values-'));
   await expect(verify()).rejects.toThrow(
-    /backup monday is damaged: files.*\.values-.* does not match its checksum\n1 of 1/,
+    /backup monday is corrupted: files.*\.values-.* does not match its checksum\n1 of 1/,
   );
   expect(await backUp('tuesday', '--keep', '1')).toMatch(/and was copied again\n.*\nbackup monday is removed$/);
   expect(await verify()).toContain('backup tuesday is good');
@@ -81,7 +81,7 @@ it.each([
 it('damaged backups do not count, and stay until enough newer ones are good', async () => {
   for (const name of ['a', 'b']) await backUp(name);
   rmSync(fileOf('b', 'manifest.db'));
-  expect(await backUp('c', '--keep', '2')).toContain('backup b is damaged, and does not count for --keep');
+  expect(await backUp('c', '--keep', '2')).toContain('backup b is corrupted, and does not count for --keep');
   expect(names()).toEqual(['a', 'b', 'c']);
   await backUp('d', '--keep', '2');
   expect(names()).toEqual(['c', 'd']);
@@ -160,6 +160,6 @@ it('a backup fails and removes nothing if the only copy of some keys is damaged 
     .findLast((file) => file.endsWith('.values'));
   const path = join(source.cluster.dataFolder(0), newest ?? '');
   writeFileSync(path, readFileSync(path).fill(1, 80, 90));
-  await expect(backUp('bad', '--keep', '1')).rejects.toThrow(/^the disk of node-1 is damaged: .*\nno backup is made/);
+  await expect(backUp('bad', '--keep', '1')).rejects.toThrow(/^the disk of node-1 is corrupted: .*\nno backup is made/);
   expect(names()).toEqual(['good']);
 });

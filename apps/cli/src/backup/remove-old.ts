@@ -40,7 +40,7 @@ export async function removeOld(
   const found = await readDocuments(target, names);
   // Without the new backup nothing is needless.
   if (!found.backups.some(({ name }) => name === made.name)) {
-    throw new Error(`the description of backup ${made.name} is missing or damaged`);
+    throw new Error(`the description of backup ${made.name} is missing or corrupted`);
   }
   const related = found.backups.filter(({ document }) => originOf(document) === originOf(made.document));
   const sameKind = related.filter(
@@ -85,7 +85,7 @@ async function verifyFully(
   const members = document.members.map(({ verifiedMs: _, ...member }) => member);
   await writeDocument(target, name, { ...document, members });
   throw new CommandError(
-    `backup ${name} is damaged: ${damage}. The next backup copies that file again`,
+    `backup ${name} is corrupted: ${damage}. The next backup copies that file again`,
     'BACKUP_DAMAGED',
   );
 }
@@ -111,7 +111,7 @@ async function chooseOld(
     if (candidates.length - index <= missing) break;
     const damage = await verified.damageOfBackup(document, stopped);
     if (damage === undefined) missing -= 1;
-    else warnings.push(`backup ${name} is damaged, and does not count for --keep: ${damage}`);
+    else warnings.push(`backup ${name} is corrupted, and does not count for --keep: ${damage}`);
   }
   return { old: [], warnings };
 }

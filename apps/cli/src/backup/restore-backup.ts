@@ -209,7 +209,7 @@ export function describeResult(
   const missing = `${refused} siblings are missing, of keys that had too many, such as ${printable(crowded[0] ?? '')}`;
   return [
     `keyspace ${name} ${isDry ? `would be ${replaces ? 'replaced' : 'created'}` : 'is restored'}: ${written} values`,
-    ...(lacking.length > 0 ? [`it has no copies in ${lacking.join(', ')}, where this cluster has no server`] : []),
+    ...(lacking.length > 0 ? [`it has no replicas in ${lacking.join(', ')}, where this cluster has no server`] : []),
     ...(refused > 0 ? [missing] : []),
     ...(behind.length > 0 ? [`${behind.join(', ')} may serve the old values for a while`] : []),
   ].join('; ');

@@ -27,7 +27,7 @@ export class StoredFiles {
     this.#target = target;
   }
 
-  /** Returns a sentence if the file is missing or damaged. */
+  /** Returns a sentence if the file is missing or corrupted. */
   async damageOfFile(path: string, stopped?: AbortSignal): Promise<string | undefined> {
     if (this.#damage.has(path)) return this.#damage.get(path);
     const digest = await this.#target.digest(path, stopped);
@@ -37,7 +37,7 @@ export class StoredFiles {
     return damage;
   }
 
-  /** Returns a sentence about the first file of the backup that is missing or damaged. */
+  /** Returns a sentence about the first file of the backup that is missing or corrupted. */
   async damageOfBackup(document: BackupDocument, stopped?: AbortSignal): Promise<string | undefined> {
     for (const path of filesOf(document)) {
       const damage = await this.damageOfFile(path, stopped);

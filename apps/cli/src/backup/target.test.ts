@@ -144,7 +144,7 @@ it('a file that is missing in such storage damages only the copy that it belongs
       stopped: new AbortController().signal,
     },
   );
-  expect(copies.damages).toEqual(['the copy of node-1 is damaged: files/a/manifest.db-1 is not in s3://backups']);
+  expect(copies.damages).toEqual(['the copy of node-1 is corrupted: files/a/manifest.db-1 is not in s3://backups']);
   await copies.close();
 });
 

@@ -45,7 +45,7 @@ export async function verifyBackups(
       const verdict =
         damage === undefined
           ? `is good: ${describeTimes(span)}${describeEncryption(backup, keys)}`
-          : `is damaged: ${damage}`;
+          : `is corrupted: ${damage}`;
       byOrigin.set(origin, [...(byOrigin.get(origin) ?? []), `  backup ${backup.name} ${verdict}`]);
       views.push({ ...viewBackup(span), good: damage === undefined, damage });
     }
@@ -53,7 +53,7 @@ export async function verifyBackups(
   const json = { backups: views, unreadable: damaged.map((each) => each.name) };
   const lines = [...byOrigin].flatMap(([origin, verdicts]) => [`${origin}:`, ...verdicts]);
   if (bad === 0) return { text: lines.join('\n'), json };
-  const summary = `${bad} of ${backups.length + damaged.length} backups in ${target.name} are damaged`;
+  const summary = `${bad} of ${backups.length + damaged.length} backups in ${target.name} are corrupted`;
   throw new CommandError([...lines, ...damaged.map(({ message }) => message), summary].join('\n'), 'BACKUP_DAMAGED', {
     details: json,
   });
@@ -70,7 +70,7 @@ async function damageOfLog(
     const segments = marks.length === 0 ? [] : await listSegments(target, name, id);
     const intact = await countIntactMarks(marks, id, segments, (each) => target.digest(`${folder}/${each}`, stopped));
     if (intact === marks.length) continue;
-    return `segments in ${folder} are missing or damaged after ${marks[intact - 1]?.until ?? document.created}`;
+    return `segments in ${folder} are missing or corrupted after ${marks[intact - 1]?.until ?? document.created}`;
   }
   return undefined;
 }

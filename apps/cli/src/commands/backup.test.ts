@@ -114,7 +114,7 @@ it('restores from the other copies if one is damaged', { tags: 'thorough' }, asy
     writeFileSync(join(ofMember, file), bytes.fill(1, 40, 60));
   }
   const said = await restoreFrom('--keyspace', 'default');
-  expect(said).toContain('the copy of node-2 is damaged');
+  expect(said).toContain('the copy of node-2 is corrupted');
   expect(said).toContain('keyspace default is restored: 500 values');
 });
 
@@ -140,7 +140,7 @@ it.for([
       writeFileSync(join(ofMember, name), bytes.fill(1, at, at + 20));
     }
     const said = await restoreFrom('--keyspace', 'default');
-    expect(said.match(/the copy of node-\d is damaged/g)).toHaveLength(reported);
+    expect(said.match(/the copy of node-\d is corrupted/g)).toHaveLength(reported);
     expect(said).toContain('keyspace default is restored: 600 values');
     const found = await kv.keyspace('default').getMany(
       values.map(([key]) => key),

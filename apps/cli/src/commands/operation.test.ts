@@ -49,7 +49,7 @@ it('previews a move, makes it, and waits for its end', async () => {
   vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   onTestFinished(() => void vi.restoreAllMocks());
   for (const line of ['weight node-1 2 --dry-run', 'leave node-4 --dry-run', 'plan --add 127.0.0.1:1']) {
-    expect(await kv(line)).toMatch(/\n[1-9]\d* copies would move/);
+    expect(await kv(line)).toMatch(/\n[1-9]\d* replicas would move/);
   }
   expect(await kv('plan')).toBe('the cluster has 64 partitions\nno copies move');
   await refusal('plan pause', 'NOTHING_MOVES');

@@ -144,7 +144,7 @@ it('ends a start command that hangs, with its children', async () => {
   const child = await written('child');
   now += timeoutMs;
   await poll(2);
-  await saying('has failed: it is no member after 1m');
+  await saying('has failed: it has not joined after 1m');
   await saying('is stopped');
   await vi.waitFor(() => expect(isRunning(child)).toBe(false), patiently);
 });

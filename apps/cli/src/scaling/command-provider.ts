@@ -106,7 +106,7 @@ export class CommandProvider implements Provider, AsyncDisposable {
       this.#startPause.reset();
       say(`${name} has joined`);
     } else if (failure === undefined && now() - startedAt >= timeoutMs) {
-      await this.#giveUp(name, `it is no member after ${formatDuration(timeoutMs)}`);
+      await this.#giveUp(name, `it has not joined after ${formatDuration(timeoutMs)}`);
     }
   }
 

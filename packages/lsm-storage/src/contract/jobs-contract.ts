@@ -61,7 +61,7 @@ export function jobsContract(primitives: TestPrimitives, factory: SubjectFactory
       const { code, message, file, offset, cause } = failure as CorruptionError;
       expect({ code, message, file, offset }).toEqual({
         code: 'CORRUPTION',
-        message: '0000000007.run is damaged at byte 42: its footer is missing',
+        message: '0000000007.run is corrupted at byte 42: its footer is missing',
         file: '0000000007.run',
         offset: 42,
       });

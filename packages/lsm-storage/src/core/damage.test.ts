@@ -96,7 +96,7 @@ function expectTyped(error: unknown, path?: string): void {
   if (!(error instanceof CorruptionError)) throw error;
   // A segment that is cut exactly between two frames looks like an older copy of itself.
   if (/^\d+\.log does not belong to this store: it was written after \d+\.log was copied/.test(error.message)) return;
-  expect(error.message).toContain(`${error.file} is damaged at byte ${error.offset}: `);
+  expect(error.message).toContain(`${error.file} is corrupted at byte ${error.offset}: `);
   // What runs refer to may be missing in the one, or damaged in the other.
   if (path !== undefined && path.endsWith('s')) expect([path, path.replace('.values', '.run')]).toContain(error.file);
 }
@@ -198,8 +198,8 @@ describe('damage', { timeout: soak.timeout }, () => {
     const { found, refused } = readAll(engine, store.history.at(-1)!.keys());
     expect(found.size).toBeGreaterThan(0);
     expect(refused.size).toBeGreaterThan(0);
-    for (const key of refused) expect(() => engine.getSync(bytes(key))).toThrow(`${path} is damaged at byte`);
-    await expect(engine.compact()).rejects.toThrow(`${path} is damaged at byte`);
+    for (const key of refused) expect(() => engine.getSync(bytes(key))).toThrow(`${path} is corrupted at byte`);
+    await expect(engine.compact()).rejects.toThrow(`${path} is corrupted at byte`);
     await engine.put(bytes('new'), bytes('still writable'));
     expect(engine.stats()).toMatchObject({ state: 'open', compactionFailure: { code: 'CORRUPTION' } });
     await engine.close();

@@ -130,7 +130,7 @@ describe('reading a store on a disk', () => {
     expect(await snapshotsLeft()).toEqual(left);
   });
 
-  it.each(['no', 'no database at all'])('says so if its manifest is damaged: %j', async (left) => {
+  it.each(['no', 'no database at all'])('says so if its manifest is corrupted: %j', async (left) => {
     await using directory = await temporaryDirectory();
     await writeFile(join(directory.path, 'manifest.db'), left);
     expect(await codeOf(() => openStorage(directory.path, { readOnly: true }))).toBe('CORRUPTION');

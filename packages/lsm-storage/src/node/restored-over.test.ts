@@ -165,7 +165,9 @@ describe('a store that was closed', () => {
       .at(-1)!;
     await rm(join(store, newest));
     for (const options of [OPTIONS, { ...OPTIONS, readOnly: true }]) {
-      expect(String(await valueIn(store, options))).toContain(`${newest} is damaged at byte 0: the segment is missing`);
+      expect(String(await valueIn(store, options))).toContain(
+        `${newest} is corrupted at byte 0: the segment is missing`,
+      );
     }
     const left = await valueIn(store, POINT_IN_TIME);
     expect(['older', 'old']).toContain(left);
@@ -204,7 +206,7 @@ describe('files of an application', () => {
     const next = `${String(Number.parseInt(segment!, 10) + 1).padStart(10, '0')}.log`;
     await writeFile(join(store, next), 'my own\n');
     expect(String(await valueIn(store))).toContain(
-      `${next} is damaged at byte 0: it does not begin with "kv-log"; if it`,
+      `${next} is corrupted at byte 0: it does not begin with "kv-log"; if it`,
     );
     expect(await readdir(store)).toContain(next);
   });

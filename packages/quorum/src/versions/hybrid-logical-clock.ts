@@ -59,7 +59,7 @@ export class HybridLogicalClock {
     if (stamp.ms <= Math.max(wallMs + maxAheadMs, this.#latest.ms + 1)) return;
     throw new QuorumError(
       'STAMP_TOO_FAR_AHEAD',
-      `a stamp may be at most ${maxAheadMs} ms ahead of this server's clock, got ${Math.ceil(stamp.ms - wallMs)} ms`,
+      `a timestamp may be at most ${maxAheadMs} ms ahead of this server's clock, got ${Math.ceil(stamp.ms - wallMs)} ms`,
     );
   }
 }

@@ -69,6 +69,6 @@ export function withoutChecksum(bytes: Uint8Array): Uint8Array {
   const end = Math.max(0, bytes.length - checksumBytes);
   const body = bytes.subarray(0, end);
   if (new ByteReader(bytes, end).u32() !== crc32(body))
-    throw malformed('needed a cursor as it was given, got a damaged one');
+    throw malformed('needed a cursor as it was given, got a corrupted one');
   return body;
 }

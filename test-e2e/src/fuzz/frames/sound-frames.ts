@@ -1,4 +1,4 @@
-/** What is damaged: a frame of each kind that a client sends, and some that only members may send. */
+/** What is corrupted: a frame of each kind that a client sends, and some that only members may send. */
 import { zeroStamp } from '@kv/quorum';
 import {
   anyClusterId,

@@ -44,7 +44,7 @@ export class FormatUpgrade {
     try {
       await storeVersion(fileSystem, identity, upgradedVersion);
       handshake.markUpgraded();
-      log.info('formats-upgraded', { because: 'all members run 0.6.0 or later' });
+      log.info('formats-upgraded', { because: 'all nodes run 0.6.0 or later' });
     } catch (error) {
       faults.report('formats-not-upgraded', { because: (error as Error).message });
       this.#retryAt = clock.monotonicMs() + retryAfterMs;

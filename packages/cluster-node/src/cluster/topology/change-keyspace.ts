@@ -136,7 +136,7 @@ function checkRanges(state: TopologyState, { leaving }: Elastic): void {
       leaving.includes(index) ? onRing.has(index) : weight > 0 && !onRing.has(index),
     )
   ) {
-    throw refusal('and a node is about to join or leave: try again when its copies move');
+    throw refusal('and a node is about to join or leave: try again when its replicas move');
   }
   if (roomForRanges(state) < 1) {
     throw refusal(`and a node more than ${maxRangesOfMember} of them: add nodes, or drop a keyspace first`);

@@ -147,7 +147,7 @@ export class PurgeServer {
     const refused = this.#refusalOf(range, request);
     if (refused !== undefined) return reply(refused);
     const taken = (durable: boolean): void => {
-      if (!durable) return reply(refusal('STORAGE_FAILED', 'this member could not make it durable'));
+      if (!durable) return reply(refusal('STORAGE_FAILED', 'this node could not make it durable'));
       const answer = (isHeld: boolean): void => reply({ type: 'purge-reply', outcome: isHeld ? 'held' : 'clear' });
       if (type === 'purge-hints') void hints.keepsUpTo(bucket, upTo).then(answer);
       else answer(false);
@@ -162,18 +162,18 @@ export class PurgeServer {
     const { clocks, handBack, hlc, self, topology } = this.#parts;
     if (range.partition >= topology().state.partitions) return refusal('UNKNOWN_KEYSPACE', 'there is no such range');
     if (type !== 'purge-hints' && !ownersIn(topology(), range).includes(self)) {
-      return refusal('NOT_AN_OWNER', `this member does not own partition ${range.partition}`);
+      return refusal('NOT_AN_OWNER', `this node does not own partition ${range.partition}`);
     }
     // The seal of a strong range is only a ballot, which proposers can outbid. So it is refused only if it is too high for them.
     const isStrong = kindIn(topology(), range) === 'strong';
     if (isStrong && type === 'purge-seal' && isPlausibleBallot(sealedBallot(upTo), hlc.latest)) return undefined;
     if (!isStrong && type === 'purge-hints' && handBack.holdsPurge) {
-      return refusal('HANDING_BACK', 'this member has not handed back all writes of a removed member');
+      return refusal('HANDING_BACK', 'this node has not handed back all writes of a removed node');
     }
     // Half of the age, so that clocks may differ by the other half.
     const minAgeMs = purgeAgeMs(this.#parts, range, clocks.certain.nowMs()) / 2;
     // One member whose clock is far ahead must not close the range to all writers.
     if (upTo.ms <= clocks.certain.nowMs() - minAgeMs) return undefined;
-    return refusal('STAMP_TOO_YOUNG', `${upTo.ms} is not ${minAgeMs} ms ago by this member's clock`);
+    return refusal('STAMP_TOO_YOUNG', `${upTo.ms} is not ${minAgeMs} ms ago by this node's clock`);
   }
 }

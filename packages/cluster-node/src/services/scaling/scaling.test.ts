@@ -96,7 +96,7 @@ describe('the wanted number of members', () => {
     for (let turns = 0; !isMoving() && turns < 100; turns += 1) await cluster.elapse(50);
     node?.plans.change('pause', 5000, () => undefined);
     await cluster.elapse(10_000);
-    expect(policy.last?.waitingFor).toBe('the move of copies is paused');
+    expect(policy.last?.waitingFor).toBe('the move of replicas is paused');
     await cluster.close();
   });
 

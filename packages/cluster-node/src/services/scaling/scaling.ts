@@ -260,7 +260,7 @@ function reasonToWait(topology: PlacedTopology, { room, stateOf }: ScalingParts)
       ({ id }) => moves(id) || step?.from === id || step?.to === id || (isResized && goal.includes(id)),
     );
   };
-  if (elastic.moving.some(canMove)) return elastic.paused ? 'the move of copies is paused' : 'copies move';
+  if (elastic.moving.some(canMove)) return elastic.paused ? 'the move of replicas is paused' : 'copies move';
   const staying = members.length - elastic.leaving.length;
   return elastic.wanted > staying ? `${elastic.wanted} nodes are wanted, and there are ${staying}` : undefined;
 }

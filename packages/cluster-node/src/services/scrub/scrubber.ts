@@ -146,7 +146,7 @@ export class Scrubber implements Service {
   }
 
   #checkReady(): void {
-    if (!this.#parts.ready()) throw new RequestError('NOT_READY', 'this member does not serve at the moment');
+    if (!this.#parts.ready()) throw new RequestError('NOT_READY', 'this node does not serve at the moment');
   }
 
   #begin(isRequested: boolean): void {

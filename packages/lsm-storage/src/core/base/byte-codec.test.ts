@@ -55,7 +55,7 @@ describe('byte writer and reader', () => {
     ];
     for (const fault of faults) {
       expect(fault).toThrow(CorruptionError);
-      expect(fault).toThrow('file is damaged at byte 7');
+      expect(fault).toThrow('file is corrupted at byte 7');
     }
   });
 });

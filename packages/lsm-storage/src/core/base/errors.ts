@@ -59,7 +59,7 @@ export class CorruptionError extends StorageError {
     what: string,
     { message, ...options }: { readonly cause?: unknown; readonly message?: string } = {},
   ) {
-    super('CORRUPTION', message ?? `${file} is damaged at byte ${offset}: ${what}`, options);
+    super('CORRUPTION', message ?? `${file} is corrupted at byte ${offset}: ${what}`, options);
     this.file = file;
     this.offset = offset;
     this.what = what;

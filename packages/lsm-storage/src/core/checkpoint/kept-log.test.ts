@@ -338,7 +338,7 @@ describe('kept log', () => {
     await engine.close();
   });
 
-  it('is refused where a segment is missing or damaged', async () => {
+  it('is refused where a segment is missing or corrupted', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk);
     await engine.keptLog.begin('a');

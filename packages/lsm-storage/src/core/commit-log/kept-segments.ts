@@ -66,7 +66,7 @@ export class KeptSegments {
       for (const { number } of sealed()) await this.#keep(kept, name, number);
       const archive = kept.get(name);
       if (archive !== undefined) return archive.segments;
-      throw new StorageError('NOT_FOUND', `the log is not kept for ${name}, or was given up to make room`);
+      throw new StorageError('NOT_FOUND', `the log is not kept for ${name}, or was deleted to free disk space`);
     });
   }
 

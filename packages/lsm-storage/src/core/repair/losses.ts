@@ -52,7 +52,7 @@ export async function cutOut(store: Store, compactor: Compactor, loss: Loss): Pr
   const planFor = (cut: RunLoss): CompactionPlan => {
     const damaged = store.runs.flatMap(filesOf).find(({ number }) => number === cut.run);
     if (damaged !== undefined) return { ...rewriteOf(store.runs, [damaged], 'damage', cut.valueFiles), cut };
-    const what = `run ${cut.run}, from which the damage of ${file} was to be cut out, was compacted away meanwhile`;
+    const what = `run ${cut.run}, from which the corruption of ${file} was to be cut out, was compacted away meanwhile`;
     throw new StorageError('NOT_FOUND', `${what}: call lossOf again`);
   };
   const cuts = new Map(losses.map((cut) => [cut.run, cut]));

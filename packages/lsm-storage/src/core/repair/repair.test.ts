@@ -140,7 +140,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     damage(disk, runFileName(3), 6);
     const { reasons } = await repairOn(disk);
     expect(reasons).toEqual({
-      [`${runFileName(3)}.1.lost`]: `${runFileName(3)} is damaged at byte 0: the checksum of the file header is wrong`,
+      [`${runFileName(3)}.1.lost`]: `${runFileName(3)} is corrupted at byte 0: the checksum of the file header is wrong`,
       [`${valueFileName(4)}.1.lost`]: 'no live run points to it',
       'manifest.db.1.lost': 'a manifest made from the files took its place',
     });

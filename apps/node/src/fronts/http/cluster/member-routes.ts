@@ -73,7 +73,7 @@ export const ignoreRoomParameter = {
 } as const;
 
 const describeJoin: DescribeRouteOptions = {
-  summary: 'A server becomes a member',
+  summary: 'A node joins the cluster',
   description:
     'Asked by the server itself, again under the same id until it is told. It may start then, and takes over its part of the data. ' +
     'A request without a User-Agent counts as one of a release before 0.5.0, which an upgraded cluster refuses.',
@@ -94,7 +94,7 @@ const describeJoin: DescribeRouteOptions = {
     content: { 'application/json': { schema: z.toJSONSchema(joinSchema, { io: 'input' }) as object } },
   },
   responses: {
-    200: jsonAnswer('It is a member.', z.union([joinedSchema, planSchema])),
+    200: jsonAnswer('It has joined.', z.union([joinedSchema, planSchema])),
     ...problemResponses([400, 409, 413, 503, 504]),
   },
 };

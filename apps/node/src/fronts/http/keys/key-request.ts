@@ -152,7 +152,7 @@ const refusedInWrites: Readonly<Record<string, string>> = {
   ...refusedInBodies,
   'idempotency-key':
     'each request over HTTP is another write. Made once at the most, however often it is tried, is one with ' +
-    'If-Match in a strong keyspace, an atomic change, or one of the SDK, which stamps a write once',
+    'If-Match in a strong keyspace, an atomic change, or one of the SDK, which gives a write its timestamp once',
 };
 
 const unconditional = 'the operations of a batch have no condition: write the key alone, in a strong keyspace';
