@@ -17,10 +17,8 @@ export type Priority = 'recovery' | 'maintenance';
 
 /** Steps may be in progress for this share of the busy time. Requests run beside them, and have the rest alone. */
 const guaranteedShare = 0.5;
-/** The credit for an idle millisecond. */
+/** The credit for an idle millisecond. With 3, steps do not wait while the thread is idle for a seventh of the time. */
 const idleWeight = 3;
-/** Steps do not wait while the thread is busy for less than this share of the time, which is six sevenths. */
-export const maxUtilisation: number = idleWeight / (idleWeight + 1 - guaranteedShare);
 /** Unused credit expires above this, so that a burst of steps is short. */
 const maxCreditMs = 10;
 /** No step waits longer. So maintenance never starves, and one step that hangs does not block the others. */

@@ -21,7 +21,7 @@ async function rounds(utilisations: readonly number[], running = 0) {
 }
 
 it('copies double while the CPU has capacity, and halve while it is the bottleneck', async () => {
-  expect(await rounds([0.1, 0.5, 0.8, 0.9, 0.9, 1, 1, 1])).toEqual([2, 4, 8, 16, 8, 4, 2, 2]);
+  expect(await rounds([0.1, 0.5, 0.6, 0.8, 0.8, 1, 1, 1])).toEqual([2, 4, 8, 16, 8, 4, 2, 2]);
 });
 
 it('a saturated node runs a copy for every four keys in progress', async () => {

@@ -3,7 +3,6 @@
  * the bottleneck they add no throughput, and each request would queue behind all of them.
  */
 import type { Uses } from '../../base/basics.ts';
-import { maxUtilisation } from '../../base/scheduler.ts';
 
 export interface CopyLimitParts extends Uses<'clock'> {
   /** `running` counts the keys of the requests that this node coordinates. */
@@ -12,7 +11,11 @@ export interface CopyLimitParts extends Uses<'clock'> {
 
 const minCopies = 2;
 const maxCopies = 64;
-/** The limit doubles after each sample in which the thread had capacity to spare, and otherwise halves. */
+/**
+ * The limit doubles after each sample in which the thread was less busy than this, and otherwise halves. With 0.85,
+ * repair triples the latency of requests.
+ */
+const maxUtilisation = 0.7;
 const sampleMs = 100;
 /**
  * On a saturated node a copy queues behind the requests, so it takes more copies to keep a share of the CPU. This must
