@@ -46,16 +46,7 @@ import type { ClientCall, KeyspaceRef } from './client-call.ts';
 import { clientRequest, type Operation, type RequestKind } from './client-requests.ts';
 import type { DataMember } from './data-member.ts';
 import type { Slot, Work, WorkQueue } from './work-queue.ts';
-import {
-  changeWork,
-  readWork,
-  scanWork,
-  workOfChange,
-  workOfCommand,
-  workOfKeys,
-  workOfParts,
-  writeWork,
-} from './work.ts';
+import { scanWork, workOfChange, workOfCommand, workOfGet, workOfKeys, workOfParts, writeWork } from './work.ts';
 
 /** A write of one key, in a keyspace of any mode. */
 export interface KeyWrite {
@@ -224,7 +215,7 @@ export class Entrance {
   ): void {
     this.authorize(caller, request.keyspace, { type: 'get', key: request.key });
     if (refused === undefined) return this.#member.get(request, done);
-    const work = request.transaction === 'begins' ? changeWork : readWork;
+    const work = workOfGet(request.transaction === 'begins');
     this.#inTurn(work, request, done, refused, (...call) => this.#member.get(...call));
   }
 

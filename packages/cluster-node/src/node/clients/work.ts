@@ -36,6 +36,11 @@ export function workOfCommand(kind: 'read' | 'write' | 'scan', keys: number): Wo
   return kind === 'write' ? writeWork : readWork;
 }
 
+/** The first read of a transaction counts as the change that follows it. */
+export function workOfGet(beginsTransaction: boolean): Work {
+  return beginsTransaction ? changeWork : readWork;
+}
+
 export function workOfChange(change: Change | ChangeRequest): Work {
   return writesLock(change) ? lockWork : changeWork;
 }

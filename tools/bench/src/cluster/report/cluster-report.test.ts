@@ -67,7 +67,7 @@ describe('a report', () => {
     const samples = [sample('put', 'ours', 200), sample('get-cold', 'ours', 100)];
     const table = describeTable(makeReport(facts, { samples, failures: [] }), { valueBytes: 100, cold: true });
     expect(table).toEqual([
-      '\nvalues of 100 B, 5 × 256 MiB of them, 1 ms for each read of the disk',
+      '\nvalues of 100 B, 10 × 256 MiB of them, 1 ms for each read of the disk',
       expect.stringMatching(/disk reads\/op$/),
       expect.stringMatching(/^get-cold +ours .* 1\.25$/),
     ]);
