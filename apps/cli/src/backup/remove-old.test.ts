@@ -124,7 +124,7 @@ it('backups of another founding are not removed, and a restore does not pass the
   expect(await verify()).toMatch(/^cluster [\w-]+:\n.*after is good.*\ncluster \S+, founding \S+:\n.*before is good/);
   await expect(restoreFrom()).rejects.toMatchObject({ code: 'BACKUP_AMBIGUOUS' });
   await expect(restoreFrom()).rejects.toThrow(
-    /choose one with --name.* before .* after .*\na cluster was founded anew/,
+    /choose one with --name.* before .* after .*\na cluster was bootstrapped again/,
   );
   expect(await restoreFrom('--name', 'before')).toContain('100 values');
 });
