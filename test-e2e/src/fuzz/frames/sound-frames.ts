@@ -1,4 +1,4 @@
-/** What is corrupted: a frame of each kind that a client sends, and some that only members may send. */
+/** The fuzzer corrupts these frames: one of each kind that a client sends, and some that only nodes may send. */
 import { zeroStamp } from '@kv/quorum';
 import {
   anyClusterId,

@@ -21,7 +21,7 @@ interface Replay {
 const quietMs = 1500;
 /** Repair waits for at most this many of its intervals: an owner that is always late always gets hints. */
 const maxIntervals = 10;
-/** And never for longer than this, because `kv repair` gives up after five minutes without progress. */
+/** Repair never waits longer than this, because `kv repair` gives up after five minutes without progress. */
 const maxDelayMs = 180_000;
 
 export class HintTraffic {
