@@ -4,6 +4,7 @@ import { decodeFrame } from '@kv/wire';
 import { afterEach, expect, it, vi } from 'vitest';
 import type { ClusterNodeOptions } from '../base/options.ts';
 import { Scheduler } from '../base/scheduler.ts';
+import { StepBatcher } from '../base/step-batcher.ts';
 import { TestCluster } from '../testing/test-cluster.ts';
 
 const keys = Array.from({ length: 40 }, (_, number) => `key-${number}`);
@@ -41,6 +42,14 @@ it('repair waits while hints are replayed, and then has nothing to send', async 
   await cluster.elapseUntil(() => away.node!.status().caughtUp);
   expect(counted('hintsReplayed')).toBe(keys.length);
   expect(counted('exchangeRepairsSent') + counted('exchangeRepairsFetched')).toBe(0);
+});
+
+it('a node runs the hints that it receives in batches', async () => {
+  const away = await missWrites({ repairIntervalMs: 3_600_000 });
+  const add = vi.spyOn(StepBatcher.prototype, 'add');
+  await cluster.restart(away);
+  await cluster.elapseUntil(() => counted('hintsReplayed') >= keys.length);
+  expect(add.mock.calls.length).toBeGreaterThanOrEqual(keys.length);
 });
 
 it('a node repairs what it has missed within seconds, however long the repair interval is', async () => {

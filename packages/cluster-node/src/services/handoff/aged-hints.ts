@@ -19,7 +19,7 @@ import { belowWatermark } from '../../replica/ranges/watermarks.ts';
 import type { BackupBarrier } from '../backup/backup-barrier.ts';
 import type { HintMeta, HintsOfRange, HintStore } from './hint-store.ts';
 
-export interface AgedHintsParts extends Uses<'corrected' | 'ready'> {
+export interface AgedHintsParts extends Uses<'corrected' | 'ready' | 'scheduler'> {
   readonly backupBarrier: BackupBarrier;
   readonly hints: HintStore;
   readonly membership: Membership;
@@ -109,7 +109,7 @@ export class AgedHints {
 
   /** Resolves to true if it has dropped a hint. */
   async #settle(group: HintsOfRange): Promise<boolean> {
-    const { hints, corrected, ready } = this.#parts;
+    const { hints, corrected, ready, scheduler } = this.#parts;
     const counted = { owner: group.intendedOwner, range: nameOfRange(group) };
     hints.ledger.beginLook(counted);
     let oldestMs = Number.POSITIVE_INFINITY;
@@ -121,10 +121,12 @@ export class AgedHints {
       if (isUnwanted && (await this.#isHeld(hint)) && hints.drop(hint)) dropped[isOrphan ? 'orphans' : 'aged'] += 1;
       else oldestMs = Math.min(oldestMs, ms);
     };
-    for (let page = await hints.reader.metas(group, undefined, readAtOnce); ; ) {
+    const readPage = (after?: Uint8Array): Promise<HintMeta[]> =>
+      scheduler.run('recovery', () => hints.reader.metas(group, after, readAtOnce));
+    for (let page = await readPage(); ; ) {
       await Promise.all(page.map(settle));
       if (page.length < readAtOnce || !ready()) break;
-      page = await hints.reader.metas(group, page.at(-1)?.key, readAtOnce);
+      page = await readPage(page.at(-1)?.key);
     }
     hints.ledger.endLook(counted, oldestMs);
     if (dropped.aged > 0) hints.tellDropped(group, dropped.aged, 'too-old');
