@@ -29,7 +29,7 @@ if (report.quick) throw new Error('the figures of a quick run say nothing about 
 if (report.suite === 'cluster') {
   for (const [name, isCold] of Object.entries({ cold: true, benchmark: false })) {
     const rows = report.rows.filter(({ workload }) => (findWorkload(workload).cold === true) === isCold);
-    if (rows.length > 0) writeTable('tools/bench/README.md', makeClusterTable({ ...report, rows }), name);
+    if (rows.length > 0) writeTable('tools/bench/README.md', makeClusterTable({ ...report, rows }, isCold), name);
   }
 } else if (report.suite === 'elastic') {
   const plot = '![Throughput and p99 over time](elastic.svg)';

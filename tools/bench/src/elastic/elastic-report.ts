@@ -13,7 +13,6 @@ import { memoryBudgetMib, type Round } from './elastic-run.ts';
 import {
   cpuPerCallUs,
   type ElasticTarget,
-  type Engine,
   engineNames,
   type Figure,
   medianOf,
@@ -136,12 +135,12 @@ export function describeRound(name: string, round: Round): string[] {
   return describeRounds(`${name}, at --rate ${round.perSecond}`, [round]);
 }
 
-function tabulateTargets(targets: readonly ElasticTarget[], nameOf: (engine: Engine) => string): string[][] {
+function tabulateTargets(targets: readonly ElasticTarget[]): string[][] {
   const rows = targets.map(({ name, baseline, ours, better, must, aim, reached = '' }) => {
     const limit = (value: number): string => `${better === 'less' ? '≤' : '≥'} ${value}`;
     return [name, show(baseline), show(ours), show(must, limit), show(aim, limit), reached];
   });
-  return [['', ...engineNames.map(nameOf), 'must', 'aim', 'reached'], ...rows];
+  return [['', ...engineNames, 'must', 'aim', 'reached'], ...rows];
 }
 
 export function describeConclusion(report: Found): string[] {
@@ -152,7 +151,7 @@ export function describeConclusion(report: Found): string[] {
       .filter((engine) => rounds[engine].length > 0)
       .flatMap((engine) => describeRounds(`${engine}, ${describeCount(rounds[engine])}`, rounds[engine])),
     ...(first === undefined ? [] : [`\n${describeConditions(report, first)}\n`]),
-    ...alignColumns(tabulateTargets(targets, String), 1),
+    ...alignColumns(tabulateTargets(targets), 1),
     ...failures.map((failure) => `failed: ${failure}`),
     `plot: ${plot}`,
   ];
@@ -161,21 +160,24 @@ export function describeConclusion(report: Found): string[] {
 const describeCount = ({ length }: readonly Round[]): string =>
   length === 1 ? 'one round' : `medians of ${length} rounds`;
 
-/** The tables of the manual: our phases, and the targets. */
+/** The tables of the manual: our phases, and the figures of the targets beside those of the baseline. */
 export function makeElasticTables(report: ElasticReport): string {
   const { rounds, targets, versions, platform, startedAt } = report;
   const [first] = rounds.ours;
   if (first === undefined) throw new Error('the report has no round of this checkout');
-  const table = ([head = [], ...rows]: string[][]): string[] => markdownTable(head, rows);
+  const [phasesHead = [], ...phaseRows] = tabulate(rounds.ours);
   const counts = engineNames
     .filter((engine) => rounds[engine].length > 0)
     .map((engine) => `${versions[engine]}: ${describeCount(rounds[engine])}`);
   return [
     describeConditions(report, first),
     '',
-    ...table(tabulate(rounds.ours)),
+    ...markdownTable(phasesHead, phaseRows),
     '',
-    ...table(tabulateTargets(targets, (engine) => versions[engine] ?? engine)),
+    ...markdownTable(
+      ['', ...engineNames.map((engine) => versions[engine] ?? engine)],
+      targets.map(({ name, baseline, ours }) => [name, show(baseline), show(ours)]),
+    ),
     '',
     `${counts.join('; ')}. Measured on ${startedAt.slice(0, 10)}. ${describeMachine(platform)}.`,
   ].join('\n');

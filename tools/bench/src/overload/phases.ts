@@ -63,6 +63,8 @@ export interface Subject {
 /** The numbers of callers with which the capacity is measured. */
 export const capacityCallers = { few: 32, many: 256 } as const;
 
+/** A high bound makes calls slow, so that more of them time out. It must raise the rate by this factor. */
+const clearGain = 1.2;
 /** Each wake of the load generator interrupts a node on the same machine, so in an overload it wakes less often. */
 const overloadTickMs = 10;
 const windowSeconds = 0.5;
@@ -83,7 +85,7 @@ async function measureRound(subject: Subject, baseline: Subject | undefined): Pr
   await untilIdle(subject);
   const rates = await measureRates(subject);
   const [ofFew = 0, ofMany = 0] = rates;
-  const bestCallers = ofFew > ofMany ? capacityCallers.few : capacityCallers.many;
+  const bestCallers = ofMany > clearGain * ofFew ? capacityCallers.many : capacityCallers.few;
   const run = (stages: readonly Stage[]): Promise<Outcome[]> =>
     clients.run(stages, subject.needsBound ? bestCallers : undefined);
   const atRate = (times: number, seconds: number): RateStage => ({

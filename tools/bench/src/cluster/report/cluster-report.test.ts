@@ -55,6 +55,13 @@ describe('a report', () => {
     ]);
   });
 
+  it('states the sizes and the disk reads in the table of cold data', () => {
+    const report = makeReport(facts, { samples: [sample('get-cold', 'ours', 100)], failures: [] });
+    const table = makeClusterTable(report, true);
+    expect(table).toContain('2,560 MiB before compression, with a memory budget or cache of 256 MiB');
+    expect(table).toMatch(/our disk reads \|\n.*\n\| `get-cold` .* 1\.25 \|/);
+  });
+
   it('judges no target by a row in which the ceiling was slower than ours', () => {
     const samples = [sample('put', 'ours', 200), sample('put', 'ceiling', 100)];
     const report = makeReport(facts, { samples, failures: [] });

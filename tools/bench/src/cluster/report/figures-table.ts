@@ -1,14 +1,18 @@
 /** The report as a Markdown table for the manual. */
+import { readDelayMs } from '../../measurement/slow-disk.ts';
 import { describeMachine } from '../../report/describe.ts';
-import { formatDuration, formatNumber, formatSize, markdownTable } from '../../report/formatting.ts';
+import { formatDuration, formatMiB, formatNumber, formatSize, markdownTable } from '../../report/formatting.ts';
 import { peerNames } from '../engines.ts';
+import { coldBudgets } from '../run/campaign.ts';
 import type { ClusterReport, ClusterRow } from './cluster-report.ts';
 
 /** The conditions of the run, and a row for each of our workloads with the peers beside it. */
-export function makeClusterTable({ platform, rows, startedAt, versions }: ClusterReport): string {
+export function makeClusterTable(report: ClusterReport, isCold = false): string {
+  const { platform, rows, startedAt, versions, memoryBudgetMib } = report;
   const peers = peerNames.filter((peer) => rows.some(({ engine }) => engine === peer));
   const ours = rows.filter(({ engine }) => engine === 'ours');
-  const cellsOf = ({ workload, valueBytes, opsPerSecond, p99Us, nodesCpuUs }: ClusterRow): string[] => {
+  const cellsOf = (ourRow: ClusterRow): string[] => {
+    const { workload, valueBytes, opsPerSecond, p99Us, nodesCpuUs, diskReadsPerOperation = 0 } = ourRow;
     const beside = rows.filter((row) => row.workload === workload && row.valueBytes === valueBytes);
     const speeds = peers.map((peer) => beside.find(({ engine }) => engine === peer)?.opsPerSecond);
     return [
@@ -16,13 +20,19 @@ export function makeClusterTable({ platform, rows, startedAt, versions }: Cluste
       formatSize(valueBytes),
       ...[opsPerSecond, ...speeds].map((speed) => (speed === undefined ? '' : formatNumber(speed))),
       ...[p99Us, nodesCpuUs].map((us) => (us === undefined ? '' : formatDuration(us))),
+      ...(isCold ? [diskReadsPerOperation.toFixed(2)] : []),
     ];
   };
   const programs = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
+  const head = ['workload', 'values', 'ours', ...peers, 'our p99', 'our CPU time'];
+  const coldData =
+    `Each node holds ${formatMiB(coldBudgets * memoryBudgetMib * 2 ** 20)} before compression, ` +
+    `with a memory budget or cache of ${memoryBudgetMib} MiB. A disk read takes ${readDelayMs} ms.`;
   return [
+    ...(isCold ? [coldData] : []),
     `Operations per second, medians of ${ours[0]?.rounds} rounds on ${startedAt.slice(0, 10)}.`,
     '',
-    ...markdownTable(['workload', 'values', 'ours', ...peers, 'our p99', 'our CPU time'], ours.map(cellsOf)),
+    ...markdownTable(isCold ? [...head, 'our disk reads'] : head, ours.map(cellsOf)),
     '',
     `${describeMachine(platform)}; ${platform.fileSystem.type}, ${platform.ceiling.fdatasyncMs.toFixed(2)} ms for a sync.`,
     `Programs: ${programs.join(', ')}.`,
