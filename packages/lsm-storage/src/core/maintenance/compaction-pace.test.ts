@@ -14,8 +14,8 @@ const TICK_MS = 50;
 
 const key = (number: number): Uint8Array => bytes(`key${1000 + number}`);
 
-/** In each tick, this is 200 reads a second. */
-const tenReads = (engine: StorageEngine) => Promise.all(Array.from({ length: 10 }, async () => engine.get(key(1))));
+/** In each tick, this is 1,000 reads a second. */
+const manyReads = (engine: StorageEngine) => Promise.all(Array.from({ length: 50 }, async () => engine.get(key(1))));
 
 /** A store of 12.5 MiB. */
 async function loaded(overrides: StoreOverrides = {}) {
@@ -70,12 +70,12 @@ describe('the pace of compactions', () => {
   });
 
   it('is low while the store serves reads, and full soon after they stop', async () => {
-    const { engine, tick, close } = await reclaiming(({ engine }) => tenReads(engine));
+    const { engine, tick, close } = await reclaiming(({ engine }) => manyReads(engine));
     let mib = 0;
-    for (let i = 0; i < 1000 / TICK_MS; i++) mib += await tick(() => tenReads(engine));
-    expect(mib).toBeGreaterThan(3);
+    for (let i = 0; i < 1000 / TICK_MS; i++) mib += await tick(() => manyReads(engine));
+    expect(mib).toBeGreaterThan(0.7);
     // The last 256 KiB of each step are not paced, and the steps of so small a store are short.
-    expect(mib).toBeLessThan(6);
+    expect(mib).toBeLessThan(3);
     expect(engine.stats().compactionUnderWay).toBeDefined();
     const background = () => engine.get(key(1), undefined, { background: true });
     const afterwards: number[] = [];
@@ -93,16 +93,16 @@ describe('the pace of compactions', () => {
   });
 
   it('is full while a caller waits for the compaction', async () => {
-    const { engine, tick, close } = await reclaiming(({ engine }) => tenReads(engine));
+    const { engine, tick, close } = await reclaiming(({ engine }) => manyReads(engine));
     const settled = engine.settled();
     const mibByTick: number[] = [];
-    while (!(await isSettled(settled))) mibByTick.push(await tick(() => tenReads(engine)));
+    while (!(await isSettled(settled))) mibByTick.push(await tick(() => manyReads(engine)));
     expect(Math.max(...mibByTick)).toBeGreaterThan(2);
     await close();
   });
 
   it('is full while disk space is short', async () => {
-    const { firstMib, close } = await reclaiming(({ engine }) => tenReads(engine), 50 * MIB);
+    const { firstMib, close } = await reclaiming(({ engine }) => manyReads(engine), 50 * MIB);
     expect(firstMib).toBeGreaterThan(10);
     await close();
   });

@@ -14,13 +14,13 @@ import type { DiskBudget } from './disk-budget.ts';
 /** The load is measured over this time. After so long without a request, compactions run at full speed. */
 const WINDOW_MS = 250;
 /** The rate without writes is at least this, and enough for the size of the store in `MAX_SECONDS_PER_STORE`. */
-const MIN_BYTES_PER_SECOND = 4 * 1024 * 1024;
+const MIN_BYTES_PER_SECOND = 1024 * 1024;
 const MAX_SECONDS_PER_STORE = 4 * 60 * 60;
 /** A few requests lower the rate only a little: it is halved by this many a second, and falls in inverse proportion. */
 const QUIET_BYTES_PER_SECOND = 64 * 1024 * 1024;
 const HALVING_REQUESTS_PER_SECOND = 10;
-/** The written bytes that count as one request. */
-const REQUEST_BYTES = 4096;
+/** The logged bytes that count as one request. The log holds compressed values. */
+const REQUEST_BYTES = 1024;
 /** Each written byte lets compactions read and write this many bytes, and one more for each run. */
 const BYTES_PER_WRITTEN_BYTE = 2;
 
