@@ -25,3 +25,16 @@ it.each<[string, (process: BusyProcess) => void, number]>([
   expect(watch.syncMs).toBeGreaterThanOrEqual(300);
   expect(watch.latencyMs).toBe(latencyMs);
 });
+
+it('a write that syncs itself does not count as the last sync', async () => {
+  const { clock } = new BusyProcess();
+  const timers = { set: () => ({ cancel: () => undefined }) };
+  const fileSystem = { open: async () => ({ sync: async () => undefined, tryWriteAndSync: async () => undefined }) };
+  const ports = { clock, timers, fileSystem } as unknown as ClusterNodePorts;
+  const watch = new DiskWatch(ports);
+  const file = await watch.watch(ports).fileSystem.open('file', 'create');
+  await file.tryWriteAndSync!(0, []);
+  expect(watch.syncedAt).toBe(Number.NEGATIVE_INFINITY);
+  await file.sync();
+  expect(watch.syncedAt).toBe(clock.monotonicMs());
+});

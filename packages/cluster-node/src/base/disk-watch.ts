@@ -27,7 +27,10 @@ const stalledAfterMs = 2000;
 const iterationsPerCall = 3;
 
 export class DiskWatch {
-  /** When the last sync ended, in monotonic milliseconds. */
+  /**
+   * When the last sync ended, in monotonic milliseconds. A write that syncs itself does not count: it is another system
+   * call, so it does not prove that the syncs of flushes return.
+   */
   syncedAt: number = Number.NEGATIVE_INFINITY;
   /** The member's `LagMonitor`, which is made after the storage has opened. */
   lag: Pick<LagMonitor, 'delayMs' | 'listenedMs'> | undefined;
@@ -105,7 +108,7 @@ export class DiskWatch {
       sync: () => this.#time('sync', path, file.sync(), this.#syncs),
       tryWriteAndSync: (position, chunks) => {
         const call = file.tryWriteAndSync?.(position, chunks);
-        return call && this.#time('sync', path, call, this.#syncs);
+        return call && this.#time('sync', path, call, this.#syncs, false);
       },
       close: () => file.close(),
     };
@@ -132,6 +135,7 @@ export class DiskWatch {
     path: string,
     call: Promise<Result>,
     durations?: RecentDurations,
+    isPlainSync = kind === 'sync',
   ): Promise<Result> {
     const { clock, timers } = this.#ports;
     const { lag } = this;
@@ -144,7 +148,7 @@ export class DiskWatch {
       // The processor's delay leaves out single pauses, but the listened time does not advance in them.
       const listenedMs = (lag?.listenedMs() ?? Number.POSITIVE_INFINITY) - listenedAt;
       durations?.add(begunAt, now, Math.min(listenedMs, now - begunAt - this.processorWaitMs));
-      if (kind === 'sync') this.syncedAt = now;
+      if (isPlainSync) this.syncedAt = now;
       if (this.#isStalled) this.#report();
     };
     this.#open.add(open);
