@@ -111,7 +111,7 @@ export class Attempts {
     if (tried !== undefined) tried.isInFlight = false;
   }
 
-  /** An attempt failed only because its link was dead: it does not count against the node. */
+  /** The last attempt at this node does not count against it, for example because its link was dead. */
   forgive(at: string): void {
     const tried = this.#triedAt(at);
     if (tried !== undefined) tried.times -= 1;

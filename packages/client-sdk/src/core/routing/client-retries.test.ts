@@ -57,6 +57,24 @@ describe('a write that is tried again', () => {
     expect(new Set(putVersions(cluster).map((version) => JSON.stringify(version))).size).toBe(1);
   });
 
+  it('stays at a busy node if it is strong and the next node is busy too, and leaves when that is over', async () => {
+    cluster.further.push({ ...cluster.topology().keyspaces[0]!, id: 2, name: 'strong', mode: 'strong', sloppy: false });
+    const strong = (await cluster.connect()).keyspace('strong');
+    cluster.everywhere((message, node) => {
+      asked.push(node);
+      return refuse('BUSY')(message, node);
+    });
+    const countAskedNodes = async (timeoutMs: number): Promise<number> => {
+      asked = [];
+      await cluster.failure(strong.set('a', 'x', { timeoutMs }));
+      return new Set(asked).size;
+    };
+    expect(await countAskedNodes(1000)).toBe(3);
+    expect(await countAskedNodes(1000)).toBe(1);
+    expect(asked.length).toBeGreaterThan(2);
+    expect(await countAskedNodes(10_000)).toBeGreaterThan(1);
+  });
+
   it('waits before it goes to another node when one is busy, and ends as BUSY where all are until the end', async () => {
     cluster.node(0).behaviour = refuse('BUSY');
     cluster.node(1).behaviour = refuse('BUSY');

@@ -312,10 +312,14 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     this.#countBusyTime(isBusy);
     if (isBusy && this.request.kind === 'write' && this.#uncertain === 0 && this.#beginWithinMs === 0)
       return this.#fail(error);
+    const { queue, sessions } = this.#dependencies;
+    if (isBusy) pending.session.busyAt = this.#now();
+    // The next node would forward a strong write to this one. If both are busy, that only adds to their load.
+    const isForwarded = isBusy && this.#message?.type === 'change';
+    if (isForwarded && sessions.isOverloaded(this.#attempts.best())) this.#attempts.forgive(pending.session.address);
     const backoffMs = this.#attempts.ended(pending.session.address, isBusy);
     const mayWait = isBusy && this.#uncertain === 0 && !this.#attempts.isAnyInFlight && !this.#settled;
-    if (!mayWait || !this.#dependencies.queue.takesBack(this, pending.sentAt, () => this.#suspend()))
-      this.#backOff(backoffMs, isBusy);
+    if (!mayWait || !queue.takesBack(this, pending.sentAt, () => this.#suspend())) this.#backOff(backoffMs, isBusy);
   }
 
   /**

@@ -4,6 +4,7 @@
  * burst of one kind does not starve the other.
  */
 import { WaitQueue, waitShare } from '@kv/wire/internal';
+import { overloadedForMs } from '../transport/sessions.ts';
 import { closedError, KvError, shedError } from '../values/errors.ts';
 import type { CallContext } from './call-context.ts';
 import { type QueuePorts, QueueWait } from './queue-wait.ts';
@@ -17,8 +18,6 @@ const maxBytesInFlight = 7 * 1024 * 1024;
 const maxWaitingBytes = 256 * 1024 * 1024;
 /** The memory charged for a queued request, beside its key and value. */
 const overheadBytes = 2048;
-/** The nodes count as overloaded for this long after one has refused a request as busy. */
-const overloadedForMs = 3000;
 
 /**
  * An option for `@kv/collections`: the patience of a call that has the default timeout, in milliseconds. A transaction

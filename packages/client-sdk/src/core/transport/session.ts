@@ -111,6 +111,8 @@ export class Session {
   /** The unanswered {@link isPlain} requests, and the latency of the last answered one. */
   plainInFlight = 0;
   lastPlainMs = 0;
+  /** When the node last refused a request as busy, in monotonic milliseconds. */
+  busyAt: number = Number.NEGATIVE_INFINITY;
   readonly #handlers: SessionHandlers;
   readonly #link: Link;
   /** A client trusts its node, so a long frame gets all its memory at once. */
