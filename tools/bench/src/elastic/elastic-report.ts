@@ -166,17 +166,16 @@ export function makeElasticTables(report: ElasticReport): string {
   const [first] = rounds.ours;
   if (first === undefined) throw new Error('the report has no round of this checkout');
   const [phasesHead = [], ...phaseRows] = tabulate(rounds.ours);
-  const counts = engineNames
-    .filter((engine) => rounds[engine].length > 0)
-    .map((engine) => `${versions[engine]}: ${describeCount(rounds[engine])}`);
+  const measured = engineNames.filter((engine) => rounds[engine].length > 0);
+  const counts = measured.map((engine) => `${versions[engine]}: ${describeCount(rounds[engine])}`);
   return [
     describeConditions(report, first),
     '',
     ...markdownTable(phasesHead, phaseRows),
     '',
     ...markdownTable(
-      ['', ...engineNames.map((engine) => versions[engine] ?? engine)],
-      targets.map(({ name, baseline, ours }) => [name, show(baseline), show(ours)]),
+      ['', ...measured.map((engine) => versions[engine] ?? engine)],
+      targets.map((target) => [target.name, ...measured.map((engine) => show(target[engine]))]),
     ),
     '',
     `${counts.join('; ')}. Measured on ${startedAt.slice(0, 10)}. ${describeMachine(platform)}.`,

@@ -150,7 +150,7 @@ export function describeConclusion(report: Findings<OverloadReport>): string[] {
 }
 
 /** The table of the manual. Each cell has the figure at four times the capacity, and that with the crowd. */
-export function makeOverloadTable({ rows, effort, platform, startedAt }: OverloadReport): string {
+export function makeOverloadTable({ rows, effort, platform, startedAt, versions }: OverloadReport): string {
   const lines = rows.map((row) => {
     const both = (figure: keyof typeof figures, format: (value: number) => string): string =>
       loads.map((load) => format(figuresOf(row, load)[figure])).join(' / ');
@@ -163,12 +163,15 @@ export function makeOverloadTable({ rows, effort, platform, startedAt }: Overloa
       both('recovery', formatRecovery),
     ];
   });
+  const rounds = effort.rounds === 1 ? 'One round' : `Medians of ${effort.rounds} rounds`;
+  const programs = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
   return [
-    `Each cell has two figures: ${loads.map((load) => nameOf(load, effort)).join(' / ')}. Measured on ${startedAt.slice(0, 10)}.`,
+    `Each cell has two figures: ${loads.map((load) => nameOf(load, effort)).join(' / ')}. ${rounds} on ${startedAt.slice(0, 10)}.`,
     '',
     ...markdownTable(['workload', 'system', 'best rate', ...Object.values(figures)], lines),
     '',
     `${describeMachine(platform)}.`,
+    `Programs: ${programs.join(', ')}.`,
   ].join('\n');
 }
 
