@@ -54,9 +54,9 @@ export const backgroundNeedsIdleCpu: PlantedBug = {
 
 export const backgroundHasFixedRate: PlantedBug = {
   name: 'background-has-fixed-rate',
-  wrong: 'starts 20 steps of background work a second, even while its CPU is idle',
+  wrong: 'starts two steps of background work a second, even while its CPU is idle',
   strategies: withGate((parts) => {
     let last = Promise.resolve();
-    return () => (last = last.then(() => sleep(parts, 50)));
+    return () => (last = last.then(() => sleep(parts, 500)));
   }),
 };
