@@ -15,7 +15,7 @@ import { abortError, type CallContext } from './call-context.ts';
 import { candidatesFor } from './candidates.ts';
 import { goneOr } from './keyspace-gone.ts';
 import { lostLinkError, type Request, type RequestHistory, timeoutError, type Verdict, writeError } from './request.ts';
-import type { Queued, SendQueue } from './send-queue.ts';
+import { isOverloaded, type Queued, type SendQueue } from './send-queue.ts';
 import { onAbort } from './signals.ts';
 import { SilenceWatch } from './silence-watch.ts';
 import type { TopologyView } from './topology-view.ts';
@@ -182,7 +182,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     // Two tries of an atomic change compete for all its keys.
     const hedges = this.#message?.type === 'atomic-change' ? undefined : this.#dependencies.hedges;
     const next = (to = this.#attempts.best()): Session | undefined => (to === undefined ? to : sessions.with(to));
-    const context = { anyHeardAt: sessions.heardAt, isOverloaded: queue.areNodesOverloaded(now), hedges, next };
+    const context = { anyHeardAt: sessions.heardAt, isOverloaded: isOverloaded(queue, now), hedges, next };
     const found = this.#silence.check(session, now, context);
     if (found === 'suspect') sessions.checkLink(session.address);
     if (found !== 'silent') return;
@@ -313,10 +313,10 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     if (isBusy && this.request.kind === 'write' && this.#uncertain === 0 && this.#beginWithinMs === 0)
       return this.#fail(error);
     const { queue, sessions } = this.#dependencies;
-    if (isBusy) pending.session.busyAt = this.#now();
+    if (isBusy) pending.session.busyAt = queue.busyAt;
     // The next node would forward a strong write to this one. If both are busy, that only adds to their load.
-    const isForwarded = isBusy && this.#message?.type === 'change';
-    if (isForwarded && sessions.isOverloaded(this.#attempts.best())) this.#attempts.forgive(pending.session.address);
+    const next = isBusy && this.#message?.type === 'change' && this.#attempts.best();
+    if (next && isOverloaded(sessions.loadOf(next), this.#now())) this.#attempts.forgive(pending.session.address);
     const backoffMs = this.#attempts.ended(pending.session.address, isBusy);
     const mayWait = isBusy && this.#uncertain === 0 && !this.#attempts.isAnyInFlight && !this.#settled;
     if (!mayWait || !queue.takesBack(this, pending.sentAt, () => this.#suspend())) this.#backOff(backoffMs, isBusy);

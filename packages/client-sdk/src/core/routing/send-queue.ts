@@ -4,7 +4,6 @@
  * burst of one kind does not starve the other.
  */
 import { WaitQueue, waitShare } from '@kv/wire/internal';
-import { overloadedForMs } from '../transport/sessions.ts';
 import { closedError, KvError, shedError } from '../values/errors.ts';
 import type { CallContext } from './call-context.ts';
 import { type QueuePorts, QueueWait } from './queue-wait.ts';
@@ -18,6 +17,8 @@ const maxBytesInFlight = 7 * 1024 * 1024;
 const maxWaitingBytes = 256 * 1024 * 1024;
 /** The memory charged for a queued request, beside its key and value. */
 const overheadBytes = 2048;
+/** A node counts as overloaded for this long after it has refused a request as busy. */
+const overloadedForMs = 3000;
 
 /**
  * An option for `@kv/collections`: the patience of a call that has the default timeout, in milliseconds. A transaction
@@ -76,11 +77,6 @@ export class SendQueue {
     if (!isTooLong || this.#ports.outage() !== undefined) return undefined;
     queue.refused(patienceMs, now);
     return this.#refusals.due(now, terms.timeoutMs);
-  }
-
-  /** True if a node has lately refused a request as busy. */
-  areNodesOverloaded(now: number): boolean {
-    return now - this.busyAt < overloadedForMs;
   }
 
   enter(queued: Queued): void {
@@ -176,6 +172,11 @@ export class SendQueue {
     const waiting = new QueueWait(this.#ports, { call, neededMs: neededMsOf(call), late, over });
     queue.add(waiting, waiting.since);
   }
+}
+
+/** True if a request was lately refused as busy. Pass a session to ask about its node, or the queue for any node. */
+export function isOverloaded(nodes: Pick<SendQueue, 'busyAt'> | undefined, now: number): boolean {
+  return nodes !== undefined && now - nodes.busyAt < overloadedForMs;
 }
 
 /** The milliseconds that a request must have left when it leaves a queue. */

@@ -5,9 +5,6 @@ import type { ClientPorts, Timer } from './ports.ts';
 import { Reachability } from './reachability.ts';
 import { type LossCause, type NodeLoad, Session, type SessionHandlers } from './session.ts';
 
-/** A node counts as overloaded for this long after it has refused a request as busy. */
-export const overloadedForMs = 3000;
-
 export interface SessionsHandlers extends Pick<SessionHandlers, 'understoodWith'> {
   /** A frame has arrived from the node at this address. */
   heard(address: string, ...frame: Parameters<SessionHandlers['heard']>): void;
@@ -137,12 +134,6 @@ export class Sessions {
     const foreign = seeds.find((seed) => reachability.isForeign(seed));
     if (foreign === undefined || this.anyOpen() !== undefined) return undefined;
     return tried().every((address) => reachability.hasFailed(address)) ? foreign : undefined;
-  }
-
-  /** True if there is such a node, and it has lately refused a request as busy. */
-  isOverloaded(address: string | undefined): boolean {
-    const session = address === undefined ? undefined : this.#sessions.get(address);
-    return session !== undefined && this.#ports.clock.monotonicMs() - session.busyAt < overloadedForMs;
   }
 
   foundSilent(address: string): void {
