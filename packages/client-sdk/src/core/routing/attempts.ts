@@ -81,6 +81,11 @@ export class Attempts {
     this.#only = candidate;
   }
 
+  /** Forgets how often each node was tried, so that the next attempt goes to the best one that is not excluded. */
+  startOver(): void {
+    for (const tried of this.#tried ?? []) if (Number.isFinite(tried.times)) tried.times = 0;
+  }
+
   /** Never tries this node again. @returns whether another node can still be tried, or is being tried */
   exclude(candidate: string): boolean {
     const tried = this.#triedAt(candidate);

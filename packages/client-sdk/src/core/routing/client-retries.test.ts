@@ -57,22 +57,41 @@ describe('a write that is tried again', () => {
     expect(new Set(putVersions(cluster).map((version) => JSON.stringify(version))).size).toBe(1);
   });
 
-  it('stays at a busy node if it is strong and the next node is busy too, and leaves when that is over', async () => {
-    cluster.further.push({ ...cluster.topology().keyspaces[0]!, id: 2, name: 'strong', mode: 'strong', sloppy: false });
-    const strong = (await cluster.connect()).keyspace('strong');
-    cluster.everywhere((message, node) => {
-      asked.push(node);
-      return refuse('BUSY')(message, node);
-    });
-    const countAskedNodes = async (timeoutMs: number): Promise<number> => {
-      asked = [];
-      await cluster.failure(strong.set('a', 'x', { timeoutMs }));
-      return new Set(asked).size;
-    };
-    expect(await countAskedNodes(1000)).toBe(3);
-    expect(await countAskedNodes(1000)).toBe(1);
-    expect(asked.length).toBeGreaterThan(2);
-    expect(await countAskedNodes(10_000)).toBeGreaterThan(1);
+  it.each(['put', 'strong put', 'atomic change'] as const)(
+    'stays at a busy node while the next node is busy too: %s',
+    async (kind) => {
+      cluster.further.push({
+        ...cluster.topology().keyspaces[0]!,
+        id: 2,
+        name: 'strong',
+        mode: 'strong',
+        sloppy: false,
+      });
+      for (const node of cluster.nodes) node.features = 2 ** 31 - 1;
+      const strong = (await cluster.connect()).keyspace('strong');
+      cluster.everywhere((message, node) => {
+        asked.push(node);
+        return refuse('BUSY')(message, node);
+      });
+      const countAskedNodes = async (timeoutMs: number): Promise<number> => {
+        asked = [];
+        if (kind === 'atomic change') await cluster.failure(strong.atomic().set('a', 'x').commit({ timeoutMs }));
+        else await cluster.failure((kind === 'put' ? values : strong).set('a', 'x', { timeoutMs }));
+        return new Set(asked).size;
+      };
+      expect(await countAskedNodes(1000)).toBe(3);
+      expect(await countAskedNodes(1000)).toBe(1);
+      expect(asked.length).toBeGreaterThan(2);
+      expect(await countAskedNodes(10_000)).toBeGreaterThan(1);
+    },
+  );
+
+  it('does not go from a busy node to one that has failed, where its outcome would be unknown', async () => {
+    cluster.everywhere((message, node) => (firstAsked(node) ? 'break' : writeReply(cluster, 'applied')(message, node)));
+    await cluster.settle(values.set('a', 'x'));
+    cluster.everywhere((message, node) => (firstAsked(node) ? 'break' : refuse('BUSY')(message, node)));
+    const error = await cluster.failure(values.set('a', 'x', { timeoutMs: 900 }));
+    expect(error).toMatchObject({ code: 'BUSY', outcome: 'rejected' });
   });
 
   it('waits before it goes to another node when one is busy, and ends as BUSY where all are until the end', async () => {

@@ -8,14 +8,14 @@ import type { Alarm, Frame, Message, Sleeper } from '@kv/wire';
 import { waitShare } from '@kv/wire/internal';
 import type { ClientPorts, Timer } from '../transport/ports.ts';
 import type { LossCause, PendingRequest, RequestHeader, Session, Waiter } from '../transport/session.ts';
-import type { Sessions } from '../transport/sessions.ts';
+import { isOverloaded, type Sessions } from '../transport/sessions.ts';
 import { closedError, KvError, messageOf, shedError } from '../values/errors.ts';
 import { Attempts, type Candidates, hasLeft, maxHedgeDelayMs } from './attempts.ts';
 import { abortError, type CallContext } from './call-context.ts';
 import { candidatesFor } from './candidates.ts';
 import { goneOr } from './keyspace-gone.ts';
 import { lostLinkError, type Request, type RequestHistory, timeoutError, type Verdict, writeError } from './request.ts';
-import { isOverloaded, type Queued, type SendQueue } from './send-queue.ts';
+import type { Queued, SendQueue } from './send-queue.ts';
 import { onAbort } from './signals.ts';
 import { SilenceWatch } from './silence-watch.ts';
 import type { TopologyView } from './topology-view.ts';
@@ -314,9 +314,9 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
       return this.#fail(error);
     const { queue, sessions } = this.#dependencies;
     if (isBusy) pending.session.busyAt = queue.busyAt;
-    // The next node would forward a strong write to this one. If both are busy, that only adds to their load.
-    const next = isBusy && this.#message?.type === 'change' && this.#attempts.best();
-    if (next && isOverloaded(sessions.loadOf(next), this.#now())) this.#attempts.forgive(pending.session.address);
+    // Another busy node would forward a strong write to the first, and a silent node would leave any write in doubt.
+    const next = isBusy && this.request.kind === 'write' && this.#attempts.best();
+    if (next && sessions.isUnfit(next)) this.#attempts.startOver();
     const backoffMs = this.#attempts.ended(pending.session.address, isBusy);
     const mayWait = isBusy && this.#uncertain === 0 && !this.#attempts.isAnyInFlight && !this.#settled;
     if (!mayWait || !queue.takesBack(this, pending.sentAt, () => this.#suspend())) this.#backOff(backoffMs, isBusy);

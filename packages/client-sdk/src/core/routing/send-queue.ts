@@ -17,8 +17,6 @@ const maxBytesInFlight = 7 * 1024 * 1024;
 const maxWaitingBytes = 256 * 1024 * 1024;
 /** The memory charged for a queued request, beside its key and value. */
 const overheadBytes = 2048;
-/** A node counts as overloaded for this long after it has refused a request as busy. */
-const overloadedForMs = 3000;
 
 /**
  * An option for `@kv/collections`: the patience of a call that has the default timeout, in milliseconds. A transaction
@@ -172,11 +170,6 @@ export class SendQueue {
     const waiting = new QueueWait(this.#ports, { call, neededMs: neededMsOf(call), late, over });
     queue.add(waiting, waiting.since);
   }
-}
-
-/** True if a request was lately refused as busy. Pass a session to ask about its node, or the queue for any node. */
-export function isOverloaded(nodes: Pick<SendQueue, 'busyAt'> | undefined, now: number): boolean {
-  return nodes !== undefined && now - nodes.busyAt < overloadedForMs;
 }
 
 /** The milliseconds that a request must have left when it leaves a queue. */

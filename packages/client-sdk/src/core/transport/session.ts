@@ -99,7 +99,7 @@ export function greetingMsAt(address: string): number {
   return isWebSocketUrl(address) ? webSocketGreetingMs : defaultGreetingMs;
 }
 
-export type NodeLoad = Pick<Session, 'busyAt' | 'lastPlainMs' | 'plainInFlight' | 'quickestMs'>;
+export type NodeLoad = Pick<Session, 'lastPlainMs' | 'plainInFlight' | 'quickestMs'>;
 
 /** True for a get, put or delete of one key. Unlike a watch or a scan, it takes long only if its node is slow. */
 export function isPlain(message: Message | undefined): boolean {

@@ -5,6 +5,14 @@ import type { ClientPorts, Timer } from './ports.ts';
 import { Reachability } from './reachability.ts';
 import { type LossCause, type NodeLoad, Session, type SessionHandlers } from './session.ts';
 
+/** A node counts as overloaded for this long after it has refused a request as busy. */
+const overloadedForMs = 3000;
+
+/** True if a request was lately refused as busy. Pass a session to ask about its node, or the queue for any node. */
+export function isOverloaded(nodes: Pick<Session, 'busyAt'> | undefined, now: number): boolean {
+  return nodes !== undefined && now - nodes.busyAt < overloadedForMs;
+}
+
 export interface SessionsHandlers extends Pick<SessionHandlers, 'understoodWith'> {
   /** A frame has arrived from the node at this address. */
   heard(address: string, ...frame: Parameters<SessionHandlers['heard']>): void;
@@ -134,6 +142,14 @@ export class Sessions {
     const foreign = seeds.find((seed) => reachability.isForeign(seed));
     if (foreign === undefined || this.anyOpen() !== undefined) return undefined;
     return tried().every((address) => reachability.hasFailed(address)) ? foreign : undefined;
+  }
+
+  /** True if the node has failed, or is overloaded. */
+  isUnfit(address: string): boolean {
+    return (
+      this.#reachability.hasFailed(address) ||
+      isOverloaded(this.#sessions.get(address), this.#ports.clock.monotonicMs())
+    );
   }
 
   foundSilent(address: string): void {
