@@ -39,13 +39,6 @@ export function hedgeDelayMs(quickestMs: number, silentNodes: number): number {
   return Math.min(maxHedgeDelayMs, (minHedgeDelayMs + distanceMs) * 2 ** silentNodes);
 }
 
-export const maxStarvedMs: number = 2 * maxHedgeDelayMs;
-
-/** The further time that a node gets whose pings wait this long. Its requests take many rounds, each of which waits too. */
-export function starvedForMs(pingDelayMs: number): number {
-  return Math.min(maxStarvedMs, 10 * pingDelayMs);
-}
-
 /** True if the attempt was sent. */
 export function hasLeft({ operationId }: PendingRequest): boolean {
   return operationId > 0;

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { writeReply } from '../../testing/fake-answers.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
+import { leastLoadedFirst } from './least-loaded.ts';
 
 /** Returns the share of the puts that the first node gets from 16 callers. */
 async function shareOfFirst(worksForMs: number, centres: readonly string[] = []) {
@@ -29,4 +30,16 @@ it('a node that answers in time keeps its keys, although the others are quicker'
 
 it('a slow node keeps its keys if the other replicas are in another data centre', async () => {
   expect(await shareOfFirst(90, ['east', 'west', 'west'])).toBeGreaterThan(0.25);
+});
+
+it.each([
+  [2, 'busy'],
+  [0, 'starved'],
+])('with %i requests at a starved node and 20 at a busy one, the next goes to the %s node', (inFlight, expected) => {
+  const loads = new Map([
+    ['busy', { plainInFlight: 20, lastPlainMs: 200, quickestMs: 1 }],
+    ['starved', { plainInFlight: inFlight, lastPlainMs: 3000, quickestMs: 1 }],
+  ]);
+  const addresses = [...loads.keys()];
+  expect(leastLoadedFirst(addresses, addresses, (address) => loads.get(address))[0]).toBe(expected);
 });

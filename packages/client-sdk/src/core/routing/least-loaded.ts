@@ -1,12 +1,12 @@
 /**
  * Steers plain reads and writes away from a slow node, such as one that has just started. Otherwise its requests would
- * fill the client's limit, and delay those for all other nodes. Cassandra's drivers also count the requests in flight.
+ * fill the client's limit, and delay those for all other nodes.
  */
 import type { NodeLoad } from '../transport/session.ts';
 import { hedgeDelayMs } from './attempts.ts';
 
 /**
- * If the first node answers slowly, moves the alternative with the fewest requests in flight to the front.
+ * If the first node answers slowly, moves the alternative with the lowest cost to the front.
  * @param alternatives the nodes that can coordinate the request as cheaply as the first one
  * @param loadOf returns undefined for a node that has failed, or has no session
  */
@@ -18,12 +18,20 @@ export function leastLoadedFirst(
   let best = addresses[0] ?? '';
   const first = loadOf(best);
   if (first === undefined || first.lastPlainMs <= hedgeDelayMs(first.quickestMs, 0)) return addresses;
-  let fewest = first.plainInFlight;
+  let lowest = costOf(first);
   for (const address of alternatives) {
-    const inFlight = loadOf(address)?.plainInFlight ?? Infinity;
-    if (inFlight >= fewest) continue;
+    const cost = costOf(loadOf(address));
+    if (cost >= lowest) continue;
     best = address;
-    fewest = inFlight;
+    lowest = cost;
   }
   return [best, ...addresses.filter((address) => address !== best)];
+}
+
+/**
+ * By the count alone, a node that takes seconds would hold as many requests as the others. A node without requests costs
+ * nothing, so it gets one, which renews its latency.
+ */
+function costOf(load: NodeLoad | undefined): number {
+  return load === undefined ? Infinity : load.plainInFlight * load.lastPlainMs;
 }

@@ -5,7 +5,7 @@
  */
 import type { HedgeBudget } from '@kv/quorum';
 import type { Session } from '../transport/session.ts';
-import { hedgeDelayMs, maxHedgeDelayMs, maxStarvedMs, starvedForMs } from './attempts.ts';
+import { hedgeDelayMs, maxHedgeDelayMs } from './attempts.ts';
 
 export interface SilenceContext {
   /** The last answer of any node. */
@@ -20,8 +20,12 @@ export interface SilenceContext {
 
 /** A node that alone ignores a ping is silent after this many hedge delays. */
 const delaysIfAlone = 3;
-/** The node also gets this multiple of the next node's delay: if all nodes are starved, the next one may answer first by chance. */
+/**
+ * The node also gets this multiple of the next node's delay: if all nodes are starved, the next one may answer first by
+ * chance.
+ */
 const witnessFactor = 4;
+const maxStarvedMs = 2 * maxHedgeDelayMs;
 const never = Number.POSITIVE_INFINITY;
 
 /** All moments are in monotonic milliseconds. */
@@ -50,14 +54,15 @@ export class SilenceWatch {
   /** Returns `suspect` when it pings the node, and `silent` when the request must hedge. */
   check(session: Session, now: number, context: SilenceContext): 'suspect' | 'silent' | undefined {
     const isEarly = this.#pingedAt === never && this.#delayMs < maxHedgeDelayMs;
-    const limitMs = isEarly ? this.#delayMs + starvedForMs(session.delayMs) : this.#limitMs(session, context);
+    const limitMs = isEarly ? this.#delayMs : this.#limitMs(session, context);
     const leftMs = Math.max(this.#askedAt, session.heardAt) + limitMs - now;
     if (leftMs > 0) {
       // The answer of another node may lower the limit.
       this.checkAt = now + Math.max(1, this.#ignoresPing(session) ? Math.min(leftMs, this.#delayMs) : leftMs);
       return undefined;
     }
-    if (isEarly && (context.isOverloaded || context.hedges?.take() !== true)) {
+    const isKnownSlow = context.isOverloaded || session.delayMs > this.#delayMs;
+    if (isEarly && (isKnownSlow || context.hedges?.take() !== true)) {
       this.#witness = context.next();
       this.#witness?.ping();
       session.ping();
@@ -75,13 +80,14 @@ export class SilenceWatch {
   }
 
   /** How long the node may be silent, once it has had its ping. */
-  #limitMs(session: Session, { anyHeardAt, isOverloaded }: SilenceContext): number {
+  #limitMs(session: Session, { anyHeardAt, hedges, isOverloaded }: SilenceContext): number {
     const witness = this.#witness?.isOpen === true ? this.#witness : undefined;
-    const starvedMs = Math.max(starvedForMs(session.delayMs), witnessFactor * (witness?.delayMs ?? 0));
     const isAlone = this.#ignoresPing(session) && Math.max(anyHeardAt, witness?.heardAt ?? 0) >= this.#pingedAt;
     const isWitnessSilent = witness !== undefined && witness.heardAt < this.#pingedAt;
     const usualMs = isAlone && !isWitnessSilent ? delaysIfAlone * this.#delayMs : maxHedgeDelayMs;
-    const extraMs = isOverloaded && !isAlone ? maxStarvedMs : starvedMs;
-    return Math.min(maxHedgeDelayMs, usualMs) + Math.min(maxStarvedMs, extraMs);
+    const ownDelayMs = isOverloaded && !isAlone ? maxStarvedMs : session.delayMs;
+    // Only an expensive request waits for a node that alone is starved. A cheap one would just miss its deadline there.
+    const starvedMs = witnessFactor * Math.max((witness ?? session).delayMs, hedges === undefined ? ownDelayMs : 0);
+    return Math.min(maxHedgeDelayMs, usualMs) + Math.min(maxStarvedMs, starvedMs);
   }
 }

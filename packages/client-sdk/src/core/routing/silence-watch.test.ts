@@ -1,0 +1,25 @@
+import type { HedgeBudget } from '@kv/quorum';
+import { expect, it } from 'vitest';
+import type { Session } from '../transport/session.ts';
+import { SilenceWatch } from './silence-watch.ts';
+
+function sessionWith(delayMs: number, heardAt: number): Session {
+  const session: Partial<Session> = { delayMs, heardAt, quickestMs: 0, isOpen: true, ping: () => undefined };
+  return session as Session;
+}
+
+it.each([
+  ['a put', 265, 10],
+  ['a put', 2225, 1000],
+  ['an atomic change', 2225, 10],
+])('%s leaves a starved node after %i ms if pings take %i ms at the next node', (kind, expectedMs, nextDelayMs) => {
+  const starved = sessionWith(1000, 0);
+  const next = sessionWith(nextDelayMs, 100);
+  const hedges = kind === 'a put' ? ({ take: () => false } as HedgeBudget) : undefined;
+  const context = { anyHeardAt: next.heardAt, isOverloaded: true, hedges, next: () => next };
+  const watch = new SilenceWatch();
+  watch.asked(starved, 0);
+  let now = watch.checkAt;
+  while (watch.check(starved, now, context) !== 'silent') now = watch.checkAt;
+  expect(now).toBe(expectedMs);
+});
