@@ -3,8 +3,8 @@ import type { Load } from '../../base/lag-monitor.ts';
 import { ConcurrencyLimit } from './concurrency-limit.ts';
 
 /** Returns the limit after these samples, in each of which it was used up. */
-function after(limit: ConcurrencyLimit, samples: number, load: Load, peakLagMs = 0): number {
-  for (let sample = 0; sample < samples; sample += 1) limit.adjust(load, limit.value, peakLagMs);
+function after(limit: ConcurrencyLimit, samples: number, load: Load, peakLoad = load): number {
+  for (let sample = 0; sample < samples; sample += 1) limit.adjust(load, limit.value, peakLoad);
   return Math.round(limit.value);
 }
 
@@ -18,17 +18,26 @@ describe('the concurrency limit', () => {
 
   it('falls to 4 on a starved node, and returns to 32 although the node stays busy', () => {
     const limit = new ConcurrencyLimit();
-    expect(after(limit, 100, 'starved', 400)).toBe(4);
-    expect(after(limit, 100, 'busy', 100)).toBe(8);
-    expect(after(limit, 100, 'busy', 30)).toBe(32);
+    expect(after(limit, 100, 'starved')).toBe(4);
+    expect(after(limit, 16, 'busy')).toBe(8);
+    expect(after(limit, 100, 'busy')).toBe(32);
   });
 
-  it('stays within twice the work that was in progress, or 32', () => {
+  it('grows slowly in the calm moments of a starved node, and quickly once the node stays calm', () => {
+    const limit = new ConcurrencyLimit();
+    after(limit, 100, 'starved');
+    expect(after(limit, 20, 'calm', 'starved')).toBe(9);
+    expect(after(limit, 20, 'calm')).toBe(61);
+  });
+
+  it('stays within twice the work that was in progress, or 32, or 16 on an idle node', () => {
     const limit = new ConcurrencyLimit();
     after(limit, 30, 'calm');
-    limit.adjust('calm', 100, 0);
+    limit.adjust('calm', 100, 'calm');
     expect(limit.value).toBe(200);
-    limit.adjust('calm', 0, 0);
+    limit.adjust('calm', 0, 'busy');
     expect(limit.value).toBe(32);
+    limit.adjust('calm', 0, 'calm');
+    expect(limit.value).toBe(16);
   });
 });

@@ -64,7 +64,7 @@ describe('the limit', () => {
     expect(started(crowd)).toBe(4000);
     for (const { slot } of crowd) slot?.();
     process.run(1000);
-    expect([queue.limit, queue.isOverloaded]).toEqual([32, false]);
+    expect([queue.limit, queue.isOverloaded]).toEqual([16, false]);
   });
 
   it('shrinks while this member lacks CPU time, which counts as overload until some time after', () => {

@@ -9,7 +9,7 @@ import { FairQueue, type Flow } from '@kv/lsm-storage/internal';
 import { WaitQueue, waitShare } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
-import type { Load } from '../../base/lag-monitor.ts';
+import { type Load, loadAt } from '../../base/lag-monitor.ts';
 import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import type { Service } from '../../cluster/service.ts';
 import type { Refused } from '../../coordinator/request/request-driver.ts';
@@ -283,7 +283,7 @@ export class WorkQueue implements Service {
     const now = clock.monotonicMs();
     const load = responsiveness.sampleLoad();
     this.#load = load;
-    this.#limit.adjust(load, this.#peak, lag.peakDelayMs);
+    this.#limit.adjust(load, this.#peak, loadAt(lag.peakDelayMs));
     this.#peak = this.running;
     // A node can be starved although no request waits here: others send it the work, or it shares its CPU.
     this.#overload.record(load === 'starved' || (load === 'busy' && this.waiting > 0), now);
