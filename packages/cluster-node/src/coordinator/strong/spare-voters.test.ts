@@ -1,7 +1,8 @@
 /** Prepares and holds go to a majority, and to the third owner only if that majority does not answer. */
 import { decodeFrame, type Message } from '@kv/wire';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import type { ChangeResult } from '../../base/requests.ts';
+import { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import {
   begin,
   bytes,
@@ -96,6 +97,24 @@ it('the proposer has a slow disk, so the other owners accept its holds', async (
   owners[0].stalls.delayMs.sync = 8;
   for (let count = 0; count < 15; count += 1) await insert();
   expect(await insert()).toBeLessThan(usualMs + 4);
+});
+
+it.each([
+  ['calm', 2],
+  ['busy', 1],
+] as const)('after a late voter, a %s proposer sends a prepare to %i other owners', async (load, expected) => {
+  const loadWith = vi.spyOn(Responsiveness.prototype, 'loadWith').mockReturnValue(load);
+  onTestFinished(() => loadWith.mockRestore());
+  const others = owners.slice(1);
+  for (const other of others) {
+    other.intercept = (frame, from) => void cluster.time.set(30, () => other.node?.receive(from, frame));
+  }
+  await insert();
+  await pass(200);
+  const requests = others.map(requestsAt);
+  const request = { keyspace, key: bytes(keys[0] as string), to: { type: 'delete' } } as const;
+  await resultOf(begin<ChangeResult>((...ends) => owners[0].node?.change(request, ...ends)));
+  expect(requests.flat().filter((type) => type === 'prepare')).toHaveLength(expected);
 });
 
 const faults = {

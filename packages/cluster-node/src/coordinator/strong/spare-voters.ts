@@ -45,14 +45,18 @@ export class SpareVoters {
     const { alarm, clock, responsiveness, self } = this.#parts;
     const needed = majority(plan.replicas.length);
     if (needed === plan.replicas.length) return ask;
+    // While CPU time is short, every voter is late now and then, and asking all of them would add a third to the work.
+    const isCalm = responsiveness.loadWith(self) === 'calm';
+    if (!isCalm) this.#cautionLeft = 0;
     if (this.#cautionLeft > 0) {
       this.#cautionLeft -= 1;
       return ask;
     }
     const now = clock.monotonicMs();
-    const waitMs = Math.max(minWaitMs, responsiveness.timeoutFor(self, lateFactor * this.#rounds.roundMs, 1));
+    const lateMs = Math.max(minWaitMs, responsiveness.timeoutFor(self, lateFactor * this.#rounds.roundMs, 1));
     // The wait must leave enough time for the rounds that follow.
-    if (lateFactor * waitMs > deadline - now) return ask;
+    const waitMs = Math.min(lateMs, (deadline - now) / lateFactor);
+    if (isCalm && waitMs < lateMs) return ask;
     const order = { replicas: plan.replicas, receiver: plan.receiver };
     nearestFirst(order, this.#ranking);
     const nearest = order.replicas.slice(0, needed);
