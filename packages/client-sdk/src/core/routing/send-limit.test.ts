@@ -17,17 +17,4 @@ describe('the limit of requests under way', () => {
     expect(limits(limit, 3000, 7)).toEqual([512, 256, 128, 64, 32, 16, 16]);
     expect(limits(limit, 5, 1)).toEqual([32]);
   });
-
-  it('stays near 256 where more requests only wait longer, and grows again when they do not', () => {
-    const limit = new SendLimit();
-    const after = (rounds: number, latencyMs: (requests: number) => number) =>
-      Array.from({ length: rounds }, () => {
-        const { requests } = limit;
-        for (let n = 0; n < requests; n += 1) limit.ended(latencyMs(requests), 5000);
-        return limit.requests;
-      });
-    const saturated = after(30, (requests) => requests / 4).slice(4);
-    expect([Math.min(...saturated), Math.round(Math.max(...saturated))]).toEqual([256, 410]);
-    expect(after(20, () => 64).at(-1)).toBe(1024);
-  });
 });

@@ -10,19 +10,12 @@ const minLimit = 16;
 const maxLimit = 1024;
 /** A request is late after this share of its timeout. Higher: more requests in flight if nodes are distant or busy. */
 const lateShare = 0.2;
-/** This many requests keep nearby nodes busy. The limit stays above it only while that raises the rate. */
-const ampleLimit = 256;
-/** The rate is compared only from this limit on, because noise in the latency would hide a smaller difference. */
-const testedFrom = 1.5 * ampleLimit;
 
 export class SendLimit {
   #requests = initialLimit;
   /** Counts since the limit was last adjusted. */
   #ended = 0;
   #late = 0;
-  #totalMs = 0;
-  /** The mean latency when the limit was last at most `ampleLimit`. */
-  #ampleMs = Number.POSITIVE_INFINITY;
   readonly #bounds = new Set<{ readonly ms: number }>();
   /** The lowest of the bounds. It rises only when the limit is adjusted. */
   #boundMs = Number.POSITIVE_INFINITY;
@@ -58,15 +51,10 @@ export class SendLimit {
    */
   ended(afterMs: number, timeoutMs: number): void {
     this.#ended += 1;
-    this.#totalMs += afterMs;
     if (afterMs > Math.min(timeoutMs * lateShare, this.#boundMs)) this.#late += 1;
     if (this.#ended < this.#requests) return;
-    const [requests, meanMs] = [this.#requests, this.#totalMs / this.#ended];
-    if (requests <= ampleLimit) this.#ampleMs = meanMs;
-    // Half-way between an unchanged latency and an unchanged rate.
-    const onlyWaitLonger = requests >= testedFrom && meanMs > (this.#ampleMs * (1 + requests / ampleLimit)) / 2;
+    const requests = this.#requests;
     if (this.#late > this.#ended / 2) this.#set(requests / 2);
-    else if (onlyWaitLonger) this.#set((this.#cutTo = ampleLimit));
     else this.#set(requests * (requests < this.#cutTo ? 2 : 1.125));
     this.#boundMs = Number.POSITIVE_INFINITY;
     for (const { ms } of this.#bounds) this.#boundMs = Math.min(this.#boundMs, ms);
@@ -76,6 +64,5 @@ export class SendLimit {
     this.#requests = Math.min(maxLimit, Math.max(minLimit, requests));
     this.#ended = 0;
     this.#late = 0;
-    this.#totalMs = 0;
   }
 }
