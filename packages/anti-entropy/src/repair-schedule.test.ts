@@ -96,6 +96,17 @@ describe('a repair schedule', () => {
     expect(subject.begin(3100, anybody)).not.toEqual(marked);
   });
 
+  it('retries a failed exchange long before its next interval, even if it was not marked', () => {
+    const subject = new RepairSchedule({ next: () => 0 });
+    const pairing = { range: 'r1', peer: 'a' };
+    subject.add(pairing, 0, 0);
+    for (const now of [0, 1000, 3000, 7000]) {
+      expect(subject.begin(now - 1, anybody)).toBeUndefined();
+      expect(subject.begin(now, anybody)).toEqual(pairing);
+      subject.finished(pairing, false, now);
+    }
+  });
+
   it('tries what is never confirmed more and more rarely, and at once when it is marked anew', () => {
     const subject = schedule({ intervalMs: 1e9 });
     const marked = { range: 'r2', peer: 'b' };

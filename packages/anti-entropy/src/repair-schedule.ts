@@ -57,13 +57,13 @@ interface Job extends Pairing, Due {
   marked: boolean;
   /** True if the pairing was marked when the exchange in progress began. */
   startedMarked: boolean;
-  /** Consecutive marked exchanges that were not confirmed. */
+  /** Consecutive exchanges that were not confirmed. */
   failures: number;
   /** Set from a request until an exchange that has `begun` after it is confirmed. */
   request: 'waiting' | 'begun' | undefined;
 }
 
-/** Milliseconds until a marked exchange that was not confirmed is retried. It doubles with each failure. */
+/** Milliseconds until an exchange that was not confirmed is retried. It doubles with each failure. */
 const retryMs = 1000;
 /** A difference that a peer cannot repair may last for days, and must not keep both sides busy. */
 const maxRetryMs = 32_000;
@@ -207,8 +207,8 @@ export class RepairSchedule {
     job.startedAt = undefined;
     if (job.marked) {
       job.dueAt = Number.NEGATIVE_INFINITY;
-    } else if (job.startedMarked && !confirmed) {
-      job.marked = true;
+    } else if (!confirmed) {
+      job.marked = job.startedMarked;
       job.dueAt = now + Math.min(retryMs * 2 ** job.failures, maxRetryMs, this.#intervalMs);
       job.failures += 1;
     } else {
