@@ -1,104 +1,137 @@
 import { describe, expect, it } from 'vitest';
-import { VirtualTime } from '../testing/virtual-time.ts';
 import { type Priority, Scheduler } from './scheduler.ts';
 import { TimeSlices } from './time-slices.ts';
 
-/** A thread on which requests take `requestShare` of the time, and steps in progress take the rest. */
-class Thread {
-  requestShare = 0;
-  /** The milliseconds in which a step of each priority was in progress. */
-  readonly stepMs = { recovery: 0, maintenance: 0 };
-  readonly time = new VirtualTime();
+/** An event loop. Each iteration runs the timers that are due, and then serves requests for `requestMs`. */
+class Loop {
+  requestMs = 0;
+  now = 0;
+  readonly steps = { recovery: 0, maintenance: 0 };
   readonly scheduler;
   #busyMs = 0;
-  #working = 0;
+  readonly #pending = new Set<{ at: number; run: () => void }>();
+  readonly #timers = {
+    set: (ms: number, run: () => void) => {
+      const timer = { at: this.now + ms, run };
+      this.#pending.add(timer);
+      return { cancel: () => void this.#pending.delete(timer) };
+    },
+  };
 
   constructor() {
-    const clock = { wallMs: () => 0, monotonicMs: () => this.time.monotonicMs(), busyMs: () => this.#busyMs };
-    const slices = new TimeSlices({ clock, ready: () => true, timers: this.time });
-    this.scheduler = new Scheduler({ clock, slices, timers: this.time });
+    const clock = { wallMs: () => 0, monotonicMs: () => this.now, busyMs: () => this.#busyMs };
+    const slices = new TimeSlices({ clock, ready: () => true, timers: this.#timers });
+    this.scheduler = new Scheduler({ clock, slices, timers: this.#timers });
   }
 
-  /** Runs one step after the other for ever. */
-  async keepWorking(priority: Priority, { ms = 5, usesCpu = true } = {}) {
+  /** Runs steps one after the other. Each takes 1 ms of CPU time, and then waits for the disk. */
+  async work(priority: Priority, { diskMs = 0, count = Infinity } = {}) {
     const step = async () => {
-      this.#working += Number(usesCpu);
-      await new Promise<void>((resume) => this.time.set(ms, resume));
-      this.#working -= Number(usesCpu);
-      this.stepMs[priority] += ms;
+      this.#spend(1);
+      if (diskMs > 0) await new Promise<void>((resume) => this.#timers.set(diskMs, resume));
+      this.steps[priority] += 1;
     };
-    for (;;) await this.scheduler.run(priority, step);
+    for (let done = 0; done < count; done += 1) await this.scheduler.run(priority, step);
   }
 
-  async elapse(ms: number) {
-    for (let passed = 0; passed < ms; passed += 1) {
-      for (let jobs = 0; jobs < 16; jobs += 1) await Promise.resolve();
-      this.#busyMs += this.#working > 0 ? 1 : this.requestShare;
-      this.time.advance(1);
+  async runUntil(ms: number) {
+    while (this.now < ms) {
+      await settle();
+      const due = [...this.#pending].filter(({ at }) => at <= this.now);
+      for (const timer of due) {
+        if (this.#pending.delete(timer)) timer.run();
+        await settle();
+      }
+      this.#spend(this.requestMs);
+      if (due.length === 0 && this.requestMs === 0) this.now += 1;
     }
+  }
+
+  #spend(ms: number) {
+    this.now += ms;
+    this.#busyMs += ms;
   }
 }
 
+const settle = () => new Promise((resume) => process.nextTick(resume));
+
 describe('Scheduler', () => {
-  it.each(['recovery', 'maintenance'] as const)('gives %s most of the time of an idle thread', async (priority) => {
-    const thread = new Thread();
-    void thread.keepWorking(priority);
-    await thread.elapse(2000);
-    expect(thread.stepMs[priority]).toBeGreaterThan(1600);
+  it.each(['recovery', 'maintenance'] as const)('gives %s all the time of an idle thread', async (priority) => {
+    const loop = new Loop();
+    void loop.work(priority);
+    await loop.runUntil(2000);
+    expect(loop.steps[priority]).toBe(loop.now);
   });
 
-  it.each(['recovery', 'maintenance'] as const)('shares a saturated thread evenly with %s', async (priority) => {
-    const thread = new Thread();
-    thread.requestShare = 1;
-    void thread.keepWorking(priority);
-    await thread.elapse(2000);
-    expect(thread.stepMs[priority] / 2000).toBeCloseTo(0.5, 1);
+  it.each([
+    ['recovery', 4],
+    ['recovery', 40],
+    ['maintenance', 20],
+  ] as const)('gives %s a third of a thread whose requests take %i ms in each iteration', async (priority, ms) => {
+    const loop = new Loop();
+    loop.requestMs = ms;
+    void loop.work(priority);
+    await loop.runUntil(2000);
+    expect(loop.steps[priority] / loop.now).toBeCloseTo(1 / 3, 1);
   });
 
-  it('does not charge for the time in which a step waits for the disk while the thread is idle', async () => {
-    const thread = new Thread();
-    thread.requestShare = 0.5;
-    void thread.keepWorking('recovery', { ms: 100, usesCpu: false });
-    await thread.elapse(2001);
-    expect(thread.stepMs.recovery).toBe(2000);
+  it('does not delay a step for the requests that ran while the last one waited for the disk', async () => {
+    const loop = new Loop();
+    loop.requestMs = 1;
+    void loop.work('recovery', { diskMs: 99 });
+    await loop.runUntil(2010);
+    expect(loop.steps.recovery).toBe(20);
   });
 
   it('runs recovery before maintenance, which still gets a step a second', async () => {
-    const thread = new Thread();
-    thread.requestShare = 1;
-    void thread.keepWorking('recovery', { ms: 30 });
-    await thread.elapse(100);
-    void thread.keepWorking('maintenance');
-    await thread.elapse(4500);
-    expect(thread.stepMs.maintenance).toBe(4 * 5);
-    expect(thread.stepMs.recovery).toBeGreaterThan(2000);
+    const loop = new Loop();
+    void loop.work('recovery', { diskMs: 9 });
+    void loop.work('maintenance');
+    await loop.runUntil(4500);
+    expect(loop.steps.maintenance).toBe(4);
+    expect(loop.steps.recovery).toBeGreaterThan(440);
   });
 
-  it('saves no credit for a long burst while it has no work', async () => {
-    const thread = new Thread();
-    await thread.elapse(2000);
-    thread.requestShare = 1;
-    void thread.keepWorking('recovery');
-    await thread.elapse(200);
-    expect(thread.stepMs.recovery).toBeLessThanOrEqual(115);
+  it('resumes maintenance as soon as the recovery ends', async () => {
+    const loop = new Loop();
+    void loop.work('recovery', { count: 100 });
+    void loop.work('maintenance');
+    await loop.runUntil(200);
+    expect(loop.steps).toEqual({ recovery: 100, maintenance: 100 });
   });
 
-  it('starts other steps while one hangs', async () => {
-    const thread = new Thread();
-    thread.requestShare = 1;
-    void thread.scheduler.run('recovery', () => new Promise(() => undefined));
-    await thread.elapse(100);
-    void thread.keepWorking('recovery');
-    await thread.elapse(2500);
-    expect(thread.stepMs.recovery).toBe(2 * 5);
+  it('saves no time for a burst while it has no work', async () => {
+    const loop = new Loop();
+    await loop.runUntil(2000);
+    loop.requestMs = 10;
+    void loop.work('recovery');
+    await loop.runUntil(2150);
+    expect(loop.steps.recovery).toBeLessThanOrEqual(55);
   });
 
-  it('passes on the error of a step, and no longer charges for that step', async () => {
-    const thread = new Thread();
-    thread.requestShare = 1;
-    await expect(thread.scheduler.run('recovery', () => Promise.reject(new Error('failed')))).rejects.toThrow('failed');
-    void thread.keepWorking('recovery');
-    await thread.elapse(1000);
-    expect(thread.stepMs.recovery).toBeGreaterThan(450);
+  it('does not slow other steps while one hangs', async () => {
+    const loop = new Loop();
+    loop.requestMs = 10;
+    void loop.scheduler.run('recovery', () => new Promise(() => undefined));
+    void loop.work('recovery');
+    await loop.runUntil(2000);
+    expect(loop.steps.recovery / loop.now).toBeCloseTo(1 / 3, 1);
+  });
+
+  it('passes on the error of a step, and maintenance does not wait for that step', async () => {
+    const loop = new Loop();
+    await expect(loop.scheduler.run('recovery', () => Promise.reject(new Error('failed')))).rejects.toThrow('failed');
+    void loop.work('maintenance');
+    await loop.runUntil(100);
+    expect(loop.steps.maintenance).toBe(100);
+  });
+
+  it('counts the busy time in which it has work', async () => {
+    const loop = new Loop();
+    loop.requestMs = 1;
+    await loop.runUntil(50);
+    void loop.work('recovery', { diskMs: 99, count: 1 });
+    await loop.runUntil(500);
+    expect(loop.scheduler.activeMs()).toBe(100);
   });
 });

@@ -2,9 +2,9 @@
  * Schedules all background work of a node. It gets the CPU time that requests leave, and a guaranteed share when they
  * leave none. ScyllaDB's scheduling groups do the same.
  *
- * Most of a step's cost lies in callbacks of the disk and the sockets, which cannot be told apart from those of
- * requests. So the scheduler charges background work for all busy time in which one of its steps is in progress. That
- * is an upper bound on any hardware, and waiting for a slow disk or a distant node costs nothing while the CPU is idle.
+ * Steps start in {@link TimeSlices}. An idle node runs one slice after the other, and a busy node gives a slice a share
+ * of each iteration of its event loop. So a step pays only for its own time on the thread. It pays nothing for the
+ * requests that run while it waits for the disk or for another node.
  */
 import type { Clock, Timer, Timers } from './ports.ts';
 import type { TimeSlices } from './time-slices.ts';
@@ -15,18 +15,8 @@ import type { TimeSlices } from './time-slices.ts';
  */
 export type Priority = 'recovery' | 'maintenance';
 
-/** Steps may be in progress for this share of the busy time. Requests run beside them, and have the rest alone. */
-const guaranteedShare = 0.5;
-/** The credit for an idle millisecond. With 3, steps do not wait while the thread is idle for a seventh of the time. */
-const idleWeight = 3;
-/** Unused credit expires above this, so that a burst of steps is short. */
-const maxCreditMs = 10;
-/** No step waits longer. So maintenance never starves, and one step that hangs does not block the others. */
+/** Maintenance waits at most this long for recovery, so it never starves. */
 const maxWaitMs = 1000;
-const maxDebtMs = guaranteedShare * maxWaitMs;
-
-/** The credit from which a step may start. Recovery spends the credit before it is full, if it can use it. */
-const neededCreditMs: Readonly<Record<Priority, number>> = { recovery: 0, maintenance: maxCreditMs };
 
 interface SchedulerParts {
   readonly clock: Clock;
@@ -34,104 +24,69 @@ interface SchedulerParts {
   readonly timers: Timers;
 }
 
-interface Waiter {
-  /** In monotonic milliseconds. */
-  readonly startBy: number;
-  readonly start: () => void;
-}
-
 export class Scheduler {
   readonly #parts: SchedulerParts;
-  readonly #queues: Readonly<Record<Priority, Waiter[]>> = { recovery: [], maintenance: [] };
-  /** The number of steps in progress. */
-  #running = 0;
-  #creditMs = maxCreditMs;
-  #chargedMs = 0;
-  /** The clock's `monotonicMs` and `busyMs` up to which the credit is calculated. */
-  #accountedAt: number;
-  #accountedBusyMs: number;
-  #timer: Timer | undefined;
+  /** The steps that are in progress, or wait for a slice. */
+  readonly #steps: Record<Priority, number> = { recovery: 0, maintenance: 0 };
+  /** The steps of maintenance that wait for recovery. */
+  readonly #deferred: (() => void)[] = [];
+  #maxWait: Timer | undefined;
+  #activeMs = 0;
+  /** The clock's `busyMs` up to which `#activeMs` is counted. */
+  #countedBusyMs = 0;
 
   constructor(parts: SchedulerParts) {
     this.#parts = parts;
-    this.#accountedAt = parts.clock.monotonicMs();
-    this.#accountedBusyMs = parts.clock.busyMs?.() ?? 0;
   }
 
   /**
-   * Runs a step when its priority allows. The step is in progress until its promise settles, and should not wait for
-   * another step. Call it only while the node is ready. The result never settles if the node stops first.
+   * Runs a step when its priority allows. The step is in progress until its promise settles. Call it only while the
+   * node is ready. The result never settles if the node stops first.
    */
   async run<Result>(priority: Priority, step: () => Result | Promise<Result>): Promise<Result> {
-    this.#account();
-    if (this.#queues[priority].length === 0 && this.#hasCredit(priority)) this.#running += 1;
-    else await this.#wait(priority);
+    const { slices, timers } = this.#parts;
+    if (priority === 'maintenance' && this.#steps.recovery > 0) {
+      this.#maxWait ??= timers.set(maxWaitMs, () => this.#resumeDeferred());
+      await new Promise<void>((resume) => this.#deferred.push(resume));
+    }
+    this.#count(priority, 1);
     try {
-      return await this.#parts.slices.do(step);
+      return await slices.do(step);
     } finally {
-      this.#account();
-      this.#running -= 1;
+      this.#count(priority, -1);
+      // The caller may have a next step, which it submits before any timer runs.
+      if (this.#steps.recovery === 0 && this.#deferred.length > 0) timers.set(0, this.#resumeIfRecovered);
     }
   }
 
-  /** The busy time so far in which a step was in progress, in milliseconds. */
-  chargedMs(): number {
-    this.#account();
-    return this.#chargedMs;
+  /** The busy time so far in which the node had background work, in milliseconds. It includes concurrent requests. */
+  activeMs(): number {
+    const hasWork = this.#steps.recovery + this.#steps.maintenance > 0;
+    return this.#activeMs + (hasWork ? this.#busyMs() - this.#countedBusyMs : 0);
   }
 
   stop(): void {
-    this.#timer?.cancel();
+    this.#maxWait?.cancel();
+    this.#deferred.length = 0;
   }
 
-  #hasCredit(priority: Priority): boolean {
-    const isOutranked = priority === 'maintenance' && this.#queues.recovery.length > 0;
-    return !isOutranked && this.#creditMs >= neededCreditMs[priority];
+  readonly #resumeIfRecovered = (): void => {
+    if (this.#steps.recovery === 0) this.#resumeDeferred();
+  };
+
+  #resumeDeferred(): void {
+    this.#maxWait?.cancel();
+    this.#maxWait = undefined;
+    for (const resume of this.#deferred.splice(0)) resume();
   }
 
-  #wait(priority: Priority): Promise<void> {
-    return new Promise((start) => {
-      this.#queues[priority].push({ startBy: this.#accountedAt + maxWaitMs, start });
-      this.#setTimer();
-    });
+  #count(priority: Priority, change: 1 | -1): void {
+    this.#activeMs = this.activeMs();
+    this.#countedBusyMs = this.#busyMs();
+    this.#steps[priority] += change;
   }
 
-  /** Wakes up when an idle thread would have earned the next step. A busy one earns less, and then waits again. */
-  #setTimer(): void {
-    const { recovery, maintenance } = this.#queues;
-    if (this.#timer !== undefined || recovery.length + maintenance.length === 0) return;
-    const missingMs = neededCreditMs[recovery.length > 0 ? 'recovery' : 'maintenance'] - this.#creditMs;
-    const startBy = Math.min(recovery[0]?.startBy ?? Infinity, maintenance[0]?.startBy ?? Infinity);
-    const delayMs = Math.min(missingMs / idleWeight, startBy - this.#accountedAt);
-    this.#timer = this.#parts.timers.set(Math.max(1, delayMs), () => {
-      this.#timer = undefined;
-      this.#account();
-      // In this order, maintenance still sees the recovery that is about to start.
-      this.#startDue('maintenance');
-      this.#startDue('recovery');
-      this.#setTimer();
-    });
-  }
-
-  #startDue(priority: Priority): void {
-    const queue = this.#queues[priority];
-    const isOverdue = (queue[0]?.startBy ?? Infinity) <= this.#accountedAt;
-    if (!isOverdue && !this.#hasCredit(priority)) return;
-    this.#running += queue.length;
-    for (const { start } of queue.splice(0)) start();
-  }
-
-  #account(): void {
-    const { clock } = this.#parts;
-    const now = clock.monotonicMs();
-    const totalBusyMs = clock.busyMs?.() ?? 0;
-    const busyMs = totalBusyMs - this.#accountedBusyMs;
-    const idleMs = Math.max(0, now - this.#accountedAt - busyMs);
-    const earnedMs = guaranteedShare * busyMs + idleWeight * idleMs;
-    const spentMs = this.#running > 0 ? busyMs : 0;
-    this.#creditMs = Math.max(-maxDebtMs, Math.min(maxCreditMs, this.#creditMs + earnedMs - spentMs));
-    this.#chargedMs += spentMs;
-    this.#accountedAt = now;
-    this.#accountedBusyMs = totalBusyMs;
+  #busyMs(): number {
+    return this.#parts.clock.busyMs?.() ?? 0;
   }
 }

@@ -38,10 +38,10 @@ it.each([
 });
 
 it.each([
-  ['without background work', 0.7, 0, 0.7],
-  ['that background work fills', 0.86, 860, 0.43],
-  ['that is saturated beside background work', 1, 500, 0.75],
-])('the load of an event loop %s', (_, utilisation, chargedMs, load) => {
+  ['without background work', 0.7, 0, 'calm', 0.7],
+  ['that background work fills', 0.86, 860, 'calm', 0.43],
+  ['that is saturated beside background work', 1, 1000, 'busy', 0.75],
+])('the load of an event loop %s', (_, utilisation, activeMs, lagLoad, load) => {
   const clock = new VirtualTime();
   const meter = new LoadMeter({
     clock,
@@ -49,8 +49,9 @@ it.each([
     disk: {},
     durations: {},
     engine: { stats: () => idle },
+    lag: { load: lagLoad },
     options: { storage: {} },
-    scheduler: { chargedMs: () => (clock.monotonicMs() === 0 ? 0 : chargedMs) },
+    scheduler: { activeMs: () => (clock.monotonicMs() === 0 ? 0 : activeMs) },
     topology: () => ({ state: { members: [] } }),
     traffic: { hotSpot: () => undefined },
   } as never);

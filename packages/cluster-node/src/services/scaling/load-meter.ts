@@ -3,13 +3,14 @@ import type { StorageStats } from '@kv/lsm-storage/core';
 import type { Uses } from '../../base/basics.ts';
 import type { RequestCounter } from '../../base/count-requests.ts';
 import type { DiskWatch } from '../../base/disk-watch.ts';
+import type { Load } from '../../base/lag-monitor.ts';
 import type { MemberLoad } from '../../base/scaling-ports.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { TrafficMeter } from '../activity/traffic-meter.ts';
 
 export interface LoadMeterParts
   extends Uses<
-    'clock' | 'counters' | 'diskSpace' | 'durations' | 'engine' | 'latencies' | 'options' | 'scheduler' | 'self'
+    'clock' | 'counters' | 'diskSpace' | 'durations' | 'engine' | 'lag' | 'latencies' | 'options' | 'scheduler' | 'self'
   > {
   readonly disk: DiskWatch;
   readonly handBack: { readonly deletableBytes: number };
@@ -24,8 +25,8 @@ interface Reading {
   readonly answered: number;
   readonly refused: number;
   readonly storage: StorageStats;
-  /** See `Scheduler.chargedMs`. */
-  readonly chargedMs: number;
+  /** See `Scheduler.activeMs`. */
+  readonly activeMs: number;
 }
 
 type DiskCounts = Pick<StorageStats, 'diskReads' | 'diskReadMs' | 'syncs' | 'syncMs' | 'stalledMs' | 'stops'>;
@@ -40,9 +41,10 @@ const overloadedSyncMs = 50;
 
 /**
  * Background work takes the CPU time that requests leave, which is no reason to add a node. Requests run beside its
- * steps, so this share of their time counts as background work. A saturated node then still reports 0.75.
+ * steps, so this share of their time counts as background work. A node that lags gives requests most of the time, and
+ * still reports 0.75 if it is saturated.
  */
-const backgroundShare = 0.5;
+const backgroundShares: Readonly<Record<Load, number>> = { calm: 0.5, busy: 0.25, starved: 0.25 };
 
 export class LoadMeter {
   readonly #parts: LoadMeterParts;
@@ -55,7 +57,7 @@ export class LoadMeter {
 
   /** Returns the load since the last call. @param utilisation of the event loop in that time, from 0 to 1 */
   measure(utilisation: number): MemberLoad {
-    const { self, disk, diskSpace, handBack, latencies, options, topology, traffic } = this.#parts;
+    const { self, disk, diskSpace, handBack, lag, latencies, options, topology, traffic } = this.#parts;
     const [before, now] = [this.#last, this.#read()];
     this.#last = now;
     const ms = Math.max(1, now.at - before.at);
@@ -65,7 +67,7 @@ export class LoadMeter {
     const readsInFlight = options.storage.readsInFlight ?? defaultReadsInFlight;
     const hotSpot = traffic.hotSpot();
     const freeBytes = diskSpace && diskSpace().free + handBack.deletableBytes;
-    const background = (backgroundShare * (now.chargedMs - before.chargedMs)) / ms;
+    const background = (backgroundShares[lag.load] * (now.activeMs - before.activeMs)) / ms;
     return {
       loop: Math.max(0, utilisation - background),
       operations: (answered * 1000) / ms,
@@ -84,7 +86,7 @@ export class LoadMeter {
     const answered = (Object.keys(durations) as RequestCounter[]).reduce((sum, name) => sum + counters[name], 0);
     // Other refusals come from overload, which is a measure of its own, or from a crowded key, which no further server relieves.
     const refused = counters.memoryRefusals + storage.droppedReads;
-    return { at: clock.monotonicMs(), answered, refused, storage, chargedMs: scheduler.chargedMs() };
+    return { at: clock.monotonicMs(), answered, refused, storage, activeMs: scheduler.activeMs() };
   }
 }
 
