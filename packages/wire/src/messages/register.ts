@@ -68,6 +68,8 @@ export interface Accept {
    * `shortRegisters`.
    */
   readonly value: RegisterValue | Uint8Array;
+  /** Set if no client waits for it. Only to nodes with the feature `release6`. */
+  readonly background?: true;
 }
 
 export type AcceptReply =
@@ -256,20 +258,45 @@ function toAccept(long: Codec<RegisterValue>): Layout<Accept['value']> {
 
 const offered = toAccept(registerValue.codec);
 
+/** No form of a register begins with this byte. It goes before the register, which may extend to the end of the frame. */
+const backgroundByte = 255;
+
+const backgroundMark: Layout<true | undefined> = {
+  minSize: 0,
+  write(to, isSet) {
+    if (isSet) to.u8(backgroundByte);
+  },
+  read(from) {
+    const { remaining } = from;
+    if (from.u8() === backgroundByte) return true;
+    from.backTo(remaining);
+    return undefined;
+  },
+};
+
 const accept = straight<Accept>(
-  struct<Accept>({ type: constant('accept'), partition: u16, key, ballot, value: toAccept(registerValue) }),
+  struct<Accept>({
+    type: constant('accept'),
+    partition: u16,
+    key,
+    ballot,
+    background: backgroundMark,
+    value: toAccept(registerValue),
+  }),
   {
-    read: (from) => ({
-      type: 'accept',
-      partition: from.u16(),
-      key: key.read(from),
-      ballot: ballot.codec.read(from),
-      value: offered.read(from),
-    }),
+    read(from) {
+      const partition = from.u16();
+      const itsKey = key.read(from);
+      const itsBallot = ballot.codec.read(from);
+      const background = backgroundMark.read(from);
+      const message: Accept = { type: 'accept', partition, key: itsKey, ballot: itsBallot, value: offered.read(from) };
+      return background ? { ...message, background } : message;
+    },
     write(to, message) {
       to.u16(message.partition);
       key.write(to, message.key);
       ballot.codec.write(to, message.ballot);
+      backgroundMark.write(to, message.background);
       offered.write(to, message.value);
     },
   },

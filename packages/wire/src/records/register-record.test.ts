@@ -271,6 +271,7 @@ describe('the frozen bytes', () => {
       { type: 'accept', ...place, ballot: accepted, value: encodeRegisterValue(value) },
       placeHex + acceptedHex + shortHex,
     ],
+    [{ type: 'accept', ...place, ballot: accepted, value, background: true }, placeHex + acceptedHex + 'ff' + valueHex],
     [{ type: 'accept-reply', outcome: 'accepted' }, '01'],
     [{ type: 'accept-reply', outcome: 'outbid', promised }, '02' + promisedHex],
     [{ type: 'register-query', ...place, want: 'ballot' }, placeHex + '02'],

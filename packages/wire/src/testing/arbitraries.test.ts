@@ -453,7 +453,10 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
       promised: ballot,
     }),
   ),
-  accept: record({ type: fc.constant('accept'), ...register, ballot, value: offered }),
+  accept: record(
+    { type: fc.constant('accept'), ...register, ballot, value: offered },
+    { background: fc.constant(true) },
+  ),
   'accept-reply': fc.oneof(
     record({ type: fc.constant('accept-reply' as const), outcome: fc.constant('accepted' as const) }),
     record({ type: fc.constant('accept-reply' as const), outcome: fc.constant('outbid' as const), promised: ballot }),

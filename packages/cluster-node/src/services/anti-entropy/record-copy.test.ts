@@ -7,7 +7,7 @@ import { RecordCopy } from './record-copy.ts';
 const recordKey = { epoch: 1, keyspaceId: 1, partition: 0, key: Uint8Array.of(1) };
 
 /** Copies a register with the ballot 2 from `a` to `b`. Returns the result, and the requests that `b` got. */
-async function copyTo(b: { state: string; counter: number }) {
+async function copyTo(b: { state: string; counter: number; isOld?: boolean }) {
   const time = new VirtualTime();
   const asked: string[] = [];
   const call = async ({ to, message }: { to: string; message: { type: string; background?: boolean } }) => {
@@ -22,6 +22,7 @@ async function copyTo(b: { state: string; counter: number }) {
     options: defaultOptions,
     self: 'a',
     work: { running: 0 },
+    handshake: { knowsFeature: () => b.isOld !== true },
     peers: { call },
     membership: { stateOf: () => b.state },
     topology: () => ({ keyspaceById: () => ({ mode: 'strong' }) }),
@@ -29,12 +30,16 @@ async function copyTo(b: { state: string; counter: number }) {
   return { isCopied: await records.copy(recordKey, 'a', 'b', zeroStamp), asked };
 }
 
-it('a register is copied by one accept', async () => {
-  expect(await copyTo({ state: 'alive', counter: 1 })).toEqual({ isCopied: true, asked: ['accept'] });
+it('a register is copied by one accept, which the receiver schedules', async () => {
+  expect(await copyTo({ state: 'alive', counter: 1 })).toEqual({ isCopied: true, asked: ['background accept'] });
+});
+
+it('a node of an earlier release gets an ordinary accept', async () => {
+  expect(await copyTo({ state: 'alive', counter: 1, isOld: true })).toEqual({ isCopied: true, asked: ['accept'] });
 });
 
 it('a register needs no round if the receiver has accepted a newer one meanwhile', async () => {
-  const asked = ['accept', 'background register-query'];
+  const asked = ['background accept', 'background register-query'];
   expect(await copyTo({ state: 'alive', counter: 3 })).toEqual({ isCopied: true, asked });
 });
 

@@ -86,8 +86,12 @@ export class RecordCopy {
     this.#noteSize(value.length);
     // The receiver checks this record like any other write.
     const write = { type: 'repair-write', partition, key, meta, value, watermark: readUnder } as const;
-    const isScheduled = background && this.#parts.handshake.knowsFeature(to, features.release6);
-    return (await this.#ask(to, recordKey, isScheduled ? { ...write, background } : write)).type !== 'error';
+    return (await this.#ask(to, recordKey, { ...write, ...this.#markFor(to, background) })).type !== 'error';
+  }
+
+  /** Returns the field that makes a write wait in its receiver's scheduler. Earlier releases do not know it. */
+  #markFor(to: string, background: boolean): { readonly background?: true } {
+    return background && this.#parts.handshake.knowsFeature(to, features.release6) ? { background } : {};
   }
 
   async #copyRegister(recordKey: PlannedKey, from: string, to: string, background: boolean): Promise<boolean> {
@@ -102,7 +106,8 @@ export class RecordCopy {
       const own = await this.#ask(to, recordKey, { ...query, want: 'ballot' });
       return own.type !== 'error' && own.accepted !== undefined && compareBallots(own.accepted.ballot, ballot) >= 0;
     };
-    const taken = await this.#ask(to, recordKey, { type: 'accept', partition, key, ballot, value });
+    const accept = { type: 'accept', partition, key, ballot, value, ...this.#markFor(to, background) } as const;
+    const taken = await this.#ask(to, recordKey, accept);
     if (taken.type === 'error' || taken.outcome === 'accepted') return taken.type !== 'error';
     // A key that is in use has a newer value by now, and a round would only compete with its writers.
     if (await isAtReceiver()) return true;
