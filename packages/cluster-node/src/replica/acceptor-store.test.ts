@@ -190,7 +190,7 @@ describe('a stored acceptor', () => {
 
   it('puts accepted values into the hash tree, but not bare promises', async () => {
     const { store, trees, engine, watermarks, deletions } = await open(new CrashableFileSystem(), new MemoryManifest());
-    while (await trees.buildNext());
+    await trees.buildAll((piece) => piece());
     const query = { includes: () => true, limit: 10, after: undefined, through: undefined };
     const rootOf = (): string => Buffer.from(trees.of(place)!.tree.hashesOf(0, [0])).toString('hex');
     const empty = rootOf();
@@ -203,14 +203,14 @@ describe('a stored acceptor', () => {
     expect(rootOf()).toBe(full);
     expect((await trees.list(place, query)).entries).toHaveLength(1);
     const again = treesOf(engine, watermarks, deletions);
-    while (await again.buildNext());
+    await again.buildAll((piece) => piece());
     expect(Buffer.from(again.of(place)!.tree.hashesOf(0, [0])).toString('hex')).toBe(full);
     await engine.close();
   });
 
   it('saves a range as one to sweep only while it has a bare promise', async () => {
     const { store, trees, engine } = await open(new CrashableFileSystem(), new MemoryManifest());
-    while (await trees.buildNext());
+    await trees.buildAll((piece) => piece());
     const toSweep = () => trees.toSave().flatMap(({ range, hasDeletions }) => (hasDeletions ? range.partition : []));
     await prepare(store, 2);
     await prepare(store, 3);
@@ -232,7 +232,7 @@ describe('a stored acceptor', () => {
     const before = await open(new CrashableFileSystem(), new MemoryManifest());
     await before.engine.put(key, long.value, { meta: long.meta });
     const rootOf = async ({ trees }: Opened): Promise<string> => {
-      while (await trees.buildNext());
+      await trees.buildAll((piece) => piece());
       return Buffer.from(trees.of(place)!.tree.hashesOf(0, [0])).toString('hex');
     };
     expect(await rootOf(before)).toBe(await rootOf(now));

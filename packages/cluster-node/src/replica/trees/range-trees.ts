@@ -44,6 +44,8 @@ interface PurgeablePiece {
 const stepEntries = 256;
 /** Entries in one piece of a build. Each piece seeks in all sorted runs, so it is much larger than a step. */
 const pieceEntries = 4096;
+/** Each read of a build waits for the disk, and on a busy node for an iteration of the event loop. */
+const buildsAtOnce = 8;
 /** A listing ends after it has examined this many entries, whether they match or not. */
 const listedEntries = 10_000;
 
@@ -60,10 +62,6 @@ export class RangeTrees {
   readonly #trees = new Map<number, TrackedRange>();
   /** The ranges whose trees are not complete. A range of this member that is neither here nor in `#trees` is empty. */
   readonly #unbuilt = new Set<number>();
-  /** Goes through `#unbuilt`. A new iterator would have to skip all deleted entries, each time. */
-  #buildOrder: Iterator<number, undefined> = this.#unbuilt.values();
-  /** The range that {@link buildNext} works on. */
-  #building: number | undefined;
   /** The views of ranges without a tree. */
   readonly #blank: Readonly<Record<'empty' | 'unbuilt', TreeView>>;
   /** The epoch that says which ranges this member holds. */
@@ -215,21 +213,22 @@ export class RangeTrees {
   }
 
   /**
-   * Builds the next piece of any incomplete tree. Resolves to false if there is nothing to build. The tree of an
-   * unreadable range stays incomplete, so that range is not compared with other owners.
+   * Builds all incomplete trees, several at once. The tree of an unreadable range stays incomplete, so that range is not
+   * compared with other owners.
+   * @param schedule runs the build of one piece
    */
-  async buildNext(): Promise<boolean> {
-    // One turn more than a round, because the end of the order takes one too.
-    for (let turns = this.#unbuilt.size + 1; turns >= 0; turns -= 1) {
-      const number = this.#building;
-      if (number !== undefined && this.#canBuild(number)) return this.buildRange(rangeNumbered(number));
-      this.#building = this.#buildOrder.next().value;
-      if (this.#building === undefined) this.#buildOrder = this.#unbuilt.values();
-    }
-    return false;
+  async buildAll(schedule: (piece: () => Promise<boolean>) => Promise<boolean>): Promise<void> {
+    const numbers = this.#unbuilt.values();
+    const buildRanges = async (): Promise<void> => {
+      for (const number of numbers) {
+        const piece = (): Promise<boolean> => this.buildRange(rangeNumbered(number));
+        while (this.#parts.ready() && this.#canBuild(number)) if (!(await schedule(piece))) break;
+      }
+    };
+    await Promise.all(Array.from({ length: buildsAtOnce }, buildRanges));
   }
 
-  /** Like {@link buildNext}, for one range that a caller waits for. */
+  /** Builds the next piece of one tree. Resolves to false if there is nothing to build. */
   async buildRange(range: Range): Promise<boolean> {
     const tracked = this.#canBuild(numberOfRange(range)) ? this.#track(range) : undefined;
     if (tracked === undefined) return false;

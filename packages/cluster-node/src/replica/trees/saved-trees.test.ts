@@ -206,16 +206,25 @@ describe('a member rebuilds its trees', () => {
     expect(await countedAtStart(member)).toBe(ranges);
   });
 
+  it('eight at once, so that their waits for the disk overlap', async () => {
+    const member = await start();
+    await cluster.kill(member);
+    const buildRange = vi.spyOn(RangeTrees.prototype, 'buildRange').mockReturnValue(new Promise(() => undefined));
+    await cluster.restart(member);
+    await cluster.elapse(500);
+    expect(new Set(buildRange.mock.calls.map(([range]) => JSON.stringify(range))).size).toBe(8);
+  });
+
   it('in the background and without values, while it serves', async () => {
     const member = await start();
     await cluster.kill(member);
-    const buildNext = vi.spyOn(RangeTrees.prototype, 'buildNext').mockResolvedValue(false);
+    const buildAll = vi.spyOn(RangeTrees.prototype, 'buildAll').mockResolvedValue();
     await cluster.restart(member);
     await cluster.elapse(500);
     expect(await cluster.put(member, 'a', 'uncounted', { w: 3 })).toMatchObject({ outcome: 'applied' });
     expect(await cluster.get(member, 'c', { r: 1 })).toMatchObject({ outcome: 'found' });
     const iterator = vi.spyOn(StorageEngine.prototype, 'iterator');
-    buildNext.mockRestore();
+    buildAll.mockRestore();
     await cluster.elapse(300);
     const counting = iterator.mock.calls.filter(([options]) => options?.tombstones === true);
     expect(counting.map(([options]) => options?.values)).toEqual(Array(ranges).fill(false));

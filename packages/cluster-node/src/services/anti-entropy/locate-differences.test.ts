@@ -45,7 +45,7 @@ async function owner() {
     watermarks: { of: () => ({ watermark: zeroStamp }), raise: () => undefined },
   };
   const built = new RangeTrees(parts as never);
-  while (await built.buildNext());
+  await built.buildAll((piece) => piece());
   const trees = new RangeTrees(parts as never, built.toSave());
   const read = { entries: 0 };
   const iterator = engine.iterator.bind(engine);

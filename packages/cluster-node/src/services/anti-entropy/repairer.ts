@@ -133,9 +133,9 @@ export class Repairer {
   }
 
   async #buildTrees(): Promise<void> {
-    const { ready, scheduler, trees } = this.#parts;
+    const { scheduler, trees } = this.#parts;
     this.#isBuilding = true;
-    while (ready() && (await scheduler.run('recovery', () => trees.buildNext())));
+    await trees.buildAll((piece) => scheduler.run('recovery', piece));
     this.#isBuilding = false;
   }
 
