@@ -3,6 +3,8 @@ import { setFlagsFromString } from 'node:v8';
 import { runInThisContext } from 'node:vm';
 import { type HeldVersion, LatencyTracker, ReadOperation } from '@kv/quorum';
 import { afterEach, describe, expect, it } from 'vitest';
+import { LagMonitor } from '../../base/lag-monitor.ts';
+import { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import type { MemberState } from '../../base/member-state.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
@@ -10,6 +12,7 @@ import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
+import { VirtualTime } from '../../testing/virtual-time.ts';
 import { nearestFirst, PartitionPlans } from './request-plan.ts';
 
 const turn = () => setImmediate();
@@ -82,6 +85,18 @@ it('the receiver of a handover is asked last, even if it is the coordinator', ()
   };
   expect(orderOf({ replicas: ['new', 'b', 'c'] })).toEqual(['new', 'b', 'c']);
   expect(orderOf({ replicas: ['new', 'b', 'c'], receiver: 'new' })).toEqual(['b', 'c', 'new']);
+});
+
+it('an owner that reports a high lag is asked last, although no read has met it yet', () => {
+  const clock = new VirtualTime();
+  const membership = { suspicionOf: () => 0 } as unknown as Membership;
+  const latencies = new LatencyTracker();
+  const responsiveness = new Responsiveness(new LagMonitor({ clock, timers: clock }));
+  latencies.record('calm', 20, 0);
+  responsiveness.replied('restarted', 60);
+  const plan = { replicas: ['restarted', 'calm', 'self'] };
+  nearestFirst(plan, { self: 'self', clock, membership, latencies, responsiveness });
+  expect(plan.replicas).toEqual(['self', 'calm', 'restarted']);
 });
 
 describe('a get at R=1 of an owner', () => {

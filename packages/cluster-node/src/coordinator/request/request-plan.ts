@@ -11,6 +11,7 @@ import { kindOf } from '../../base/keyspace-kind.ts';
 import type { RecordKey } from '../../base/range.ts';
 import type { RequestOptions } from '../../base/requests.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { centresOf, groupByRemoteCentre, ownersInDataCentre } from '../../cluster/topology/data-centres.ts';
@@ -255,6 +256,12 @@ function neededAnswers(quorum: RequestedQuorum, { replicas }: TopologyKeyspace, 
     : Math.max(majority(copies), needed + copies - replicas);
 }
 
+interface NearnessParts extends Uses<'clock' | 'latencies' | 'self'> {
+  readonly membership: Membership;
+  /** Adds each owner's event-loop lag. Every reply reports it, so no read has to find out that an owner is overloaded. */
+  readonly responsiveness?: Pick<Responsiveness, 'timeoutFor'>;
+}
+
 /**
  * Sorts the owners into the order in which they are asked: `askFirst`, this member, members that are believed alive, those with a
  * slow disk (even this one), then the others. Within each group the lowest known latency comes first. The receiver of a handover comes last, because it
@@ -263,7 +270,7 @@ function neededAnswers(quorum: RequestedQuorum, { replicas }: TopologyKeyspace, 
  */
 export function nearestFirst(
   plan: Pick<RequestPlan, 'replicas' | 'receiver' | 'askFirst'>,
-  { self, clock, membership, latencies }: Uses<'clock' | 'latencies' | 'self'> & { readonly membership: Membership },
+  { self, clock, membership, latencies, responsiveness }: NearnessParts,
 ): void {
   const now = clock.monotonicMs();
   const replicas: string[] = [];
@@ -272,7 +279,8 @@ export function nearestFirst(
     let distance = Number.POSITIVE_INFINITY;
     if (replica === plan.askFirst) distance = -2;
     else if (replica !== plan.receiver) {
-      const latencyMs = replica === self ? -1 : latencies.usualMs(replica, now);
+      const queuedMs = responsiveness?.timeoutFor(replica, 0, 1) ?? 0;
+      const latencyMs = replica === self ? -1 : latencies.usualMs(replica, now) + queuedMs;
       distance = membership.suspicionOf(replica) * suspicionPenaltyMs + latencyMs;
     }
     let index = replicas.length;
