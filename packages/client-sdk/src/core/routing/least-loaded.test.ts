@@ -32,13 +32,30 @@ it('a slow node keeps its keys if the other replicas are in another data centre'
   expect(await shareOfFirst(90, ['east', 'west', 'west'])).toBeGreaterThan(0.25);
 });
 
+it('one quick answer does not bring a slow node a burst of requests', async () => {
+  const cluster = new FakeCluster();
+  const values = (await cluster.connect()).keyspace();
+  const slow = cluster.node(0);
+  cluster.everywhere(writeReply(cluster, 'applied'));
+  let next = 0;
+  const put = () => values.set(`key-${next++}`, 1);
+  while (next < 30) await cluster.settle(put());
+  for (const worksForMs of [100, 0]) {
+    slow.worksForMs = worksForMs;
+    for (const before = slow.got('put').length; slow.got('put').length === before; ) await cluster.settle(put());
+  }
+  const before = slow.got('put').length;
+  await cluster.settle(Promise.all(Array.from({ length: 60 }, put)));
+  expect(slow.got('put').length - before).toBe(1);
+});
+
 it.each([
   [2, 'busy'],
   [0, 'starved'],
 ])('with %i requests at a starved node and 20 at a busy one, the next goes to the %s node', (inFlight, expected) => {
   const loads = new Map([
-    ['busy', { plainInFlight: 20, lastPlainMs: 200, quickestMs: 1 }],
-    ['starved', { plainInFlight: inFlight, lastPlainMs: 3000, quickestMs: 1 }],
+    ['busy', { plainInFlight: 20, peakPlainMs: 200, quickestMs: 1 }],
+    ['starved', { plainInFlight: inFlight, peakPlainMs: 3000, quickestMs: 1 }],
   ]);
   const addresses = [...loads.keys()];
   expect(leastLoadedFirst(addresses, addresses, (address) => loads.get(address))[0]).toBe(expected);

@@ -17,7 +17,7 @@ export function leastLoadedFirst(
 ): readonly string[] {
   let best = addresses[0] ?? '';
   const first = loadOf(best);
-  if (first === undefined || first.lastPlainMs <= hedgeDelayMs(first.quickestMs, 0)) return addresses;
+  if (first === undefined || first.peakPlainMs <= hedgeDelayMs(first.quickestMs, 0)) return addresses;
   let lowest = costOf(first);
   for (const address of alternatives) {
     const cost = costOf(loadOf(address));
@@ -33,5 +33,5 @@ export function leastLoadedFirst(
  * nothing, so it gets one, which renews its latency.
  */
 function costOf(load: NodeLoad | undefined): number {
-  return load === undefined ? Infinity : load.plainInFlight * load.lastPlainMs;
+  return load === undefined ? Infinity : load.plainInFlight * load.peakPlainMs;
 }

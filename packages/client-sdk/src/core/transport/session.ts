@@ -89,6 +89,8 @@ export interface Waiter {
 const windowBytes = 7 * 1024 * 1024;
 /** The bytes that a request is charged in the window, beside its frame. */
 const overheadBytes = 512;
+/** Each answer lowers the peak latency by at most this factor, because a slow node gives a quick answer now and then. */
+const peakDecay = 0.9;
 
 /** How long a node may take to accept a link and to say hello, unless `connect` has more time. */
 export const defaultGreetingMs = 2000;
@@ -99,7 +101,7 @@ export function greetingMsAt(address: string): number {
   return isWebSocketUrl(address) ? webSocketGreetingMs : defaultGreetingMs;
 }
 
-export type NodeLoad = Pick<Session, 'lastPlainMs' | 'plainInFlight' | 'quickestMs'>;
+export type NodeLoad = Pick<Session, 'peakPlainMs' | 'plainInFlight' | 'quickestMs'>;
 
 /** True for a get, put or delete of one key. Unlike a watch or a scan, it takes long only if its node is slow. */
 export function isPlain(message: Message | undefined): boolean {
@@ -108,9 +110,9 @@ export function isPlain(message: Message | undefined): boolean {
 
 export class Session {
   readonly address: string;
-  /** The unanswered {@link isPlain} requests, and the latency of the last answered one. */
+  /** The unanswered {@link isPlain} requests, and the highest latency of the recent ones. */
   plainInFlight = 0;
-  lastPlainMs = 0;
+  peakPlainMs = 0;
   /** When the node last refused a request as busy, in monotonic milliseconds. */
   busyAt: number = Number.NEGATIVE_INFINITY;
   readonly #handlers: SessionHandlers;
@@ -322,7 +324,7 @@ export class Session {
     this.#sentBytes -= pending.bytes;
     if (pending.isPlain) {
       this.plainInFlight -= 1;
-      this.lastPlainMs = ageMs;
+      this.peakPlainMs = Math.max(ageMs, peakDecay * this.peakPlainMs);
     }
     this.#quickestMs = Math.min(this.#quickestMs, ageMs);
     this.#lagMs = Math.min(this.#lagMs, ageMs);
