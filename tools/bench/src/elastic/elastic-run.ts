@@ -1,7 +1,8 @@
 /** Loads a cluster once, and takes a copy of it through the events in each round. */
 import { cpSync } from 'node:fs';
-import { connect } from '@kv/client-sdk';
+import type * as Sdk from '@kv/client-sdk';
 import { LocalCluster } from '@kv/local-cluster';
+import { importFrom, nodeProgram } from '../cluster/servers/checkout.ts';
 import { DocumentLoad } from '../load/document-load.ts';
 import { CpuGroups } from '../measurement/cpu-groups.ts';
 import {
@@ -34,8 +35,8 @@ export interface RoundRequest {
   /** `none` is always measured. */
   readonly events: readonly EventName[];
   readonly durations: Durations;
-  /** The node's main script. Default: that of this checkout. */
-  readonly program: string | undefined;
+  /** The checkout whose nodes and client run. Default: this one. */
+  readonly checkout: string | undefined;
   readonly say: (what: string) => void;
   readonly signal: AbortSignal;
 }
@@ -92,7 +93,8 @@ async function withTestBed<Result>(
   data: string,
   work: (bed: TestBed) => Promise<Result>,
 ): Promise<Result> {
-  const { values, valueBytes, coresPerNode, durations, program, say, signal } = request;
+  const { values, valueBytes, coresPerNode, durations, checkout, say, signal } = request;
+  const { connect } = await importFrom<typeof Sdk>('@kv/client-sdk', checkout);
   using groups = CpuGroups.open();
   await using cluster = await LocalCluster.start({
     nodes: 3,
@@ -100,7 +102,7 @@ async function withTestBed<Result>(
     data,
     environment: { KV_MEMORY_BUDGET: String(memoryBudgetMib) },
     signal,
-    ...(program !== undefined && { program }),
+    ...(checkout !== undefined && { program: nodeProgram(checkout) }),
   });
   await cluster.waitReady();
   await using client = await connect({ nodes: cluster.nodes.map(({ address }) => address) });

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { builtCheckout, nodeProgram, versionOf } from '../cluster/servers/checkout.ts';
+import { builtCheckout, versionOf } from '../cluster/servers/checkout.ts';
 import {
   choice,
   commandLine,
@@ -91,7 +91,11 @@ const options = {
     names(eventNames),
   ),
   rounds: option('--rounds N', 'how often the events run; the figures are medians', integer(100), 1),
-  baseline: optional('--baseline DIR', 'another built checkout, whose nodes run in each round too', builtCheckout),
+  baseline: optional(
+    '--baseline DIR',
+    'another built checkout, whose nodes and client run in each round too',
+    builtCheckout,
+  ),
   engines: choice('--engine', engineNames),
   saved: optional('--combine FILES', 'measure nothing, and report the rounds of these saved JSON reports', readReports),
   plot: option('--plot FILE', 'where the drawing goes', path, join(tmpdir(), 'kv-elastic.svg')),
@@ -147,7 +151,7 @@ async function measure(
         // No target needs the idle join of the baseline.
         events: args.events.filter((event) => engine === 'ours' || event !== 'idle-join'),
         durations: args.quick ? small : usual,
-        program: engine === 'baseline' && baseline !== undefined ? nodeProgram(baseline) : undefined,
+        checkout: engine === 'baseline' ? baseline : undefined,
         say: (what) => progress.say(`${name}: ${what}`),
         signal,
       };

@@ -1,10 +1,8 @@
 /** The workloads on our store, through `@kv/client-sdk` and `@kv/collections`. */
-import { createRequire } from 'node:module';
-import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import type * as Sdk from '@kv/client-sdk';
 import type * as Collections from '@kv/collections';
 import { z } from 'zod';
+import { importFrom } from '../cluster/servers/checkout.ts';
 import {
   anyKey,
   anyPage,
@@ -19,8 +17,8 @@ import {
 } from './workloads.ts';
 
 export async function openOurWork({ workload, addresses, checkout }: Target): Promise<Work> {
-  const { connect, KvError } = await load<typeof Sdk>('@kv/client-sdk', checkout);
-  const collections = await load<typeof Collections>('@kv/collections', checkout);
+  const { connect, KvError } = await importFrom<typeof Sdk>('@kv/client-sdk', checkout);
+  const collections = await importFrom<typeof Collections>('@kv/collections', checkout);
   const kv = await connect({ nodes: addresses });
   const explain: Work['explain'] = (error) => {
     if (error instanceof KvError) return { code: error.code, isUnknown: error.outcome === 'unknown' };
@@ -75,9 +73,4 @@ async function openShop(
       { timeoutMs },
     );
   };
-}
-
-async function load<Exports>(name: string, checkout: string | undefined): Promise<Exports> {
-  if (checkout === undefined) return (await import(name)) as Exports;
-  return (await import(pathToFileURL(createRequire(join(checkout, 'package.json')).resolve(name)).href)) as Exports;
 }
