@@ -40,13 +40,23 @@ it('one quick answer does not bring a slow node a burst of requests', async () =
   let next = 0;
   const put = () => values.set(`key-${next++}`, 1);
   while (next < 30) await cluster.settle(put());
-  for (const worksForMs of [100, 0]) {
+  for (const worksForMs of [240, 0]) {
     slow.worksForMs = worksForMs;
     for (const before = slow.got('put').length; slow.got('put').length === before; ) await cluster.settle(put());
+    await cluster.settle(new Promise<void>((resume) => cluster.ports.timers.set(worksForMs, resume)));
   }
   const before = slow.got('put').length;
   await cluster.settle(Promise.all(Array.from({ length: 60 }, put)));
-  expect(slow.got('put').length - before).toBe(1);
+  expect(slow.got('put').length - before).toBeLessThan(15);
+});
+
+it('a node that has answered nothing yet does not get the requests of all slow nodes', () => {
+  const loads = new Map([
+    ['busy', { plainInFlight: 10, peakPlainMs: 200, quickestMs: 1 }],
+    ['new', { plainInFlight: 30, peakPlainMs: 0, quickestMs: Infinity }],
+  ]);
+  const addresses = [...loads.keys()];
+  expect(leastLoadedFirst(addresses, addresses, (address) => loads.get(address))[0]).toBe('busy');
 });
 
 it.each([

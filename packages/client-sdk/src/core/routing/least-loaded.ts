@@ -33,5 +33,8 @@ export function leastLoadedFirst(
  * nothing, so it gets one, which renews its latency.
  */
 function costOf(load: NodeLoad | undefined): number {
-  return load === undefined ? Infinity : load.plainInFlight * load.peakPlainMs;
+  if (load === undefined) return Infinity;
+  // A node that has not answered yet, or has just frozen, would otherwise get all requests.
+  const latencyMs = Math.max(load.peakPlainMs, hedgeDelayMs(load.quickestMs, 0));
+  return load.plainInFlight * latencyMs;
 }

@@ -23,3 +23,15 @@ it.each([
   while (watch.check(starved, now, context) !== 'silent') now = watch.checkAt;
   expect(now).toBe(expectedMs);
 });
+
+it.each([
+  [10, 'silent'],
+  [1000, 'suspect'],
+])('a node whose pings take %i ms is %s at the first check', (delayMs, expected) => {
+  const session = sessionWith(delayMs, 0);
+  const hedges = { take: () => true } as HedgeBudget;
+  const context = { anyHeardAt: 0, isOverloaded: false, hedges, next: () => undefined };
+  const watch = new SilenceWatch();
+  watch.asked(session, 0);
+  expect(watch.check(session, watch.checkAt, context)).toBe(expected);
+});
