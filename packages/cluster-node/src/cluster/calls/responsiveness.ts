@@ -93,7 +93,7 @@ export class Responsiveness {
 
   /** True if the peer lags far more than this node. Work that this node can do should not wait for it. */
   isStarved(peer: string): boolean {
-    return this.#lagOf(peer) >= starvedLagMs + lagsPerIteration * this.#lag.peakDelayMs;
+    return this.lagOf(peer) >= starvedLagMs + lagsPerIteration * this.#lag.peakDelayMs;
   }
 
   /**
@@ -108,13 +108,14 @@ export class Responsiveness {
     return load === 'calm' && areMostBusy ? 'busy' : load;
   }
 
-  #lagOf(peer: string): number {
+  /** The lag that the peer reported in its last reply, in milliseconds. */
+  lagOf(peer: string): number {
     return this.#peers.get(peer)?.delayMs ?? 0;
   }
 
   #lagWith(peer: string | undefined): number {
     const ownMs = this.#lag.peakDelayMs;
-    if (peer !== undefined) return Math.max(ownMs, this.#lagOf(peer));
+    if (peer !== undefined) return Math.max(ownMs, this.lagOf(peer));
     const now = this.#lag.listenedMs();
     const recent = [...this.#peers.values()].filter(({ silentSince }) => now - silentSince < recentMs);
     return Math.max(ownMs, ...recent.map(({ delayMs }) => delayMs));

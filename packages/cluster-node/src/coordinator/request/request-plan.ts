@@ -7,6 +7,7 @@ import { majority, reachableServers, type ReplicaPlan, type RequestedQuorum } fr
 import { isCentreLevel, type KeyspaceMode, type TopologyKeyspace } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
+import { lagsPerIteration } from '../../base/lag-monitor.ts';
 import { kindOf } from '../../base/keyspace-kind.ts';
 import type { RecordKey } from '../../base/range.ts';
 import type { RequestOptions } from '../../base/requests.ts';
@@ -258,8 +259,8 @@ function neededAnswers(quorum: RequestedQuorum, { replicas }: TopologyKeyspace, 
 
 interface NearnessParts extends Uses<'clock' | 'latencies' | 'self'> {
   readonly membership: Membership;
-  /** Adds each owner's event-loop lag. Every reply reports it, so no read has to find out that an owner is overloaded. */
-  readonly responsiveness?: Pick<Responsiveness, 'timeoutFor'>;
+  /** Knows each owner's lag. Every reply reports it, so no read has to find out that an owner is overloaded. */
+  readonly responsiveness?: Pick<Responsiveness, 'lagOf'>;
 }
 
 /**
@@ -279,8 +280,8 @@ export function nearestFirst(
     let distance = Number.POSITIVE_INFINITY;
     if (replica === plan.askFirst) distance = -2;
     else if (replica !== plan.receiver) {
-      const queuedMs = responsiveness?.timeoutFor(replica, 0, 1) ?? 0;
-      const latencyMs = replica === self ? -1 : latencies.usualMs(replica, now) + queuedMs;
+      const queuedMs = lagsPerIteration * (responsiveness?.lagOf(replica) ?? 0);
+      const latencyMs = replica === self ? -1 : Math.max(latencies.usualMs(replica, now), queuedMs);
       distance = membership.suspicionOf(replica) * suspicionPenaltyMs + latencyMs;
     }
     let index = replicas.length;
