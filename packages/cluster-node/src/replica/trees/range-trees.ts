@@ -44,8 +44,8 @@ interface PurgeablePiece {
 const stepEntries = 256;
 /** Entries in one piece of a build. Each piece seeks in all sorted runs, so it is much larger than a step. */
 const pieceEntries = 4096;
-/** Each read of a build waits for the disk, and on a busy node for an iteration of the event loop. */
-const buildsAtOnce = 8;
+/** Concurrent builds overlap their waits for the disk. More would take the background reads of hints and moves. */
+const buildsAtOnce = 4;
 /** A listing ends after it has examined this many entries, whether they match or not. */
 const listedEntries = 10_000;
 

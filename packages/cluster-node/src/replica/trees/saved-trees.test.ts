@@ -206,13 +206,13 @@ describe('a member rebuilds its trees', () => {
     expect(await countedAtStart(member)).toBe(ranges);
   });
 
-  it('eight at once, so that their waits for the disk overlap', async () => {
+  it('four at once, so that their waits for the disk overlap', async () => {
     const member = await start();
     await cluster.kill(member);
     const buildRange = vi.spyOn(RangeTrees.prototype, 'buildRange').mockReturnValue(new Promise(() => undefined));
     await cluster.restart(member);
     await cluster.elapse(500);
-    expect(new Set(buildRange.mock.calls.map(([range]) => JSON.stringify(range))).size).toBe(8);
+    expect(new Set(buildRange.mock.calls.map(([range]) => JSON.stringify(range))).size).toBe(4);
   });
 
   it('in the background and without values, while it serves', async () => {

@@ -56,6 +56,8 @@ const aloneMs = 60_000;
 const firstBuildMs = 5000;
 /** Higher: a member with many far peers catches up sooner. Lower: less work at once. */
 const surveysAtOnce = 8;
+/** One call postpones at most this many ranges without a tree, which takes about a millisecond. */
+const maxSkipped = 256;
 
 export class Repairer {
   readonly #parts: RepairerParts;
@@ -133,10 +135,12 @@ export class Repairer {
   }
 
   async #buildTrees(): Promise<void> {
-    const { scheduler, trees } = this.#parts;
+    const { clock, scheduler, trees } = this.#parts;
     this.#isBuilding = true;
     await trees.buildAll((piece) => scheduler.run('recovery', piece));
     this.#isBuilding = false;
+    // The postponed ranges would otherwise wait for their backoff.
+    if (trees.unbuilt.size === 0 && !this.caughtUp) this.#plan.surveyAgain(() => true, clock.monotonicMs());
   }
 
   /** Records that the owner lacks writes of the range. Marked comparisons run before all others. */
@@ -248,12 +252,15 @@ export class Repairer {
 
   #beginExchanges(): void {
     const { clock, ready } = this.#parts;
-    while (ready()) {
+    for (let skipped = 0; ready() && skipped < maxSkipped; ) {
       const exchange = this.#plan.beginExchange(clock.monotonicMs(), this.#mayCompareWith);
       if (exchange === undefined) return;
       const range = rangeNumbered(exchange.range);
-      // The next tick goes on, so ranges without a tree do not use up their attempts at once.
-      if (!this.isCounted(range)) return this.#plan.exchanged(exchange, false, clock.monotonicMs());
+      if (!this.isCounted(range)) {
+        this.#plan.exchanged(exchange, false, clock.monotonicMs());
+        skipped += 1;
+        continue;
+      }
       this.compare(range, exchange.peer, (confirmed) => {
         this.#plan.exchanged(exchange, confirmed, clock.monotonicMs());
         this.#beginExchanges();
