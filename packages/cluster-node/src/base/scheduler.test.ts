@@ -85,19 +85,29 @@ describe('Scheduler', () => {
 
   it('runs recovery before maintenance, which still gets a step a second', async () => {
     const loop = new Loop();
-    void loop.work('recovery', { diskMs: 9 });
+    void loop.work('recovery');
+    await loop.runUntil(10);
     void loop.work('maintenance');
     await loop.runUntil(4500);
     expect(loop.steps.maintenance).toBe(4);
-    expect(loop.steps.recovery).toBeGreaterThan(440);
+    expect(loop.steps.recovery).toBeGreaterThan(4400);
+  });
+
+  it('gives maintenance the time in which recovery waits for the disk', async () => {
+    const loop = new Loop();
+    void loop.work('recovery', { diskMs: 19 });
+    void loop.work('maintenance');
+    await loop.runUntil(1000);
+    expect(loop.steps.maintenance).toBeGreaterThan(900);
   });
 
   it('resumes maintenance as soon as the recovery ends', async () => {
     const loop = new Loop();
     void loop.work('recovery', { count: 100 });
+    await loop.runUntil(10);
     void loop.work('maintenance');
     await loop.runUntil(200);
-    expect(loop.steps).toEqual({ recovery: 100, maintenance: 100 });
+    expect(loop.steps).toEqual({ recovery: 100, maintenance: loop.now - 100 });
   });
 
   it('saves no time for a burst while it has no work', async () => {

@@ -3,9 +3,11 @@
  * leave none. ScyllaDB's scheduling groups do the same.
  *
  * Steps start in {@link TimeSlices}. An idle node runs one slice after the other, and a busy node gives a slice a share
- * of each iteration of its event loop. So a step pays only for its own time on the thread. It pays nothing for the
- * requests that run while it waits for the disk or for another node.
+ * of each iteration of its event loop. A slice does not bound the callbacks that follow a wait for the disk or another
+ * node. So each kind of work has only a few steps in progress, and the many copies of single records pass
+ * {@link CopyLimit}.
  */
+import { CopyLimit } from './copy-limit.ts';
 import type { Clock, Timer, Timers } from './ports.ts';
 import type { TimeSlices } from './time-slices.ts';
 
@@ -25,9 +27,12 @@ interface SchedulerParts {
 }
 
 export class Scheduler {
+  readonly copies: CopyLimit;
   readonly #parts: SchedulerParts;
   /** The steps that are in progress, or wait for a slice. */
-  readonly #steps: Record<Priority, number> = { recovery: 0, maintenance: 0 };
+  #steps = 0;
+  /** The steps that wait for a slice. */
+  readonly #queued: Record<Priority, number> = { recovery: 0, maintenance: 0 };
   /** The steps of maintenance that wait for recovery. */
   readonly #deferred: (() => void)[] = [];
   #maxWait: Timer | undefined;
@@ -37,6 +42,7 @@ export class Scheduler {
 
   constructor(parts: SchedulerParts) {
     this.#parts = parts;
+    this.copies = new CopyLimit(parts.clock);
   }
 
   /**
@@ -45,24 +51,27 @@ export class Scheduler {
    */
   async run<Result>(priority: Priority, step: () => Result | Promise<Result>): Promise<Result> {
     const { slices, timers } = this.#parts;
-    if (priority === 'maintenance' && this.#steps.recovery > 0) {
+    if (priority === 'maintenance' && this.#queued.recovery > 0) {
       this.#maxWait ??= timers.set(maxWaitMs, () => this.#resumeDeferred());
       await new Promise<void>((resume) => this.#deferred.push(resume));
     }
-    this.#count(priority, 1);
+    this.#count(1);
+    this.#queued[priority] += 1;
     try {
-      return await slices.do(step);
+      return await slices.do(() => {
+        this.#queued[priority] -= 1;
+        // Recovery may have a next step, which it submits before any timer runs.
+        if (this.#queued.recovery === 0 && this.#deferred.length > 0) timers.set(0, this.#resumeUnlessOutranked);
+        return step();
+      });
     } finally {
-      this.#count(priority, -1);
-      // The caller may have a next step, which it submits before any timer runs.
-      if (this.#steps.recovery === 0 && this.#deferred.length > 0) timers.set(0, this.#resumeIfRecovered);
+      this.#count(-1);
     }
   }
 
   /** The busy time so far in which the node had background work, in milliseconds. It includes concurrent requests. */
   activeMs(): number {
-    const hasWork = this.#steps.recovery + this.#steps.maintenance > 0;
-    return this.#activeMs + (hasWork ? this.#busyMs() - this.#countedBusyMs : 0);
+    return this.#activeMs + (this.#steps > 0 ? this.#busyMs() - this.#countedBusyMs : 0);
   }
 
   stop(): void {
@@ -70,8 +79,8 @@ export class Scheduler {
     this.#deferred.length = 0;
   }
 
-  readonly #resumeIfRecovered = (): void => {
-    if (this.#steps.recovery === 0) this.#resumeDeferred();
+  readonly #resumeUnlessOutranked = (): void => {
+    if (this.#queued.recovery === 0) this.#resumeDeferred();
   };
 
   #resumeDeferred(): void {
@@ -80,10 +89,10 @@ export class Scheduler {
     for (const resume of this.#deferred.splice(0)) resume();
   }
 
-  #count(priority: Priority, change: 1 | -1): void {
+  #count(change: 1 | -1): void {
     this.#activeMs = this.activeMs();
     this.#countedBusyMs = this.#busyMs();
-    this.#steps[priority] += change;
+    this.#steps += change;
   }
 
   #busyMs(): number {

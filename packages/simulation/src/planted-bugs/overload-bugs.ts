@@ -105,3 +105,16 @@ class ImpatientWrite extends WriteOperation {
     return [...super.acknowledge(owner, held, now), ...this.late()];
   }
 }
+
+export const backgroundFloods: PlantedBug = {
+  name: 'background-floods',
+  wrong: 'starts all copies of hints and repairs at once, so that requests queue behind them',
+  strategies: (defaults) => ({
+    ...defaults,
+    scheduler: (parts) => {
+      const scheduler = defaultStrategies.scheduler(parts);
+      scheduler.copies.run = (_, copy) => copy();
+      return scheduler;
+    },
+  }),
+};

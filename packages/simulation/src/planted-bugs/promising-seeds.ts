@@ -147,6 +147,7 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'admits-trickle': [load(({ cause }) => cause.kind === 'distance')],
   'answers-before-taken': [keysAreBusy],
   'answers-what-it-lost': [rotsAtRest, readsFromRuns, hasNo('crash', 'wipe')],
+  'background-floods': [load(({ cause, work }) => cause.kind === 'pause' && work === 'strong-put')],
   'background-has-fixed-rate': [({ recovery }) => recovery?.backlog === 'hints'],
   'context-not-kept': [keyspace('siblings', readsOneOfMany), operationsMeet, has('loss')],
   'copies-over-leftovers': halvesMove,

@@ -5,7 +5,7 @@
 import type { Load } from '../../base/lag-monitor.ts';
 
 /**
- * The lowest limit of a busy node: other programs may take the CPU too, and then less work would not help. An idle node
+ * A busy node cuts its limit to this: other programs may take the CPU too, and then less work would not help. An idle node
  * has half of it, because a burst starts before any lag shows how expensive it is.
  */
 const usualLimit = 32;

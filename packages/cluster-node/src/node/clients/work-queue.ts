@@ -10,6 +10,7 @@ import { WaitQueue, waitShare } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import { type Load, loadAt } from '../../base/lag-monitor.ts';
+import type { Scheduler } from '../../base/scheduler.ts';
 import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import type { Service } from '../../cluster/service.ts';
 import type { Refused } from '../../coordinator/request/request-driver.ts';
@@ -73,6 +74,8 @@ class Lane {
 
 interface WorkQueueParts extends Uses<'clock' | 'counters' | 'lag'> {
   readonly responsiveness: Responsiveness;
+  /** Strategies written for earlier releases may omit it. */
+  readonly scheduler?: Scheduler;
 }
 
 /** Each lane may use this share of the limit even while the others use all of it. */
@@ -184,7 +187,7 @@ export class WorkQueue implements Service {
   }
 
   #occupy({ lane: name, cost, keys, isOneRound }: Work): Slot {
-    const { clock, lag } = this.#parts;
+    const { clock, lag, scheduler } = this.#parts;
     const startedAt = clock.monotonicMs();
     const lane = this.#lanes[name];
     if (keys !== undefined) this.#crowded.enter(keys);
@@ -193,6 +196,7 @@ export class WorkQueue implements Service {
     if (isOneRound === true) this.#oneRoundRunning += cost;
     this.#peak = Math.max(this.#peak, this.running);
     if (this.running >= this.limit / 2) lag.hurry();
+    scheduler?.copies.requestStarted(cost, this.#load);
     let isHeld = true;
     return () => {
       if (!isHeld) return;

@@ -17,7 +17,7 @@ interface Replay {
   readonly lastAt: number;
 }
 
-/** Repair goes on when nothing was delivered for this long. It exceeds the longest wait in the scheduler. */
+/** Repair goes on when nothing was delivered for this long. */
 const quietMs = 1500;
 /** Repair waits for at most this many of its intervals: an owner that is always late always gets hints. */
 const maxIntervals = 10;

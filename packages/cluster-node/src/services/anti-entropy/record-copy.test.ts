@@ -1,7 +1,7 @@
 import { zeroStamp } from '@kv/quorum';
 import { expect, it } from 'vitest';
 import { defaultOptions } from '../../base/options.ts';
-import { VirtualTime } from '../../testing/virtual-time.ts';
+import { unsliced, VirtualTime } from '../../testing/virtual-time.ts';
 import { RecordCopy } from './record-copy.ts';
 
 const recordKey = { epoch: 1, keyspaceId: 1, partition: 0, key: Uint8Array.of(1) };
@@ -21,7 +21,7 @@ async function copyTo(b: { state: string; counter: number; isOld?: boolean }) {
     timers: time,
     options: defaultOptions,
     self: 'a',
-    work: { running: 0 },
+    scheduler: unsliced.scheduler,
     handshake: { knowsFeature: () => b.isOld !== true },
     peers: { call },
     membership: { stateOf: () => b.state },
@@ -30,7 +30,7 @@ async function copyTo(b: { state: string; counter: number; isOld?: boolean }) {
   return { isCopied: await records.copy(recordKey, 'a', 'b', zeroStamp), asked };
 }
 
-it('a register is copied by one accept, which the receiver schedules', async () => {
+it('a register is copied by one accept, which is marked as background work', async () => {
   expect(await copyTo({ state: 'alive', counter: 1 })).toEqual({ isCopied: true, asked: ['background accept'] });
 });
 

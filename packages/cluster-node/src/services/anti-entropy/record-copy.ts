@@ -18,9 +18,8 @@ import type { RequestPlan } from '../../coordinator/request/request-plan.ts';
 import { planOfRound, withPlan } from '../../coordinator/strong/strong-request.ts';
 import type { StrongCoordinator } from '../../coordinator/strong/strong-coordinator.ts';
 import type { AcceptorStore } from '../../replica/acceptor-store.ts';
-import { CopyLimit, type CopyLimitParts } from './copy-limit.ts';
 
-interface RecordCopyParts extends CopyLimitParts, Uses<'clock' | 'deadlineClock' | 'options' | 'self' | 'timers'> {
+interface RecordCopyParts extends Uses<'clock' | 'deadlineClock' | 'options' | 'scheduler' | 'self' | 'timers'> {
   readonly acceptors: AcceptorStore;
   readonly handshake: Handshake;
   readonly membership: Membership;
@@ -34,14 +33,12 @@ const sizeDecay = 0.8;
 
 export class RecordCopy {
   readonly #parts: RecordCopyParts;
-  readonly #limit: CopyLimit;
   readonly #window: SendWindow;
   /** The size of the largest recent value. A record's own size is unknown until it has arrived. */
   #expectedBytes: number;
 
   constructor(parts: RecordCopyParts) {
     this.#parts = parts;
-    this.#limit = new CopyLimit(parts);
     this.#window = new SendWindow(parts);
     this.#expectedBytes = parts.options.maxValueBytes;
   }
@@ -57,8 +54,8 @@ export class RecordCopy {
         ? this.#copyRegister(recordKey, from, to, background)
         : this.#copyRecord(recordKey, from, to, readUnder, background);
     if (!background) return copy();
-    const { membership, self } = this.#parts;
-    return this.#limit.run(async () => {
+    const { membership, scheduler, self } = this.#parts;
+    return scheduler.copies.run('repair', async () => {
       // All peers share the limit, and each copy with a frozen one would take a place until its timeout.
       if (membership.stateOf(from === self ? to : from) !== 'alive') return false;
       const release = await this.#window.reserve(this.#expectedBytes);

@@ -1,5 +1,5 @@
 /**
- * Replays hints to owners that are back, as background writes. The hints of a page leave together, so they share socket
+ * Replays hints to owners that are back, as background writes. Hints that leave together share socket
  * writes and the owner's syncs. A hint is removed only after its owner has acknowledged it, so an interrupted replay is
  * simply repeated.
  */
@@ -68,7 +68,8 @@ export class HintReplayer {
     const replayRanges = async (): Promise<void> => {
       for await (const hint of this.#hintsIn(ranges, owner)) {
         const release = await window.reserve(sizeOf(hint));
-        const delivery: Promise<unknown> = this.#deliver(hint)
+        const delivery: Promise<unknown> = this.#parts.scheduler.copies
+          .run('hint', () => this.#deliver(hint))
           .then(release)
           .then(() => deliveries.delete(delivery));
         deliveries.add(delivery);

@@ -1,0 +1,93 @@
+/**
+ * The part of the scheduler that starts the copies of single records. Most of their CPU time goes to frames and disk
+ * callbacks, which no time slice bounds, and each request would queue behind all copies in flight.
+ *
+ * More copies run at once only while the CPU has capacity. The guaranteed share is a rate: requests start further
+ * copies, however many are in flight. So the latency of a slow or distant node does not lower that share.
+ */
+import type { Load } from './lag-monitor.ts';
+import type { Clock } from './ports.ts';
+
+export type CopyKind = 'hint' | 'repair';
+
+/**
+ * A copy starts at the latest after this many keys of requests. Hints must leave a busy node faster than writes made
+ * them, but that rate would multiply the latency of a calm one. Repairs cost more, and both owners of a range make them.
+ */
+const keysPerCopy: Readonly<Record<CopyKind, Readonly<Record<'calm' | 'lagging', number>>>> = {
+  hint: { calm: 2, lagging: 0.5 },
+  repair: { calm: 4, lagging: 4 },
+};
+const maxCopies = 64;
+/**
+ * The limit doubles after each sample in which the thread was less busy than this, and otherwise halves. With 0.85,
+ * repair triples the latency of requests.
+ */
+const maxUtilisation = 0.7;
+const sampleMs = 100;
+
+interface Waiter {
+  readonly kind: CopyKind;
+  readonly start: () => void;
+}
+
+export class CopyLimit {
+  readonly #clock: Clock;
+  readonly #waiting: Waiter[] = [];
+  #limit = 1;
+  #running = 0;
+  /** The keys of requests that have started while copies waited, and have not paid for one yet. */
+  #creditKeys = 0;
+  #load: Load = 'calm';
+  /** The clock's `monotonicMs` and `busyMs` at the last sample. */
+  #sample = { at: 0, busyMs: 0 };
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  async run<Result>(kind: CopyKind, copy: () => Promise<Result>): Promise<Result> {
+    await new Promise<void>((start) => {
+      this.#waiting.push({ kind, start });
+      this.#startWaiting();
+    });
+    try {
+      return await copy();
+    } finally {
+      this.#running -= 1;
+      this.#startWaiting();
+    }
+  }
+
+  /** Call it for each request that this node begins to coordinate. */
+  requestStarted(keys: number, load: Load): void {
+    if (this.#waiting.length === 0) return;
+    this.#creditKeys += keys;
+    this.#load = load;
+    this.#startWaiting();
+  }
+
+  #startWaiting(): void {
+    this.#adjust();
+    for (let next = this.#waiting[0]; next !== undefined; next = this.#waiting[0]) {
+      const price = keysPerCopy[next.kind][this.#load === 'calm' ? 'calm' : 'lagging'];
+      if (this.#running >= this.#limit && this.#creditKeys < price) return;
+      this.#creditKeys = Math.max(0, this.#creditKeys - price);
+      this.#running += 1;
+      this.#waiting.shift();
+      next.start();
+    }
+    this.#creditKeys = 0;
+  }
+
+  #adjust(): void {
+    const at = this.#clock.monotonicMs();
+    const elapsedMs = at - this.#sample.at;
+    if (elapsedMs < sampleMs) return;
+    const busyMs = this.#clock.busyMs?.() ?? 0;
+    const hasCapacity = busyMs - this.#sample.busyMs < maxUtilisation * elapsedMs;
+    const isUsed = this.#running + this.#waiting.length > this.#limit;
+    this.#limit = hasCapacity && isUsed ? Math.min(maxCopies, 2 * this.#limit) : Math.max(1, this.#limit / 2);
+    this.#sample = { at, busyMs };
+  }
+}
