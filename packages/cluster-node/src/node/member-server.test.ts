@@ -118,3 +118,23 @@ it.each([
   expect(buildRange).toHaveBeenCalledTimes(scans);
   expect(answers).toMatchObject([{ code: 'NOT_READY' }]);
 });
+
+it('an accept of a repair waits in the scheduler, and that of a client does not', () => {
+  const steps: (() => unknown)[] = [];
+  const scheduler = { run: (_priority: string, step: () => unknown) => steps.push(step) };
+  const serve = vi.fn();
+  const server = new MemberServer({
+    scheduler,
+    services: [{ handlers: { accept: { serve } } }],
+    options: { requestBytes },
+    ready: () => true,
+    topology: () => ({ state: { partitions: 8 } }),
+  } as never);
+  const accept = { type: 'accept', ...recordKey, ballot: { counter: 1, proposer: 'a' }, value: record.value } as const;
+  const request = { from: 'other', keyspaceId: 1, epoch: 1, deadline: 1000, isRepair: false };
+  server.serve({ ...request, message: { ...accept, background: true } }, () => undefined);
+  server.serve({ ...request, message: accept }, () => undefined);
+  expect(serve.mock.calls.map(([message]) => message as Message)).toEqual([accept]);
+  for (const step of steps) step();
+  expect(serve).toHaveBeenCalledTimes(2);
+});

@@ -39,6 +39,14 @@ const calls = (count: number, work: Work, terms?: Partial<WaitTerms>) =>
 const started = (some: readonly Call[]) => some.filter(({ slot }) => slot !== undefined).length;
 const change = (...keys: string[]) => workOfKeys(keys.length, keys);
 
+it('only the requests that start earn hints and repairs their share', () => {
+  let earnedKeys = 0;
+  const scheduler = { copies: { requestStarted: (keys: number) => (earnedKeys += keys) } } as never;
+  queue = new WorkQueue({ ...process, counters: createCounters(), responsiveness, scheduler });
+  calls(100, workOfKeys(4));
+  expect(earnedKeys).toBe(32);
+});
+
 describe('the limit', () => {
   it('counts keys, and lets the next request start when one ends', () => {
     const crowd = calls(100, workOfKeys(4));

@@ -53,7 +53,7 @@ const retryMs = 1000;
 const spread = 0.25;
 /** New singles become due in random order within this time, so that two owners rarely repair the same range at once. */
 const shuffleMs = 1000;
-/** An exchange takes several round trips. */
+/** An exchange takes several round trips, and concurrent ones overlap them. */
 const exchangesAtOnce = 4;
 /** After a start or a split, a survey may find all ranges different. Adding or removing this many takes about a millisecond. */
 const singlesPerStep = 256;

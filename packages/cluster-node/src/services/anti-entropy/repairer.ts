@@ -56,7 +56,7 @@ const aloneMs = 60_000;
 const firstBuildMs = 5000;
 /** Higher: a member with many far peers catches up sooner. Lower: less work at once. */
 const surveysAtOnce = 8;
-/** One call postpones at most this many ranges without a tree, which takes about a millisecond. */
+/** One call postpones at most this many ranges without a tree, so that it does not block requests. */
 const maxSkipped = 256;
 
 export class Repairer {
