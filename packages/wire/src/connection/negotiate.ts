@@ -18,6 +18,7 @@ export const webFeatures = {
   release4: 8_388_608,
   release5: 16_777_216,
   release6: 33_554_432,
+  release7: 67_108_864,
 } as const;
 
 const otherFeatures = {
@@ -67,6 +68,7 @@ const otherFeatures = {
  * - `release4` knows all messages, fields and parts of the topology that release 0.4.0 added.
  * - `release5` knows all that release 0.5.0 added.
  * - `release6` knows all that release 0.6.0 added.
+ * - `release7` knows all that release 0.7.0 added.
  */
 export const features: typeof webFeatures & typeof otherFeatures = /* @__PURE__ */ Object.assign(
   {},
