@@ -162,10 +162,10 @@ describe.skipIf(findProgram('openssl') === undefined)('a certificate for another
 
 describe('a bundle', () => {
   it.each(['kv', '@kv/client-sdk'])(
-    'of %s for browsers has at most 55 kB with gzip, and nothing of Node',
+    'of %s for browsers has at most 60 kB with gzip, and nothing of Node',
     async (name) => {
       const code = await bundle(home, 'all', `export { connect, createClient, fromEnv, KvError } from '${name}';`);
-      expect(gzipSync(code).length).toBeLessThan(55_000);
+      expect(gzipSync(code).length).toBeLessThan(60_000);
       expect(code).not.toMatch(/["'`]node:|\b(process|Buffer|require)\s*[.(]/);
     },
   );

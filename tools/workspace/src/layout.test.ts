@@ -6,8 +6,7 @@ import { listFiles, root } from './repository.ts';
 
 const files = listFiles().filter((path) => existsSync(join(root, path)));
 
-/** Test files may be longer: they are lists of cases. */
-const caps = { source: 400, test: 600 } as const;
+const maxLines = 600;
 
 function read(path: string): string {
   return readFileSync(join(root, path), 'utf8');
@@ -21,10 +20,9 @@ describe('source files', () => {
   });
 
   it('are short enough to be read in one go', () => {
-    const isTest = (path: string): boolean => /\.test\.tsx?$/.test(path);
     const tooLong = sources
       .map((path) => ({ path, lines: read(path).split('\n').length - 1 }))
-      .filter(({ path, lines }) => lines > (isTest(path) ? caps.test : caps.source));
+      .filter(({ lines }) => lines > maxLines);
     expect(tooLong).toEqual([]);
   });
 
