@@ -1,4 +1,4 @@
-# Three nodes: kubectl apply -k deploy/kubernetes
+# Like cluster/, but several nodes may share a machine, and so may the replicas of a key: kubectl apply -k deploy/kubernetes
 resources: [node, shared]
 images:
   # Where your image is.

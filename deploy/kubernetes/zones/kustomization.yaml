@@ -1,4 +1,4 @@
-# One node in each of the zones zone-a, zone-b and zone-c: kubectl apply -k deploy/kubernetes/zones
+# Like cluster/, but several nodes may share a machine: kubectl apply -k deploy/kubernetes/zones
 resources: [a, b, c, ../shared]
 images:
   # Where your image is.

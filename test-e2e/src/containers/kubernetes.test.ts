@@ -6,7 +6,7 @@ import { copyFile, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { parse } from 'yaml';
+import { parse, parseAllDocuments } from 'yaml';
 import { bundleCommand, workspace } from '../bundled-command.ts';
 import { NetworkHosts, whyNoNetworkHosts } from '../network-hosts/network-hosts.ts';
 import { makeTemporaryFolder, type TemporaryFolder } from '../temporary-folder.ts';
@@ -24,7 +24,24 @@ const api = `https://${address}:6443`;
 
 interface Pod {
   readonly metadata: { readonly name: string };
-  readonly spec: { readonly nodeName?: string; readonly topologySpreadConstraints?: unknown };
+  readonly spec: {
+    readonly nodeName?: string;
+    readonly topologySpreadConstraints?: unknown;
+    readonly affinity?: unknown;
+  };
+  readonly status: { readonly conditions?: readonly { readonly message?: string }[] };
+}
+
+async function build(path: string): Promise<string> {
+  return (await run('kustomize', ['build', path], { cwd: workspace })).stdout;
+}
+
+/** The template of the pods of each StatefulSet. */
+async function templatesIn(path: string): Promise<Pod[]> {
+  const objects = parseAllDocuments(await build(path)).map(
+    (each) => each.toJS() as { kind: string; spec: { template: Pod } },
+  );
+  return objects.flatMap(({ kind, spec }) => (kind === 'StatefulSet' ? [spec.template] : []));
 }
 
 const isChanged = ({ spec }: Pod): boolean => JSON.stringify(spec).includes('"11s"');
@@ -93,10 +110,18 @@ describe.skipIf(whyNot !== undefined)(`deploy/kubernetes${whyNot ? ` (${whyNot})
     return configuration;
   }
 
+  /** Returns what runs a command of an operator who works in this namespace. */
+  async function operatorIn(namespace: string) {
+    const env = { PATH: process.env['PATH'], HOME: folder.path, KUBECONFIG: await writeKubeconfig(namespace) };
+    return (...command: readonly string[]) => {
+      const [program = '', ...args] = [...host.on(address), ...command];
+      return run(program, args, { cwd: workspace, env });
+    };
+  }
+
   /** @param options of the request: by default the objects are only checked */
   async function create(path: string, options = 'dryRun=All'): Promise<void> {
-    const { stdout } = await run('kustomize', ['build', path], { cwd: workspace });
-    for (const [index, text] of stdout.split(/^---$/m).entries()) {
+    for (const [index, text] of (await build(path)).split(/^---$/m).entries()) {
       const { apiVersion, kind } = parse(text) as { apiVersion: string; kind: string };
       const file = join(folder.path, `${index}.yaml`);
       await writeFile(file, text);
@@ -111,8 +136,24 @@ describe.skipIf(whyNot !== undefined)(`deploy/kubernetes${whyNot ? ` (${whyNot})
     }
   }
 
-  it.each(['', '/zones', '/autoscaler', '/zones/autoscaler', '/backup'])('deploy/kubernetes%s is accepted', (part) =>
-    create(`deploy/kubernetes${part}`),
+  const parts = [
+    '',
+    '/cluster',
+    '/zones',
+    '/zones/cluster',
+    '/replicas-policy',
+    '/autoscaler',
+    '/zones/autoscaler',
+    '/backup',
+  ];
+  it.each(parts)('deploy/kubernetes%s is accepted', (part) => create(`deploy/kubernetes${part}`));
+
+  it.each(['', '/cluster', '/zones', '/zones/cluster'])(
+    'deploy/kubernetes%s needs no cluster-wide permission',
+    async (part) => {
+      const kinds = new Set((await build(`deploy/kubernetes${part}`)).match(/(?<=^kind: ).*/gm));
+      expect(kinds).toEqual(new Set(['Service', 'StatefulSet', 'PodDisruptionBudget', 'NetworkPolicy']));
+    },
   );
 
   const isRoot = process.getuid?.() === 0;
@@ -166,46 +207,99 @@ describe.skipIf(whyNot !== undefined)(`deploy/kubernetes${whyNot ? ` (${whyNot})
     }
   });
 
-  const hasScheduler = !isMissing('kube-scheduler');
-  it.skipIf(!hasScheduler)('four pods fit on three machines beside a tainted one (needs kube-scheduler)', async () => {
+  describe.skipIf(isMissing('kube-scheduler'))('on three machines beside a tainted one (needs kube-scheduler)', () => {
     const post = (path: string, object: object) =>
       ask(`/api/v1/${path}`, '-HContent-Type: application/json', '--data', JSON.stringify(object));
-    for (const name of ['a', 'b', 'c', 'control']) {
-      const labels = { 'kubernetes.io/hostname': name };
-      await post('nodes', { metadata: { name, labels }, status: { allocatable: { pods: '10' } } });
-      // This also removes the taint of a machine that is not ready.
-      const taints = name === 'control' ? [{ key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' }] : [];
-      const patch = JSON.stringify({ spec: { taints } });
-      await ask(`/api/v1/nodes/${name}`, '-XPATCH', '-HContent-Type: application/merge-patch+json', '--data', patch);
-    }
-    await post('namespaces', { metadata: { name: 'spread' } });
-    await post('namespaces/spread/serviceaccounts', { metadata: { name: 'default' } });
-    const manifest = await readFile(join(workspace, 'deploy/kubernetes/node/stateful-set.yaml'), 'utf8');
-    const { template } = (parse(manifest) as { spec: { template: Pod } }).spec;
-    const { topologySpreadConstraints } = template.spec;
-    for (const name of ['kv-0', 'kv-1', 'kv-2', 'kv-3']) {
-      const spec = { topologySpreadConstraints, containers: [{ name: 'kv', image: 'kv' }] };
-      await post('namespaces/spread/pods', { metadata: { name, labels: { app: 'kv' } }, spec });
-    }
-    start('kube-scheduler', '--kubeconfig', await writeKubeconfig('spread'), '--leader-elect=false', '--secure-port=0');
 
-    const machines = async () => {
-      const { items } = (await ask('/api/v1/namespaces/spread/pods')) as { items: Pod[] };
-      return items.flatMap(({ spec }) => spec.nodeName ?? []);
-    };
-    await vi.waitFor(async () => expect(await machines()).toHaveLength(4), { interval: 250 });
-    expect(new Set(await machines())).toEqual(new Set(['a', 'b', 'c']));
+    beforeAll(async () => {
+      for (const name of ['a', 'b', 'c', 'control']) {
+        const labels = { 'kubernetes.io/hostname': name };
+        await post('nodes', { metadata: { name, labels }, status: { allocatable: { pods: '20' } } });
+        // This also removes the taint of a machine that is not ready.
+        const taints =
+          name === 'control' ? [{ key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' }] : [];
+        const patch = JSON.stringify({ spec: { taints } });
+        await ask(`/api/v1/nodes/${name}`, '-XPATCH', '-HContent-Type: application/merge-patch+json', '--data', patch);
+      }
+      start(
+        'kube-scheduler',
+        '--kubeconfig',
+        await writeKubeconfig('default'),
+        '--leader-elect=false',
+        '--secure-port=0',
+      );
+    });
+
+    it.each([
+      ['', 4],
+      ['/zones', 4],
+      ['/cluster', 3],
+      ['/zones/cluster', 3],
+    ])('deploy/kubernetes%s gets %i of four pods scheduled', async (part, placed) => {
+      const namespace = `spread${part.replaceAll('/', '-')}`;
+      await post('namespaces', { metadata: { name: namespace } });
+      await post(`namespaces/${namespace}/serviceaccounts`, { metadata: { name: 'default' } });
+      const [
+        {
+          metadata,
+          spec: { topologySpreadConstraints, affinity },
+        },
+      ] = (await templatesIn(`deploy/kubernetes${part}`)) as [Pod];
+      const spec = { topologySpreadConstraints, affinity, containers: [{ name: 'kv', image: 'kv' }] };
+      for (const name of ['kv-0', 'kv-1', 'kv-2', 'kv-3']) {
+        await post(`namespaces/${namespace}/pods`, { metadata: { ...metadata, name }, spec });
+      }
+
+      const machines = await vi.waitFor(
+        async () => {
+          const { items } = (await ask(`/api/v1/namespaces/${namespace}/pods`)) as { items: Pod[] };
+          const isRefused = ({ status }: Pod) =>
+            status.conditions?.some(({ message }) => message?.includes('anti-affinity'));
+          expect(items.filter((pod) => pod.spec.nodeName === undefined && isRefused(pod) !== true)).toEqual([]);
+          return items.flatMap((pod) => pod.spec.nodeName ?? []);
+        },
+        { interval: 250 },
+      );
+      expect(machines).toHaveLength(placed);
+      expect(new Set(machines)).toEqual(new Set(['a', 'b', 'c']));
+    });
   });
+
+  it.skipIf(isMissing('kubectl'))(
+    'only scaling lowers the number of pods under the policy (needs kubectl)',
+    async () => {
+      const type = await operatorIn('grown');
+      const kubectl = (words: string) => type('kubectl', ...words.split(' '));
+      const apply = 'apply --kustomize deploy/kubernetes/cluster';
+      await kubectl('apply --kustomize deploy/kubernetes/replicas-policy');
+      await kubectl('create namespace grown');
+      await kubectl(apply);
+      await kubectl('scale statefulset/kv --replicas=6');
+      const remedy = /from 6 to 3.* Write "replicas: 6" into the manifest/;
+      // The API server takes a moment to load a new policy.
+      await vi.waitFor(() => expect(kubectl(`${apply} --dry-run=server`)).rejects.toThrow(remedy), { interval: 500 });
+      for (const command of [apply, `${apply} --force`, `${apply} --server-side --force-conflicts`]) {
+        await expect(kubectl(command)).rejects.toThrow(remedy);
+      }
+      const set = () => ask('/apis/apps/v1/namespaces/grown/statefulsets/kv');
+      expect(await set()).toMatchObject({ spec: { replicas: 6 } });
+
+      await kubectl('set env statefulset/kv KV_AUTOSCALE=3..6');
+      await kubectl('scale statefulset/kv --replicas=2');
+      await kubectl(apply);
+      expect(await set()).toMatchObject({ spec: { replicas: 3 } });
+      // The StatefulSets of other applications are not affected.
+      await kubectl('label statefulset/kv app=other --overwrite');
+      await kubectl('patch statefulset/kv --patch={"spec":{"replicas":1}}');
+      await kubectl('delete statefulset/kv');
+    },
+  );
 
   const lacking = ['kubectl', 'kube-controller-manager'].filter(isMissing);
   const title = `a change of the pods waits for one that is not ready${lacking.map((name) => ` (needs ${name})`).join('')}`;
   it.skipIf(lacking.length > 0)(title, async () => {
     const configuration = await writeKubeconfig('rolled');
-    const env = { PATH: process.env['PATH'], HOME: folder.path, KUBECONFIG: configuration };
-    const type = (...command: readonly string[]) => {
-      const [program = '', ...args] = [...host.on(address), ...command];
-      return run(program, args, { cwd: workspace, env });
-    };
+    const type = await operatorIn('rolled');
     const controllers = '--controllers=statefulset,disruption,serviceaccount';
     start(
       'kube-controller-manager',
@@ -227,7 +321,7 @@ describe.skipIf(whyNot !== undefined)(`deploy/kubernetes${whyNot ? ` (${whyNot})
     };
 
     // As an upgrade: the manifests of release 0.2.0 had the default strategy.
-    const manifests = (await run('kustomize', ['build', 'deploy/kubernetes'], { cwd: workspace })).stdout;
+    const manifests = await build('deploy/kubernetes');
     const [before, after] = [join(folder.path, 'before.yaml'), join(folder.path, 'after.yaml')];
     await writeFile(before, manifests.replace(/^ {2}updateStrategy:\n( {4}.*\n)+/m, ''));
     await writeFile(after, manifests.replace('value: 10s', 'value: 11s'));
