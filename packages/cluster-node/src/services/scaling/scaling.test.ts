@@ -205,6 +205,39 @@ describe('the wanted number of members', () => {
     await cluster.close();
   });
 
+  it.each([
+    ['a follower', 2],
+    ['the former leader', 0],
+  ])('is decided again when %s that it counted as down returns', async (_, index) => {
+    const policy = new Policy();
+    const cluster = await policy.start(true);
+    await cluster.kill(cluster.members[index]!);
+    await cluster.elapse(20_000);
+    policy.members = 4;
+    await cluster.elapse(3000);
+    expect(scalingOf(cluster)[1]).toMatchObject({ members: 3, wanted: 4 });
+    policy.members = 3;
+    await cluster.restart(cluster.members[index]!);
+    await cluster.elapse(10_000);
+    expect(scalingOf(cluster)).toMatchObject([{ wanted: 3 }, { wanted: 3 }, { wanted: 3 }]);
+    await cluster.close();
+  });
+
+  it('stays if a member that it counted as alive restarts', async () => {
+    const policy = new Policy();
+    const cluster = await policy.start(true);
+    await cluster.elapse(2000);
+    policy.members = 4;
+    await cluster.elapse(3000);
+    policy.members = 3;
+    await cluster.kill(cluster.members[2]!);
+    await cluster.elapse(20_000);
+    await cluster.restart(cluster.members[2]!);
+    await cluster.elapse(10_000);
+    expect(scalingOf(cluster)[0]).toMatchObject({ members: 3, wanted: 4 });
+    await cluster.close();
+  });
+
   it('is decided again when a dead member that it counted is removed', async () => {
     const policy = new Policy();
     policy.members = 4;

@@ -76,6 +76,8 @@ export class Scaling implements Service {
   #wanted: Timed<number> = { at: 0, value: 0 };
   /** The number of members at the last decision. */
   #members = 0;
+  /** The members that were down when the wanted number was decided. Every member notes them, because it may become the leader. */
+  #countedDown: readonly TopologyMember[] = [];
   #logged = '';
   #isAgreeing = false;
 
@@ -92,7 +94,7 @@ export class Scaling implements Service {
   }
 
   tick(): void {
-    const { self, clock, topology, peers, leader } = this.#parts;
+    const { self, clock, topology, peers, leader, stateOf } = this.#parts;
     const now = clock.monotonicMs();
     if (this.#ports === undefined || now < this.#nextAt) return;
     this.#nextAt = now + everyMs;
@@ -105,6 +107,8 @@ export class Scaling implements Service {
       return;
     }
     this.#loads.clear();
+    const { state } = topology();
+    if (!state.elastic?.wanted) this.#countedDown = downMembers(state, stateOf);
     if (decider === undefined) return;
     const answered = ({ type: _, ...value }: ScalingTold): void => {
       this.#decision = { at: clock.monotonicMs(), value };
@@ -163,10 +167,12 @@ export class Scaling implements Service {
     const last = this.#decision?.value;
     // Until a member starts to leave, a lower number stays wanted only while the policy confirms it.
     const isConfirmed = waitingFor !== undefined || decision.members === wanted;
-    // A higher number has counted the members that were down. It is too high once one of them is removed.
-    const isOutdated = members < this.#members && wanted > members;
+    // A higher number has counted the members that were down. It is too high once one of them returns or is removed.
+    const hasReturned = this.#countedDown.some(({ id }) => stateOf(id) === 'alive');
+    const isOutdated = (hasReturned || members < this.#members) && wanted > members;
     this.#members = members;
     const isUnderWay = last !== undefined && last.members === wanted && isConfirmed && !isOutdated;
+    if (!isUnderWay) this.#countedDown = down;
     // While the policy has to wait, it may have counted only some of the members.
     const decided = isUnderWay ? last : waitingFor === undefined ? decision : { ...decision, members };
     this.#decision = { at: now, value: { acts, ...decided, ...(decided.rule === 'hot' && hotSpot && { hotSpot }) } };
