@@ -19,7 +19,8 @@ spec:
       containers:
         - name: autoscaler
           image: kv
-          args: [scale, statefulset/kv]
+          # A new pod that has not joined after the timeout is withdrawn. Leave enough time to add a machine.
+          args: [scale, statefulset/kv, --timeout, 5m]
           env:
             - { name: KV_URL, value: 'kvs://kv-0.kv.default.svc,kv-1.kv.default.svc,kv-2.kv.default.svc' }
             - { name: KV_CA, value: /certificates/ca.pem }

@@ -33,11 +33,11 @@ export async function run({ options, args, usage }: Invocation<Options>): Promis
   const names = args.flatMap((arg) => /^statefulset\/([a-z0-9][a-z0-9-]*)$/.exec(arg)?.[1] ?? []);
   if (names.length > 0 && names.length === args.length && start === undefined && stop === undefined) {
     const sets = [...new Set(names)].map((name) => new StatefulSet(name, accountOfPod(process.env)));
-    return untilStopped((stopped) => follow(new PodProvider(sets, report), ca, kubernetesPollMs, stopped));
+    const provider = new PodProvider(sets, report, { timeoutMs: readTimeout(options) });
+    return untilStopped((stopped) => follow(provider, ca, kubernetesPollMs, stopped));
   }
   if (args.length > 0 || !start || !stop) throw usageError(`say how servers start and stop: write ${usage}`);
-  const timeoutMs = readDuration('timeout', options.timeout);
-  if (timeoutMs < 1000) throw usageError('--timeout must be at least 1s');
+  const timeoutMs = readTimeout(options);
   const folder = ClusterFolder.open(ca ?? defaultFolder);
   folder.checkSigner();
   if (perMachineIn(folder.members) > 1) {
@@ -56,6 +56,12 @@ export async function run({ options, args, usage }: Invocation<Options>): Promis
     });
     return await follow(provider, folder.path, commandPollMs, stopped);
   });
+}
+
+function readTimeout({ timeout }: Options): number {
+  const timeoutMs = readDuration('timeout', timeout);
+  if (timeoutMs < 1000) throw usageError('--timeout must be at least 1s');
+  return timeoutMs;
 }
 
 async function follow(

@@ -12,7 +12,8 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 
 import { parse } from 'yaml';
 import { type ClusterSize, followCluster } from '../scaling/follow-cluster.ts';
 import { scale as run } from '../testing/commands.ts';
-import { nextSteps, PodProvider } from './scale-pods.ts';
+import { nextSteps } from './next-steps.ts';
+import { PodProvider } from './scale-pods.ts';
 import { accountOfPod, StatefulSet } from './stateful-set.ts';
 
 const named = (name: string) => ({ id: `id-of-${name}`, name, address: `${name}.kv.default.svc:7400`, state: 'alive' });
@@ -31,6 +32,8 @@ describe('the pods of a cluster', () => {
   let refusal: string | undefined;
   /** The mark of each volume, by its name. */
   let volumes: Map<string, string | undefined> | 'forbidden';
+  /** The status of each pod that is not running, by its name. */
+  let pods: Map<string, object> | 'forbidden';
   /** Replaces fields of the node's status. */
   let status: object;
   let epoch: number;
@@ -40,7 +43,7 @@ describe('the pods of a cluster', () => {
   beforeEach(async () => {
     folder = mkdtempSync(join(tmpdir(), 'kv-scale-'));
     [members, leaving, wanted, replicas, version, refusal, done] = [new Set([0, 1, 2]), 0, 3, 3, 1, undefined, []];
-    [volumes, status, epoch] = [new Map(), {}, 1];
+    [volumes, pods, status, epoch] = [new Map(), new Map(), {}, 1];
     const certificates = await TestCertificates.create();
     const { certificate: cert, key } = await certificates.member('00000000-0000-4000-8000-000000000001');
     const kubernetes = createTlsServer({ cert, key }, (asked, response) => void answerAsKubernetes(asked, response));
@@ -85,6 +88,10 @@ describe('the pods of a cluster', () => {
       }));
       return send(response, 200, { items });
     }
+    if (url === '/api/v1/namespaces/shop/pods?labelSelector=app%3Dkv') {
+      if (pods === 'forbidden') return send(response, 403, { message: 'no pods' });
+      return send(response, 200, { items: [...pods].map(([name, status]) => ({ metadata: { name }, status })) });
+    }
     if (url !== '/apis/apps/v1/namespaces/shop/statefulsets/kv/scale') return send(response, 404, {});
     if (method === 'PATCH') {
       const { metadata, spec } = (await json(request)) as { metadata: object; spec: { replicas: number } };
@@ -94,7 +101,8 @@ describe('the pods of a cluster', () => {
       version += 1;
       done.push(`${replicas} pods`);
     }
-    return send(response, 200, { metadata: { resourceVersion: String(version) }, spec: { replicas } });
+    const metadata = { resourceVersion: String(version) };
+    return send(response, 200, { metadata, spec: { replicas }, status: { selector: 'app=kv' } });
   }
 
   function answerAsNode({ method, url }: IncomingMessage, response: ServerResponse): void {
@@ -181,6 +189,21 @@ describe('the pods of a cluster', () => {
       'kv is to have 4 pods: the test wants it',
       'Kubernetes refuses: no volumes',
     ]);
+  });
+
+  it('start without the right to see pods, which the Role of 0.6.0 lacks', async () => {
+    [pods, wanted] = ['forbidden', 4];
+    expect(await follow(nothing)).toEqual([
+      'scaling goes on, but cannot say why a pod does not start: Kubernetes refuses: no pods',
+      'kv is to have 4 pods: the test wants it',
+    ]);
+  });
+
+  it('are reported once, with the reason of Kubernetes, if they do not start', async () => {
+    const condition = { type: 'PodScheduled', status: 'False', reason: 'Unschedulable', message: 'Insufficient cpu' };
+    const pending = { phase: 'Pending', conditions: [condition] };
+    pods = new Map(['kv-1', 'kv-a-2'].map((name) => [name, pending]));
+    expect(await follow(nothing, nothing)).toEqual(['kv-1 does not start: Unschedulable: Insufficient cpu']);
   });
 
   it.each([{ cutOffForMs: 5000 }, { ready: false }])('do not follow a node with %o', async (fields) => {

@@ -1,144 +1,137 @@
 /**
  * Starts and ends the pods of StatefulSets, one for each zone, until there are as many members as the cluster wants. A
  * pod ends only when it has no member. Each volume is marked with its member, and is deleted only after that one has left.
+ * So a pod that joins just as it is withdrawn loses nothing: the next poll starts it again, with its volume.
  */
-import { hostOf } from '../certificates/typed-server.ts';
-import { type ClusterSize, type Member, type Provider, reasonOf, wantsFewer } from '../scaling/follow-cluster.ts';
-import { emptiest, fullest } from '../scaling/places.ts';
-import { CommandError } from '../terminal/command-error.ts';
+import { type ClusterSize, type Provider, reasonOf } from '../scaling/follow-cluster.ts';
+import { FailedPlaces } from '../scaling/places.ts';
+import { countAlive, membersIn, nextSteps, type Pods } from './next-steps.ts';
+import type { PodStatus } from './pod-status.ts';
+import { PodWatch, type SeenPod, stateOf } from './pod-watch.ts';
 import type { Scale, StatefulSet, Volume } from './stateful-set.ts';
 
-/** The state of one StatefulSet at the last poll. */
-export interface Pods {
-  readonly set: string;
-  readonly replicas: number;
-  /** The numbers of the pods whose volume belongs to a member that has left. */
-  readonly left: readonly number[];
+export interface PodProviderOptions {
+  /** How long a new pod may take to become a member. */
+  readonly timeoutMs?: number;
+  /** Monotonic milliseconds. */
+  readonly now?: () => number;
 }
 
-export type Step =
-  | { readonly type: 'start' | 'end'; readonly set: string; readonly replicas: number }
-  | { readonly type: 'leave'; readonly member: string };
-
-export class PodProvider implements Provider {
-  readonly #sets: readonly StatefulSet[];
-  readonly #say: (message: string) => void;
-  /** The steps that were due at the last poll, as JSON. */
-  #due: readonly string[] = [];
-
-  constructor(sets: readonly StatefulSet[], say: (message: string) => void) {
-    this.#sets = sets;
-    this.#say = say;
-  }
-
-  async follow(size: ClusterSize, leave: (member: string) => Promise<void>): Promise<void> {
-    const found = await Promise.all(this.#sets.map((set) => readPods(set, size)));
-    const steps = nextSteps(found, size);
-    const before = this.#due;
-    this.#due = steps.map((step) => JSON.stringify(step));
-    for (const step of steps) {
-      if (step.type === 'leave') await leave(step.member);
-      // End pods only on the second poll: the node that answered may not have known of a new member yet.
-      else if (step.type === 'start' || before.includes(JSON.stringify(step))) {
-        for (const pods of found) if (pods.set === step.set) await this.#resize(pods, step.replicas, size);
-      }
-    }
-    const problem = found.find((pods) => pods.problem !== undefined)?.problem;
-    if (problem !== undefined) throw problem;
-  }
-
-  async #resize({ api, scale, volumes, left }: FoundPods, replicas: number, size: ClusterSize): Promise<void> {
-    const own = membersIn(api.name, size);
-    const reused = volumes.filter(({ pod }) => pod >= scale.replicas && pod < replicas && !own.has(pod));
-    for (const volume of reused) {
-      const advice = 'if its pod does not join, check the volume and delete it';
-      if (left.includes(volume.pod)) await api.removeVolume(volume);
-      else this.#say(`${volume.name} is kept, because its node is not known to have left: ${advice}`);
-    }
-    await api.setReplicas(replicas, scale);
-    const whyMore = own.has(replicas - 1) ? 'a node has none' : reasonOf(size);
-    const why = replicas < scale.replicas ? 'no node is in the others' : whyMore;
-    this.#say(`${api.name} is to have ${replicas} pods: ${why}`);
-  }
-}
-
-interface FoundPods extends Pods {
+interface WatchedSet {
   readonly api: StatefulSet;
+  readonly watch: PodWatch;
+}
+
+interface FoundPods extends Pods, WatchedSet {
   readonly scale: Scale;
   readonly volumes: readonly Volume[];
   /** Why the volumes are unknown. Pods still start and end, because the manifests of earlier releases give no right to list volumes. */
   readonly problem: Error | undefined;
 }
 
-async function readPods(api: StatefulSet, size: ClusterSize): Promise<FoundPods> {
-  const scale = await api.readScale();
-  const marked = await markVolumes(api, size).catch((error: Error) => error);
-  const [volumes, problem] = marked instanceof Error ? [[], marked] : [marked, undefined];
-  const left = volumes.filter((volume) => hasLeft(api, volume, size)).map(({ pod }) => pod);
-  return { set: api.name, replicas: scale.replicas, left, api, scale, volumes, problem };
-}
+const defaultTimeoutMs = 600_000;
 
-/** @throws CommandError if no member runs in a pod of these StatefulSets */
-export function nextSteps(found: readonly Pods[], size: ClusterSize): Step[] {
-  const zones = found.map((pods) => zoneOf(pods, size));
-  if (zones.every(({ last }) => last === undefined)) {
-    const name = found[0]?.set;
-    throw new CommandError(`no node has an address like ${name}-0.kv.default.svc`);
+export class PodProvider implements Provider {
+  readonly #sets: readonly WatchedSet[];
+  readonly #say: (message: string) => void;
+  readonly #timeoutMs: number;
+  readonly #now: () => number;
+  readonly #failed: FailedPlaces;
+  /** The steps that were due at the last poll, as JSON. */
+  #due: readonly string[] = [];
+  /** The StatefulSets whose pods could not be listed at the last poll. */
+  readonly #unlisted = new Set<string>();
+
+  constructor(sets: readonly StatefulSet[], say: (message: string) => void, options: PodProviderOptions = {}) {
+    const { timeoutMs = defaultTimeoutMs, now = () => performance.now() } = options;
+    this.#sets = sets.map((api) => ({ api, watch: new PodWatch(api.name, timeoutMs, say) }));
+    this.#say = say;
+    this.#timeoutMs = timeoutMs;
+    this.#now = now;
+    this.#failed = new FailedPlaces({ attempts: 1, now });
   }
-  // The pod of a member always runs, even if somebody has set another number.
-  const short = zones.filter(({ replicas, needed, last }) => last !== undefined && replicas < needed);
-  if (short.length > 0) return short.map(({ set, needed }) => ({ type: 'start', set, replicas: needed }));
-  const { members, wanted, decision } = size.scaling;
-  if (decision?.acts !== true) return [];
-  // While more members are wanted, the pods without a member are starting, unless theirs has left.
-  const kept = (zone: Zone): number => (wanted > members ? zone.withoutLeft : zone.needed);
-  const spare = zones.filter((zone) => zone.replicas > kept(zone));
-  if (spare.length > 0) return spare.map((zone) => ({ type: 'end', set: zone.set, replicas: kept(zone) }));
-  const leaver = wantsFewer(size) ? fullest(zones)?.last : undefined;
-  if (leaver !== undefined) return [{ type: 'leave', member: leaver.name }];
-  const added = new Map<string, number>();
-  const starting = zones.reduce((sum, zone) => sum + zone.starting, 0);
-  for (let missing = wanted - members - starting; missing > 0; missing -= 1) {
-    const { set = '' } =
-      emptiest(zones.map((zone) => ({ ...zone, live: zone.live + (added.get(zone.set) ?? 0) }))) ?? {};
-    added.set(set, (added.get(set) ?? 0) + 1);
+
+  async follow(size: ClusterSize, leave: (member: string) => Promise<void>): Promise<void> {
+    const before = this.#due;
+    this.#due = [];
+    const found = await Promise.all(this.#sets.map((set) => this.#read(set, size)));
+    const steps = nextSteps(found, size);
+    this.#due = steps.map((step) => JSON.stringify(step));
+    for (const step of steps) {
+      if (step.type === 'leave') await leave(step.member);
+      // End pods only on the second poll: the node that answered may not have known of a new member yet.
+      else if (step.type === 'start' || before.includes(JSON.stringify(step))) {
+        const pods = found.find(({ set }) => set === step.set) as FoundPods;
+        await (step.type === 'start' ? this.#start(pods, step.replicas, size) : this.#end(pods, step.replicas));
+      }
+    }
+    const problem = found.find((pods) => pods.problem !== undefined)?.problem;
+    if (problem !== undefined) throw problem;
   }
-  const grown = zones.filter(({ set }) => added.has(set));
-  return grown.map(({ set, replicas }) => ({ type: 'start', set, replicas: replicas + (added.get(set) ?? 0) }));
-}
 
-interface Zone extends Pods {
-  /** The member with the highest pod. Only this one can leave, because Kubernetes always ends the last pod. */
-  readonly last: Member | undefined;
-  /** The number of pods up to that of the last member. */
-  readonly needed: number;
-  /** The number of pods without those at the end whose members have left. */
-  readonly withoutLeft: number;
-  /** The number of pods that are yet to join. They count as `live`. */
-  readonly starting: number;
-  readonly live: number;
-  readonly down: number;
-}
+  async #read({ api, watch }: WatchedSet, size: ClusterSize): Promise<FoundPods> {
+    const scale = await api.readScale();
+    const marked = await markVolumes(api, size).catch((error: Error) => error);
+    const [volumes, problem] = marked instanceof Error ? [[], marked] : [marked, undefined];
+    const left = volumes.filter((volume) => hasLeft(api, volume, size)).map(({ pod }) => pod);
+    const own = membersIn(api.name, size);
+    const statuses = await this.#listPods(api, scale);
+    const seen = Array.from({ length: scale.replicas }, (_, pod): SeenPod => {
+      const role = own.has(pod) ? 'member' : left.includes(pod) ? 'left' : 'newcomer';
+      return { pod, role, status: statuses === undefined ? 'unknown' : (statuses.get(pod) ?? 'missing') };
+    });
+    const stuck = watch.observe(seen, this.#now());
+    // A node that runs may be joining. A marked volume was used by a member that is not known to have left.
+    const mayHoldData = (each: SeenPod): boolean =>
+      stateOf(each) === 'running' || volumes.some(({ pod, mark }) => pod === each.pod && mark !== undefined);
+    const withdrawable = seen.filter((each) => stuck.includes(each.pod) && !mayHoldData(each)).map(({ pod }) => pod);
+    const failedAt = this.#failed.observe(api.name, countAlive(own));
+    // A pod that is not ready uses up the disruption budget. The pause lets drains and upgrades proceed.
+    const isPaused = failedAt !== undefined && this.#now() - this.#failed.latestAt < this.#timeoutMs;
+    const pods = { set: api.name, replicas: scale.replicas, left, stuck, withdrawable, failedAt, isPaused };
+    return { ...pods, api, watch, scale, volumes, problem };
+  }
 
-function zoneOf(pods: Pods, size: ClusterSize): Zone {
-  const own = membersIn(pods.set, size);
-  const highest = Math.max(0, ...own.keys());
-  const running = Array.from({ length: pods.replicas }, (_, pod) => pod).filter((pod) => !pods.left.includes(pod));
-  const starting = running.filter((pod) => !own.has(pod)).length;
-  const alive = [...own.values()].filter(({ state }) => state === 'alive').length;
-  const counts = { needed: highest + 1, withoutLeft: Math.max(highest, ...running) + 1, starting };
-  return { ...pods, ...counts, last: own.get(highest), live: alive + starting, down: own.size - alive };
-}
+  /** Returns undefined if Kubernetes does not tell. The Role of 0.6.0 gives no right to list pods. */
+  async #listPods(api: StatefulSet, scale: Scale): Promise<ReadonlyMap<number, PodStatus> | undefined> {
+    try {
+      const statuses = await api.listPods(scale);
+      this.#unlisted.delete(api.name);
+      return statuses;
+    } catch (error) {
+      const advice = 'scaling goes on, but cannot say why a pod does not start';
+      if (this.#unlisted.size === 0) this.#say(`${advice}: ${(error as Error).message}`);
+      this.#unlisted.add(api.name);
+      return undefined;
+    }
+  }
 
-/** By the number of their pod. */
-function membersIn(set: string, { members }: ClusterSize): Map<number, Member> {
-  const podForm = new RegExp(`^${set}-(\\d+)(?:\\.|$)`);
-  return new Map(
-    members.flatMap((member) => {
-      const pod = podForm.exec(hostOf(member.address))?.[1];
-      return pod === undefined ? [] : [[Number(pod), member] as const];
-    }),
-  );
+  async #start({ api, scale, volumes, left }: FoundPods, replicas: number, size: ClusterSize): Promise<void> {
+    const own = membersIn(api.name, size);
+    const reused = volumes.filter(({ pod }) => pod >= scale.replicas && pod < replicas && !own.has(pod));
+    for (const volume of reused) {
+      const advice = 'if its pod does not join, check the volume and delete it';
+      if (left.includes(volume.pod)) await api.removeVolume(volume);
+      else if (!volume.isUnbound) {
+        this.#say(`${volume.name} is kept, because its node is not known to have left: ${advice}`);
+      }
+    }
+    await api.setReplicas(replicas, scale);
+    this.#say(`${api.name} is to have ${replicas} pods: ${own.has(replicas - 1) ? 'a node has none' : reasonOf(size)}`);
+  }
+
+  async #end({ api, watch, scale, stuck = [] }: FoundPods, replicas: number): Promise<void> {
+    await api.setReplicas(replicas, scale);
+    const ended = Array.from({ length: scale.replicas - replicas }, (_, index) => replicas + index);
+    // The cluster wants a number for 15 minutes at most, so a longer timeout alone would never lead to another zone.
+    const failed = ended.filter((pod) => stuck.includes(pod) || watch.waitedMs(pod, this.#now()) >= defaultTimeoutMs);
+    watch.forgetFrom(replicas);
+    if (failed.length > 0) this.#failed.add(api.name);
+    const names = failed.map((pod) => `${api.name}-${pod}`).join(', ');
+    const why =
+      failed.length > 0 ? `${names} did not join and ${failed.length > 1 ? 'are' : 'is'} withdrawn` : undefined;
+    this.#say(`${api.name} is to have ${replicas} pods: ${why ?? 'no node is in the others'}`);
+  }
 }
 
 /** Marks the volume of each member with the cluster, the member and the epoch, and returns all volumes of the set. */

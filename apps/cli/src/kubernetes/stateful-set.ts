@@ -1,12 +1,13 @@
 /**
- * Reads and changes the size and the volumes of a StatefulSet. It uses only the API address and the account that
- * Kubernetes gives each pod, and looks for no other configuration.
+ * Reads and changes the size and the volumes of a StatefulSet, and reads its pods. It uses only the API address and the
+ * account that Kubernetes gives each pod, and looks for no other configuration.
  */
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { type JsonRequest, requestJson } from '@kv/admin-client';
 import { CommandError } from '../terminal/command-error.ts';
+import { type PodResource, type PodStatus, statusOf } from './pod-status.ts';
 
 /** The address of the Kubernetes API, and the account of this pod. */
 export interface PodAccount {
@@ -20,6 +21,8 @@ export interface Scale {
   readonly replicas: number;
   /** Changes with every change of the StatefulSet. */
   readonly version: string;
+  /** The label selector of its pods. */
+  readonly selector?: string | undefined;
 }
 
 /** A PersistentVolumeClaim of the StatefulSet. */
@@ -31,6 +34,8 @@ export interface Volume {
   readonly version: string;
   /** The annotation that says which member has used it. */
   readonly mark: string | undefined;
+  /** True if Kubernetes has not given the claim any storage yet. */
+  readonly isUnbound: boolean;
 }
 
 interface Claim {
@@ -40,6 +45,7 @@ interface Claim {
     readonly annotations?: Readonly<Record<string, string>>;
     readonly deletionTimestamp?: string;
   };
+  readonly status?: { readonly phase?: string };
 }
 
 const markName = 'kv/member';
@@ -65,16 +71,31 @@ export class StatefulSet {
 
   /** @throws CommandError */
   async readScale(): Promise<Scale> {
-    const { metadata, spec } = (await this.#ask('GET', this.#scalePath)) as {
+    const { metadata, spec, status } = (await this.#ask('GET', this.#scalePath)) as {
       readonly metadata: { readonly resourceVersion: string };
       readonly spec: { readonly replicas?: number };
+      readonly status?: { readonly selector?: string };
     };
-    return { replicas: spec.replicas ?? 0, version: metadata.resourceVersion };
+    return { replicas: spec.replicas ?? 0, version: metadata.resourceVersion, selector: status?.selector };
   }
 
   /** @throws CommandError, also if somebody has changed it since it was read */
   async setReplicas(replicas: number, { version }: Scale): Promise<void> {
     await this.#ask('PATCH', this.#scalePath, { metadata: { resourceVersion: version }, spec: { replicas } });
+  }
+
+  /** Returns the status of each pod, by its number. @throws CommandError */
+  async listPods({ selector = '' }: Scale): Promise<Map<number, PodStatus>> {
+    const { items } = (await this.#ask('GET', ['api/v1', `pods?labelSelector=${encodeURIComponent(selector)}`])) as {
+      readonly items: readonly PodResource[];
+    };
+    const nameForm = new RegExp(`^${this.name}-(\\d+)$`);
+    return new Map(
+      items.flatMap((item) => {
+        const pod = nameForm.exec(item.metadata.name)?.[1];
+        return pod === undefined ? [] : [[Number(pod), statusOf(item)] as const];
+      }),
+    );
   }
 
   /** Leaves out the volumes that are being deleted. @throws CommandError */
@@ -83,10 +104,12 @@ export class StatefulSet {
       readonly items: readonly Claim[];
     };
     const nameForm = new RegExp(`^data-${this.name}-(\\d+)$`);
-    return items.flatMap(({ metadata: { name, resourceVersion: version, annotations, deletionTimestamp } }) => {
+    return items.flatMap(({ metadata: { name, resourceVersion: version, annotations, deletionTimestamp }, status }) => {
       const pod = nameForm.exec(name)?.[1];
       if (pod === undefined || deletionTimestamp !== undefined) return [];
-      return [{ name, pod: Number(pod), version, mark: annotations?.[markName] }];
+      return [
+        { name, pod: Number(pod), version, mark: annotations?.[markName], isUnbound: status?.phase === 'Pending' },
+      ];
     });
   }
 

@@ -138,6 +138,21 @@ it.each([
   expect(names()).toHaveLength(1);
 });
 
+it('tries another rack after two starts have failed in one', async () => {
+  open('exit 3');
+  const racks = [];
+  for (let attempt = 0; attempt < 3; attempt += 1) {
+    await poll();
+    const { name, rack } = servers.all[0]!;
+    racks.push(rack);
+    await saying(`${name} has failed`);
+    await poll(2);
+    await saying(`${name} is stopped`);
+    now += 60_000;
+  }
+  expect(racks).toEqual(['a', 'a', 'b']);
+});
+
 it('ends a start command that hangs, with its children', async () => {
   open(hangs);
   await poll();

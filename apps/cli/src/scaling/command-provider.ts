@@ -8,7 +8,7 @@ import { layOutNewcomer } from '../certificates/first-members.ts';
 import { formatDuration } from '../terminal/units.ts';
 import { type ClusterSize, type Member, type Provider, reasonOf, wantsFewer } from './follow-cluster.ts';
 import { OperatorCommand } from './operator-command.ts';
-import { emptiest, fullest } from './places.ts';
+import { emptiest, FailedPlaces, fullest, type Place } from './places.ts';
 import type { Server, ServerList } from './server-list.ts';
 
 export interface CommandProviderOptions {
@@ -26,6 +26,11 @@ export interface CommandProviderOptions {
 }
 
 type Location = Pick<Member, 'rack' | 'dataCentre'>;
+
+interface Rack extends Place {
+  readonly location: Location;
+  readonly names: readonly string[];
+}
 
 interface RunningStop {
   /** As the command was told. */
@@ -47,10 +52,13 @@ export class CommandProvider implements Provider, AsyncDisposable {
   #members: readonly Member[] = [];
   readonly #startPause = new Backoff();
   readonly #stopPause = new Backoff();
+  readonly #failedRacks: FailedPlaces;
   #isClosed = false;
 
   constructor(options: CommandProviderOptions) {
     this.#options = options;
+    // A single failure of a command may have nothing to do with the rack.
+    this.#failedRacks = new FailedPlaces({ attempts: 2, now: options.now });
   }
 
   async follow(size: ClusterSize, leave: (member: string) => Promise<void>): Promise<void> {
@@ -175,6 +183,7 @@ export class CommandProvider implements Provider, AsyncDisposable {
     if (server === undefined || server.failure !== undefined || server.joinedIn !== undefined) return;
     servers.update(name, { failure });
     this.#startPause.extend(now());
+    this.#failedRacks.add(keyOf(server));
     say(`${name} has failed: ${failure}`);
     await this.#starting.get(name)?.kill();
   }
@@ -226,13 +235,14 @@ export class CommandProvider implements Provider, AsyncDisposable {
     throw new Error('the cluster wants fewer nodes, but kv scale removes only servers that it has started');
   }
 
-  #racks(): { location: Location; names: string[]; live: number; down: number }[] {
+  #racks(): Rack[] {
     const all = [...this.#members, ...this.#pending().map((server) => ({ ...server, state: 'alive' }))];
-    const keyOf = ({ dataCentre, rack }: Location): string => JSON.stringify([dataCentre, rack]);
     return [...new Map(all.map((each) => [keyOf(each), each])).values()].map((location) => {
       const there = all.filter((each) => keyOf(each) === keyOf(location));
       const live = there.filter(({ state }) => state === 'alive').length;
-      return { location, names: there.map(({ name }) => name), live, down: there.length - live };
+      const alive = this.#members.filter((each) => there.includes(each) && each.state === 'alive').length;
+      const failedAt = this.#failedRacks.observe(keyOf(location), alive);
+      return { location, names: there.map(({ name }) => name), live, down: there.length - live, failedAt };
     });
   }
 
@@ -243,6 +253,10 @@ export class CommandProvider implements Provider, AsyncDisposable {
   #inBackground(work: Promise<void>): void {
     work.catch(({ message }: Error) => this.#options.say(message));
   }
+}
+
+function keyOf({ dataCentre, rack }: Location): string {
+  return JSON.stringify([dataCentre, rack]);
 }
 
 /** The names do not begin with `KV_`, because a node that inherits them would read them as its options. */

@@ -4,19 +4,68 @@
 export interface Place {
   readonly live: number;
   readonly down: number;
+  /** When a new server last failed to start there, from {@link FailedPlaces}. */
+  readonly failedAt?: number | undefined;
 }
 
 /**
  * Returns the place with the fewest live members. Among equals, one without dead members comes first: a newcomer cannot
  * take over the copies of a member that is down. A place whose several members are all down comes last: it has probably
- * failed, so no server would start there. And one that did would let healing remove the whole rack.
+ * failed, so no server would start there. And one that did would let healing remove the whole rack. Places where a
+ * start has failed come just before it, the oldest failure first, so each place gets its turn.
  */
 export function emptiest<Each extends Place>(places: readonly Each[]): Each | undefined {
   const failed = ({ live, down }: Place): number => Number(live === 0 && down > 1);
-  return places.toSorted((a, b) => failed(a) - failed(b) || a.live - b.live || a.down - b.down)[0];
+  const turn = ({ failedAt = -1 }: Place): number => failedAt;
+  return places.toSorted((a, b) => failed(a) - failed(b) || turn(a) - turn(b) || a.live - b.live || a.down - b.down)[0];
 }
 
 /** Returns the place with the most live members; of equals, the last. */
 export function fullest<Each extends Place>(places: readonly Each[]): Each | undefined {
   return places.toSorted((a, b) => a.live - b.live).at(-1);
+}
+
+interface FailedPlacesOptions {
+  /** How many starts must fail in a place before the others are preferred. */
+  readonly attempts: number;
+  /** Milliseconds, never negative. */
+  readonly now: () => number;
+}
+
+/** After this time a place may have room again. If it were avoided for ever, the places would grow unevenly. */
+const failureKeptMs = 3_600_000;
+
+/** Remembers where new servers have failed to start, for an hour or until the place gains a live member. */
+export class FailedPlaces {
+  readonly #options: FailedPlacesOptions;
+  readonly #failures = new Map<string, { readonly count: number; readonly at: number }>();
+  readonly #alive = new Map<string, number>();
+
+  constructor(options: FailedPlacesOptions) {
+    this.#options = options;
+  }
+
+  /** The time of the latest failure in any place. */
+  get latestAt(): number {
+    return Math.max(...[...this.#failures.values()].map(({ at }) => at));
+  }
+
+  add(place: string): void {
+    this.#failures.set(place, { count: (this.#failures.get(place)?.count ?? 0) + 1, at: this.#options.now() });
+  }
+
+  /**
+   * @param alive the number of its members that are alive now
+   * @returns the time of its last failure, or undefined if the place need not be avoided
+   */
+  observe(place: string, alive: number): number | undefined {
+    const { attempts, now } = this.#options;
+    const hasGained = alive > (this.#alive.get(place) ?? alive);
+    this.#alive.set(place, alive);
+    const failure = this.#failures.get(place);
+    if (failure === undefined) return undefined;
+    if (!hasGained && now() - failure.at < failureKeptMs) return failure.count >= attempts ? failure.at : undefined;
+    this.#failures.delete(place);
+    return undefined;
+  }
 }

@@ -83,7 +83,7 @@ export const servers: Section = {
       name: 'scale',
       summary: 'start and stop servers as the cluster wants',
       about: [
-        'It follows the decision of the autoscaler until it is stopped. In Kubernetes it runs in a pod, and changes one StatefulSet for each zone.',
+        'It follows the decision of the autoscaler until it is stopped. In Kubernetes it runs in a pod, and changes one StatefulSet for each zone. It reports pods that do not start, and withdraws new ones that do not join in time.',
         'Elsewhere it runs your two shell commands, with the variables SERVER_NAME, SERVER_RACK and SERVER_DATA_CENTRE. The start command first prints the address of the new server, and then reads its invitation from standard input. The stop command runs only for a server that is no member, also after a failed start.',
       ],
       forms: ['statefulset/NAME…', '--start COMMAND --stop COMMAND'],

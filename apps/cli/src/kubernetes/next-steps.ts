@@ -1,0 +1,92 @@
+/** Decides which StatefulSet gets or loses pods, and which member leaves. */
+import { hostOf } from '../certificates/typed-server.ts';
+import { type ClusterSize, type Member, wantsFewer } from '../scaling/follow-cluster.ts';
+import { emptiest, fullest, type Place } from '../scaling/places.ts';
+import { CommandError } from '../terminal/command-error.ts';
+
+/** The state of one StatefulSet at the last poll. */
+export interface Pods extends Pick<Place, 'failedAt'> {
+  readonly set: string;
+  readonly replicas: number;
+  /** The numbers of the pods whose volume belongs to a member that has left. */
+  readonly left: readonly number[];
+  /** The numbers of the pods that have not joined in time. */
+  readonly stuck?: readonly number[];
+  /** The stuck pods that can hold no data of the cluster. */
+  readonly withdrawable?: readonly number[];
+  /** True while it gets no new pods, because one has failed. */
+  readonly isPaused?: boolean;
+}
+
+export type Step =
+  | { readonly type: 'start' | 'end'; readonly set: string; readonly replicas: number }
+  | { readonly type: 'leave'; readonly member: string };
+
+interface Zone extends Pods, Place {
+  /** The member with the highest pod. Only this one can leave, because Kubernetes always ends the last pod. */
+  readonly last: Member | undefined;
+  /** The number of pods up to that of the last member. */
+  readonly needed: number;
+  /** The number of pods without those at the end that are withdrawable, or whose members have left. */
+  readonly useful: number;
+  /** The number of pods that are yet to join, and not stuck. They count as `live`. */
+  readonly starting: number;
+}
+
+/** @throws CommandError if no member runs in a pod of these StatefulSets */
+export function nextSteps(found: readonly Pods[], size: ClusterSize): Step[] {
+  const zones = found.map((pods) => zoneOf(pods, size));
+  if (zones.every(({ last }) => last === undefined)) {
+    const name = found[0]?.set;
+    throw new CommandError(`no node has an address like ${name}-0.kv.default.svc`);
+  }
+  // The pod of a member always runs, even if somebody has set another number, or if it joined while it was withdrawn.
+  const short = zones.filter(({ replicas, needed, last }) => last !== undefined && replicas < needed);
+  if (short.length > 0) return short.map(({ set, needed }) => ({ type: 'start', set, replicas: needed }));
+  const { members, wanted, decision } = size.scaling;
+  if (decision?.acts !== true) return [];
+  const kept = (zone: Zone): number => (wanted > members ? zone.useful : zone.needed);
+  const spare = zones.filter((zone) => zone.replicas > kept(zone));
+  if (spare.length > 0) return spare.map((zone) => ({ type: 'end', set: zone.set, replicas: kept(zone) }));
+  const leaver = wantsFewer(size) ? fullest(zones)?.last : undefined;
+  if (leaver !== undefined) return [{ type: 'leave', member: leaver.name }];
+  const added = new Map<string, number>();
+  const starting = zones.reduce((sum, zone) => sum + zone.starting, 0);
+  for (let missing = wanted - members - starting; missing > 0; missing -= 1) {
+    const chosen = emptiest(zones.map((zone) => ({ ...zone, live: zone.live + (added.get(zone.set) ?? 0) })));
+    if (chosen === undefined || chosen.isPaused === true) break;
+    added.set(chosen.set, (added.get(chosen.set) ?? 0) + 1);
+  }
+  const grown = zones.filter(({ set }) => added.has(set));
+  return grown.map(({ set, replicas }) => ({ type: 'start', set, replicas: replicas + (added.get(set) ?? 0) }));
+}
+
+function zoneOf(pods: Pods, size: ClusterSize): Zone {
+  const { replicas, left, stuck = [], withdrawable = [] } = pods;
+  const own = membersIn(pods.set, size);
+  // A StatefulSet without members keeps its first pod, unless that is withdrawn.
+  const highest = Math.max(withdrawable.includes(0) ? -1 : 0, ...own.keys());
+  const all = Array.from({ length: replicas }, (_, pod) => pod);
+  const running = all.filter((pod) => !left.includes(pod) && !withdrawable.includes(pod));
+  const starting = running.filter((pod) => !own.has(pod) && !stuck.includes(pod)).length;
+  const alive = countAlive(own);
+  const counts = { needed: highest + 1, useful: Math.max(highest, ...running) + 1, starting };
+  // More pods behind a stuck one would probably get stuck too, and pile up.
+  const blocked = stuck.includes(replicas - 1) && { failedAt: Number.MAX_VALUE, isPaused: true };
+  return { ...pods, ...counts, ...blocked, last: own.get(highest), live: alive + starting, down: own.size - alive };
+}
+
+/** By the number of their pod. */
+export function membersIn(set: string, { members }: ClusterSize): Map<number, Member> {
+  const podForm = new RegExp(`^${set}-(\\d+)(?:\\.|$)`);
+  return new Map(
+    members.flatMap((member) => {
+      const pod = podForm.exec(hostOf(member.address))?.[1];
+      return pod === undefined ? [] : [[Number(pod), member] as const];
+    }),
+  );
+}
+
+export function countAlive(members: ReadonlyMap<number, Member>): number {
+  return [...members.values()].filter(({ state }) => state === 'alive').length;
+}

@@ -1,0 +1,216 @@
+/** Pods that do not start. The test plays Kubernetes, the cluster and the clock. */
+import { describe, expect, it } from 'vitest';
+import type { Member } from '../scaling/follow-cluster.ts';
+import { type PodResource, statusOf } from './pod-status.ts';
+import { PodProvider } from './scale-pods.ts';
+import type { StatefulSet } from './stateful-set.ts';
+
+type Status = NonNullable<PodResource['status']>;
+
+const minute = 60_000;
+const unschedulable: Status = {
+  phase: 'Pending',
+  conditions: [{ type: 'PodScheduled', status: 'False', reason: 'Unschedulable', message: 'Insufficient cpu' }],
+};
+const running: Status = { phase: 'Running', containerStatuses: [{ name: 'kv', state: { running: {} } }] };
+const waiting = (name: string, reason: string) => [{ name, state: { waiting: { reason } } }];
+const statusFrom = (status: Status) => statusOf({ metadata: { name: '' }, status });
+
+class World {
+  now = 0;
+  wanted = 4;
+  mayListPods = true;
+  members: Member[] = [];
+  /** By the name of the pod. Without an entry, the pod of a member runs, and any other one is unschedulable. */
+  readonly statuses = new Map<string, Status | 'missing'>();
+  /** The marks of the volumes, by the name of their pod. */
+  readonly marks = new Map<string, string | undefined>();
+  readonly said: string[] = [];
+  /** Each change of a StatefulSet, as `minute set=replicas`. */
+  readonly changes: string[] = [];
+  readonly replicas: Record<string, number>;
+  readonly #provider: PodProvider;
+
+  constructor(replicas: Record<string, number>, timeoutMs = 5 * minute) {
+    this.replicas = replicas;
+    for (const set of Object.keys(replicas)) for (const pod of this.#podsOf(set)) this.join(`${set}-${pod}`);
+    const sets = Object.keys(replicas).map((name) => this.#apiOf(name));
+    this.#provider = new PodProvider(sets, (line) => this.said.push(line), { timeoutMs, now: () => this.now });
+  }
+
+  join(name: string, state = 'alive'): void {
+    const others = this.members.filter((member) => member.name !== name);
+    this.members = [...others, { id: name, name, address: `${name}.kv.default.svc:7400`, state }];
+  }
+
+  /** Polls every ten seconds. */
+  async elapse(ms: number): Promise<void> {
+    for (const end = this.now + ms; this.now < end; this.now += 10_000) {
+      const { members, wanted } = this;
+      const scaling = { members: members.length, wanted, decision: { acts: true, because: 'load' } };
+      await this.#provider.follow({ clusterId: 'ours', epoch: 5, members, scaling }, () => expect.unreachable());
+    }
+  }
+
+  #podsOf(set: string): number[] {
+    return Array.from({ length: this.replicas[set] ?? 0 }, (_, pod) => pod);
+  }
+
+  #apiOf(name: string): StatefulSet {
+    const api: Pick<StatefulSet, keyof StatefulSet> = {
+      name,
+      readScale: async () => ({ replicas: this.replicas[name] ?? 0, version: '1' }),
+      setReplicas: async (replicas) => {
+        this.replicas[name] = replicas;
+        this.changes.push(`${Math.floor(this.now / minute)} ${name}=${replicas}`);
+      },
+      listPods: async () => {
+        if (!this.mayListPods) throw new Error('forbidden');
+        const entries = this.#podsOf(name).flatMap((pod) => {
+          const isMember = this.members.some(({ id }) => id === `${name}-${pod}`);
+          const status = this.statuses.get(`${name}-${pod}`) ?? (isMember ? running : unschedulable);
+          return status === 'missing' ? [] : [[pod, statusFrom(status)] as const];
+        });
+        return new Map(entries);
+      },
+      listVolumes: async () =>
+        [...this.marks].map(([pod, mark]) => {
+          return { name: pod, pod: Number(pod.split('-').at(-1)), version: '1', mark, isUnbound: false };
+        }),
+      markVolume: async (volume, mark) => void this.marks.set(volume.name, mark),
+      removeVolume: () => expect.unreachable(),
+    };
+    return api as StatefulSet;
+  }
+}
+
+const threeZones = (timeoutMs?: number): World => new World({ a: 1, b: 1, c: 1 }, timeoutMs);
+
+describe('a new pod that does not join', () => {
+  it('is reported and withdrawn, and tried again after a pause', async () => {
+    const world = new World({ kv: 3 });
+    await world.elapse(11 * minute);
+    expect(world.changes).toEqual(['0 kv=4', '5 kv=3', '10 kv=4']);
+    expect(world.said.slice(1, 4)).toEqual([
+      'kv-3 does not start: Unschedulable: Insufficient cpu',
+      'kv-3 has not joined after 5m: Unschedulable: Insufficient cpu',
+      'kv is to have 3 pods: kv-3 did not join and is withdrawn',
+    ]);
+  });
+
+  it('is withdrawn if Kubernetes has not even created it', async () => {
+    const world = new World({ kv: 3 });
+    world.statuses.set('kv-3', 'missing');
+    await world.elapse(6 * minute);
+    expect(world.said[1]).toContain('Kubernetes has not created it');
+    expect(world.replicas).toEqual({ kv: 3 });
+  });
+
+  it.each([true, false])('is tried in each zone in turn (may list pods: %s)', async (mayListPods) => {
+    const world = Object.assign(threeZones(), { mayListPods });
+    world.join('a-0', 'down');
+    await world.elapse(22 * minute);
+    expect(world.changes).toEqual(['0 a=2', '5 a=1', '5 b=2', '10 b=1', '11 c=2', '16 c=1', '21 a=2']);
+  });
+
+  it('leads to another zone also if the cluster stops waiting before the timeout', async () => {
+    const world = threeZones(30 * minute);
+    for (const [wanted, minutes] of [
+      [4, 15],
+      [3, 1],
+      [4, 1],
+    ] as const) {
+      world.wanted = wanted;
+      await world.elapse(minutes * minute);
+    }
+    expect(world.replicas).toEqual({ a: 1, b: 2, c: 1 });
+  });
+
+  it.each([
+    ['a node returns there', async (world: World) => world.join('a-0')],
+    ['an hour has passed', (world: World) => world.elapse(60 * minute)],
+  ])('no longer counts against its zone when %s', async (_, recover) => {
+    const world = threeZones();
+    world.join('a-0', 'down');
+    await world.elapse(6 * minute);
+    world.join('b-1');
+    await recover(world);
+    world.wanted = 5;
+    await world.elapse(minute);
+    expect(world.replicas).toEqual({ a: 2, b: 2, c: 1 });
+  });
+
+  it('soon gives way to the Pending pod of a member, which stays', async () => {
+    const world = new World({ kv: 3 });
+    world.join('kv-2', 'down');
+    world.statuses.set('kv-2', unschedulable);
+    await world.elapse(7 * minute);
+    expect(world.changes).toEqual(['0 kv=4', '0 kv=3', '5 kv=4', '6 kv=3']);
+    expect(world.said).toContain('kv-2 does not start: Unschedulable: Insufficient cpu');
+    expect(world.said.join()).toContain('kv-3 has not joined after 30s, and could take the place of a pod with data');
+  });
+
+  it('stays if a member has a higher number, and another pod starts in its place', async () => {
+    const world = Object.assign(new World({ kv: 3 }), { wanted: 5 });
+    await world.elapse(minute);
+    world.join('kv-4');
+    await world.elapse(11 * minute);
+    expect(world.changes).toEqual(['0 kv=5', '5 kv=6', '10 kv=5']);
+  });
+
+  it.each([
+    ['it runs', (world: World) => world.statuses.set('kv-3', running)],
+    ['its volume has a member that the node does not know yet', (world: World) => world.marks.set('kv-3', 'ours/ x 9')],
+    ['its volume is of another cluster', (world: World) => world.marks.set('kv-3', 'theirs/ x 1')],
+  ])('stays if %s, and no pods pile up behind it', async (_, arrange) => {
+    const world = new World({ kv: 3 });
+    arrange(world);
+    await world.elapse(30 * minute);
+    expect(world.changes).toEqual(['0 kv=4']);
+    expect(world.said.at(-1)).toContain('kv-3 has not joined after 5m');
+  });
+
+  it('stays if it starts between the two polls that would withdraw it, and another zone is tried', async () => {
+    const world = threeZones();
+    while (!world.said.join().includes('has not joined')) await world.elapse(10_000);
+    world.statuses.set('a-1', running);
+    await world.elapse(minute);
+    expect(world.replicas).toEqual({ a: 2, b: 2, c: 1 });
+  });
+
+  it('starts again at once, with its volume, if it has joined while it was withdrawn', async () => {
+    const world = new World({ kv: 3 });
+    world.marks.set('kv-3', undefined);
+    await world.elapse(6 * minute);
+    world.join('kv-3', 'down');
+    await world.elapse(10_000);
+    expect(world.changes).toEqual(['0 kv=4', '5 kv=3', '6 kv=4']);
+  });
+});
+
+it.each<[Status, string, string]>([
+  [{}, 'starting', 'Pending'],
+  [running, 'running', 'Running'],
+  [{ containerStatuses: waiting('kv', 'ContainerCreating') }, 'starting', 'ContainerCreating in the container kv'],
+  [{ containerStatuses: waiting('kv', 'ImagePullBackOff') }, 'failing', 'ImagePullBackOff in the container kv'],
+  [
+    {
+      initContainerStatuses: waiting('invitation', 'CrashLoopBackOff'),
+      containerStatuses: waiting('kv', 'PodInitializing'),
+    },
+    'failing',
+    'CrashLoopBackOff in the container invitation',
+  ],
+  [
+    {
+      phase: 'Running',
+      initContainerStatuses: [{ name: 'invitation', state: { terminated: { exitCode: 0, reason: 'Completed' } } }],
+      containerStatuses: [{ name: 'kv', state: { terminated: { exitCode: 137, reason: 'OOMKilled' } } }],
+    },
+    'failing',
+    'OOMKilled in the container kv',
+  ],
+  [{ phase: 'Failed', reason: 'OutOfcpu', message: 'no CPU is left' }, 'failing', 'OutOfcpu: no CPU is left'],
+])('a pod with the status %j is %s', (status, state, description) => {
+  expect(statusFrom(status)).toMatchObject({ state, description });
+});
