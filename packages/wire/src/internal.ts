@@ -1,6 +1,7 @@
 /** Names that only the packages of this workspace use. They may change in any release. */
 export type { HistoryPeriod, HistoryReport, HistoryRequest, HistorySpan } from './messages/activity.ts';
 export { type AbsenceReply, type HandBackProgress, maxDamagedRanges, maxReportedFolders } from './messages/healing.ts';
+export { describeFullDisks, failedForDiskSpace } from './messages/full-disks.ts';
 export type { HealthProblem, HealthReport } from './messages/health.ts';
 export type { RedisAddress } from './messages/redis-address.ts';
 export type { Tenant } from './frames/frame.ts';

@@ -235,7 +235,7 @@ describe('a cluster whose disks are full of its own data', () => {
       expect(await cluster.change(member, 'key', undefined)).toMatchObject({ outcome: 'applied' });
     }
     const put = await cluster.change(a, 'key', 'other', { operation: stamp() });
-    expect(put).toMatchObject({ outcome: 'unknown', reason: 'too-few-replicas', receipt: { got: 0 } });
+    expect(put).toMatchObject({ outcome: 'unavailable', reason: 'too-few-replicas', receipt: { got: 0 } });
   });
 
   it('takes deletions in keyspaces with siblings, and nothing else', async () => {

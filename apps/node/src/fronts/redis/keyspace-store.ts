@@ -196,8 +196,8 @@ export class KeyspaceStore implements Store<Version> {
           this.#member.entrance.atomicChange(undefined, { ...request, maxWaitMs }, done, refused),
         );
         if (result.outcome === 'applied' || result.outcome === 'conflict') return result.outcome === 'applied';
-        if (result.outcome === 'unknown') throw unknownOutcome(result.reason);
-        return unavailable(result.reason);
+        if (result.outcome === 'unknown') throw unknownOutcome(result.reason, result.receipt);
+        return unavailable(result.reason, result.receipt);
       },
       options,
       parts.length,
@@ -214,9 +214,9 @@ export class KeyspaceStore implements Store<Version> {
       const { value, contentType, ttlMs, deadline } = to;
       entrance.put(undefined, { keyspace, key, value, contentType, ttlMs, deadline, tenant }, done, refused);
     };
-    const { outcome } = await retry(() => ask(write), options);
+    const { outcome, receipt } = await retry(() => ask(write), options);
     if (outcome === 'applied' || outcome === 'superseded') return true;
-    throw (outcome === 'rejected' ? unavailable : unknownOutcome)('too-few-replicas');
+    throw (outcome === 'rejected' ? unavailable : unknownOutcome)('too-few-replicas', receipt);
   }
 }
 

@@ -1,6 +1,8 @@
 /** The node's errors, in the codes that Redis clients know. */
 import { RequestError } from '@kv/cluster-node';
+import type { Receipt } from '@kv/quorum';
 import { ReplyError } from '@kv/resp';
+import { describeFullDisks, failedForDiskSpace } from '@kv/wire/internal';
 import { Problem } from '../../base/problem-details.ts';
 
 /** Some clients repeat a command after `TRYAGAIN`, so only errors after which nothing was changed may have it. */
@@ -23,13 +25,22 @@ export function refuse(error: unknown): never {
   throw asReplyError(error);
 }
 
-export function unavailable(reason: string): ReplyError {
-  return new ReplyError(`the owners of the key could not serve it (${reason}); nothing was changed`, 'TRYAGAIN');
+/** @param receipt of a write */
+export function unavailable(reason: string, receipt?: Receipt): ReplyError {
+  const code = receipt !== undefined && failedForDiskSpace(receipt) ? 'OOM' : 'TRYAGAIN';
+  return new ReplyError(
+    `the owners of the key could not serve it (${causeOf(reason, receipt)}); nothing was changed`,
+    code,
+  );
 }
 
-export function unknownOutcome(reason: string): ReplyError {
+export function unknownOutcome(reason: string, receipt?: Receipt): ReplyError {
   return new ReplyError(
-    `the write may have been made, or may still be made (${reason}); read the key to find out`,
+    `the write may have been made, or may still be made (${causeOf(reason, receipt)}); read the key to find out`,
     'UNKNOWN',
   );
+}
+
+function causeOf(reason: string, receipt: Receipt | undefined): string {
+  return (receipt && describeFullDisks(receipt)) ?? reason;
 }

@@ -36,6 +36,18 @@ it('never says that nothing was changed after a try that may have been applied',
   expect(await play('refused')).toEqual(['TRYAGAIN', 1, 2, 3, 4, 5]);
 });
 
+it.each([
+  ['unavailable', 'OOM'],
+  ['unknown', 'UNKNOWN'],
+])('names full disks as the cause of a change that is %s', async (outcome, code) => {
+  const full = { answer: 'refused', reason: 'DISK_FULL' };
+  const result = { outcome, reason: 'too-few-replicas', receipt: { needed: 2, replicas: [full, full] } };
+  const stamp = async () => ({ ms: 1, counter: 0, actor: '' });
+  const changed = changeOnce(stamp, async () => result as unknown as ChangeResult, { retryUntil: 0 });
+  await expect(changed).rejects.toMatchObject({ code });
+  await expect(changed).rejects.toThrow('the disks of 2 replicas are full');
+});
+
 it('tries again on a busy node for two seconds, and with many keys until the deadline of the command', async () => {
   const now = vi.spyOn(performance, 'now');
   onTestFinished(() => now.mockRestore());

@@ -1,7 +1,7 @@
 /** Redis clients cannot repeat a write safely, so the node does it for them, as the SDK does for its callers. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ChangeResult, RequestError } from '@kv/cluster-node';
-import type { Version } from '@kv/quorum';
+import type { Receipt, Version } from '@kv/quorum';
 import { ReplyError, type RequestOptions } from '@kv/resp';
 import { maxAtomicKeys } from '@kv/wire';
 import { asReplyError, unavailable, unknownOutcome } from './refusals.ts';
@@ -85,17 +85,18 @@ export function changeOnce(
   let uncertain: Version | undefined;
   return retry(async () => {
     let reason: string;
+    let receipt: Receipt | undefined;
     try {
       const operation = uncertain ?? (await stamp());
       const result = await change(operation);
       if (result.outcome === 'applied' || result.outcome === 'conflict') return result;
-      reason = result.reason;
+      ({ reason, receipt } = result);
       // `forgotten` says that this try did nothing, because its stamp was too old for the key.
       if (result.outcome === 'unknown' && reason !== 'forgotten') uncertain = operation;
     } catch (error) {
       if (uncertain === undefined || !(error instanceof RequestError)) throw error;
       reason = error.code;
     }
-    return (uncertain === undefined ? unavailable : unknownOutcome)(reason);
+    return (uncertain === undefined ? unavailable : unknownOutcome)(reason, receipt);
   }, options);
 }

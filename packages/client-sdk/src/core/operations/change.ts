@@ -8,12 +8,13 @@ import {
   type ChangeTo,
   decodeRecordMeta,
 } from '@kv/wire';
+import { describeFullDisks, failedForDiskSpace } from '@kv/wire/internal';
 import type { Verdict } from '../routing/request.ts';
 import { absentVersion, conflictError } from '../values/conditions.ts';
 import { KvError, type KvErrorCode } from '../values/errors.ts';
 import { clientReceipt, type NameOf, type Receipt, type WriteResult } from '../values/receipt.ts';
 import { type EncodedValue, plain } from '../values/value.ts';
-import { diskIsFullEverywhere, noAnswer, type VersionedValue } from './verdict.ts';
+import { noAnswer, type VersionedValue } from './verdict.ts';
 import type { Expiry, WriteKind, Written } from './write-request.ts';
 
 export type ChangeAnswer =
@@ -103,8 +104,8 @@ export function failedChange(
   receipt: Receipt,
 ): Verdict<never> {
   const { outcome, reason } = reply;
-  const isFull = outcome === 'unavailable' && diskIsFullEverywhere(reply.receipt.replicas);
-  const error = failure(isFull ? 'DISK_FULL' : failureCodes[reason], reason, receipt);
+  const code = failedForDiskSpace(reply.receipt) ? 'DISK_FULL' : failureCodes[reason];
+  const error = failure(code, describeFullDisks(reply.receipt) ?? reason, receipt);
   // `forgotten` means that this attempt did nothing. It says nothing about earlier attempts.
   return { type: 'try-again', error, harmless: outcome === 'unavailable' || reason === 'forgotten' };
 }
@@ -128,7 +129,7 @@ const failureCodes: Readonly<Record<ChangeFailure, KvErrorCode>> = {
   forgotten: 'OPERATION_FORGOTTEN',
 };
 
-function failure(code: KvErrorCode, reason: ChangeFailure, receipt: Receipt): KvError {
+function failure(code: KvErrorCode, reason: string, receipt: Receipt): KvError {
   const { needed, got } = receipt;
   const cause =
     got < needed

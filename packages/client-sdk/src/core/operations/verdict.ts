@@ -12,6 +12,7 @@ import {
   type TopologyState,
   type WriteReply,
 } from '@kv/wire';
+import { describeFullDisks, failedForDiskSpace } from '@kv/wire/internal';
 import type { Judge, Verdict } from '../routing/request.ts';
 import { KvError, type KvErrorCode } from '../values/errors.ts';
 import { clientReceipt, type NameOf, type Receipt, type WriteResult } from '../values/receipt.ts';
@@ -122,7 +123,9 @@ function writeVerdict(reply: WriteReply, nameOf: NameOf): Verdict<WriteResult> {
       'the write is too old: it may have been made before, and replaced or deleted since; read the key, then write again';
     return { type: 'try-again', error: new KvError('WRITE_TOO_OLD', message, { receipt }), harmless: true };
   }
-  const message = `needed ${receipt.needed} of the key's replicas to store the write, got ${receipt.got}`;
+  const counted = `needed ${receipt.needed} of the key's replicas to store the write, got ${receipt.got}`;
+  const fullDisks = describeFullDisks(reply.receipt);
+  const message = fullDisks === undefined ? counted : `${counted} (${fullDisks})`;
   const error = new KvError(writeCode(reply.receipt, reply.reason), message, { outcome, receipt });
   return { type: 'try-again', error, harmless: outcome === 'rejected' };
 }
@@ -144,10 +147,10 @@ function siblingRefusal(reason: string | undefined, receipt: Receipt): Verdict<n
   }
 }
 
-function writeCode({ needed, got, replicas }: CoordinatorReceipt, reason: string | undefined): KvErrorCode {
+function writeCode(receipt: CoordinatorReceipt, reason: string | undefined): KvErrorCode {
   if (reason === 'deadline') return 'TIMEOUT';
-  if (reason === 'refused' && diskIsFullEverywhere(replicas)) return 'DISK_FULL';
-  return reason === 'refused' || got >= needed ? 'REFUSED' : 'TOO_FEW_REPLICAS';
+  if (reason === 'refused' && failedForDiskSpace(receipt)) return 'DISK_FULL';
+  return reason === 'refused' || receipt.got >= receipt.needed ? 'REFUSED' : 'TOO_FEW_REPLICAS';
 }
 
 /**
@@ -161,12 +164,6 @@ function noReplicaMayHoldIt(replicas: CoordinatorReceipt['replicas']): boolean {
     ({ replica, role, answer, reason }) =>
       answer === 'refused' || reason === 'BELOW_WATERMARK' || (role === 'fallback' && owners.has(replica)),
   );
-}
-
-/** True if every owner that was up refused because its disk is full. */
-export function diskIsFullEverywhere(replicas: CoordinatorReceipt['replicas']): boolean {
-  const isFull = replicas.map(({ reason }) => reason === 'DISK_FULL');
-  return isFull.includes(true) && replicas.every(({ answer }, index) => answer === 'down' || isFull[index] === true);
 }
 
 /** Every node would repeat a `lasting` refusal, but not a `passing` one. A node that refused did nothing. */

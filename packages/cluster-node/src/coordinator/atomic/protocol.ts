@@ -21,6 +21,7 @@ import {
   type StepOutcome,
   versionOfMeta,
 } from '@kv/wire';
+import { failedForDiskSpace } from '@kv/wire/internal';
 import { committedRecord, committedVersionIn } from '../../base/intents.ts';
 import { conflictReceipt } from '../strong/change-messages.ts';
 import type { RegisterReading } from '../strong/dependencies.ts';
@@ -134,12 +135,13 @@ async function attemptChange(
         receipt: conflictReceipt(receipt),
       };
     case 'unavailable':
-      registers.inBackground(drop);
-      return { outcome: 'unavailable', reason: answer.reason, receipt };
-    case 'unknown':
-      // The attempt may have committed, or may still commit. So only the primary key can say what to release.
-      registers.inBackground((later) => abortOrComplete(later, key, { attempt, others, checked }));
-      return { outcome: 'unknown', reason: answer.reason, receipt };
+    case 'unknown': {
+      // Once the commit was sent, only the primary key can say what to release. That holds even if full disks refused it:
+      // atomicity must not depend on a network that never duplicates a message.
+      const wasSent = answer.outcome === 'unknown' || failedForDiskSpace(receipt);
+      registers.inBackground(wasSent ? (later) => abortOrComplete(later, key, { attempt, others, checked }) : drop);
+      return { outcome: answer.outcome, reason: answer.reason, receipt };
+    }
     default:
       return void (await drop(registers));
   }

@@ -10,7 +10,7 @@ import {
   decodeRecordMeta,
   type Sleeper,
 } from '@kv/wire';
-import type { RegisterConfirm } from '@kv/wire/internal';
+import { failedForDiskSpace, type RegisterConfirm } from '@kv/wire/internal';
 import type { ChangeResult } from '../../base/requests.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import { lookAgainMs, roundsPerChange } from '../../cluster/calls/responsiveness.ts';
@@ -210,7 +210,7 @@ class Forwarding implements Sleeper {
     if (state.name === 'taken-over' && reason === undefined && state.withdraw()) this.#job.answered(reply, message);
     if (state.name !== 'waiting') return;
     this.#stopWaiting();
-    const isFinal = reason === undefined || reason === 'forgotten' || reason === 'busy';
+    const isFinal = reason === undefined || reason === 'forgotten' || reason === 'busy' || lacksSpace(reply, message);
     if (isFinal || (reason === 'deadline' && this.#isTooLate)) this.#job.answered(reply, message);
     // This node may reach more owners, and has more time.
     else this.#job.make(reply.outcome === 'unknown');
@@ -267,6 +267,17 @@ class Forwarding implements Sleeper {
     this.#dependencies.alarm.delete(this);
     this.#state = { name: 'ended' };
   }
+}
+
+/**
+ * True if the same disks would refuse this node, whose rounds would only outbid the owner's. A deletion may have failed
+ * because it shared its round with a value.
+ */
+function lacksSpace(reply: AnswerTo<Forwarded>, message: Forwarded): boolean {
+  const addsData = message.type === 'change' && message.to.type !== 'delete';
+  return (
+    addsData && reply.type === 'change-reply' && reply.outcome === 'unavailable' && failedForDiskSpace(reply.receipt)
+  );
 }
 
 function resultIn(message: ChangeReply, { deadline }: Change): ChangeResult {

@@ -36,6 +36,8 @@ const overheadBytes = 2048;
 const stalledFactor = 4;
 /** How long a round waits for the other voters after one has refused its plan as stale. */
 const fencedWaitMs = 100;
+/** The least time that a round waits for the other voters after full disks have made it fail. */
+const refusalsWaitMs = 250;
 
 export class ProposalQueue {
   readonly #dependencies: StrongDependencies;
@@ -143,11 +145,13 @@ export class ProposalQueue {
     this.#rounds.set(key, round);
     if (!soleOwner.owns(plan)) return this.#agree(key, round);
     const { request } = (batch[0] as Waiting).job;
+    round.accepts.add(1);
     const write = soleOwner.change(
       [plan],
       request,
       ([current]) => [round.change(current).next],
       (outcome) => {
+        round.accepts.answered(outcome === 'refused');
         if (outcome === 'failed' || outcome === 'refused') return this.#agree(key, round);
         this.#roundTimer.record(clock.monotonicMs() - round.startedAt);
         this.#ended(key, round, outcome === 'deadline' ? outcome : undefined);
@@ -171,8 +175,26 @@ export class ProposalQueue {
       operation,
       timers,
       ask: (request) => this.#ask(round, request),
-      done: (result) => this.#ended(key, round, result.outcome === 'done' ? undefined : result.reason),
+      done: (result) => {
+        const failure = result.outcome === 'done' ? undefined : result.reason;
+        if (failure === 'too-few-voters' && round.accepts.areUndecided && round.hasMetFullDisk)
+          this.#awaitRefusals(key, round);
+        else this.#ended(key, round, failure);
+      },
     });
+  }
+
+  /** If the other voters refuse too, the changes are rejected, and not unknown. A silent one must not block the key. */
+  #awaitRefusals(key: string, round: Round): void {
+    const { ready, timers } = this.#dependencies;
+    const waitMs = Math.max(refusalsWaitMs, stalledFactor * this.roundMs);
+    const timer = timers.set(waitMs, () => (ready() ? end() : undefined));
+    const end = (): void => {
+      timer.cancel();
+      if (this.#rounds.get(key) === round) this.#ended(key, round, 'too-few-voters');
+    };
+    round.expire = end;
+    round.accepts.whenDecided(end);
   }
 
   #ask(round: Round, request: RegisterRequest<RegisterValue>): AskVoter<RegisterValue> {
@@ -201,6 +223,8 @@ export class ProposalQueue {
     let agreed = 0;
     const receipt = (): Receipt => ledger.receipt({ mode: 'strict', got: agreed });
     round.receipt = receipt;
+    const accepts = proposed && round.accepts;
+    accepts?.add(plan.replicas.length);
     const ask: AskVoter<RegisterValue> = (to, answered, failed) => {
       const voter = primary(to);
       ledger.asked(voter);
@@ -219,6 +243,7 @@ export class ProposalQueue {
             round.isOutbid ||= round.receipt === receipt;
             this.#noteRefusal(nameOfKey(recordKey), reply.promised);
             ledger.answered(voter, { answer: 'refused', reason: 'OUTBID' }, now);
+            accepts?.answered(true);
             return answered({ type: 'outbid', promised: reply.promised });
           }
           agreed += 1;
@@ -231,11 +256,13 @@ export class ProposalQueue {
           const value = isPromise ? accepted?.value : proposed;
           if (value === undefined) ledger.answered(voter, { answer: 'absent' }, now);
           else ledger.answered(voter, { answer, version: versionOfMeta(value.meta) }, now);
+          accepts?.answered(false);
           answered(isPromise ? { type: 'promised', accepted } : { type: 'accepted' });
         },
         failed: (answer, reason) => {
           if (isStalePlan(reason)) this.#fence(round);
           ledger.answered(voter, { answer, reason }, clock.monotonicMs());
+          accepts?.answered(reason === 'DISK_FULL');
           failed();
         },
       });
@@ -274,12 +301,13 @@ export class ProposalQueue {
     if (failure === undefined && offered !== undefined) this.#lastRounds.keep(key, offered);
     if (refusedBelow !== undefined) this.#lastRounds.forgetBelow(key, refusedBelow);
     const receipt = round.receipt();
+    const isUnstored = failure !== undefined && round.accepts.areAllRefused && round.hasMetFullDisk;
     this.#begin(key, round.queued);
     for (const waiting of batch) {
       this.#dependencies.alarm.delete(waiting);
       const { job, held } = waiting;
       if (failure === undefined || !isFenced) {
-        job.done(failure, receipt, held);
+        job.done(failure, receipt, held, isUnstored && job.isReplanned !== true);
         continue;
       }
       // The proposal may still be accepted. Replanning is safe, because the register recognises a repeated change.
@@ -287,7 +315,7 @@ export class ProposalQueue {
       planAgain(this.#dependencies.follower, {
         epoch: request.plan.epoch,
         plan: () => request.planAgain(request.keyspaceId),
-        planned: (plan) => this.run({ ...job, request: withPlan(request, plan) }),
+        planned: (plan) => this.run({ ...job, request: withPlan(request, plan), isReplanned: true }),
         refused: request.refused,
         giveUp: () => job.done(failure, receipt, held),
       });

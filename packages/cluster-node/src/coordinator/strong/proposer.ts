@@ -66,15 +66,23 @@ export class Proposer {
     let { mayBeMade } = operation;
     /** The latest result in the present round. */
     let latest: Result | Blocked | undefined;
+    /** True if the present round has proposed the effect. */
+    let isProposed = false;
     let tried: Parameters<Retry>[1] | undefined;
     let isEnded = false;
     const change: Proposal['change'] = (current) => {
       const { next, result } = operation.apply(current);
       latest = result;
-      mayBeMade ||= operation.effects.includes(result.outcome);
+      if (operation.effects.includes(result.outcome)) {
+        // Without a next value, the register has the effect already.
+        if (next === undefined || next === current) mayBeMade = true;
+        else isProposed = true;
+      }
       return next ?? current;
     };
-    const done: Proposal['done'] = (failure, receipt) => {
+    const done: Proposal['done'] = (failure, receipt, _, isUnstored = false) => {
+      mayBeMade ||= isProposed && !isUnstored;
+      isProposed = false;
       const [result, report] = [latest, tried];
       latest = tried = undefined;
       const intent = isEnded ? undefined : intentToAwait(result, failure);

@@ -6,6 +6,7 @@ import type { RequestPlan } from '../request/request-plan.ts';
 import type { ProposalFailure, StrongRequest } from './dependencies.ts';
 import type { LastRound } from './last-rounds.ts';
 import type { OwnCopy } from './own-copy.ts';
+import { SentAccepts } from './sent-accepts.ts';
 
 export interface Proposal {
   readonly request: StrongRequest;
@@ -23,12 +24,20 @@ export interface Proposal {
    * Absent: all owners get both, as repair needs.
    */
   readonly forMajority?: 'prepare' | 'hold' | undefined;
+  /** True if it is repeated with a new plan, after a round that may have stored it. */
+  readonly isReplanned?: boolean;
   /**
    * Called once, by the deadline at the latest, unless the request's `refused` is called.
    * @param failure undefined if a majority has accepted the result of the round
    * @param held the value that the last call of `change` returned; later changes in the same round may have replaced it
+   * @param isUnstored true if no voter has stored any value that `change` returned, and none will
    */
-  readonly done: (failure: ProposalFailure | undefined, receipt: Receipt, held?: RegisterValue) => void;
+  readonly done: (
+    failure: ProposalFailure | undefined,
+    receipt: Receipt,
+    held?: RegisterValue,
+    isUnstored?: boolean,
+  ) => void;
 }
 
 /** A queued proposal. The alarm wakes it at its deadline. */
@@ -70,6 +79,7 @@ export class Round {
   ownCopy: OwnCopy | undefined;
   /** True if a voter refused the round because it was planned before the last change of the keyspace. */
   isFenced = false;
+  readonly accepts: SentAccepts = new SentAccepts();
   /** Ends the round. Call it when the deadline of its last change has passed. */
   expire: () => void = () => undefined;
 
@@ -80,6 +90,11 @@ export class Round {
     const plans = this.batch.map(({ job }) => job.request.plan);
     this.plan = plans.reduce((latest, plan) => (plan.epoch > latest.epoch ? plan : latest));
     this.startedAt = startedAt;
+  }
+
+  /** True if a voter has refused the last request because its disk is full. */
+  get hasMetFullDisk(): boolean {
+    return this.receipt().replicas.some(({ reason }) => reason === 'DISK_FULL');
   }
 
   /** True if the next request may leave out the spare voters. @param proposed undefined for a prepare */

@@ -119,6 +119,7 @@ describe('a write', () => {
       'unavailable',
       [full, { reason: 'NOT_READY' }],
     ],
+    ['507 when full owners leave no majority', 507, 'DISK_FULL', 'unavailable', [full, full, { answer: 'pending' }]],
     ['503 when all are down', 503, 'TOO_FEW_REPLICAS', 'unavailable', [{ answer: 'down' }, { answer: 'down' }]],
     ['503 when it may have been made', 503, 'TOO_FEW_REPLICAS', 'unknown', [full, full]],
   ] as const)('in a strong keyspace is answered with %s', (_what, status, code, outcome, answers) => {

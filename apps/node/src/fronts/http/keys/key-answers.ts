@@ -1,6 +1,7 @@
 /** Turns the result of a read, a write or a change into an HTTP answer: status, headers, or a problem. */
 import type { ChangeResult, FoundValue, GetResult, KeyWriteResult, PutResult } from '@kv/cluster-node';
 import { formatVersion, type Receipt, type Version } from '@kv/quorum';
+import { describeFullDisks, failedForDiskSpace } from '@kv/wire/internal';
 import { Problem, type ProblemCode } from '../../../base/problem-details.ts';
 import { receiptHeader, receiptMembers } from './receipt-header.ts';
 
@@ -147,7 +148,7 @@ function readDetail(outcome: keyof typeof readProblems, { needed, got }: Receipt
   }
 }
 
-function writeProblem(reason: PutResult['reason'], { replicas }: Receipt): ProblemCode {
+function writeProblem(reason: PutResult['reason'], receipt: Receipt): ProblemCode {
   switch (reason) {
     case 'too-few-replicas':
     case undefined:
@@ -155,7 +156,7 @@ function writeProblem(reason: PutResult['reason'], { replicas }: Receipt): Probl
     case 'deadline':
       return 'DEADLINE_PASSED';
     case 'refused':
-      return diskIsFullEverywhere(replicas) ? 'DISK_FULL' : 'REFUSED';
+      return failedForDiskSpace(receipt) ? 'DISK_FULL' : 'REFUSED';
     case 'too-many-siblings':
       return 'TOO_MANY_SIBLINGS';
     case 'write-too-old':
@@ -173,12 +174,14 @@ const siblingDetails: Partial<Record<NonNullable<PutResult['reason']>, string>> 
   'invalid-context': 'the context names writes that nobody can have made yet',
 };
 
-function writeDetail({ outcome, reason, receipt: { needed, got } }: PutResult): string {
+function writeDetail({ outcome, reason, receipt }: PutResult): string {
   const siblingDetail = reason === undefined ? undefined : siblingDetails[reason];
   if (siblingDetail !== undefined) return siblingDetail;
-  const counted = `needed ${needed} of the key's replicas to store the write, got ${got}`;
+  const counted = `needed ${receipt.needed} of the key's replicas to store the write, got ${receipt.got}`;
   const timed = reason === 'deadline' ? `${counted} before the deadline` : counted;
-  return outcome === 'unknown' ? `${timed}; the write may have happened` : `${timed}; nothing was written`;
+  const fullDisks = describeFullDisks(receipt);
+  const cause = fullDisks === undefined ? timed : `${timed}: ${fullDisks}`;
+  return outcome === 'unknown' ? `${cause}; the write may have happened` : `${cause}; nothing was written`;
 }
 
 /** Formats milliseconds since 1970 as RFC 3339, in UTC. */
@@ -234,9 +237,9 @@ export function changeFailed(
     got < needed
       ? `needed ${needed} of the key's owners to agree, got ${got}`
       : 'the change waited for its turn behind other changes of the key';
-  const detail = `${cause}: ${failureDetails[reason]}; ${meant}`;
+  const detail = `${cause}: ${describeFullDisks(receipt) ?? failureDetails[reason]}; ${meant}`;
   const members = { outcome, ...receiptMembers(receipt, nameOf) };
-  const isFull = outcome === 'unavailable' && diskIsFullEverywhere(receipt.replicas);
+  const isFull = outcome === 'unavailable' && failedForDiskSpace(receipt);
   // BUSY promises that nothing was done, so an unknown outcome must not use it.
   const code = outcome === 'unknown' && reason === 'busy' ? 'CHANGE_UNKNOWN' : changeProblems[reason];
   return new Problem(isFull ? 'DISK_FULL' : code, detail, { headers, members });
@@ -257,14 +260,3 @@ const failureDetails: Readonly<Record<Failure['reason'], string>> = {
   outbid: 'other changes kept overtaking it',
   forgotten: 'too many changes came after it',
 };
-
-interface Row {
-  readonly answer: string;
-  readonly reason?: string | undefined;
-}
-
-/** True if every owner that was up refused because its disk is full. */
-function diskIsFullEverywhere(replicas: readonly Row[]): boolean {
-  const isFull = ({ reason }: Row): boolean => reason === 'DISK_FULL';
-  return replicas.some(isFull) && replicas.every((row) => row.answer === 'down' || isFull(row));
-}
