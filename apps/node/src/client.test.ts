@@ -3,6 +3,7 @@ import { connect, type KvClient, KvError } from '@kv/client-sdk';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { send } from './testing/raw-http.ts';
+import { withStoppedClock } from './testing/stopped-clock.ts';
 import { eventually, freePorts, TestCluster } from './testing/test-cluster.ts';
 
 let cluster: TestCluster;
@@ -179,7 +180,9 @@ describe('the SDK', () => {
       outcome: 'rejected',
     });
     await expect(values.set('a', 1, { w: 4 })).rejects.toMatchObject({ code: 'INVALID_QUORUM' });
-    await expect(kv.keyspace('nowhere').get('a')).rejects.toMatchObject({ code: 'UNKNOWN_KEYSPACE' });
+    await expect(withStoppedClock(() => kv.keyspace('nowhere').get('a'))).rejects.toMatchObject({
+      code: 'UNKNOWN_KEYSPACE',
+    });
   });
 
   it('says who it tried when nobody is there', async () => {

@@ -4,6 +4,7 @@ import { createRequire } from 'node:module';
 import { connect, type KvClient, type Tracer } from '@kv/client-sdk';
 import type { SpanContext } from '@kv/wire';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { withStoppedClock } from './testing/stopped-clock.ts';
 import { eventually, TestCluster } from './testing/test-cluster.ts';
 
 interface OpenTelemetry {
@@ -172,7 +173,7 @@ describe('a trace', () => {
 
   it('says what went wrong', async () => {
     await expect(kv.keyspace('strong').set('a', 1, { ifMatch: 'ab' })).rejects.toThrow();
-    await expect(kv.keyspace('none').get('a')).rejects.toThrow('none');
+    await expect(withStoppedClock(() => kv.keyspace('none').get('a'))).rejects.toThrow('none');
     await tree();
     expect(spans.find(({ name }) => name === 'get none')).toMatchObject({ failure: 'UNKNOWN_KEYSPACE' });
   });

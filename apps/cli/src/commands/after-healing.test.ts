@@ -39,7 +39,7 @@ async function found(count: number): Promise<void> {
   writeFileSync(join(folder, 'topology.json'), JSON.stringify(topology));
   await init(['--topology', join(folder, 'topology.json'), '--out', ca]);
   await Promise.all(members.map(({ name }) => startEmpty(name)));
-  await eventually(() => topologyNow().healing !== undefined, 30_000);
+  await eventually(() => topologyNow().healing !== undefined);
 }
 
 /** Joins with the latest invitation of this name, in a new folder. */
@@ -64,7 +64,7 @@ const membersNow = () => running.get('node-1')!.member.status().members;
 function whole(): Promise<void> {
   const serving = () => membersNow().map(({ name, state, copies }) => (state === 'alive' && copies > 0 ? name : ''));
   const isStill = () => (topologyNow().elastic?.moving.length ?? 0) === 0;
-  return eventually(() => serving().sort().join() === [...running.keys()].sort().join() && isStill(), 90_000);
+  return eventually(() => serving().sort().join() === [...running.keys()].sort().join() && isStill());
 }
 
 async function healed(name: string): Promise<void> {
@@ -99,7 +99,7 @@ it('after its removal a founder returns, and then so does its heir', async () =>
 it('a server that `kv status` asks for may be the one whose member is down', async () => {
   await found(3);
   await stop('node-3');
-  await eventually(async () => (await shell(['status', '--ca', ca])).out.includes('add a server'), 60_000);
+  await eventually(async () => (await shell(['status', '--ca', ca])).out.includes('add a server'));
   await invite(['--new', addresses[2]!, '--ca', ca]);
   await followRefusal('node-3', `--replace node-3 ${addresses[2]}`);
   await startEmpty('node-3');

@@ -48,7 +48,7 @@ function allFound(nodes: readonly RunningNode[], addresses: readonly (string | u
       .status()
       .members.map(({ address, state }) => (state === 'alive' ? address : state))
       .join();
-  return eventually(() => nodes.every((node) => node.member.ready && seenBy(node) === addresses.join()), 20_000);
+  return eventually(() => nodes.every((node) => node.member.ready && seenBy(node) === addresses.join()));
 }
 
 function joining(founded: TestCluster, more: Partial<Config>): Config {

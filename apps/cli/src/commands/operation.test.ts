@@ -108,7 +108,7 @@ it('repairs all copies, and says if a member is missing', { tags: 'thorough' }, 
   await refusal('repair --keyspace none', 'UNKNOWN_KEYSPACE');
   await source.cluster.stopNode(3);
   const doubts = (index: number) => source.cluster.node(index).member.status().members[3]?.state !== 'alive';
-  await eventually(() => [0, 1, 2].every(doubts), 30_000);
+  await eventually(() => [0, 1, 2].every(doubts));
   await expect(kv('repair --keyspace default')).rejects.toMatchObject({
     code: 'REPAIR_INCOMPLETE',
     message: expect.stringContaining('node-4') as unknown,

@@ -46,7 +46,7 @@ describe('a node that joins', () => {
     expect(fourth.member.status()).toMatchObject({ name: 'node-4' });
     const keyspace = fourth.member.topology.keyspace('default');
     const copies = (): number => (keyspace === undefined ? 0 : fourth.member.topology.shareOf(id, keyspace).copies);
-    await eventually(() => copies() > 40 && fourth.member.topology.state.elastic?.moving.length === 0, 60_000);
+    await eventually(() => copies() > 40 && fourth.member.topology.state.elastic?.moving.length === 0);
     const { address } = fourth.member.status();
     for (let key = 0; key < 30; key += 1) {
       const answer = await fetch(urlOf(address.split(':')[1] ?? '', `${key}`));
@@ -58,7 +58,7 @@ describe('a node that joins', () => {
     const leave = (name: string) => fetch(`http://127.0.0.1:${port}/v1/cluster/members/${name}`, { method: 'DELETE' });
     expect((await leave('node-9')).status).toBe(404);
     expect((await leave('node-4')).status).toBe(202);
-    await eventually(() => ended !== undefined, 60_000);
+    await eventually(() => ended !== undefined);
     expect(ended).toMatchObject({ code: 'LEFT' });
   });
 
@@ -95,10 +95,10 @@ describe('a node that joins', () => {
     await expect(startNode(heir, {} as never)).rejects.toThrow('node-2 answers');
     await cluster.stopNode(1);
     const { member } = cluster.node(0);
-    await eventually(() => member.status().members.some(({ state }) => state === 'down'), 60_000);
+    await eventually(() => member.status().members.some(({ state }) => state === 'down'));
     const second = await started(heir);
     expect(second.member.status()).toMatchObject({ name: 'node-2' });
-    await eventually(() => member.topology.state.elastic?.moving.length === 0, 60_000);
+    await eventually(() => member.topology.state.elastic?.moving.length === 0);
     await cluster.stopNode(2);
     for (let key = 0; key < 30; key += 1) expect(await (await fetch(urlOf(port, `${key}`))).text()).toBe(`${key}`);
   });

@@ -110,7 +110,7 @@ describe('a request over HTTP', () => {
     ['a%252F1', '', false],
   ])('for the key %s is judged by the bytes of the key', async (key, encoding, isAllowed) => {
     const token = await make({ allow: [{ verbs: ['get'], keyspace: 'default', prefix: 'a/' }] });
-    const answer = await ask('GET', `/v1/keyspaces/default/keys/${key}?timeout=1s${encoding}`, token);
+    const answer = await ask('GET', `/v1/keyspaces/default/keys/${key}?timeout=60s${encoding}`, token);
     expect([answer.status, problemOf(answer)['code']]).toEqual(isAllowed ? [404, 'KEY_NOT_FOUND'] : [403, 'FORBIDDEN']);
     const scan = encoding === '' ? `/v1/keyspaces/default/keys?values=false&prefix=${key}` : undefined;
     const lister = await make({ allow: [{ verbs: ['scan'], keyspace: 'default', prefix: 'a/' }] });

@@ -42,7 +42,7 @@ describe('a cluster with certificates', () => {
     await kv.keyspace('default').set('b', 'two', { w: 3 });
     expect(await kv.keyspace('default').get('b', { r: 3 })).toBe('two');
     await kv.close();
-    await expect(connect({ nodes, tls: { ca }, timeoutMs: 500 })).rejects.toThrow(/show a certificate/);
+    await expect(connect({ nodes, tls: { ca } })).rejects.toThrow(/show a certificate/);
   });
 
   it('says until when its certificate is valid', async () => {

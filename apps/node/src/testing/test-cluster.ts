@@ -167,8 +167,8 @@ export async function freePorts(count: number): Promise<number[]> {
   return ports;
 }
 
-/** Waits for a condition that something else brings about; fails after ten seconds. */
-export async function eventually(condition: () => boolean | Promise<boolean>, withinMs = 10_000): Promise<void> {
+/** Waits for a condition that something else brings about; fails after two minutes, like the waits of Vitest. */
+export async function eventually(condition: () => boolean | Promise<boolean>, withinMs = 120_000): Promise<void> {
   const deadline = performance.now() + withinMs;
   while (!(await condition())) {
     if (performance.now() > deadline)

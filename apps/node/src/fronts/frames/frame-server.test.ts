@@ -70,7 +70,20 @@ beforeEach(async () => {
   causes = [];
   uses = [];
   closings = [];
-  frames = new FrameServer({
+  frames = createFrameServer({}, reasons);
+  server = createServer((_incoming, outgoing) => outgoing.end('http\n'));
+  server.on('upgrade', (_incoming, socket, head) => frames.upgrade(socket, head));
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+});
+afterEach(async () => {
+  frames.close();
+  server.closeAllConnections();
+  await new Promise((resolve) => server.close(resolve));
+});
+
+/** By default, no hello times out before its test does. */
+function createFrameServer(limits: { helloTimeoutMs?: number }, reasons: string[]): FrameServer {
+  return new FrameServer({
     member: () => (present ? member : undefined),
     isMember: () => isMember,
     heard: (from) => heard.push(from),
@@ -86,18 +99,11 @@ beforeEach(async () => {
       countClosing: (reason) => closings.push(reason),
     },
     nameOf: (id) => `the name of ${id}`,
-    helloTimeoutMs,
+    helloTimeoutMs: 600_000,
     unreadTimeoutMs,
+    ...limits,
   });
-  server = createServer((_incoming, outgoing) => outgoing.end('http\n'));
-  server.on('upgrade', (_incoming, socket, head) => frames.upgrade(socket, head));
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-});
-afterEach(async () => {
-  frames.close();
-  server.closeAllConnections();
-  await new Promise((resolve) => server.close(resolve));
-});
+}
 
 function dial(): RawConnection {
   return new RawConnection((server.address() as AddressInfo).port);
@@ -269,6 +275,8 @@ describe('a bad end', () => {
   });
 
   it('that says nothing is not waited for', async () => {
+    frames.close();
+    frames = createFrameServer({ helloTimeoutMs }, lost);
     const startedAt = performance.now();
     const { frames: got } = await answerTo('');
     expect(performance.now() - startedAt).toBeGreaterThanOrEqual(helloTimeoutMs - 20);

@@ -3,6 +3,7 @@ import { decodeFrame } from '@kv/wire';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { RunningNode } from '../../compose.ts';
 import { problemOf, RawConnection, type RawRequest, type RawResponse, send } from '../../testing/raw-http.ts';
+import { withStoppedClock } from '../../testing/stopped-clock.ts';
 import { eventually, TestCluster } from '../../testing/test-cluster.ts';
 import { createHttpApp } from './app.ts';
 import { HttpServer } from './http-server.ts';
@@ -74,7 +75,7 @@ describe('what a request can get wrong', () => {
 
   it.each(mistakes.map((row) => ({ row, name: row.join(' ').slice(0, 80) })))('$name', async ({ row }) => {
     const [method, path, status, code] = row;
-    const response = await ask(method, path);
+    const response = await withStoppedClock(() => ask(method, path));
     expect(response.status).toBe(status);
     const problem = problemOf(response);
     expect(problem).toMatchObject({ type: `urn:kv:problem:${code}`, status, code });
@@ -220,8 +221,10 @@ describe('a value that is too large', () => {
   ])('nor is what nobody would read: %s %s', async (method, path, status) => {
     const connection = new RawConnection(cluster.ports[1] ?? 0);
     const headers = ['Host: x', 'Content-Length: 1', 'Expect: 100-continue'];
-    await connection.write([`${method} ${path} HTTP/1.1`, ...headers, '', ''].join('\r\n'));
-    await eventually(() => connection.closed);
+    await withStoppedClock(async () => {
+      await connection.write([`${method} ${path} HTTP/1.1`, ...headers, '', ''].join('\r\n'));
+      await eventually(() => connection.closed);
+    });
     expect(connection.text).toMatch(new RegExp(`^HTTP/1\\.1 ${status} `));
   });
 
@@ -248,9 +251,10 @@ describe('a value that is too large', () => {
 
 describe('a cluster that cannot', () => {
   let crippled: TestCluster;
+  let ignored = 0;
   beforeAll(async () => {
     crippled = await TestCluster.start();
-    for (const index of [1, 2]) ignoreReplicaRequests(crippled.node(index));
+    for (const index of [1, 2]) ignoreReplicaRequests(crippled.node(index), () => (ignored += 1));
     // A member's first version waits for a sync, and a write whose deadline passes during that wait gets 503.
     expect((await crippledAsk('PUT', 'first?w=1')).status).toBe(204);
   });
@@ -259,8 +263,21 @@ describe('a cluster that cannot', () => {
   const crippledAsk = (method: string, path: string): Promise<RawResponse> =>
     send({ port: crippled.ports[0] ?? 0, method, path: `${keys}/${path}` });
 
+  /** Asks for two replicas. The deadline passes only after the node's own replica has answered. */
+  async function askUntilDeadline(method: string, level: 'r' | 'w'): Promise<RawResponse> {
+    const { response } = await withStoppedClock(async () => {
+      const before = ignored;
+      const response = crippledAsk(method, `a?${level}=2&timeout=150`);
+      await eventually(() => ignored > before);
+      // The replica answers in order, so the earlier request has its answer when this one ends.
+      await crippledAsk(method, `first?${level}=1`);
+      return { response };
+    });
+    return response;
+  }
+
   it('answers 504 with outcome unknown when the deadline passes during a write', async () => {
-    const response = await crippledAsk('PUT', 'a?w=2&timeout=150');
+    const response = await askUntilDeadline('PUT', 'w');
     expect(response.status).toBe(504);
     expect(response.headers['kv-outcome']).toBe('unknown');
     const problem = problemOf(response);
@@ -270,7 +287,7 @@ describe('a cluster that cannot', () => {
   });
 
   it('answers 504 when the deadline passes during a read', async () => {
-    const response = await crippledAsk('GET', 'a?r=2&timeout=150');
+    const response = await askUntilDeadline('GET', 'r');
     expect(response.status).toBe(504);
     expect(problemOf(response)).toMatchObject({ code: 'DEADLINE_PASSED', outcome: 'timed-out', needed: 2, got: 1 });
   });
@@ -295,10 +312,11 @@ describe('a cluster that cannot', () => {
 });
 
 /** A replica that hears everything, gossips, and never does what it is asked. */
-function ignoreReplicaRequests({ member }: RunningNode): void {
+function ignoreReplicaRequests({ member }: RunningNode, onIgnored: () => void): void {
   const receive = member.receive.bind(member);
   member.receive = (from, bytes) => {
-    if (!decodeFrame(bytes).message.type.startsWith('replica-')) receive(from, bytes);
+    if (decodeFrame(bytes).message.type.startsWith('replica-')) onIgnored();
+    else receive(from, bytes);
   };
 }
 
@@ -331,7 +349,7 @@ describe('a slow client', () => {
     const connection = new RawConnection(typeof address === 'object' ? (address?.port ?? 0) : 0);
     await connection.write(beginning);
     const trickle = setInterval(() => void connection.write('x'), 20);
-    await eventually(() => connection.closed, 5000);
+    await eventually(() => connection.closed);
     clearInterval(trickle);
     expect(connection.text).toMatch(/^HTTP\/1\.1 408 .*"code":"REQUEST_TIMEOUT"/s);
   });

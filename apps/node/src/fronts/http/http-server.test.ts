@@ -1,6 +1,9 @@
-import { type AddressInfo, connect } from 'node:net';
+import { once } from 'node:events';
+import type { IncomingMessage } from 'node:http';
+import { type AddressInfo, connect, type Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import type { ServerTls } from '../../network/tls-connections.ts';
 import { RawConnection } from '../../testing/raw-http.ts';
 import { TestCertificates } from '../../testing/test-certificates.ts';
@@ -9,83 +12,92 @@ import type { HttpApp } from './app.ts';
 import { HttpServer } from './http-server.ts';
 
 const log = { info: () => undefined, warn: () => undefined, error: () => undefined };
-const stallTimeout = 300;
-const restAfter = 1024 * 1024;
+/** Longer than a test may run. Node's timers of sockets cannot be faked, so the tests emit their event. */
+const stallTimeout = 3_600_000;
+const checkMs = stallTimeout / 2;
+const mebibyte = 1024 * 1024;
+/** More than the operating system buffers for a connection. */
+const beyondBuffers = 16 * mebibyte;
 
-async function serve(
-  app: Pick<HttpApp, 'fetch'>,
-  upgraded: () => void,
-  tls?: ServerTls,
-): Promise<{ http: HttpServer; port: number }> {
-  const http = new HttpServer({ app: app as HttpApp, log, upgrade: upgraded, limits: { stallTimeout }, tls });
+async function serve(app: Pick<HttpApp, 'fetch'>, tls?: ServerTls) {
+  const upgraded: Duplex[] = [];
+  const upgrade = (socket: Duplex) => void upgraded.push(socket);
+  const http = new HttpServer({ app: app as HttpApp, log, upgrade, limits: { stallTimeout }, tls });
   await new Promise<void>((resolve) => http.server.listen(0, '127.0.0.1', resolve));
-  return { http, port: (http.server.address() as AddressInfo).port };
+  onTestFinished(() => {
+    http.server.closeAllConnections();
+    http.server.close();
+  });
+  /** The server's end of the connection of the first request. */
+  const served = once(http.server, 'request').then(([incoming]) => (incoming as IncomingMessage).socket);
+  return { http, port: (http.server.address() as AddressInfo).port, served, upgraded };
+}
+
+/** Does what Node does when a socket has been idle for its timeout. */
+function timeOut(socket: Socket): void {
+  expect(socket.timeout).toBe(checkMs);
+  socket.emit('timeout');
 }
 
 it('ends a request whose client does not read the answer, and no connection that was upgraded', async () => {
-  const more = 64 * 1024 * 1024;
-  let upgrades = 0;
-  const app = { fetch: () => new Response(new Uint8Array(more)) };
-  const { http, port } = await serve(app, () => (upgrades += 1));
+  const bytes = 4 * beyondBuffers;
+  const { http, port, served, upgraded } = await serve({ fetch: () => new Response(new Uint8Array(bytes)) });
   const frames = new RawConnection(port);
   await frames.write('GET / HTTP/1.1\r\nhost: x\r\nconnection: upgrade\r\nupgrade: kv/1\r\n\r\n');
-  await eventually(() => upgrades === 1);
+  await eventually(() => upgraded.length === 1);
   const deaf = new RawConnection(port);
   deaf.socket.pause();
   await deaf.write('GET / HTTP/1.1\r\nhost: x\r\n\r\n');
-  await eventually(() => http.requests === 1);
+  const socket = await served;
+  await eventually(() => socket.writableLength > 0);
+  await eventually(() => {
+    timeOut(socket);
+    return socket.destroyed;
+  });
   await eventually(() => http.requests === 0);
-  expect(deaf.bytes.length).toBe(0);
   deaf.socket.resume();
   await eventually(() => deaf.closed);
-  expect(deaf.bytes.length).toBeLessThan(more);
-  expect(frames.closed).toBe(false);
+  expect(deaf.bytes.length).toBeLessThan(bytes);
+  expect([(upgraded[0] as Socket).timeout, frames.closed]).toEqual([0, false]);
   frames.socket.destroy();
-  http.server.closeAllConnections();
-  http.server.close();
 });
 
 it.each(['plain', 'TLS'])('waits for a client that reads slowly: %s', async (kind) => {
-  const bytes = 24 * 1024 * 1024;
+  const bytes = 4 * beyondBuffers;
   const certificates = await TestCertificates.create();
   const { certificate: cert, key } = await certificates.member('member');
-  const context = { cert, key };
-  const tls = { context, onRenewed: () => undefined, handshakeFailed: () => undefined };
+  const tls = { context: { cert, key }, onRenewed: () => undefined, handshakeFailed: () => undefined };
   const app = { fetch: () => new Response(new Uint8Array(bytes)) };
-  const { http, port } = await serve(app, () => undefined, kind === 'TLS' ? tls : undefined);
+  const { port, served } = await serve(app, kind === 'TLS' ? tls : undefined);
   const address = { port, host: '127.0.0.1', rejectUnauthorized: false };
   const slow = kind === 'TLS' ? connectTls(address) : connect(address);
-  let read = 0;
-  slow.on('data', ({ length }: Buffer) => {
-    // The operating system takes over megabytes at once, so Node sees a part leave now and then.
-    const isTimeToRest = Math.floor((read + length) / restAfter) > Math.floor(read / restAfter);
-    read += length;
-    if (!isTimeToRest) return;
-    slow.pause();
-    setTimeout(() => slow.resume(), stallTimeout / 6);
-  });
   slow.write('GET / HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n');
-  await new Promise((resolve) => slow.once('close', resolve));
+  const socket = await served;
+  let [read, checks] = [0, 0];
+  slow.on('data', ({ length }: Buffer) => {
+    read += length;
+    if (checks === 3 || read < checks * beyondBuffers) return;
+    checks += 1;
+    timeOut(socket);
+  });
+  await once(slow, 'close');
   expect(read).toBeGreaterThan(bytes);
-  http.server.close();
 });
 
 it('lets a request take its time as long as its client reads', async () => {
-  const chunks = 8;
-  const app = {
-    fetch: () => {
-      let sent = 0;
-      const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
-        await new Promise((resolve) => setTimeout(resolve, stallTimeout / 3));
-        controller.enqueue(new TextEncoder().encode('x'));
-        sent += 1;
-        if (sent === chunks) controller.close();
-      };
-      return new Response(new ReadableStream({ pull }));
-    },
-  };
-  const { http, port } = await serve(app, () => undefined);
-  expect(await (await fetch(`http://127.0.0.1:${port}/`)).text()).toBe('x'.repeat(chunks));
-  http.server.closeAllConnections();
-  http.server.close();
+  const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
+  const { port, served } = await serve({ fetch: () => new Response(readable) });
+  const answer = fetch(`http://127.0.0.1:${port}/`).then((response) => response.text());
+  const [socket, writer] = [await served, writable.getWriter()];
+  let nowMs = performance.now();
+  vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
+  for (let chunk = 0; chunk < 8; chunk += 1) {
+    // Each chunk restarts the idle timer, so more than its timeout passes between two checks.
+    nowMs += 0.75 * checkMs;
+    await writer.write(new TextEncoder().encode('x'));
+    nowMs += checkMs;
+    timeOut(socket);
+  }
+  await writer.close();
+  expect(await answer).toBe('x'.repeat(8));
 });

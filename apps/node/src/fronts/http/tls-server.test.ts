@@ -1,5 +1,5 @@
 import type { AddressInfo } from 'node:net';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, expect, it } from 'vitest';
 import { ConnectionLimiter } from '../../network/connection-limiter.ts';
 import { RawConnection } from '../../testing/raw-http.ts';
 import { TestCertificates } from '../../testing/test-certificates.ts';
@@ -12,7 +12,6 @@ const certificates = await TestCertificates.create();
 const { certificate, key } = await certificates.member(memberId(0));
 const ca = certificates.authority.certificate;
 
-const handshakeTimeout = 1000;
 const request = 'GET / HTTP/1.1\r\nHost: x\r\n\r\n';
 
 let http: HttpServer;
@@ -21,7 +20,8 @@ let answer: () => void;
 let failures: (string | undefined)[];
 let dialed: RawConnection[];
 
-beforeEach(async () => {
+/** By default, no handshake times out before its test does. */
+async function serve(handshakeTimeout = 600_000): Promise<void> {
   failures = [];
   dialed = [];
   const late = new Promise<void>((resolve) => (answer = resolve));
@@ -41,7 +41,7 @@ beforeEach(async () => {
   http = new HttpServer({ app: app as unknown as HttpApp, log, limiter, tls, limits, upgrade: () => undefined });
   await new Promise<void>((resolve) => http.server.listen(0, '127.0.0.1', resolve));
   port = (http.server.address() as AddressInfo).port;
-});
+}
 
 afterEach(() => {
   for (const { socket } of dialed) socket.destroy();
@@ -61,6 +61,7 @@ async function ask(): Promise<RawConnection> {
 }
 
 it('knows which connections are in use, and closes one that has not even greeted', async () => {
+  await serve();
   const asking = await ask();
   await eventually(() => http.requests === 1);
   const silent = dial();
@@ -77,6 +78,7 @@ it('knows which connections are in use, and closes one that has not even greeted
 });
 
 it('answers a request that is not encrypted, and ends what is no greeting at all', async () => {
+  await serve();
   const plain = dial();
   await plain.write(request);
   const noise = dial();
@@ -87,6 +89,7 @@ it('answers a request that is not encrypted, and ends what is no greeting at all
 });
 
 it('does not wait for a handshake that does not come', async () => {
+  await serve(100);
   const silent = dial();
   await eventually(() => silent.closed);
   expect(failures).toEqual(['ERR_TLS_HANDSHAKE_TIMEOUT']);

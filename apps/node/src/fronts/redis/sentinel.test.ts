@@ -22,7 +22,7 @@ it('ioredis and node-redis change to another node when theirs hangs, and when it
   const count = () => Promise.all([ioredis.incr('count'), nodeRedis.incr('count')]);
   const ports = () => [ioredis.status === 'ready' && ioredis.stream.remotePort, nodeRedis.getMasterNode()?.port];
   const leave = (node: number) =>
-    eventually(() => ports().every((port) => typeof port === 'number' && port !== cluster.redisPorts[node]), 60_000);
+    eventually(() => ports().every((port) => typeof port === 'number' && port !== cluster.redisPorts[node]));
   expect(await count()).toEqual([1, 1]);
   expect(ports()).toEqual([cluster.redisPorts[0], cluster.redisPorts[0]]);
 

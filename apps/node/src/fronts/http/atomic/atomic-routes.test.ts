@@ -1,6 +1,7 @@
 import { changeIdAt } from '@kv/wire';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { send } from '../../../testing/raw-http.ts';
+import { withStoppedClock } from '../../../testing/stopped-clock.ts';
 import { TestCluster } from '../../../testing/test-cluster.ts';
 
 let cluster: TestCluster;
@@ -99,7 +100,7 @@ describe('an atomic change over HTTP', () => {
       change([{ type: 'put', key: 'a', value: { text: '' }, ttl: 'soon' }]),
       change([remove], { headers: { 'if-none-match': '*' } }),
       post('default/atomic', { operations: [remove] }),
-      post('none/atomic/read', { keys: [{ key: 'a' }] }),
+      withStoppedClock(() => post('none/atomic/read', { keys: [{ key: 'a' }] })),
     ]);
     expect(answers).toMatchObject([
       { status: 400, code: 'MALFORMED_BODY' },

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { problemOf, type RawResponse, send } from '../../../testing/raw-http.ts';
+import { withStoppedClock } from '../../../testing/stopped-clock.ts';
 import { TestCluster } from '../../../testing/test-cluster.ts';
 
 let cluster: TestCluster;
@@ -189,7 +190,8 @@ describe('a batch that is none', () => {
     const get = '{"operations":[{"type":"get","key":"a"}]}';
     expect(problemOf(await post(get, { query: '?w=1' }))).toMatchObject({ code: 'UNKNOWN_PARAMETER' });
     expect(problemOf(await post(get, { query: '?timeout=0' }))).toMatchObject({ code: 'INVALID_PARAMETER' });
-    expect(problemOf(await post(get, { keyspace: 'none' }))).toMatchObject({ status: 404, code: 'UNKNOWN_KEYSPACE' });
+    const unknown = await withStoppedClock(() => post(get, { keyspace: 'none' }));
+    expect(problemOf(unknown)).toMatchObject({ status: 404, code: 'UNKNOWN_KEYSPACE' });
   });
 });
 

@@ -18,7 +18,7 @@ it.concurrent('a node whose disk hangs tells probes, HTTP and Redis clients and 
   using redis = new RespClient(cluster.redisPorts[0]!);
   try {
     writeFileSync(cluster.hangFile(0), '');
-    await eventually(() => !member.ready, 60_000);
+    await eventually(() => !member.ready);
     for (const path of ['/readyz', '/readyz?healthy', '/v1/keyspaces/default/keys/a']) {
       expect(await ask(path)).toMatch(/^503 .*its disk does not answer a sync/);
     }
@@ -30,7 +30,7 @@ it.concurrent('a node whose disk hangs tells probes, HTTP and Redis clients and 
       expect.stringMatching(/^-TRYAGAIN .*stepped back/),
     ]);
     rmSync(cluster.hangFile(0));
-    await eventually(() => member.ready, 60_000);
+    await eventually(() => member.ready);
     expect(await ask('/readyz?healthy')).toBe('200 ready\n');
     expect(await redis.send('PING')).toBe('+PONG');
   } finally {
@@ -44,7 +44,7 @@ it.concurrent('a node without a majority passes /readyz, so that a cluster can s
   const ask = asker(cluster);
   using redis = new RespClient(cluster.redisPorts[0]!);
   try {
-    await eventually(() => cluster.node(0).member.health.problems.length > 0, 60_000);
+    await eventually(() => cluster.node(0).member.health.problems.length > 0);
     expect(await ask('/readyz')).toBe('200 ready\n');
     expect(await ask('/readyz?healthy')).toMatch(/^503 .*does not hear a majority/);
     expect(await redis.send('PING')).toMatch(/^-MASTERDOWN .*does not hear a majority/);

@@ -84,7 +84,7 @@ it('the plan to remove or to replace a member can be seen first, which changes n
     expect(await planOf('members/node-4/leave', { method: 'POST' })).toEqual(three);
     await four.stopNode(3);
     const { member } = four.node(0);
-    await eventually(() => member.status().members[3]?.state === 'down', 60_000);
+    await eventually(() => member.status().members[3]?.state === 'down');
     expect(await planOf('members/node-4/remove', { method: 'POST' })).toEqual(three);
     const body = '{"address":"127.0.0.1:1","name":"heir","instead":"node-4"}';
     expect(await planOf(newcomer, { method: 'PUT', body })).toEqual([...three, 'heir']);

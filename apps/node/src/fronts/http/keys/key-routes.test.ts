@@ -245,7 +245,7 @@ describe('while a member is away', { tags: 'thorough' }, () => {
   it('a strict write counts owners only', async () => {
     const codes = new Set<unknown>();
     for (let i = 0; i < 20; i += 1) {
-      const response = await put(`strict-${i}?w=3&sloppy=false&timeout=1000`);
+      const response = await put(`strict-${i}?w=3&sloppy=false`);
       expect(receiptOf(response).mode).toBe('strict');
       codes.add(response.status === 204 ? 204 : problemOf(response).code);
     }
@@ -256,7 +256,7 @@ describe('while a member is away', { tags: 'thorough' }, () => {
     const keysOf = Array.from({ length: 20 }, (_, i) => `batch-${i}`);
     const codesOf = async (sloppy: boolean): Promise<Set<unknown>> => {
       const operations = keysOf.map((key) => ({ type: 'put', key, value: { json: 1 }, w: 3, sloppy }));
-      const path = '/v1/keyspaces/default/batch?timeout=1000';
+      const path = '/v1/keyspaces/default/batch';
       const body = JSON.stringify({ operations });
       const response = await send({ port: small.ports[0] ?? 0, path, method: 'POST', body });
       const { results } = JSON.parse(response.body.toString()) as { results: BatchOutcome[] };

@@ -1,6 +1,7 @@
 import { changeIdAt } from '@kv/wire';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { send } from '../../../testing/raw-http.ts';
+import { withStoppedClock } from '../../../testing/stopped-clock.ts';
 import { TestCluster } from '../../../testing/test-cluster.ts';
 
 /** The parts of an answer that these tests check. */
@@ -51,7 +52,7 @@ describe('keyspaces over HTTP', () => {
       json: { code: 'CONFIRMATION_NEEDED' },
     });
     expect((await ask('DELETE', '/v1/keyspaces/orders?confirm=orders', undefined, { node: 2 })).status).toBe(204);
-    expect(await ask('PUT', '/v1/keyspaces/orders/keys/a', 'text', { node: 2 })).toMatchObject({
+    expect(await withStoppedClock(() => ask('PUT', '/v1/keyspaces/orders/keys/a', 'text', { node: 2 }))).toMatchObject({
       status: 404,
       json: { code: 'UNKNOWN_KEYSPACE' },
     });
@@ -132,6 +133,6 @@ describe('keyspaces over HTTP', () => {
     ['PUT', '/v1/keyspaces/x/', {}, 404, 'NOT_FOUND'],
     ['POST', '/v1/keyspaces/x', {}, 405, 'METHOD_NOT_ALLOWED'],
   ])('%s %s %j is refused: %i %s', async (method, path, body, status, code) => {
-    expect(await ask(method, path, body)).toMatchObject({ status, json: { code } });
+    expect(await withStoppedClock(() => ask(method, path, body))).toMatchObject({ status, json: { code } });
   });
 });

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { problemOf, type RawRequest, type RawResponse, send } from '../../../testing/raw-http.ts';
+import { withStoppedClock } from '../../../testing/stopped-clock.ts';
 import { TestCluster } from '../../../testing/test-cluster.ts';
 
 let cluster: TestCluster;
@@ -207,7 +208,9 @@ describe('a scan that is asked for wrongly', () => {
   });
 
   it('of a keyspace that is not there', async () => {
-    const response = await send({ port: cluster.ports[0] ?? 0, path: '/v1/keyspaces/nowhere/keys' });
+    const response = await withStoppedClock(() =>
+      send({ port: cluster.ports[0] ?? 0, path: '/v1/keyspaces/nowhere/keys' }),
+    );
     expect(problemOf(response)).toMatchObject({ status: 404, code: 'UNKNOWN_KEYSPACE' });
   });
 });
@@ -218,10 +221,10 @@ describe('a scan with too few nodes', () => {
     try {
       await small.stopNode(1);
       const ask = (query: string) => send({ port: small.ports[0] ?? 0, path: `${keys}?${query}` });
-      const problem = problemOf(await ask('timeout=2000'));
+      const problem = problemOf(await ask(''));
       expect(problem).toMatchObject({ status: 503, code: 'TOO_FEW_REPLICAS', needed: 2 });
       expect(problem['receipt']).toMatchObject({ needed: 2 });
-      expect((await ask('r=1&timeout=2000')).status).toBe(200);
+      expect((await ask('r=1')).status).toBe(200);
     } finally {
       await small.close();
     }

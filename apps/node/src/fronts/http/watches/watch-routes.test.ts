@@ -1,5 +1,6 @@
 import { connect } from '@kv/client-sdk';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { withStoppedClock } from '../../../testing/stopped-clock.ts';
 import { TestCluster } from '../../../testing/test-cluster.ts';
 
 let cluster: TestCluster;
@@ -129,7 +130,7 @@ describe('GET …/watch/{key}', () => {
   });
 
   it('refuses a bad request with a problem, and answers HEAD', async () => {
-    expect(await codeOf('none/watch/a')).toEqual([404, 'UNKNOWN_KEYSPACE']);
+    expect(await withStoppedClock(() => codeOf('none/watch/a'))).toEqual([404, 'UNKNOWN_KEYSPACE']);
     expect(await codeOf('default/watch/')).toEqual([400, 'KEY_EMPTY']);
     expect(await codeOf(`default/watch/${'k'.repeat(4097)}`)).toEqual([400, 'KEY_TOO_LONG']);
     expect(await codeOf('default/watch/a?r=1')).toEqual([400, 'UNKNOWN_PARAMETER']);
@@ -141,7 +142,7 @@ describe('GET …/watch/{key}', () => {
     const gone = await open(2, 'default/watch/a');
     expect(admission.watchBytes).toBeGreaterThan(0);
     await gone.close();
-    await expect.poll(() => admission.watchBytes, { timeout: 10_000 }).toBe(0);
+    await expect.poll(() => admission.watchBytes).toBe(0);
     const stream = await open(2, 'default/watch/a');
     await stream.next();
     await cluster.stopNode(2);
