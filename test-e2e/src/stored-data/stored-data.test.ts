@@ -5,7 +5,9 @@ import { fileURLToPath } from 'node:url';
 import { LocalCluster } from '@kv/local-cluster';
 import { expect, it } from 'vitest';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
+import { presentProgram, unpackRelease } from '../upgrade/release.ts';
 import { type KeptAnswer, readAnswer, sampleFile } from './kept-answers.ts';
+import { writeSample } from './write-sample.ts';
 
 const samples = fileURLToPath(new URL('../../testdata/stored-data', import.meta.url));
 const commits = (await readdir(samples, { withFileTypes: true })).flatMap((entry) =>
@@ -26,21 +28,30 @@ it.each(commits.filter((commit) => ![oldestRelease, ...unreleased].includes(comm
 );
 it.each(unreleased)(title, { tags: 'soak' }, expectSampleOpens);
 
+it('release 0.6.0 opens what a cluster of this release stored', { tags: 'thorough' }, async () => {
+  await using folder = await makeTemporaryFolder();
+  const data = join(folder.path, 'data');
+  await writeSample(presentProgram, data);
+  await expectAnswers(data, (await unpackRelease('0.6.0', folder.path)).program);
+});
+
 async function expectSampleOpens(commit: string): Promise<void> {
   await using folder = await makeTemporaryFolder();
   await cp(join(samples, commit), folder.path, { recursive: true });
-  const kept = JSON.parse(await readFile(join(folder.path, sampleFile), 'utf8')) as KeptAnswer[];
+  await expectAnswers(folder.path, presentProgram);
+}
+
+async function expectAnswers(data: string, program: string): Promise<void> {
+  const kept = JSON.parse(await readFile(join(data, sampleFile), 'utf8')) as KeptAnswer[];
   expect(kept.length).toBeGreaterThan(20);
-  await using cluster = await LocalCluster.start({ data: folder.path, port: 'free' });
+  await using cluster = await LocalCluster.start({ data, port: 'free', program });
   await cluster.waitReady();
   for (const node of cluster.nodes) {
     const keyspaces = `http://${node.address}/v1/keyspaces`;
     for (const answer of kept) {
       // Hints soon bring a member the writes that it missed.
       await expect
-        .poll(async () => comparable(await readAnswer(keyspaces, answer.path, ownCopy(answer.path))), {
-          timeout: 30_000,
-        })
+        .poll(async () => comparable(await readAnswer(keyspaces, answer.path, ownCopy(answer.path))))
         .toEqual(comparable(answer));
     }
   }

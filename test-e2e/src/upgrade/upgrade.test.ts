@@ -1,4 +1,4 @@
-/** Nodes of the last release become nodes of this one, one after the other, while clients of both releases work. */
+/** Nodes of an earlier release become nodes of this one, one after the other, while clients of both releases work. */
 // @module-tag thorough
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ import { expectCallsWithoutLocksWork, expectNewCallsWork } from './new-calls.ts'
 import { install, presentProgram, unpackRelease } from './release.ts';
 
 const title = 'upgrades %s under load, rolls a node back before the last one is upgraded, and no call fails';
-it.each(['0.5.0'])(title, { timeout: 300_000 }, upgradeFrom);
+it.each(['0.6.0', '0.5.0'])(title, { timeout: 300_000 }, upgradeFrom);
 it.each(['0.4.0'])(title, { timeout: 300_000, tags: 'soak' }, upgradeFrom);
 
 async function upgradeFrom(version: string): Promise<void> {
@@ -56,7 +56,9 @@ async function upgradeFrom(version: string): Promise<void> {
   await load.readBack();
   expect(load.complaints).toEqual([]);
   await expectCallsWithoutLocksWork(now);
-  await expect(restartAs(1, release.program)).rejects.toThrow('needed an identity file of version 1, got 2');
+  if (version < '0.6.0') {
+    await expect(restartAs(1, release.program)).rejects.toThrow('needed an identity file of version 1, got 2');
+  }
 }
 
 /** Runs `kv backup --follow` until `restore` replaces all keyspaces by what it has copied. */

@@ -1,0 +1,56 @@
+/** This release has no stored format that 0.6.0 lacks, so a cluster can return to 0.6.0 after the upgrade has ended. */
+// @module-tag thorough
+import { execFile } from 'node:child_process';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { connect } from '@kv/client-sdk';
+import { LocalCluster } from '@kv/local-cluster';
+import { expect, it } from 'vitest';
+import { kvScript } from '../bundled-command.ts';
+import { kinds, MixedLoad } from '../load/mixed-load.ts';
+import { makeTemporaryFolder } from '../temporary-folder.ts';
+import { expectNewCallsWork } from './new-calls.ts';
+import { install, presentProgram, unpackRelease } from './release.ts';
+
+it('rolls a cluster of this release back to 0.6.0 under load, and 0.6.0 restores what this release backs up', {
+  timeout: 300_000,
+}, async () => {
+  await using folder = await makeTemporaryFolder();
+  const release = await unpackRelease('0.6.0', folder.path);
+  const program = join(folder.path, 'node.js');
+  await install(presentProgram, program);
+  const data = join(folder.path, 'data');
+  await using cluster = await LocalCluster.start({ nodes: 3, port: 'free', data, program });
+  await cluster.waitReady();
+  for (const { name } of cluster.nodes) {
+    await expect.poll(() => readFile(join(data, name, 'node.log'), 'utf8')).toContain('formats-upgraded');
+  }
+  const url = `kv://${cluster.nodes.map(({ address }) => address).join(',')}?timeout=60000ms`;
+  await using client = await connect(url);
+  await using load = new MixedLoad([{ name: 'present', client }]);
+  const expectClientWorks = async (): Promise<void> => {
+    const { done } = load;
+    await expect.poll(() => load.done).toBeGreaterThan(done + 100);
+    await expectNewCallsWork(client);
+  };
+  await load.start();
+  await expectClientWorks();
+
+  await install(release.program, program);
+  for (const node of cluster.nodes) {
+    await node.restart();
+    await cluster.waitReady();
+    await expectClientWorks();
+  }
+  await load.stop();
+  await load.readBack();
+
+  const run = (...args: string[]) =>
+    promisify(execFile)(process.execPath, args, { env: { ...process.env, KV_URL: url } });
+  const backups = join(folder.path, 'backups');
+  await run(kvScript, 'backup', '--to', backups);
+  await run(release.command, 'restore', '--from', backups, ...kinds.flatMap((name) => ['--keyspace', name]));
+  await load.readBack();
+  expect(load.complaints).toEqual([]);
+});
