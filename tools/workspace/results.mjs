@@ -38,6 +38,7 @@ export function readCheck(name, code, output) {
  * @typedef {object} VitestTest
  * @property {string} fullName
  * @property {string} status
+ * @property {string[]} [tags]
  * @property {{ isLeftOut?: boolean, warning?: string }} [meta] `isLeftOut` is true for a test that is left to CI or to the soak
  */
 
@@ -46,12 +47,13 @@ export function readCheck(name, code, output) {
  * @param {VitestReport | undefined} report undefined when Vitest wrote none
  * @param {number} code Vitest's exit code
  * @param {string} output Vitest's whole output
+ * @param {boolean} [isLongOnly] true if Vitest was told to skip the tests without the tag `thorough`
  * @returns {Results}
  */
-export function readVitestResults(project, report, code, output) {
+export function readVitestResults(project, report, code, output, isLongOnly = false) {
   const files = report?.testResults ?? [];
   const found = files.flatMap((file) => file.assertionResults);
-  const tests = found.filter(({ meta }) => meta?.isLeftOut !== true);
+  const tests = found.filter((test) => test.meta?.isLeftOut !== true && (!isLongOnly || isLong(test)));
   const passed = tests.filter(({ status }) => status === 'passed').length;
   const failures = tests
     .filter(({ status }) => status === 'failed')
@@ -72,6 +74,40 @@ export function readVitestResults(project, report, code, output) {
     failures.push({ name, output: lastLines(output) });
   }
   return { passed, failures, skipped };
+}
+
+/** @param {VitestTest} test */
+function isLong({ tags = [] }) {
+  return tags.includes('thorough') && !tags.includes('soak');
+}
+
+/**
+ * @param {VitestReport | undefined} report
+ * @returns {Record<string, number>} how many long tests each file has, whether they ran or not
+ */
+export function countLongTests(report) {
+  const counts = (report?.testResults ?? []).map(({ name, assertionResults }) => ({
+    name,
+    count: assertionResults.filter(isLong).length,
+  }));
+  return Object.fromEntries(counts.filter(({ count }) => count > 0).map(({ name, count }) => [name, count]));
+}
+
+/** @typedef {Results & { longTests: Record<string, number> }} RunResults what one run of `npm test` saves */
+
+/**
+ * The result of CI. A skipped test fails it, and so does a test that the quick run left out and the long run did not find.
+ *
+ * @param {RunResults | undefined} quick undefined if the run ended without saving its results
+ * @param {RunResults | undefined} long the same
+ * @returns {Results}
+ */
+export function sumBothRuns(quick, long) {
+  const unfinished = (/** @type {string} */ command) => readCheck(`${command} ended without results`, 1, '');
+  const lost = Object.entries((long && quick?.longTests) ?? {})
+    .filter(([file, count]) => (long?.longTests[file] ?? 0) < count)
+    .map(([file]) => readCheck(`${file} has long tests that neither run has started`, 1, ''));
+  return sumResults([quick ?? unfinished('npm test'), long ?? unfinished('npm test -- --long'), ...lost], true);
 }
 
 /**
@@ -118,15 +154,28 @@ export function describeWarnings(report) {
 
 /**
  * @param {readonly FileTime[]} times
+ * @param {number} count how many files to list
  * @returns {string[]}
  */
-export function describeSlowest(times) {
-  const slowest = times.toSorted((a, b) => b.ms - a.ms).slice(0, 20);
+export function describeSlowest(times, count) {
+  const slowest = times.toSorted((a, b) => b.ms - a.ms).slice(0, count);
   const rows = slowest.map(
     ({ file, ms, isBackground }) =>
       `${(ms / 1000).toFixed(0).padStart(5)} s  ${file}${isBackground === true ? ' (in the background)' : ''}`,
   );
   return ['the slowest files:', ...rows];
+}
+
+/**
+ * @param {Record<string, number>} longTests by file
+ * @returns {string[]}
+ */
+export function describeLeftOut(longTests) {
+  const count = Object.values(longTests).reduce((sum, each) => sum + each, 0);
+  return [
+    `left out ${count} long tests: most that start processes, browsers, packaging, upgrades, long simulations and planted bugs`,
+    'to run them, as CI does: npm test -- --long',
+  ];
 }
 
 /**

@@ -60,22 +60,34 @@ const folderParts = {
 
 /**
  * @param {readonly import('./places.mjs').Project[]} projects
+ * @param {(folder: string) => string[]} [filesOf] selects files of a project, relative to its folder; default: all files run
  * @returns {Part[]} in the order in which they start
  */
-export function planParts(projects) {
+export function planParts(projects, filesOf) {
   const order = [...withRealClocks, ...inBackground];
   const rank = (/** @type {Part} */ { name }) => (order.includes(name) ? order.indexOf(name) : order.length);
-  return projects.flatMap(splitByFolders).sort((a, b) => rank(a) - rank(b));
+  return projects
+    .flatMap((project) => splitByFolders(project, filesOf?.(project.folder)))
+    .sort((a, b) => rank(a) - rank(b));
 }
 
 /**
  * @param {import('./places.mjs').Project} project
+ * @param {readonly string[]} [files]
  * @returns {Part[]}
  */
-function splitByFolders({ name: project, folder }) {
+function splitByFolders({ name: project, folder }, files) {
   const parts = Object.entries(folderParts[project] ?? {});
   /** @type {(name: string, filter: readonly string[]) => Part} */
   const part = (name, filter) => ({ name, folder, filter, isBackground: inBackground.includes(name) });
+  if (files !== undefined) {
+    const nameOf = (/** @type {string} */ file) => {
+      const [name] = parts.find(([, folders]) => folders.some((each) => file.startsWith(`src/${each}/`))) ?? [];
+      return name === undefined ? project : `${project}-${name}`;
+    };
+    const filesIn = (/** @type {string} */ name) => files.filter((file) => nameOf(file) === name);
+    return [...new Set(files.map(nameOf))].map((name) => part(name, filesIn(name)));
+  }
   const others = parts.flatMap(([, folders]) => folders.map((each) => `--exclude=src/${each}/**`));
   const only = (/** @type {readonly string[]} */ folders) => folders.map((each) => `src/${each}/`);
   return [part(project, others), ...parts.map(([name, folders]) => part(`${project}-${name}`, only(folders)))];

@@ -56,8 +56,9 @@ class Cluster {
 const bounds = { minMembers: 3, maxMembers: 6, operations: 300 };
 
 describe('over time', () => {
-  it.each(process.env['KV_THOROUGH'] === undefined ? [1] : [1, 2, 3])(
+  it.each([1, 2, 3])(
     'follows 20 hours of noisy load only where it really changes (%i)',
+    { tags: 'thorough' },
     (seed) => {
       const draw = drawing(seed);
       const levels = [600, 1300, 600, 1000, 2600];

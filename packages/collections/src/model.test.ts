@@ -131,10 +131,13 @@ class Program {
   }
 }
 
-const usualSeeds = process.env['KV_THOROUGH'] === '1' ? 6 : 2;
-const seeds = Array.from({ length: process.env['KV_SOAK'] === undefined ? usualSeeds : 20 }, (_, n) => n + 1);
+const seeds = Array.from({ length: process.env['KV_SOAK'] === undefined ? 6 : 20 }, (_, n) => n + 1);
 
-it.each(seeds)('the database behaves like a Map, with seed %i', async (seed) => {
+const title = 'the database behaves like a Map, with seed %i';
+it.each(seeds.slice(0, 1))(title, compareWithMap);
+it.each(seeds.slice(1))(title, { tags: 'thorough' }, compareWithMap);
+
+async function compareWithMap(seed: number): Promise<void> {
   const programs = [new Program(), new Program(), new Program()];
   let model: Model = { users: new Map(), stock: 0 };
   let newest = 0;
@@ -183,4 +186,4 @@ it.each(seeds)('the database behaves like a Map, with seed %i', async (seed) => 
   db.mail.work((job) => done.push(job), { concurrency: 4 });
   await expect.poll(() => store.keys('mail.due'), { timeout: 60_000 }).toEqual([]);
   expect(done.sort()).toEqual(jobs.sort());
-});
+}

@@ -17,9 +17,10 @@ const inSoak = <T>(...seeds: T[]): T[] => (isSoak ? seeds : []);
 
 const knownSeeds = readKnownSeeds();
 
-/** One bug of each scenario shows that its checkers work. The soak searches for all of them, and so does a renewal of the seeds. */
-const oneOfEachScenario = [
+/** CI searches for these bugs, at least one in each scenario. The soak searches for all, and so does a renewal of the seeds. */
+const bugsOfCi = [
   'admits-everything',
+  'background-goes-first',
   'context-not-kept',
   'counts-ack-twice',
   'forgets-given-watermark',
@@ -27,14 +28,13 @@ const oneOfEachScenario = [
   'heals-without-room',
   'ignores-bounds',
   'no-sync-before-ack',
+  'passes-send-queue',
   'serves-earlier-names',
   'watch-reads-one-owner',
   'watchers-read-apart',
   'writes-over-intents',
 ];
-/** A run takes long to reach the checkers of `recovery`, and those of the last phase of `overload`. */
-const lateBugs = process.env['KV_THOROUGH'] === undefined ? [] : ['passes-send-queue', 'background-goes-first'];
-const searchedBugs = plantedBugs.filter(({ name }) => isSoak || [...oneOfEachScenario, ...lateBugs].includes(name));
+const searchedBugs = plantedBugs.filter(({ name }) => isSoak || bugsOfCi.includes(name));
 
 const cleanRuns = new Map<string, Promise<SeedResult>>();
 
@@ -80,7 +80,9 @@ describe('runSeed', () => {
     expect(ambushes).toBeGreaterThan(2);
   });
 
-  it('sets a folder back wherever that is planned, also while servers join and leave', async () => {
+  it('sets a folder back wherever that is planned, also while servers join and leave', {
+    tags: 'thorough',
+  }, async () => {
     for (const seed of [676, ...inSoak(6, 69)]) {
       expect(new Simulation({ scenario: 'membership', seed }).plan.map(({ kind }) => kind)).toContain('set-back');
       const { violations, faults } = await runClean('membership', seed);
@@ -160,7 +162,7 @@ describe('runSeed', () => {
     expect((await runClean('membership', 720_108)).violations).toEqual([]);
   });
 
-  it('repeats a run for the same seed, and differs for another', async () => {
+  it('repeats a run for the same seed, and differs for another', { tags: 'thorough' }, async () => {
     // This seed has watchers, a bank and renames.
     const lines: string[][] = [[], []];
     const [first, again] = [
@@ -198,7 +200,7 @@ describe('runSeed', () => {
     expect(Object.keys(knownSeeds), 'npm run simulate -- --renew-seeds stale').toEqual(names);
   });
 
-  it.for(searchedBugs)('finds a node that $wrong', async (bug, { task }) => {
+  it.for(searchedBugs)('finds a node that $wrong', { tags: 'thorough' }, async (bug, { task }) => {
     const scenario = scenarioOf(bug);
     const run: RunBug = (seed, isPlanted) =>
       isPlanted ? runSeed({ scenario, seed, bug, stopsEarly: true }) : runClean(scenario, seed, bug);
@@ -219,7 +221,7 @@ describe('runSeed', () => {
     expect(virtualMs).toBeLessThan(20_000);
   });
 
-  it('leaves out the faults that it is told to', async () => {
+  it('leaves out the faults that it is told to', { tags: 'thorough' }, async () => {
     const seed = 387;
     expect((await runClean('mixed', seed)).faults.crash.fired).toBeGreaterThan(0);
     // An ambush may crash a node, too.

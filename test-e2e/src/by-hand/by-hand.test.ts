@@ -1,4 +1,5 @@
 /** What the README tells a user to do by hand, done by hand: curl through one node and back through another. */
+// @module-tag thorough
 import { execFile, execFileSync } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
 /** The packed client in Node, Bun, Deno, Chromium and workerd. They run at the same time, against one cluster. */
+// @module-tag thorough
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';

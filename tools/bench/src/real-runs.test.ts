@@ -1,4 +1,5 @@
 /** All tests that run a suite of the bench. CI runs those of `cluster`, and the soak runs the others. */
+// @module-tag thorough
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -59,14 +60,14 @@ describe('the suite cluster', () => {
     }
   });
 
-  it.runIf(canRun('wrk'))('measures HTTP (needs wrk)', { tags: 'thorough' }, async () => {
+  it.runIf(canRun('wrk'))('measures HTTP (needs wrk)', async () => {
     const asked = request(['http-get', 'http-put'], { engines: ['hono'] });
     const { samples, failures } = await runCampaign(asked, silent, signal);
     expect(failures).toEqual([]);
     expect(samples.map(({ measurement }) => measurement.operations > 0)).toEqual([true, true]);
   });
 
-  it('reports a system that does not start, and goes on with the others', { tags: 'thorough' }, async () => {
+  it('reports a system that does not start, and goes on with the others', async () => {
     vi.stubEnv('PATH', '/nowhere');
     onTestFinished(() => void vi.unstubAllEnvs());
     const asked = request(['put'], { engines: ['redis', 'ceiling'] });
@@ -76,9 +77,7 @@ describe('the suite cluster', () => {
     expect(samples).toMatchObject([{ engine: 'ceiling' }]);
   });
 
-  it('leaves its finished tables, but no process and no data, when it is interrupted', {
-    tags: 'thorough',
-  }, async () => {
+  it('leaves its finished tables, but no process and no data, when it is interrupted', {}, async () => {
     const interrupted = new AbortController();
     const tables: number[] = [];
     const listener: CampaignListener = {

@@ -1,5 +1,5 @@
 /** The smaller npm scripts: each installs and builds what it needs quietly, then becomes the program that it runs. */
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from '../build.mjs';
@@ -8,6 +8,8 @@ import { install } from '../install.mjs';
 import { listProjects, root } from '../places.mjs';
 import { createProgress } from '../progress.mjs';
 import { Refusal } from '../refusal.mjs';
+import { reportBothRuns } from '../saved-results.mjs';
+import { listTaggedFiles } from '../tagged-files.mjs';
 import { showTool } from '../tools.mjs';
 import { main as packPackages } from './pack-packages.mjs';
 
@@ -45,6 +47,7 @@ const tasks = {
   },
   // `main` has done it.
   install: () => Promise.resolve(0),
+  count: () => Promise.resolve(reportBothRuns()),
   soak,
   pack: packPackages,
   format: () => showTool('biome', ['format', '--write', '.']),
@@ -157,12 +160,7 @@ async function soak(argv, progress) {
 
 /** @returns {{ folder: string, file: string }[]} the files that have tests with the tag `soak`, and the folders of their projects */
 export function listSoakFiles() {
-  const hasTag = (/** @type {string} */ path) => /tags: .*'soak'|@module-tag\ssoak/.test(readFileSync(path, 'utf8'));
-  return listProjects().flatMap(({ folder }) =>
-    readdirSync(join(root, folder, 'src'), { recursive: true, encoding: 'utf8' })
-      .filter((file) => file.endsWith('.test.ts') && hasTag(join(root, folder, 'src', file)))
-      .map((file) => ({ folder, file: `src/${file}` })),
-  );
+  return listProjects().flatMap(({ folder }) => listTaggedFiles(folder, 'soak').map((file) => ({ folder, file })));
 }
 
 /** A long test that exceeds this limit is stuck, and must not hold up the others. */

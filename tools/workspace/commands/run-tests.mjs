@@ -1,6 +1,7 @@
 /**
  * `npm test`: all checks in one command and one count. The compiler builds and checks types first. Then references
- * between projects, format, lint and the tests of every project run, as `schedule.mjs` arranges them.
+ * between projects, format, lint and the tests of every project run, as `schedule.mjs` arranges them. The tests with
+ * the tag `thorough` are left out. `--long` runs only those, and `KV_THOROUGH` adds them to the others.
  */
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,7 +10,9 @@ import { listProjects, readJson, root, scratch } from '../places.mjs';
 import { createProgress } from '../progress.mjs';
 import { Refusal } from '../refusal.mjs';
 import {
+  countLongTests,
   describeCount,
+  describeLeftOut,
   describeResults,
   describeSlowest,
   describeWarnings,
@@ -17,13 +20,16 @@ import {
   readVitestResults,
   sumResults,
 } from '../results.mjs';
+import { saveResults } from '../saved-results.mjs';
 import { planParts, runParts } from '../schedule.mjs';
+import { listTaggedFiles } from '../tagged-files.mjs';
 import { runTool } from '../tools.mjs';
 import { bundlePackages } from './bundle-packages.mjs';
 
 /** @typedef {import('../results.mjs').Results} Results */
 /** @typedef {import('../results.mjs').FileTime} FileTime */
-/** @typedef {Results & { times: readonly FileTime[], warnings: readonly string[] }} TestResults */
+/** @typedef {import('../saved-results.mjs').Selection} Selection */
+/** @typedef {import('../results.mjs').RunResults & { times: readonly FileTime[], warnings: readonly string[] }} TestResults */
 
 const progress = createProgress({ stream: process.stdout });
 
@@ -36,25 +42,42 @@ const backgroundTestMs = 20 * 60_000;
 /** The only tests that reach a server outside this machine: the npm registry. */
 const installing = 'test-e2e-packages';
 
+/** @type {Results} */
+const nothing = { passed: 0, failures: [], skipped: [] };
+
 /** @param {string[]} argv */
 export async function main(argv) {
-  if (argv.some((argument) => argument !== '--no-skips')) {
-    throw new Refusal('npm test runs everything; to test one project: npx nx test NAME');
+  if (argv.some((argument) => !['--long', '--no-skips'].includes(argument))) {
+    throw new Refusal('npm test takes only --long and --no-skips; to test one project: npx nx test NAME');
   }
+  const selection = selectionOf(argv);
+  const isLongOnly = selection === 'long';
   await install(progress);
   const built = await show('build, types and bundles', buildAll);
   // After a failed build, `dist` may be out of date.
   const isBuilt = built.failures.length === 0;
-  const rules = show('references, format and lint', checkRules);
+  const rules = isLongOnly ? Promise.resolve(nothing) : show('references, format and lint', checkRules);
   // An interrupt may reject it long before it is awaited.
   rules.catch(() => undefined);
-  const tests = await runParts(planParts(listProjects()), async (part) => {
+  const parts = planParts(listProjects(), isLongOnly ? (folder) => listTaggedFiles(folder, 'thorough') : undefined);
+  const tests = await runParts(parts, async (part) => {
     // These tests write Nx's graph of projects, which lint reads.
     if (part.name === 'workspace') await rules;
-    return show(`tests of ${part.name}`, () => runTests(part, isBuilt));
+    return show(`tests of ${part.name}`, () => runTests(part, isBuilt, isLongOnly));
   });
-  const total = sumResults([built, await rules, ...tests], argv.includes('--no-skips'));
-  return report(total, tests);
+  // The quick run has counted the build.
+  const builds = isLongOnly ? { ...built, passed: 0 } : built;
+  const total = sumResults([builds, await rules, ...tests], argv.includes('--no-skips'));
+  return report(selection, total, tests);
+}
+
+/**
+ * @param {readonly string[]} argv
+ * @returns {Selection}
+ */
+function selectionOf(argv) {
+  if (argv.includes('--long')) return 'long';
+  return (process.env['KV_THOROUGH'] ?? process.env['KV_SOAK']) === undefined ? 'quick' : 'all';
 }
 
 async function buildAll() {
@@ -102,19 +125,23 @@ async function checkWith(name, tool, argv, options) {
 /**
  * @param {import('../schedule.mjs').Part} part
  * @param {boolean} isBuilt true if the tests can use the built files and the bundles
+ * @param {boolean} isLongOnly
  * @returns {Promise<TestResults>}
  */
-async function runTests({ name, folder, filter, isBackground }, isBuilt) {
-  const [reportFile, timesFile] = [join(scratch, `test-${name}.json`), join(scratch, `times-${name}.json`)];
+async function runTests({ name, folder, filter, isBackground }, isBuilt, isLongOnly) {
+  const label = isLongOnly ? `long-${name}` : name;
+  const [reportFile, timesFile] = [join(scratch, `test-${label}.json`), join(scratch, `times-${label}.json`)];
   for (const file of [reportFile, timesFile]) rmSync(file, { force: true });
   const options = ['run', '--allowOnly=false', '--passWithNoTests=false', '--maxWorkers=1'];
   if (isBuilt) options.push('--mode=built');
+  if (isLongOnly) options.push('--tagsFilter=thorough');
   if (isBackground) options.push(`--testTimeout=${backgroundTestMs}`, `--hookTimeout=${backgroundTestMs}`);
   const reporters = ['default', 'json', join(root, 'tools/workspace/file-times.mjs')].map(
     (each) => `--reporter=${each}`,
   );
   const env = {
     KV_FILE_TIMES: timesFile,
+    ...(isLongOnly && { KV_THOROUGH: '1' }),
     // The tests start hundreds of processes. The bundled node starts sooner, and is the one that users run.
     ...(isBuilt && { KV_NODE_PROGRAM: join(root, 'dist/cli/node.js') }),
     // With this variable, every process reads all root certificates at its start.
@@ -122,26 +149,29 @@ async function runTests({ name, folder, filter, isBackground }, isBuilt) {
   };
   const argv = [...options, ...filter, ...reporters, `--outputFile.json=${reportFile}`];
   const settings = { cwd: join(root, folder), env, limitMs: longestTestRunMs, isBackground };
-  const { code, output } = await runTool('vitest', argv, `test-${name}.log`, settings);
+  const { code, output } = await runTool('vitest', argv, `test-${label}.log`, settings);
   const vitestReport = existsSync(reportFile) ? readJson(reportFile) : undefined;
   /** @type {FileTime[]} */
   const times = existsSync(timesFile) ? readJson(timesFile) : [];
   return {
-    ...readVitestResults(name, vitestReport, code, output),
+    ...readVitestResults(name, vitestReport, code, output, isLongOnly),
+    longTests: countLongTests(vitestReport),
     times: times.map((time) => ({ ...time, isBackground })),
     warnings: describeWarnings(vitestReport),
   };
 }
 
 /**
+ * @param {Selection} selection
  * @param {Results} total
  * @param {readonly TestResults[]} tests
  */
-function report(total, tests) {
+function report(selection, total, tests) {
+  const longTests = Object.fromEntries(tests.flatMap((results) => Object.entries(results.longTests)));
+  saveResults(selection, { ...total, longTests });
+  const times = tests.flatMap((results) => results.times);
   const remarks =
-    process.env['KV_THOROUGH'] === undefined
-      ? ['CI also runs the long tests and more cases of the others: KV_THOROUGH=1 npm test']
-      : describeSlowest(tests.flatMap(({ times }) => times));
+    selection === 'quick' ? [...describeSlowest(times, 5), ...describeLeftOut(longTests)] : describeSlowest(times, 20);
   const warnings = tests.flatMap((results) => results.warnings);
   for (const line of [...remarks, ...warnings, ...describeResults(total)]) progress.line(line);
   return total.failures.length === 0 ? 0 : 1;

@@ -31,6 +31,12 @@ describe('source files', () => {
     expect(sources.filter((path) => !pattern.test(path))).toEqual([]);
   });
 
+  // CI runs a test without the tag `thorough` only in plain `npm test`, so it would never run the other variant.
+  it('select long tests by their tag, and not by reading its variable', () => {
+    const readers = sources.filter((path) => /env\W+KV_THOROUGH/.test(read(path)));
+    expect(readers).toEqual(['tools/workspace/commands/run-tests.mjs', 'vitest.config.base.mts']);
+  });
+
   it('carry no unfinished business', () => {
     const marks = new RegExp(
       ['TO', 'FIX', 'XX'].map((start, index) => `\\b${start}${['DO', 'ME', 'X'][index]}\\b`).join('|'),

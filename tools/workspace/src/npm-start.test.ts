@@ -1,4 +1,5 @@
 /** `npm start` and `npm run node` as a user runs them: npm, its shell, the scripts and real nodes. */
+// @module-tag thorough
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { chownSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -125,9 +126,7 @@ describe.skipIf(!isInstalled(root))('npm start', { timeout: 600_000 }, () => {
     expect(start.output()).toContain(`stopped; the data stays in ${data}`);
   });
 
-  it('has every acknowledged write after all nodes were killed at once, on other ports too', {
-    tags: 'thorough',
-  }, async () => {
+  it('has every acknowledged write after all nodes were killed at once, on other ports too', {}, async () => {
     const port = await freePort();
     const start = npm('start', '--', '--port', String(port), '--data', data);
     await start.shows('cluster ready');
@@ -201,7 +200,6 @@ describe.skipIf(!isInstalled(root) || process.getuid?.() !== 0)(
   'npm start in a workspace of somebody else (needs root)',
   () => {
     it('uses what is built, and needs a data folder that it can write in', {
-      tags: 'thorough',
       timeout: 300_000,
     }, async () => {
       const nobody = 65_534;

@@ -1,11 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import {
+  countLongTests,
   describeCount,
   describeResults,
   describeSlowest,
   describeWarnings,
   readCheck,
   readVitestResults,
+  sumBothRuns,
   sumResults,
 } from '../results.mjs';
 
@@ -115,6 +117,39 @@ describe('the count', () => {
   });
 });
 
+describe('the quick and the long run', () => {
+  const assertionResults = [
+    { fullName: 'quick', status: 'skipped', tags: [] },
+    { fullName: 'long', status: 'passed', tags: ['thorough'] },
+    { fullName: 'long (needs root)', status: 'skipped', tags: ['thorough'] },
+    { fullName: 'soak', status: 'skipped', tags: ['thorough', 'soak'], meta: { isLeftOut: true } },
+  ];
+  const report = { testResults: [{ ...vitestFile([]), assertionResults }] };
+  const run = { passed: 2, failures: [], skipped: [], longTests: countLongTests(report) };
+
+  it('the long run does not count the quick tests of its files as skipped', () => {
+    expect(readVitestResults('q', report, 0, '', true)).toEqual({
+      passed: 1,
+      failures: [],
+      skipped: ['q: long (needs root)'],
+    });
+  });
+
+  it('have one count', () => {
+    expect(describeCount(sumBothRuns(run, { ...run, passed: 3 }))).toBe('5 passed, 0 failed');
+  });
+
+  it.each([
+    ['a', { ...run, skipped: ['a'] }, run],
+    ['b', run, { ...run, failures: [{ name: 'b', output: '' }] }],
+    ['npm test ended without results', undefined, run],
+    ['npm test -- --long ended without results', run, undefined],
+    ['/w/a.test.ts has long tests that neither run has started', run, { ...run, longTests: { '/w/a.test.ts': 1 } }],
+  ])('fail together with: %s', (name, quick, long) => {
+    expect(sumBothRuns(quick, long).failures).toMatchObject([{ name }]);
+  });
+});
+
 it('the report sums up skips by what is missing, and ends with the failures and the count', () => {
   const skipped = ['cli: odd', 'node: a (needs root) b', 'e2e: c (needs curl)', '(needs curl) d (needs root)'];
   expect(describeResults({ passed: 3, failures: [{ name: 'x', output: 'expected 1' }], skipped })).toEqual([
@@ -128,13 +163,13 @@ it('the report sums up skips by what is missing, and ends with the failures and 
   ]);
 });
 
-it('lists the twenty slowest files, the slowest first', () => {
+it('lists the slowest files, the slowest first', () => {
   const times = Array.from({ length: 30 }, (_, at) => ({
     file: `${at}.test.ts`,
     ms: at * 1000,
     isBackground: at === 29,
   }));
-  const lines = describeSlowest(times);
+  const lines = describeSlowest(times, 20);
   expect(lines.slice(0, 3)).toEqual([
     'the slowest files:',
     '   29 s  29.test.ts (in the background)',

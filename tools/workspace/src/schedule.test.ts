@@ -18,6 +18,14 @@ it('runs a folder that is a part of its own in no other part', () => {
   ]);
 });
 
+it('gives each selected file to one part, and leaves out the parts without files', () => {
+  const files = ['src/core/a.test.ts', 'src/node/b.test.ts', 'src/core/c.test.ts'];
+  expect(planParts(listProjects(), (folder) => (folder === 'packages/lsm-storage' ? files : []))).toMatchObject([
+    { name: 'lsm-storage', filter: ['src/node/b.test.ts'], isBackground: false },
+    { name: 'lsm-storage-core', filter: ['src/core/a.test.ts', 'src/core/c.test.ts'], isBackground: true },
+  ]);
+});
+
 it('runs each part once: on two processors three with real clocks, beside two in the background', async () => {
   const running = { realClocks: 0, background: 0 };
   const most = { ...running };

@@ -7,8 +7,7 @@ import type { ImportEntry } from './entries/import-entry.ts';
 import { type Note, Notes } from './entries/notes.ts';
 import { countLineEnds } from './text/lines.ts';
 
-const usualRuns = process.env['KV_THOROUGH'] ? 2000 : 300;
-const runs = { seed: 1, numRuns: process.env['KV_SOAK'] ? 10_000 : usualRuns };
+const runs = { seed: 1, numRuns: process.env['KV_SOAK'] ? 10_000 : 2000 };
 const chunkBytes = fc.constantFrom(1, 7, 65_536);
 const lineEnd = fc.constantFrom('\n', '\r\n', '\r');
 const delimiter = fc.constantFrom(',', ';', '\t', '|');
@@ -16,7 +15,7 @@ const textFrom = (...units: string[]) => fc.string({ unit: fc.constantFrom(...un
 const valueOf = ({ values }: ImportEntry) =>
   JSON.parse(Buffer.from(values[0]!.bytes).toString()) as Record<string, string>;
 
-it('a table that is written correctly is read back field for field', async () => {
+it('a table that is written correctly is read back field for field', { tags: 'thorough' }, async () => {
   const field = textFrom('id', 'ID', 'x', 'é', ' ', '"', ',', ';', '\t', '|', '\\', '\n', '\r\n', '\r');
   const row = fc.record({ ID: field.filter((id) => id.trim() !== ''), name: field, city: field });
   const order = fc.shuffledSubarray(['ID', 'name', 'city'] as const, { minLength: 3 });
@@ -45,7 +44,7 @@ it('a table that is written correctly is read back field for field', async () =>
   await fc.assert(property, runs);
 });
 
-it('each line of a table with any flaws is accounted for exactly once', async () => {
+it('each line of a table with any flaws is accounted for exactly once', { tags: 'thorough' }, async () => {
   const field = textFrom('id', 'ID', 'a', 'x', 'x', 'x', '"', ' ', '\\n');
   const rows = fc.array(fc.oneof({ weight: 4, arbitrary: fc.tuple(field, field) }, fc.array(field, { maxLength: 3 })));
   const format = fc.constantFrom(undefined, undefined, 'csv', 'tsv');
@@ -86,7 +85,7 @@ it.each([
   expect(notes.skipped).toEqual(skipped);
 });
 
-it('each line of JSON Lines with any flaws is accounted for exactly once', async () => {
+it('each line of JSON Lines with any flaws is accounted for exactly once', { tags: 'thorough' }, async () => {
   const line = fc.constantFrom(
     '{"id":1}',
     '{"id":1',

@@ -1,4 +1,5 @@
 /** All views against one cluster of real processes. The tests of "Try it" come last, because they change it. */
+// @module-tag thorough
 import { once } from 'node:events';
 import { createServer, request } from 'node:http';
 import { type AddressInfo, connect, createServer as createTcpServer } from 'node:net';
@@ -62,7 +63,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       expect(await findFlaws(page)).toEqual([]);
     });
 
-    it('charts what happened before the page was opened', { tags: 'thorough' }, async () => {
+    it('charts what happened before the page was opened', async () => {
       const writtenAt = Date.now();
       const lastEndMs = async () => {
         const answer = await cluster.ask('GET', '/v1/cluster/history?span=5m');
@@ -89,7 +90,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await button('5 minutes').click();
     });
 
-    it('leads to a page for each member, with its own figures', { tags: 'thorough' }, async () => {
+    it('leads to a page for each member, with its own figures', async () => {
       const asked = page.waitForResponse(/history\?span=5m&member=node-1$/);
       await region('Nodes').getByRole('link', { name: 'node-1' }).click();
       await page.getByRole('heading', { name: 'node-1', level: 1 }).waitFor();
@@ -110,7 +111,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await shows('The cluster has no such node');
     });
 
-    it('creates a keyspace and a key in it, and replaces none that exists', { tags: 'thorough' }, async () => {
+    it('creates a keyspace and a key in it, and replaces none that exists', async () => {
       await open('overview');
       await button('New keyspace').click();
       await page.getByRole('textbox', { name: 'Name' }).fill('bank');
@@ -143,7 +144,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
     });
   });
 
-  describe('Requests', { tags: 'thorough' }, () => {
+  describe('Requests', () => {
     it('names a hot key as text, and stands still while the receipt of a slow request is open', async () => {
       const key = `<b>hot</b>${'x'.repeat(200)}`;
       await open('requests');
@@ -179,7 +180,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
     });
   });
 
-  describe('Keys', { tags: 'thorough' }, () => {
+  describe('Keys', () => {
     it('lists a prefix in order, page by page, and opens a key by keyboard', async () => {
       const keys = Array.from({ length: 120 }, (_, at) => `item:${100 + at}`);
       const operations = keys.map((key) => ({ type: 'put', key, value: { text: `I am ${key}` } }));
@@ -388,7 +389,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
     });
   });
 
-  describe('another web page', { tags: 'thorough' }, () => {
+  describe('another web page', () => {
     const starterOf = async () =>
       /name="kv-starter" content="(.+?)"/.exec(await (await fetch(cluster.dashboard)).text())![1]!;
     const stateOf = async (starter: string) =>
@@ -445,7 +446,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
     });
   });
 
-  describe('50 members, 200 keyspaces and a million keys', { tags: 'thorough' }, () => {
+  describe('50 members, 200 keyspaces and a million keys', () => {
     it('need few elements and few requests', async () => {
       const { page: large } = await openPage(browser);
       const asked = await mockLargeCluster(large);
@@ -475,7 +476,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
     });
   });
 
-  describe('Try it', { tags: 'thorough' }, () => {
+  describe('Try it', () => {
     it('works through a forwarded port, and does not offer to kill the node behind it', async () => {
       const tunnel = createTcpServer((socket) => {
         pipeline(socket, connect(Number(new URL(cluster.origin).port), '127.0.0.1'), socket, () => undefined);

@@ -74,10 +74,12 @@ describe('for any schema with defaults, transforms and ids', () => {
   ];
   const cases = fc.sample(fc.tuple(fc.constantFrom(...ids), field, field, fc.constantFrom(...wrappers)), {
     seed: 1,
-    numRuns: process.env['KV_THOROUGH'] === '1' ? 80 : 20,
+    numRuns: 80,
   });
 
-  it('reads and indexes return what was written, and undeclared fields are not stored', async () => {
+  it('reads and indexes return what was written, and undeclared fields are not stored', {
+    tags: 'thorough',
+  }, async () => {
     const key: Field = { schema: z.string().default(fresh), input: undefined, output: isMade };
     const records = cases.map(([id, a, b, [wrap, added]]) => {
       const { schema, input, output } = objectOf({ id, key, a, b });

@@ -9,10 +9,6 @@ import {
 
 const minute = 60_000;
 
-/** Clusters of 50 members take seconds. */
-const mostMembers = process.env['KV_THOROUGH'] === undefined ? 10 : Infinity;
-const isRun = ({ members }: { members: number }): boolean => members <= mostMembers;
-
 function allAlive(cluster: SimulatedCluster): boolean {
   return cluster.running.every((gossiper) => {
     const members = gossiper.members();
@@ -77,20 +73,21 @@ describe('a cluster that starts', () => {
 });
 
 describe('healthy members', () => {
-  it.each(
-    [
-      { members: 3, loss: 0.05, minutes: 30 },
-      { members: 10, loss: 0.05, minutes: 10 },
-      { members: 50, loss: 0.05, minutes: 0.5 },
-      { members: 5, loss: 0.2, minutes: 10 },
-    ].filter(isRun),
-  )('are never declared down: $members members, loss $loss, $minutes min', ({ members, loss, minutes }) => {
+  const title = 'are never declared down: $members members, loss $loss, $minutes min';
+  it.each([
+    { members: 3, loss: 0.05, minutes: 30 },
+    { members: 10, loss: 0.05, minutes: 10 },
+    { members: 5, loss: 0.2, minutes: 10 },
+  ])(title, expectNoneDown);
+  it.each([{ members: 50, loss: 0.05, minutes: 0.5 }])(title, { tags: 'thorough' }, expectNoneDown);
+
+  function expectNoneDown({ members, loss, minutes }: { members: number; loss: number; minutes: number }): void {
     const cluster = settled({ seed: 21, members, loss, delayMs: [1, 200] });
     cluster.runFor(minutes * minute);
     expect(happened(cluster, 'member-down')).toEqual([]);
     // Suspicion is for the silent: at most one in a member's hour here.
     expect(happened(cluster, 'member-suspected').length).toBeLessThanOrEqual((members * minutes) / 60);
-  });
+  }
 
   it('do not flap even where every third message is lost', () => {
     const cluster = settled({ seed: 22, members: 5, loss: 0.33 });
@@ -100,13 +97,14 @@ describe('healthy members', () => {
 });
 
 describe('a crash', () => {
-  it.each(
-    [
-      { members: 3, within: 12_000, seeds: [31, 32, 33, 34, 35] },
-      { members: 10, within: 12_000, seeds: [31, 32, 33] },
-      { members: 50, within: 20_000, seeds: [31] },
-    ].filter(isRun),
-  )('among $members members is seen by all within $within ms, and by none at once', ({ members, within, seeds }) => {
+  const title = 'among $members members is seen by all within $within ms, and by none at once';
+  it.each([
+    { members: 3, within: 12_000, seeds: [31, 32, 33, 34, 35] },
+    { members: 10, within: 12_000, seeds: [31, 32, 33] },
+  ])(title, expectCrashSeen);
+  it.each([{ members: 50, within: 20_000, seeds: [31] }])(title, { tags: 'thorough' }, expectCrashSeen);
+
+  function expectCrashSeen({ members, within, seeds }: { members: number; within: number; seeds: number[] }): void {
     for (const seed of seeds) {
       const cluster = settled({ seed, members, loss: 0.05 });
       cluster.crash('m002');
@@ -119,7 +117,7 @@ describe('a crash', () => {
       expect(happened(cluster, 'member-alive')).toEqual([]);
       expect(happened(cluster, 'member-down').length).toBe(members - 1);
     }
-  });
+  }
 
   it('ends with the restart: all see the higher generation alive', () => {
     for (const downtime of [500, 30_000]) {

@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -140,7 +141,7 @@ describe('npm start', () => {
     );
   });
 
-  it('has nodes join and leave until there are as many as asked for', { tags: 'thorough' }, async () => {
+  it('has nodes join and leave until there are as many as asked for', async () => {
     const first = run(3);
     await first.terminal.shows('cluster ready');
     first.terminal.interrupt();
@@ -330,7 +331,7 @@ describe('npm run node', () => {
 });
 
 describe('a starter that vanishes', () => {
-  it('takes its nodes with it, and the next start waits for them', { tags: 'thorough' }, async () => {
+  it('takes its nodes with it, and the next start waits for them', async () => {
     const first = spawnStarter();
     await first.shows('cluster ready');
     const pids = names.map(pidOf);

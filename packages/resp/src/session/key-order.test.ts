@@ -62,7 +62,9 @@ it('keeps a failed WATCH that follows a transaction with UNWATCH', async () => {
   expect(replies.at(-1)).toMatch(/^-EXECABORT/);
 });
 
-it('answers a pipeline as if its commands ran one by one, however long each request takes', async () => {
+it('answers a pipeline as if its commands ran one by one, however long each request takes', {
+  tags: 'thorough',
+}, async () => {
   const key = fc.constantFrom('a', 'b', 'c', 'd');
   const filler = Array.from({ length: 40 }, (_, index) => `f${index}`).join(' ');
   const forms = (one: string, other: string, value: number) => [
@@ -95,5 +97,5 @@ it('answers a pipeline as if its commands ran one by one, however long each requ
     const fenced = await open(plain).run(...warmUp, ...steps.flatMap((commands) => [...commands, 'KEYS none']));
     expect(found).toEqual(fenced.filter((line) => line !== '*0'));
   });
-  await fc.assert(property, { numRuns: process.env['KV_THOROUGH'] === undefined ? 15 : 100, seed: 1 });
+  await fc.assert(property, { numRuns: 100, seed: 1 });
 });

@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { decodeFrame, type Message, type ScanOrder } from '@kv/wire';
 import { afterEach, describe, expect, it, vi } from 'vitest';
@@ -169,7 +170,7 @@ describe('an ordered page', () => {
   });
 });
 
-describe('an ordered page behind many deleted keys', { tags: 'thorough' }, () => {
+describe('an ordered page behind many deleted keys', () => {
   it.each(kinds)('lists few of them: %s', async (keyspace) => {
     await start({ members: 4 });
     const keys = keysFrom(303);

@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { encodeFrame, type Message } from '@kv/wire';
 import { afterEach, describe, expect, it, vi } from 'vitest';
@@ -59,9 +60,7 @@ describe('a deletion', () => {
     expect(debts()).toEqual([]);
   });
 
-  it('is kept while a member is away, however long, which is named; and goes when it is back', {
-    tags: 'thorough',
-  }, async () => {
+  it('is kept while a member is away, however long, which is named; and goes when it is back', {}, async () => {
     await start(4);
     const { owners, others } = cluster.placesOf('key');
     const away = others[0]!;

@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { StorageError } from '@kv/lsm-storage/core';
 import { zeroStamp } from '@kv/quorum';

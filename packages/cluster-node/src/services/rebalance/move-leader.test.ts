@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import type { MoveReport, MovesTold, TopologyState } from '@kv/wire';
 import { expect, it } from 'vitest';

@@ -1,4 +1,5 @@
 /** How a leaving member copies its journals to a keeper. */
+// @module-tag thorough
 import { StorageError } from '@kv/lsm-storage/core';
 import { decodeFrame, journalRange, maxPollItems, type Message } from '@kv/wire';
 import { keptJournalsRange, memberOfKeptJournal } from '@kv/wire/internal';
@@ -275,7 +276,7 @@ describe('the journal of a leaving member', () => {
     },
   );
 
-  it('causes no reset if it expires while a leaving keeper passes it on', { tags: 'thorough' }, async () => {
+  it('causes no reset if it expires while a leaving keeper passes it on', async () => {
     await start({ members: 5, defaultKeyspace: { replicas: 1, changesKeptMs: 200_000 } });
     const former = cluster.members[4]!;
     const key = keys.find((each) => cluster.placesOf(each).owners[0] === former)!;
