@@ -41,6 +41,14 @@ export { webFeatures } from './connection/negotiate.ts';
 export { lockContentType } from './messages/lock.ts';
 export { needsStrongKeyspace } from './messages/not-strong.ts';
 export { hasBounds, type SumBounds } from './messages/bounds.ts';
+export {
+  type ChangeDecision,
+  maxOrderedChanges,
+  type OrderedChange,
+  type OrderedChanges,
+  type OrderedChangesReply,
+} from './messages/ordered-changes.ts';
+export { conflictReceipt } from './messages/change.ts';
 export { maxBulkKeys } from './messages/intent.ts';
 export {
   decodeLeftoverKey,

@@ -21,6 +21,7 @@ export function coordinatorService({ atomic, coordinator, strong }: CoordinatorS
         isValidReply: (reply) =>
           reply.outcome !== 'conflict' || reply.current === undefined || isRecordMeta(reply.current.meta),
       },
+      'ordered-changes': { serve: (message, _, reply, request) => coordinator.serveChange(request, message, reply) },
       'atomic-step': { serve: (step, _, reply, request) => atomic.serveStep(request, step, reply) },
       'register-confirm': {
         // A member that still receives the range can propose already.

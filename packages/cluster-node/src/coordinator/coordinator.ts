@@ -19,6 +19,7 @@
 import { noCodec } from '@kv/lsm-storage/core';
 import { majority, type Version } from '@kv/quorum';
 import { type Change, type KeyspaceMode, type SiblingWriteRequest, unpackQuorum } from '@kv/wire';
+import type { OrderedChanges, OrderedChangesReply } from '@kv/wire/internal';
 import { RequestError } from '../base/errors.ts';
 import { type KeyspaceKind, kindOf } from '../base/keyspace-kind.ts';
 import { maxTimeoutMs } from '../base/options.ts';
@@ -43,7 +44,7 @@ import { startWrite } from './eventual/start-write.ts';
 import type { CoordinatorDependencies } from './request/dependencies.ts';
 import { decodeOrFail, toGetResult } from './request/get-result.ts';
 import type { StoredReadResult } from './request/read-driver.ts';
-import { lockStartMs } from './request/lock-rules.ts';
+import { lockStartMs, writesLock } from './request/lock-rules.ts';
 import { admitStamp, checkContentType, checkValue } from './request/request-checks.ts';
 import type { Refused, RequestContext } from './request/request-driver.ts';
 import { checkSendQueues, knownKeyspace, PartitionPlans, type RequestPlan } from './request/request-plan.ts';
@@ -153,8 +154,37 @@ export class Coordinator {
     this.#dependencies.strong.change(strongRequest, change, done, isForwarded);
   }
 
-  /** Serves a change that another member forwarded to this one, the first owner of the key. */
-  serveChange({ from, keyspaceId, deadline, origin }: InboundRequest, message: Change, reply: Reply): void {
+  /**
+   * Makes several changes of one strong key, in their order. If one is invalid, none is made.
+   * @param forwardedBy as for {@link change}
+   * @throws RequestError before anything is sent
+   */
+  changeInOrder(
+    { changes: given }: OrderedChanges,
+    options: Parameters<typeof changeRequest>[1],
+    done: (reply: OrderedChangesReply) => void,
+    refused: Refused,
+    forwardedBy?: string,
+  ): void {
+    const { backupBarrier, clocks, strong } = this.#dependencies;
+    const begin = (): void => {
+      if (given.length === 0) throw new RequestError('NOT_SUPPORTED', 'ordered-changes needs at least one change');
+      const requestContext = this.#writeContext(options, 'strong', refused);
+      const changes = given.map((change) => {
+        const request = changeRequest(change, options);
+        if (writesLock(request)) throw new RequestError('NOT_SUPPORTED', 'a lock needs a request of its own');
+        const planned = planChange(this.#dependencies, request, requestContext.plan.keyspace, requestContext.nowMs);
+        if (forwardedBy === undefined) admitStamp(clocks, change.operation);
+        return { ...planned, operation: change.operation };
+      });
+      strong.changeInOrder({ request: { forwardedBy, ...requestContext }, key: options.key, changes, done });
+    };
+    if (forwardedBy !== undefined || !backupBarrier.delay(begin, refused)) begin();
+  }
+
+  /** Serves changes that another member forwarded to this one, the first owner of the key. */
+  serveChange(inbound: InboundRequest, message: Change | OrderedChanges, reply: Reply): void {
+    const { from, keyspaceId, deadline, origin } = inbound;
     const { topology, clock, self } = this.#dependencies;
     const refuse = ({ code, message: why }: RequestError): void => reply(refusal(code, why));
     const keyspace = topology().keyspaceById(keyspaceId)?.name ?? '';
@@ -165,6 +195,7 @@ export class Coordinator {
       ...origin,
     };
     try {
+      if (message.type === 'ordered-changes') return this.changeInOrder(message, options, reply, refuse, from ?? self);
       this.change(changeRequest(message, options), (result) => reply(changeReply(result, true)), refuse, from ?? self);
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;

@@ -22,6 +22,7 @@ import { readIncarnations } from '../cluster/membership/incarnations.ts';
 import { votersOf } from '../cluster/topology/voters.ts';
 import { applyStep } from '../coordinator/atomic/apply-step.ts';
 import { readPastIntent } from '../coordinator/atomic/protocol.ts';
+import { applyInOrder } from '../coordinator/strong/apply-in-order.ts';
 import { changeOnce } from '../coordinator/strong/register-change.ts';
 import { AcceptorStore } from '../replica/acceptor-store.ts';
 import { Journals } from '../replica/watch/journals.ts';
@@ -68,6 +69,7 @@ export class AllStrategies {
   readonly registerRead = <Value>(voters: Voters): RegisterRead<Value> =>
     new RegisterRead(voters, { majorityFirst: true });
   readonly changeOnce: typeof changeOnce = changeOnce;
+  readonly applyInOrder: typeof applyInOrder = applyInOrder;
   readonly applyStep: typeof applyStep = applyStep;
   readonly readPastIntent: typeof readPastIntent = readPastIntent;
   readonly ownership: Factory<typeof RangeOwnership> = (...given) => new RangeOwnership(...given);
@@ -91,6 +93,7 @@ interface OldNames {
 
 /** Strategies that are newer than release 0.1.0. Programs for that release do not give them. */
 type Later =
+  | 'applyInOrder'
   | 'applyStep'
   | 'readPastIntent'
   | 'engine'

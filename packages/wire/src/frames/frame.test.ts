@@ -387,6 +387,21 @@ describe('the frozen bytes', () => {
       { type: 'hand-back-report', folders: [{ folder: 'a', state: 'incomplete', merged: 1, unmerged: 2 }] },
       '00000001 0001 61 03 0000000000000001 0000000000000002 00',
     ],
+    [
+      {
+        type: 'ordered-changes',
+        key: Uint8Array.of(7),
+        changes: [
+          {
+            operation: { ms: 1, counter: 2, actor: 'ab'.repeat(16) },
+            condition: { type: 'absent' },
+            to: { type: 'delete' },
+            deadline: 3,
+          },
+        ],
+      },
+      `0001 07 00000001 000000000001 0002 ${'ab'.repeat(16)} 01 02 01 000000000003`,
+    ],
     [{ type: 'activity-request', samples: true }, '01'],
     [{ type: 'history-request', span: '1h' }, '02'],
   ])('of $type', (message, bytes) => {

@@ -49,6 +49,8 @@ it('the codes of the message types never change', () => {
     'read-failed': 35,
     change: 36,
     'change-reply': 37,
+    'ordered-changes': 38,
+    'ordered-changes-reply': 39,
     'topology-request': 40,
     topology: 41,
     'change-keyspace': 42,

@@ -110,6 +110,14 @@ export type ChangeReply =
       readonly receipt: Receipt;
     };
 
+/** The owners accept a round even if it refuses the change. They then hold the current value, and have applied nothing of the change. */
+export function conflictReceipt(receipt: Receipt): Receipt {
+  const replicas = receipt.replicas.map((each) =>
+    each.answer === 'applied' ? { ...each, answer: 'held' as const } : each,
+  );
+  return { ...receipt, replicas };
+}
+
 const conditionType = choice<ChangeCondition['type']>({ none: 0, absent: 1, version: 2, 'absent-since': 3 });
 export const changeCondition: StraightLayout<ChangeCondition> = straight<ChangeCondition>(
   oneOf<ChangeCondition, 'type'>('type', {
@@ -154,7 +162,7 @@ const toType = choice<LaidTo['type']>({
   'add-bounded': 6,
 });
 const bounded = struct<Omit<BoundedAddition, 'type'>>(boundedAddition);
-const changeTo = straight<ChangeTo>(
+export const changeTo: StraightLayout<ChangeTo> = straight<ChangeTo>(
   mapped<ChangeTo, LaidTo>(
     oneOf<LaidTo, 'type'>('type', {
       put: [1, { ...content, ttlMs: optional(u48) }],

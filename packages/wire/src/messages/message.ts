@@ -12,6 +12,7 @@ import { type ClientMessage, clientMessages } from './client.ts';
 import { type Hello, helloMessages } from './hello.ts';
 import { type ChangeKeyspace, keyspaceMessages } from './keyspace-change.ts';
 import { type MemberMessage, memberMessages } from './member-messages.ts';
+import { type OrderedChanges, orderedChangesMessages, type OrderedChangesReply } from './ordered-changes.ts';
 import { type ClientScanMessage, scanMessages } from './scan.ts';
 import { type SiblingMessage, siblingMessages } from './sibling.ts';
 import { type TopologyMessage, topologyMessages } from './topology.ts';
@@ -25,6 +26,8 @@ export type Message =
   | ClientMessage
   | Change
   | ChangeReply
+  | OrderedChanges
+  | OrderedChangesReply
   | AtomicMessage
   | TopologyMessage
   | ChangeKeyspace
@@ -44,6 +47,7 @@ const layouts: MessageLayouts<Message> = {
   ...requestMessages,
   ...clientMessages,
   ...changeMessages,
+  ...orderedChangesMessages,
   ...atomicMessages,
   ...topologyMessages,
   ...keyspaceMessages,

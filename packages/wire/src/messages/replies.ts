@@ -21,6 +21,7 @@ const replyTypes = {
   'register-confirm': 'register-confirm-reply',
   'sibling-write': 'sibling-write-reply',
   change: 'change-reply',
+  'ordered-changes': 'ordered-changes-reply',
   'attempt-query': 'attempt-reply',
   'atomic-step': 'atomic-step-reply',
   'tree-compare': 'tree-compare-reply',

@@ -75,6 +75,14 @@ function messagesFor(topology: TopologyState): Message[] {
     { type: 'scan', prefix: bytesOf('key-'), limit: 10, values: true },
     { type: 'change', key, condition: { type: 'absent' }, to: { type: 'put', ...content }, wantCurrent: true },
     { type: 'change', key, condition: { type: 'version', version }, to: { type: 'add', by: 1 }, wantCurrent: false },
+    {
+      type: 'ordered-changes',
+      key,
+      changes: [
+        { operation: version, condition: { type: 'absent' }, to: { type: 'put', ...content }, deadline: 1 },
+        { operation: version, condition: { type: 'none' }, to: { type: 'add', by: 1, max: 5 } },
+      ],
+    },
     { type: 'get-siblings', key, deadlines: true },
     { type: 'put-sibling', key, version, content },
     { type: 'topology-request' },

@@ -4,11 +4,11 @@
  */
 import { type Version, zeroStamp } from '@kv/quorum';
 import { type AtomicPart, type AtomicStep, maxAtomicKeys, type RegisterValue, type Sleeper } from '@kv/wire';
+import { conflictReceipt } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { committedRecord, pendingIntentIn } from '../../base/intents.ts';
 import { isExpired, noVersion } from '../../base/record.ts';
 import type { SoleOwner } from '../../replica/sole-owner.ts';
-import { conflictReceipt } from '../strong/change-messages.ts';
 import type { StrongRequest } from '../strong/dependencies.ts';
 import { withoutExpired } from '../strong/register-change.ts';
 import { emptyRegister, evaluate, type StepContext, type StepResult } from './apply-step.ts';

@@ -21,9 +21,8 @@ import {
   type StepOutcome,
   versionOfMeta,
 } from '@kv/wire';
-import { failedForDiskSpace } from '@kv/wire/internal';
+import { conflictReceipt, failedForDiskSpace } from '@kv/wire/internal';
 import { committedRecord, committedVersionIn } from '../../base/intents.ts';
-import { conflictReceipt } from '../strong/change-messages.ts';
 import type { RegisterReading } from '../strong/dependencies.ts';
 
 export type StepAnswer = StepOutcome & { readonly receipt: Receipt };

@@ -6,7 +6,7 @@ import type { ChangeRequest, ChangeResult, RequestOptions } from '../../base/req
 
 /** @throws RequestError NOT_SUPPORTED for a compressed value */
 export function changeRequest(
-  { operation, condition, to, deadline, wantsTurn }: Change,
+  { operation, condition, to, deadline, wantsTurn }: Omit<Change, 'type' | 'key' | 'wantCurrent'>,
   {
     keyspace,
     key,
@@ -37,14 +37,6 @@ export function appliedResult(version: Version, receipt: Receipt, count?: number
   return deadline === undefined
     ? { outcome: 'applied', version, receipt }
     : { outcome: 'applied', version, receipt, deadline };
-}
-
-/** The owners accept a round even if it refuses the change. They then hold the current value, and have applied nothing of the change. */
-export function conflictReceipt(receipt: Receipt): Receipt {
-  const replicas = receipt.replicas.map((each) =>
-    each.answer === 'applied' ? { ...each, answer: 'held' as const } : each,
-  );
-  return { ...receipt, replicas };
 }
 
 export function changeReply(result: ChangeResult, wantCurrent: boolean): ChangeReply {

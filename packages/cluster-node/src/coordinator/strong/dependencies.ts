@@ -13,6 +13,7 @@ import type { SoleOwner } from '../../replica/sole-owner.ts';
 import type { ReadDriverDependencies } from '../request/dependencies.ts';
 import type { RequestContext } from '../request/request-driver.ts';
 import type { RequestPlan } from '../request/request-plan.ts';
+import type { applyInOrder } from './apply-in-order.ts';
 import type { PlannedChange } from './plan-change.ts';
 import type { changeOnce } from './register-change.ts';
 
@@ -27,6 +28,7 @@ export interface StrongDependencies
   readonly soleOwner: SoleOwner;
   readonly stamps: StampSource;
   readonly strategies: {
+    readonly applyInOrder: typeof applyInOrder;
     readonly changeOnce: typeof changeOnce;
     readonly registerRead: <Value>(voters: Voters) => RegisterRead<Value>;
   };

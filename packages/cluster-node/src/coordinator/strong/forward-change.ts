@@ -10,7 +10,7 @@ import {
   decodeRecordMeta,
   type Sleeper,
 } from '@kv/wire';
-import { failedForDiskSpace, type RegisterConfirm } from '@kv/wire/internal';
+import { failedForDiskSpace, type OrderedChanges, type RegisterConfirm } from '@kv/wire/internal';
 import type { ChangeResult } from '../../base/requests.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import { lookAgainMs, roundsPerChange } from '../../cluster/calls/responsiveness.ts';
@@ -40,11 +40,11 @@ interface LocalProposer {
   timeOut(stamped: StampedChange): void;
 }
 
-type Forwarded = Change | AtomicStep | RegisterConfirm;
+type Forwarded = Change | OrderedChanges | AtomicStep | RegisterConfirm;
 
 /**
- * A change of one key, a step of an atomic change, or a round that confirms a value. Making it twice has the effect of
- * making it once.
+ * One or more changes of a key, a step of an atomic change, or a round that confirms a value. Making it twice has the
+ * effect of making it once.
  */
 export interface Forwardable<Asking extends Forwarded> {
   readonly request: StrongRequest;
@@ -53,6 +53,8 @@ export interface Forwardable<Asking extends Forwarded> {
    * follow each other and hold keys, so their waits would add up.
    */
   readonly avoidsSilent?: boolean;
+  /** The feature that an owner needs to read the message. */
+  readonly feature?: number;
   /** Owners that may have died just now. They get it only if this member would have the time to take it over. */
   readonly unheard?: readonly string[];
   readonly message: () => Asking;
@@ -116,11 +118,12 @@ export function forwardToOwner(
 function isUp(
   { membership, handshake, responsiveness }: StrongDependencies,
   owner: OwnerRecord,
-  { avoidsSilent = false }: Forwardable<Forwarded>,
+  { avoidsSilent = false, feature }: Forwardable<Forwarded>,
   now: number,
 ): boolean {
   const { id, lostAt, silentAt } = owner;
   if (membership.stateOf(id) !== 'alive' || !handshake.hasGreeted(id) || responsiveness.isStarved(id)) return false;
+  if (feature !== undefined && !handshake.knowsFeature(id, feature)) return false;
   // The distrust ends with the owner's first answer. Otherwise the two would outbid each other for ten seconds.
   if (owner.wasLostLately(now) && !responsiveness.hasRead(id, lostAt)) return false;
   // Until a dead owner is believed down, all nodes would take its changes over and outbid each other.

@@ -11,7 +11,7 @@
  */
 import { type Receipt, type Version, zeroStamp } from '@kv/quorum';
 import { type AtomicStep, versionOfMeta } from '@kv/wire';
-import type { RegisterConfirm } from '@kv/wire/internal';
+import { conflictReceipt, type RegisterConfirm } from '@kv/wire/internal';
 import { changeCounters, countAnswer, countStoredRead } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
 import { pendingIntentIn } from '../../base/intents.ts';
@@ -22,7 +22,7 @@ import type { InboundRequest, Reply } from '../../cluster/calls/handler.ts';
 import { decodeOrFail } from '../request/get-result.ts';
 import type { StoredReadResult } from '../request/read-driver.ts';
 import type { RequestPlan } from '../request/request-plan.ts';
-import { appliedResult, conflictReceipt } from './change-messages.ts';
+import { appliedResult } from './change-messages.ts';
 import type {
   Priority,
   RegisterReading,
@@ -35,6 +35,7 @@ import type {
 import { forward, type Forwardable, forwardToOwner } from './forward-change.ts';
 import { OwnerRecords } from './owner-records.ts';
 import { type Confirmation, confirmReply, forwardConfirm } from './forward-confirm.ts';
+import { orderedJob, type PlannedChanges } from './ordered-changes.ts';
 import type { PlannedChange } from './plan-change.ts';
 import { emptyReceipt, type Proposal, ProposalQueue } from './proposal-queue.ts';
 import { type Operation, Proposer } from './proposer.ts';
@@ -79,6 +80,13 @@ export class StrongCoordinator {
     if (change.operation !== undefined) return begin(change.operation);
     const { stamps } = this.#dependencies;
     stamps.issue(begin, (error) => request.refused?.(error), change.record === tombstoneRecord, request.deadline);
+  }
+
+  /** Calls the `done` of the changes, or the request's `refused`. Changes that were forwarded to this member are made here. */
+  changeInOrder(planned: PlannedChanges): void {
+    const job = orderedJob(this.#dependencies, this.proposer, planned);
+    const isHere = planned.request.forwardedBy !== undefined;
+    if (isHere || !forwardToOwner(this.#dependencies, this.#owners, job)) job.make(false);
   }
 
   /** Forwards a step to the first live owner of its key. Returns false if this member must make the step itself. */

@@ -10,8 +10,15 @@ import { serveAtomicRead, serveGet, serveGetSiblings, serveScan } from './read-h
 import { serveChangeKeyspace, serveTopology } from './topology-handlers.ts';
 import type { WatchEntrance } from './watch-entrance.ts';
 import type { Work } from './work-queue.ts';
-import { readWork, scanWork, workOfChange, workOfKeys, workOfParts, writeWork } from './work.ts';
-import { serveAtomicChange, serveChange, serveDelete, servePut, servePutSibling } from './write-handlers.ts';
+import { changeWork, readWork, scanWork, workOfChange, workOfKeys, workOfParts, writeWork } from './work.ts';
+import {
+  serveAtomicChange,
+  serveChange,
+  serveDelete,
+  serveOrderedChanges,
+  servePut,
+  servePutSibling,
+} from './write-handlers.ts';
 
 /** Decides how much memory a request reserves. See admission.ts. */
 export type RequestKind = 'read' | 'write' | 'scan' | 'poll' | 'topology';
@@ -73,6 +80,15 @@ export const clientRequests: { readonly [Type in MessageType]?: ClientRequest<Ty
     rights: ({ key, to, wantCurrent }, keyspace) => ({ verbs: verbsOfChange(to.type, wantCurrent), keyspace, key }),
     work: workOfChange,
     serve: serveChange,
+  },
+  'ordered-changes': {
+    kind: 'write',
+    rights: ({ key, changes }, keyspace) => [
+      anyToken,
+      ...changes.map(({ to }) => ({ verbs: verbsOfChange(to.type, false), keyspace, key })),
+    ],
+    work: () => changeWork,
+    serve: serveOrderedChanges,
   },
   'get-siblings': {
     kind: 'read',

@@ -145,6 +145,18 @@ const operations: readonly Operation[] = [
     keyspace: 2,
     message: { ...change, to: { type: 'delete' }, wantCurrent: true },
   },
+  {
+    name: 'request with a put, a delete and an addition in order',
+    needs: ['put', 'delete', 'get'],
+    keyspace: 2,
+    message: {
+      type: 'ordered-changes',
+      key,
+      changes: ([{ ...put, ...content }, { type: 'delete' }, { type: 'add', by: 1 }] as const).map((to, counter) => ({
+        ...{ operation: { ...version, counter }, condition: none, to },
+      })),
+    },
+  },
   atomicChange(
     'put and a delete in one change',
     ['put', 'delete'],

@@ -1,5 +1,6 @@
 /** The handlers of the requests that write keys. Each calls the coordinator, and turns its result into a reply. */
 import type { AtomicChange, Change, Delete, Put, PutSibling } from '@kv/wire';
+import type { OrderedChanges } from '@kv/wire/internal';
 import type { PutResult } from '../../base/requests.ts';
 import type { AtomicChangeResult } from '../../coordinator/atomic/protocol.ts';
 import { changeReply, changeRequest, checkPlain } from '../../coordinator/strong/change-messages.ts';
@@ -33,6 +34,12 @@ export function serveChange(message: Change, call: ClientCall, { coordinator, to
   const { keyspace, timeoutMs, traceparent, tenant } = optionsOf(call, topology(), undefined);
   const request = changeRequest(message, { keyspace, key: message.key, timeoutMs, traceparent, tenant });
   coordinator.change(request, (result) => call.answer(changeReply(result, message.wantCurrent)), call.refuse);
+}
+
+export function serveOrderedChanges(message: OrderedChanges, call: ClientCall, parts: HandlerParts): void {
+  const { keyspace, timeoutMs, traceparent, tenant } = optionsOf(call, parts.topology(), undefined);
+  const options = { keyspace, key: message.key, timeoutMs, traceparent, tenant };
+  parts.coordinator.changeInOrder(message, options, call.answer, call.refuse);
 }
 
 export function serveAtomicChange(message: AtomicChange, call: ClientCall, { atomic, topology }: HandlerParts): void {
