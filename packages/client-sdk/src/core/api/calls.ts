@@ -147,6 +147,7 @@ export class PreparedCalls {
     );
     return () => {
       calls.begin(call);
+      if (calls.isWatched) return new RefusedCalls(due, operation, calls).add(call);
       const kind = kindOf(operation);
       let group = this.#refusals[kind];
       if (group?.due !== due || group.hasFailed) this.#refusals[kind] = group = new RefusedCalls(due, operation, calls);
@@ -155,7 +156,10 @@ export class PreparedCalls {
   }
 }
 
-/** Reads or writes that are refused at the same moment. They share one promise and one error, which has no stack trace. */
+/**
+ * Reads or writes that are refused at the same moment. They share one promise and one error, which has no stack trace. They
+ * also end in the asynchronous context of the first, so calls with spans or observers are not grouped.
+ */
 class RefusedCalls {
   readonly due: Promise<void>;
   hasFailed = false;
@@ -264,6 +268,10 @@ export class CallTracker {
     this.#ports = ports;
     this.#observers = observers;
     this.#tracer = tracer;
+  }
+
+  get isWatched(): boolean {
+    return this.#tracer !== undefined || this.#observers.hasAny;
   }
 
   /**

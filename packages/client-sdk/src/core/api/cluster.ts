@@ -15,8 +15,9 @@ import {
   type TopologyState,
   uuidFromBytes,
 } from '@kv/wire';
+import { webFeatures } from '@kv/wire/internal';
 import type { LockDependencies } from '../locks/lock-key.ts';
-import { KeyQueues, type Ticket } from '../operations/key-queues.ts';
+import { KeyQueues, type KeyQueuesDependencies, type Ticket } from '../operations/key-queues.ts';
 import { KeyspaceCall, type KeyspaceCallDependencies } from '../operations/keyspace-call.ts';
 import { checkChange } from '../operations/keyspace-change.ts';
 import { judgeChange } from '../operations/verdict.ts';
@@ -145,11 +146,17 @@ export class Cluster implements ClusterView {
     this.locking = { ports, timeoutMs, closed: this.#closed.signal, isStrong, boundLatency };
     this.#queue = new Queue(queuePorts);
     this.#lockQueue = new SendQueue(queuePorts);
-    this.#writes = new KeyQueues(queuePorts, this.#queue);
+    const ordering: KeyQueuesDependencies = {
+      ports: queuePorts,
+      sendQueue: this.#queue,
+      run: (request, call) => runRequest(this.#requests, request, call),
+      canShare: () => this.#sessions.allHave(webFeatures.release7),
+    };
+    this.#writes = new KeyQueues(ordering);
     this.#callDependencies = {
       ...{ ports, clock: this.#clock, topology: () => this.topology, seeker: this.#seeker },
-      updates: new KeyQueues(queuePorts, this.#queue),
-      run: (request, call) => runRequest(this.#requests, request, call),
+      updates: new KeyQueues(ordering),
+      run: ordering.run,
     };
     const { clock, timers, random } = ports;
     const transport: Transport = { open: (address, handlers) => ports.transport.open(address, handlers, target.tls) };

@@ -7,8 +7,9 @@ import {
   type ChangeReply,
   type ChangeTo,
   decodeRecordMeta,
+  type Message,
 } from '@kv/wire';
-import { describeFullDisks, failedForDiskSpace } from '@kv/wire/internal';
+import { conflictReceipt, describeFullDisks, failedForDiskSpace } from '@kv/wire/internal';
 import type { Verdict } from '../routing/request.ts';
 import { absentVersion, conflictError } from '../values/conditions.ts';
 import { KvError, type KvErrorCode } from '../values/errors.ts';
@@ -80,6 +81,18 @@ export function writtenBy(answer: ChangeAnswer, isDeletion: boolean): WriteResul
   const { outcome, receipt } = answer;
   const version = formatVersion(isDeletion ? absentVersion(answer.version) : answer.version);
   return { outcome, version, winner: undefined, certain: true, receipt };
+}
+
+/** Returns for each change of a request the reply that it would have got alone. */
+export function changeRepliesIn(message: Message, count: number): Message[] {
+  return Array.from({ length: count }, (_, index): Message => {
+    if (message.type !== 'ordered-changes-reply') return message;
+    const { decisions, receipt } = message;
+    const decision = decisions[index];
+    if (decision?.outcome === 'applied') return { type: 'change-reply', receipt, ...decision };
+    if (decision !== undefined) return { type: 'change-reply', receipt: conflictReceipt(receipt), ...decision };
+    return message.outcome === 'decided' ? message : { ...message, type: 'change-reply' };
+  });
 }
 
 function verdictOf(reply: ChangeReply, nameOf: NameOf): Verdict<ChangeAnswer> {

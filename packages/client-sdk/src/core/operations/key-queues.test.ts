@@ -143,6 +143,20 @@ describe('writes to a key of a strong keyspace', () => {
     expect(applied).toEqual(['1', '2', 'delete']);
   });
 
+  it.each([0, 200])(
+    'may wait for most of their timeout, also if %i other calls then fill the send queue',
+    async (others) => {
+      const slow = () => new Promise<number>((done) => cluster.time.set(1500, () => done(1)));
+      const update = strong.update('k', slow);
+      const calls = [update, strong.delete('k', { timeoutMs: 2000 })];
+      const reads = new Promise((done) =>
+        cluster.time.set(1503, () => done(Promise.all(times(others, (n) => strong.get(`${n}`))))),
+      );
+      expect(await outcomes([...calls, reads])).toEqual(['ok', 'ok', 'ok']);
+      expect(applied).toEqual(['1', 'delete']);
+    },
+  );
+
   it.each([{}, { timeoutMs: 80 }])('pass an update with the options %o that waits for them', async (options) => {
     const first = strong.update('k', () => strong.set('k', 1).then(() => 2), options);
     await all([first, strong.update('k', () => 3)]);
@@ -198,14 +212,6 @@ describe('a backlog of unconditional writes', () => {
     expect(applied).toEqual(['0', '18']);
   });
 
-  it('is not sent after its last write may have been applied', async () => {
-    const abort = new AbortController();
-    disturb('19', () => (abort.abort(), 'silence'));
-    const calls = times(20, (n) => strong.set('k', n, n < 19 ? { timeoutMs: 1000 } : { signal: abort.signal }));
-    expect(await outcomes(calls)).toEqual(['ok', ...times(18, () => 'REFUSED rejected'), 'ABORTED unknown']);
-    expect(applied).toEqual(['0']);
-  });
-
   it('sends a value that may be too large for the nodes', async () => {
     const large = 'x'.repeat(5000);
     disturb(large, refuse('VALUE_TOO_LARGE'));
@@ -238,6 +244,20 @@ describe('writes to a key of an eventual keyspace', () => {
     );
     await all(times(3, (n) => eventual.set('k', n)));
     expect(applied.at(-1)).toBe('2');
+  });
+
+  it('stay below a later write that was aborted in flight, and do not fail', async () => {
+    const abort = new AbortController();
+    let refusals = 1;
+    cluster.everywhere((message, node) => {
+      if (labelIn(message) === '1' && refusals-- > 0) return refuse('STAMP_TOO_FAR_AHEAD')(message, node);
+      const reply = serve(message, node);
+      if (labelIn(message) === '2') abort.abort();
+      return reply;
+    });
+    const calls = [eventual.set('k', 1), eventual.set('k', 2, { signal: abort.signal })];
+    expect(await outcomes(calls)).toEqual(['ok', 'ABORTED unknown']);
+    expect([applied, cluster.nodes.flatMap((node) => node.got('put')).length]).toEqual([['2'], 3]);
   });
 
   it('end before a later touch reads the key', async () => {

@@ -1,46 +1,60 @@
 /**
  * Keeps one client's writes to a key in call order. Nodes may refuse, forward and delay each request on its own, so a
- * write starts only when the earlier writes to its keys have ended. Three rules keep a hot key fast:
+ * request starts only when the earlier ones for its keys have ended. Four rules keep a hot key fast:
  *
  * - Consecutive writes of one group commute, and run together.
+ * - Other waiting writes of one strong key share a request (shared-request.ts).
  * - Of a backlog of blind writes, which replace whatever the key has, only the last is sent. It settles the others.
  * - A conflict also settles the writes with the same condition that were waiting right behind it.
  *
  * A call joins the queues of all its keys at once. So it waits only for earlier calls, and no deadlock is possible.
  */
-import type { Version } from '@kv/quorum';
+import { compareVersions, type Version } from '@kv/quorum';
 import { nameOfBytes } from '@kv/wire';
+import { maxOrderedChanges } from '@kv/wire/internal';
 import type { CallContext } from '../routing/call-context.ts';
 import { type QueuePorts, QueueWait } from '../routing/queue-wait.ts';
-import { neededMsOf, type SendQueue } from '../routing/send-queue.ts';
+import type { Request } from '../routing/request.ts';
+import type { SendQueue } from '../routing/send-queue.ts';
 import { KvError } from '../values/errors.ts';
+import type { WriteResult } from '../values/receipt.ts';
+import type { ChangeAnswer } from './change.ts';
+import { type RunRequest, sendTogether, SharedChange } from './shared-request.ts';
+import { supersededBy, versionBelow } from './write-order.ts';
 
-/** A shorter backlog is sent write by write, so that each write has an outcome of its own. */
+/** Of a shorter backlog every write is sent, so that readers can see each version. */
 const minSkipped = 8;
 /** Bounds the search for the write to send, and the number of writes that depend on its outcome. */
 const maxSkipped = 1024;
+/** Higher: large values need fewer round trips. Lower: on a slow link, a write waits less for the values behind it. */
+const maxSharedBytes = 256 * 1024;
 
-export interface OrderTerms<Result> {
+export interface OrderTerms {
   /** The group of the write for each of its keys. Without a group, it runs alone. */
   readonly groups?: readonly (string | undefined)[] | undefined;
   /** The size of its request. Undefined for a call that makes several requests. */
   readonly bytes?: number | undefined;
-  readonly blind?: BlindWrite<Result> | undefined;
+  /** Set for a blind write. It is skipped only after one of its kind has succeeded, because nodes may refuse that kind. */
+  readonly blindKind?: string | undefined;
   /** Equal for writes that a node would refuse with the same conflict. */
   readonly condition?: string | undefined;
+  /** Set for a write to one strong key, which may share a request with others. Its result is then a `ChangeAnswer`. */
+  readonly change?: Request<ChangeAnswer> | undefined;
 }
 
-export interface BlindWrite<Result> {
-  /** A write is skipped only after one of its kind has succeeded, because nodes may refuse that kind. */
-  readonly kind: string;
-  /** Returns the result of this write, given that of the write that replaced it, `distance` calls later. */
-  resultBefore(later: Result, distance: number): Result;
+export interface KeyQueuesDependencies {
+  readonly ports: QueuePorts;
+  readonly sendQueue: Pick<SendQueue, 'reserve' | 'lastWriteMs'>;
+  readonly run: RunRequest;
+  /** False while the client is connected to a node that takes only one change in a request. */
+  readonly canShare: () => boolean;
 }
 
 interface KeyQueue {
   readonly name: string;
   first?: Place | undefined;
   last?: Place | undefined;
+  /** The calls and shared requests that run. */
   running: number;
   /** The actor of the latest timestamp. The client's clock changes its actor when it is set back. */
   actor?: string;
@@ -61,13 +75,11 @@ interface Place {
 export class KeyQueues {
   /** The number of tickets so far. */
   taken = 0;
-  readonly ports: QueuePorts;
-  readonly memory: Pick<SendQueue, 'reserve'>;
+  readonly dependencies: KeyQueuesDependencies;
   readonly #queues = new Map<string, KeyQueue>();
 
-  constructor(ports: QueuePorts, memory: Pick<SendQueue, 'reserve'>) {
-    this.ports = ports;
-    this.memory = memory;
+  constructor(dependencies: KeyQueuesDependencies) {
+    this.dependencies = dependencies;
   }
 
   /** @param keys without duplicates */
@@ -95,23 +107,29 @@ export class KeyQueues {
   }
 }
 
+const noTerms: OrderTerms = {};
+
 /** The places of one call in the queues of its keys. */
 export class Ticket {
   readonly #queues: KeyQueues;
   readonly #number: number;
   /** The number of the latest ticket when this one started. */
   #latestAtStart = 0;
-  #condition: string | undefined;
   /** Empty once the ticket has ended. */
   #places: readonly Place[];
   #call: CallContext | undefined;
-  #blind: BlindWrite<unknown> | undefined;
+  #terms: OrderTerms = noTerms;
   /** Set while the call is ready, and waits for earlier ones. */
   #wait: QueueWait | undefined;
   #isRunning = false;
-  #isStamped = false;
-  /** Set once a later write may have been applied. It gives the outcome of this write, which must not start now. */
-  #replaced: (() => unknown) | undefined;
+  /** Set once the write has left its wait for a shared request. */
+  #shared: SharedChange | undefined;
+  /** Where the last write wins: the latest version of this write. */
+  #version: Version | undefined;
+  /** Set if a later write may have been applied. The version of this one must not be higher. */
+  #ceiling: Version | undefined;
+  /** Set once a later write has been applied. This write must not start now, and has this result. */
+  #superseded: WriteResult | undefined;
 
   constructor(queues: KeyQueues, keyspace: string, keys: readonly Uint8Array[]) {
     this.#queues = queues;
@@ -127,48 +145,50 @@ export class Ticket {
    * Calls `send` when the call may start, and at once for its further requests.
    * @throws KvError TIMEOUT, UNREACHABLE, ABORTED, QUEUE_FULL, and as `send`
    */
-  run<Result>(call: CallContext, terms: OrderTerms<Result>, send: () => Promise<Result>): Promise<Result> {
+  run<Result>(call: CallContext, terms: OrderTerms, send: () => Promise<Result>): Promise<Result> {
     if (this.#isRunning || this.#places.length === 0) return send();
     this.#call = call;
-    this.#blind = terms.blind;
-    this.#condition = terms.condition;
+    this.#terms = terms;
+    this.#shared = undefined;
     this.#places.forEach((place, index) => (place.group = terms.groups?.[index]));
-    const result = this.#replaced || this.#mayStart ? this.#start(send) : this.#startLater(call, terms.bytes, send);
+    const result = this.#superseded || this.#mayStart ? this.#start(send) : this.#startLater(call, send);
     this.#advance(this.#places);
     return result;
   }
 
   /** Like {@link run}, for a running write that no node has applied. It keeps its place, and then runs alone. */
-  runAgain<Result>(call: CallContext, terms: OrderTerms<Result>, send: () => Promise<Result>): Promise<Result> {
+  runAgain<Result>(call: CallContext, terms: OrderTerms, send: () => Promise<Result>): Promise<Result> {
     this.#setRunning(false);
     return this.run(call, { ...terms, groups: undefined }, send);
   }
 
   /**
-   * Records the timestamp of a write. Returns false if it may be out of order with those of the other running writes:
-   * it is the write's second, or the clock was set back. The write must then {@link runAgain}.
+   * Where the last write wins: returns the version for a write, given the client's next stamp. Returns undefined if it
+   * may be out of order with those of the other running writes: it is the write's second, or the clock was set back. The
+   * write must then {@link runAgain}.
    */
-  claimStamp({ actor }: Version): boolean {
+  claimVersion(stamp: Version): Version | undefined {
     const { queue } = this.#places[0] as Place;
-    const isAlone = queue.running === 1 && !this.#replaced;
-    if (!isAlone && (this.#isStamped || actor !== (queue.actor ?? actor))) return false;
-    this.#isStamped = true;
-    queue.actor = actor;
-    return true;
+    const isAlone = queue.running === 1 && !this.#superseded;
+    if (!isAlone && (this.#version || stamp.actor !== (queue.actor ?? stamp.actor))) return undefined;
+    queue.actor = stamp.actor;
+    return (this.#version = lower(stamp, this.#ceiling));
   }
 
   /** Leaves the queues, with the outcome of the call. Must be called even if the call never ran. Idempotent. */
   end(result?: unknown, error?: unknown): void {
     const places = this.#places;
     const failure = error instanceof KvError ? error : undefined;
-    if (this.#isRunning) {
-      this.#setRunning(false);
+    if (places.length > 0 && (this.#isRunning || this.#shared)) {
+      if (this.#isRunning) this.#setRunning(false);
+      const { clock } = this.#queues.dependencies.ports;
       const isUnavailable = failure?.retryable && failure.code !== 'BUSY' && !this.#call?.hasOwnTimeout;
       for (const { queue } of places) {
-        queue.failingSince = isUnavailable ? (queue.failingSince ?? this.#queues.ports.clock.monotonicMs()) : undefined;
+        queue.failingSince = isUnavailable ? (queue.failingSince ?? clock.monotonicMs()) : undefined;
       }
-      if (result !== undefined || failure?.outcome === 'unknown') this.#replaceEarlier(result, failure);
-      if (failure?.code === 'CONFLICT' && this.#condition) this.#shareConflict(failure);
+      if (result !== undefined || failure?.outcome === 'unknown')
+        this.#endBlindWrite(result as WriteResult | undefined);
+      if (failure?.code === 'CONFLICT' && this.#terms.condition) this.#shareConflict(failure);
     }
     this.#places = [];
     for (const place of places) this.#queues.remove(place);
@@ -187,14 +207,15 @@ export class Ticket {
   }
 
   #start<Result>(send: () => Promise<Result>): Promise<Result> {
-    if (this.#replaced) return Promise.resolve().then(this.#replaced as () => Result);
+    if (this.#superseded) return Promise.resolve(this.#superseded as Result);
     this.#setRunning(true);
     this.#latestAtStart = this.#queues.taken;
     return send();
   }
 
-  #startLater<Result>(call: CallContext, bytes: number | undefined, send: () => Promise<Result>): Promise<Result> {
-    const { ports, memory } = this.#queues;
+  #startLater<Result>(call: CallContext, send: () => Promise<Result>): Promise<Result> {
+    const { ports, sendQueue } = this.#queues.dependencies;
+    const { bytes, change } = this.#terms;
     // Progress on other keys must not pause the timeout for an unavailable key: its writes would time out one by one.
     const untilFailing = (at: number): number =>
       Math.min(at, ...this.#places.map(({ queue }) => queue.failingSince ?? at));
@@ -203,19 +224,27 @@ export class Ticket {
       heardAt: () => untilFailing(ports.heardAt()),
       settledAt: () => untilFailing(ports.settledAt()),
     };
-    return new Promise((resolve, reject) => {
-      const release = memory.reserve(bytes ?? 0);
-      if (release instanceof KvError) return reject(release);
-      // The write starts synchronously, so that writes of one group enter the send queue in call order.
+    const release = sendQueue.reserve(bytes ?? 0);
+    if (release instanceof KvError) return Promise.reject(release);
+    const late = (): KvError => notBegun(ports.outage());
+    const started = new Promise<unknown>((resolve, reject) => {
       const over = (error?: KvError): void => {
         this.#wait = undefined;
+        const hasTime = call.resume(ports.clock.monotonicMs(), bytes === undefined ? 0 : sendQueue.lastWriteMs);
+        const failure = this.#superseded ? undefined : (error ?? (hasTime ? undefined : late()));
+        // The send queue charges a shared request only for the writes that it sends.
+        if (!failure && change && this.#shared)
+          return resolve(this.#shared.add(call, change, keyPorts).finally(release));
         release();
-        if (error && !this.#replaced) reject(error);
-        else resolve(this.#start(send));
+        this.#shared = undefined;
+        if (failure) reject(failure);
+        // A single request starts synchronously, so that writes of one group enter the send queue in call order.
+        else resolve(this.#start<unknown>(bytes === undefined ? () => Promise.resolve() : send));
       };
-      const neededMs = bytes === undefined ? 0 : neededMsOf(call);
-      this.#wait = new QueueWait(keyPorts, { call, neededMs, late: () => notBegun(ports.outage()), over });
+      this.#wait = new QueueWait(keyPorts, { call, neededMs: 0, late, over });
     });
+    // Another call ends the wait. Only a continuation runs the caller's functions in the caller's asynchronous context.
+    return bytes === undefined ? started.then(send) : (started as Promise<Result>);
   }
 
   /** Starts the calls that a change at these places has unblocked. */
@@ -225,64 +254,106 @@ export class Ticket {
       if (queue.first?.ticket.isWaiting || next) candidates.push(queue.first, next);
     for (const place of candidates) {
       if (!place?.ticket.isWaiting || !place.ticket.#mayStart) continue;
-      const ticket = this.#writeToSend(place);
+      if (!place.previous && this.#share(place)) continue;
+      const { ticket } = this.#backlogAt(place).at(-1) as Place;
       ticket.#wait?.enter();
       for (const { next } of ticket.#places) candidates.push(next);
     }
   }
 
-  /** Returns the last of the blind writes that wait from this place on, or the first if there are only a few. */
-  #writeToSend(first: Place): Ticket {
-    let chosen = first.ticket;
-    let place: Place | undefined = first;
-    for (let skipped = 0; place && skipped <= maxSkipped; skipped += 1) {
-      const { ticket, queue, group }: Place = place;
-      if (!ticket.#wait || !ticket.#blind || group !== undefined) break;
-      // If its caller ends the chosen write early, the skipped ones fail too.
-      const isAsReliable = chosen.#mayEndEarly || !ticket.#mayEndEarly;
-      if (skipped >= minSkipped && isAsReliable) chosen = ticket;
-      place = queue.succeededKinds?.has(ticket.#blind.kind) ? place.next : undefined;
-    }
-    return chosen;
+  /** Sends the writes from the first place on as one request. Returns false if that would save nothing. */
+  #share(first: Place): boolean {
+    const backlogs = this.#backlogsToShare(first);
+    const { queue, group } = first;
+    if (backlogs.flat().every((place) => place === first || (group !== undefined && place.group === group)))
+      return false;
+    queue.running += 1;
+    const changes = backlogs.map((backlog) => {
+      const change = new SharedChange();
+      for (const { ticket } of backlog) {
+        ticket.#shared = change;
+        ticket.#latestAtStart = this.#queues.taken;
+        ticket.#wait?.enter();
+      }
+      return change;
+    });
+    const { run, ports } = this.#queues.dependencies;
+    void sendTogether(changes, run, ports).then(() => {
+      queue.running -= 1;
+      this.#advance([first]);
+    });
+    return true;
   }
 
-  get #mayEndEarly(): boolean {
-    return this.#call?.signal !== undefined || this.#call?.hasOwnTimeout === true;
+  /** Returns the places of each change in a shared request, in call order. */
+  #backlogsToShare(first: Place): Place[][] {
+    const backlogs: Place[][] = [];
+    const keyspaceId = first.ticket.#terms.change?.to.keyspaceId;
+    if (keyspaceId === undefined || !first.next) return backlogs;
+    const maxChanges = this.#queues.dependencies.canShare() ? maxOrderedChanges : 1;
+    let bytes = 0;
+    let place: Place | undefined = first;
+    while (place?.ticket.isWaiting && place.ticket.#terms.change?.to.keyspaceId === keyspaceId) {
+      const backlog = this.#backlogAt(place);
+      const last = backlog.at(-1) as Place;
+      bytes += last.ticket.#terms.bytes ?? 0;
+      if (backlogs.length > 0 && bytes > maxSharedBytes) break;
+      if (backlogs.push(backlog) === maxChanges) break;
+      place = last.next;
+    }
+    return backlogs;
+  }
+
+  /** Returns the blind writes that wait from this place on, of which only the last is sent. If they are few, it returns the first. */
+  #backlogAt(first: Place): Place[] {
+    const backlog: Place[] = [];
+    const keyspaceId = first.ticket.#terms.change?.to.keyspaceId;
+    for (let place: Place | undefined = first; place && backlog.length <= maxSkipped; ) {
+      const { ticket, queue, group }: Place = place;
+      const { blindKind, change }: OrderTerms = ticket.#terms;
+      if (!ticket.#wait || !blindKind || group !== undefined || change?.to.keyspaceId !== keyspaceId) break;
+      backlog.push(place);
+      place = queue.succeededKinds?.has(blindKind) ? place.next : undefined;
+    }
+    return backlog.length > minSkipped ? backlog : [first];
   }
 
   /** The conflict says nothing about a call that was made after the request was sent: the key may have changed since. */
   #shareConflict(conflict: KvError): void {
     for (let place = this.#places[0]?.next; place; place = place.next) {
       const { ticket } = place;
-      if (ticket.#condition !== this.#condition || ticket.#number > this.#latestAtStart) return;
+      if (ticket.#terms.condition !== this.#terms.condition || ticket.#number > this.#latestAtStart) return;
       ticket.#wait?.fail(conflict);
     }
   }
 
-  /** Settles the writes that this one has passed. @param failure set if the outcome of this write is unknown */
-  #replaceEarlier(result: unknown, failure: KvError | undefined): void {
+  /**
+   * Where the last write wins, this write may have passed earlier ones. They must not replace it now.
+   * @param result undefined if its outcome is unknown
+   */
+  #endBlindWrite(result: WriteResult | undefined): void {
     const { queue, previous } = this.#places[0] as Place;
-    if (!this.#blind || queue.first === queue.last) return;
-    if (!failure) (queue.succeededKinds ??= new Set()).add(this.#blind.kind);
+    const { blindKind } = this.#terms;
+    if (!blindKind || queue.first === queue.last) return;
+    if (result) (queue.succeededKinds ??= new Set()).add(blindKind);
+    if (!this.#version) return;
     const passed: Ticket[] = [];
-    for (let place = previous; place && !place.ticket.#replaced; place = place.previous) {
+    for (let place = previous; place && !place.ticket.#superseded; place = place.previous) {
       const { ticket } = place;
       const distance = passed.push(ticket);
-      ticket.#replaced = () => {
-        if (failure) throw skippedError(failure);
-        return ticket.#blind?.resultBefore(result, distance);
-      };
+      if (result) ticket.#superseded = supersededBy(result, distance);
+      else ticket.#ceiling = lower(versionBelow(this.#version, distance), ticket.#ceiling);
     }
-    for (const ticket of passed.reverse()) ticket.#wait?.enter();
+    if (result) for (const ticket of passed.reverse()) ticket.#wait?.enter();
   }
+}
+
+function lower(version: Version, other: Version | undefined): Version {
+  return other !== undefined && compareVersions(other, version) < 0 ? other : version;
 }
 
 /** Silence is no sign of an outage here: an earlier call may be waiting for its function or schema, not for a node. */
 function notBegun(outage: KvError | undefined): KvError {
   if (outage?.code === 'UNREACHABLE') return outage;
   return new KvError('TIMEOUT', 'earlier calls for the key took too long, so the request was not sent');
-}
-
-function skippedError(cause: KvError): KvError {
-  return new KvError('REFUSED', 'a later write to the key may have happened, so the request was not sent', { cause });
 }

@@ -29,7 +29,7 @@ import { startOf } from './scan.ts';
 import { type CurrentValue, update, type UpdateJob, type UpdateResult, updateSiblings } from './update.ts';
 import { judgeRead, judgeScan, judgeSiblings, type ReadAnswer, type SiblingsAnswer } from './verdict.ts';
 import { lastWriteWins, siblingWrites, type VersionedWrite } from './versioned-write.ts';
-import { blindWrite, eventualGroups, groupOfAddition, groupOfPart, kindOf } from './write-order.ts';
+import { eventualGroups, groupOfAddition, groupOfPart, kindOf } from './write-order.ts';
 import { WriteRequest } from './write-request.ts';
 
 /**
@@ -102,7 +102,7 @@ export class KeyspaceCall {
   }
 
   /** As {@link Ticket.run}. @param send must not throw synchronously */
-  inOrder<Result>(terms: OrderTerms<Result>, send: () => Promise<Result>): Promise<Result> {
+  inOrder<Result>(terms: OrderTerms, send: () => Promise<Result>): Promise<Result> {
     return this.ticket?.run(this.#callContext, terms, send) ?? send();
   }
 
@@ -164,7 +164,9 @@ export class KeyspaceCall {
   ): Promise<ChangeAnswer> {
     const route = this.#route(key, { name: 'w' }, options);
     const request = new WriteRequest(this.#dependencies.clock, route, { key, value, ...asked }, changes);
-    return this.#runInOrder(request, value && 'by' in value ? [groupOfAddition(value)] : undefined);
+    const groups = value && 'by' in value ? [groupOfAddition(value)] : undefined;
+    // An update sends its changes while it has its turn, so only additions wait here.
+    return this.inOrder({ groups, bytes: request.bytes, change: request }, () => this.#run(request));
   }
 
   /** In a strong keyspace. @throws KvError */
@@ -238,8 +240,7 @@ export class KeyspaceCall {
       if (job.skipsUpdateQueue) return run(timed);
       const ticket = updates.take(this.keyspace, [job.key]);
       const result = ticket.run(this.#callContext, {}, () => run(timed));
-      // Not at once: each update would start the next one inside this call, until the stack overflows.
-      if (ticket.isWaiting) void Promise.resolve().then(letPass);
+      if (ticket.isWaiting) letPass();
       return result.finally(() => ticket.end());
     });
   }
@@ -261,10 +262,10 @@ export class KeyspaceCall {
     if (route.mode === 'strong') {
       const change = { key, value: expiring, condition: conditionOf(options), wantCurrent: false };
       const request = new WriteRequest(clock, route, change, changes);
-      const blind = change.condition.type === 'none' ? blindWrite(value, true) : undefined;
-      const condition = blind ? undefined : `${kindOf(value)} ${options.ifMatch}`;
-      const send = (): Promise<WriteResult> => this.#run(request).then(value === undefined ? deleted : stored);
-      return this.inOrder({ bytes: request.bytes, blind, condition }, send);
+      const blindKind = change.condition.type === 'none' ? kindOf(value) : undefined;
+      const condition = blindKind ? undefined : `${kindOf(value)} ${options.ifMatch}`;
+      const terms = { bytes: request.bytes, blindKind, condition, change: request };
+      return this.inOrder(terms, () => this.#run(request)).then(value === undefined ? deleted : stored);
     }
     refuseCondition(this.keyspace, options);
     const write = { key, value: expiring, version, sloppy: options.sloppy, context: contextBytes(options.context) };
@@ -277,13 +278,13 @@ export class KeyspaceCall {
   #stampInOrder(ticket: Ticket, route: Route, write: VersionedWrite): Promise<WriteResult> {
     const { clock } = this.#dependencies;
     const stamp = (): Version => {
-      const version = clock.stamp();
-      if (!ticket.claimStamp(version)) throw stampOutOfOrder;
+      const version = ticket.claimVersion(clock.stamp());
+      if (version === undefined) throw stampOutOfOrder;
       return version;
     };
     const orderedClock: WriteTime = { stamp, deadlineAfter: (ttlMs) => clock.deadlineAfter(ttlMs) };
     const request = new WriteRequest(orderedClock, route, write, lastWriteWins);
-    const terms = { groups: eventualGroups, bytes: request.bytes, blind: blindWrite(write.value, false) };
+    const terms = { groups: eventualGroups, bytes: request.bytes, blindKind: kindOf(write.value) };
     const send = (): Promise<WriteResult> => this.#run(request);
     return ticket.run(this.#callContext, terms, send).catch((error: unknown) => {
       if (error !== stampOutOfOrder) throw error;
@@ -306,7 +307,7 @@ export class KeyspaceCall {
     return offsetMs ? expiresAt + offsetMs : expiresAt;
   }
 
-  #runInOrder<Result>(request: Request<Result>, groups: OrderTerms<Result>['groups']): Promise<Result> {
+  #runInOrder<Result>(request: Request<Result>, groups: OrderTerms['groups']): Promise<Result> {
     return this.inOrder({ groups, bytes: request.bytes }, () => this.#run(request));
   }
 

@@ -1,11 +1,9 @@
 /** Says which writes to a key commute, and which may be skipped. `key-queues.ts` applies these rules. */
-import { formatVersion, parseVersion } from '@kv/quorum';
+import { formatVersion, parseVersion, type Version } from '@kv/quorum';
 import type { AtomicPart } from '@kv/wire';
 import { hasBounds } from '@kv/wire/internal';
-import { absentVersion } from '../values/conditions.ts';
 import type { WriteResult } from '../values/receipt.ts';
 import type { EncodedValue } from '../values/value.ts';
-import type { BlindWrite } from './key-queues.ts';
 import type { Addition } from './write-request.ts';
 
 /** In an eventual keyspace, versions and contexts decide between writes, in whatever order they arrive. */
@@ -32,19 +30,16 @@ export function kindOf(value: EncodedValue | undefined): string {
 const rankDigits = 12;
 
 /**
- * A skipped write counts as made just before the write that replaced it. Its version has the same timestamp and a lower
- * actor, so it lies between the key's previous version and the new one.
+ * The version of a write that counts as made `distance` calls before another. It has the same timestamp and a lower
+ * actor, so it lies between the key's previous version and the later write's.
  */
-export function blindWrite(value: EncodedValue | undefined, isStrong: boolean): BlindWrite<WriteResult> {
-  return {
-    kind: kindOf(value),
-    resultBefore(later, distance) {
-      const { actor, ...stamp } = parseVersion(later.version);
-      const rank = Math.max(0, parseInt(actor.slice(0, rankDigits), 16) - distance);
-      const lower = { ...stamp, actor: rank.toString(16).padStart(rankDigits, '0').padEnd(actor.length, '0') };
-      const version = formatVersion(value === undefined && isStrong ? absentVersion(lower) : lower);
-      if (isStrong) return { ...later, version };
-      return { ...later, version, outcome: 'superseded', winner: later.winner ?? later.version };
-    },
-  };
+export function versionBelow({ ms, counter, actor }: Version, distance: number): Version {
+  const rank = Math.max(0, parseInt(actor.slice(0, rankDigits), 16) - distance);
+  return { ms, counter, actor: rank.toString(16).padStart(rankDigits, '0').padEnd(actor.length, '0') };
+}
+
+/** Where the last write wins: the result of a write that was skipped for a later one. */
+export function supersededBy(later: WriteResult, distance: number): WriteResult {
+  const version = formatVersion(versionBelow(parseVersion(later.version), distance));
+  return { ...later, version, outcome: 'superseded', winner: later.winner ?? later.version };
 }

@@ -1,4 +1,5 @@
 /** The deadline, abort signal and trace of one call. All requests of the call share them. */
+import { waitShare } from '@kv/wire/internal';
 import type { ClientPorts } from '../transport/ports.ts';
 import { KvError } from '../values/errors.ts';
 import { type CallOptions, checkTimeout } from '../values/options.ts';
@@ -6,6 +7,9 @@ import { onAbort } from './signals.ts';
 
 /** The longest wait while nodes only refuse. Higher: a call outlasts longer overloads. Lower: its caller learns of them sooner. */
 const maxQueuedMs = 60_000;
+
+/** A write starts only with this multiple of the time that the last one took. With less, it may end as unknown. */
+const writeTimeFactor = 2;
 
 export class CallContext {
   /** The timeout that the caller gave, or the client's default. */
@@ -16,6 +20,7 @@ export class CallContext {
   /** Sent to nodes, which continue the trace. Undefined if the call is not traced. */
   readonly traceparent: string | undefined;
   #deadline: number;
+  #neededMs: number;
   /** The time that the call may still wait for busy nodes without using up its timeout. */
   #freeMs: number;
   /** Waiting is accounted for up to this moment. */
@@ -27,6 +32,7 @@ export class CallContext {
     this.hasOwnTimeout = timeoutMs !== undefined;
     this.traceparent = traceparent;
     this.#deadline = now + this.timeoutMs;
+    this.#neededMs = this.hasOwnTimeout ? (1 - waitShare) * this.timeoutMs : 0;
     this.#freeMs = this.hasOwnTimeout ? 0 : maxQueuedMs;
     this.#knownTo = now;
   }
@@ -34,6 +40,23 @@ export class CallContext {
   /** In monotonic milliseconds. Waiting in queues may postpone it. */
   get deadline(): number {
     return this.#deadline;
+  }
+
+  /** The milliseconds that a request must have left when it leaves the send queue. */
+  get neededMs(): number {
+    return this.#neededMs;
+  }
+
+  /**
+   * Records the end of a wait for earlier writes. The send queue may then take its share of the time that is left.
+   * @param lastWriteMs the round trip of a recent write
+   * @returns false if too little time is left for a write
+   */
+  resume(now: number, lastWriteMs: number): boolean {
+    const leftMs = this.#deadline - now;
+    const writeMs = Math.min(this.#neededMs, writeTimeFactor * lastWriteMs);
+    this.#neededMs = Math.min(this.#neededMs, Math.max(writeMs, (1 - waitShare) * leftMs));
+    return leftMs >= writeMs;
   }
 
   /** Records that the call was in a queue that advanced between these moments. A default timeout does not count this time. */

@@ -33,7 +33,7 @@ export interface RequestDriverDependencies {
   readonly seeds: readonly string[];
   /** The error for a client whose cluster is gone, if these addresses have all failed and another cluster answers at a seed. */
   readonly replaced: (tried: () => readonly string[]) => KvError | undefined;
-  readonly clock: Pick<WriteClock, 'latest' | 'observed' | 'refusedAsAhead'>;
+  readonly clock: Pick<WriteClock, 'latest' | 'observed' | 'refusedAsAhead' | 'leadBy'>;
   readonly topology: () => Pick<TopologyView, 'ownersNow'>;
 }
 
@@ -41,6 +41,7 @@ const maxHeadStartMs = 100;
 const never = Number.POSITIVE_INFINITY;
 /** A node refuses a stamp that is too far ahead, or so old that an earlier write with it may be forgotten. */
 const stampRefusals: ReadonlySet<string> = new Set(['STAMP_TOO_FAR_AHEAD', 'OPERATION_FORGOTTEN', 'WRITE_TOO_OLD']);
+const strongWrites: ReadonlySet<string> = new Set(['change', 'ordered-changes', 'atomic-change']);
 
 /** Runs the request once the send queue admits it. Rejects with a KvError, or KeyspaceGone. */
 export function runRequest<Result>(
@@ -85,6 +86,8 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
   #authFailures = 0;
   /** The number of attempts that were sent and are not known to be harmless. */
   #uncertain = 0;
+  /** True if a strong key has refused the stamp as too old. The next attempt gets a new one when it is sent. */
+  #isForgotten = false;
   #settled = false;
 
   constructor(
@@ -100,6 +103,9 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     this.#resolve = resolve;
     this.refuse = reject;
     this.#attempts = new Attempts(this, dependencies.ports.random);
+    if (request.sharing === undefined) return;
+    this.#uncertain = Number(request.sharing.beginsInDoubt);
+    request.sharing.history = () => this.#history;
   }
 
   candidates(): readonly string[] {
@@ -225,6 +231,11 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
 
   message(pending: PendingRequest): Message {
     if (this.#message === undefined) throw new Error('a request was sent before its turn');
+    if (this.#uncertain === 0 && (this.#isForgotten || this.request.sharing?.isOutdated === true)) {
+      if (this.#isForgotten) this.#dependencies.clock.leadBy(pending.session.quickestMs);
+      this.#isForgotten = false;
+      this.#message = this.request.message();
+    }
     if (this.#sent === undefined) this.#sent = [pending];
     else this.#sent.push(pending);
     this.#unsent = undefined;
@@ -249,7 +260,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     this.#attempts.dropped(session.address);
     this.#attempts.exclude(session.address);
     // A node that was asked before may still answer, and the next node may understand a request that an older one does not.
-    if (this.#uncertain > 0) this.#tryNext();
+    if (this.#uncertain > 0 && !this.#isDivisible) this.#tryNext();
     else if (cause instanceof KvError && cause.code === 'MEMBERS_TOO_OLD') this.#fail(cause);
     else this.#fail(new KvError('NOT_SUPPORTED', `the request cannot be sent: ${messageOf(cause)}`, { cause }));
   }
@@ -263,7 +274,9 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     }
     if (verdict.type === 'settled') {
       if (verdict.observed !== undefined) this.#dependencies.clock.observed(verdict.observed);
-      this.#dependencies.queue.settledAt = this.#now();
+      const { queue } = this.#dependencies;
+      queue.settledAt = this.#now();
+      if (this.request.kind === 'write') queue.lastWriteMs = queue.settledAt - pending.sentAt;
       this.#finish(() => this.#resolve(verdict.result));
     } else if (verdict.type === 'try-again') this.#ended(verdict.error, pending, verdict.harmless);
     else {
@@ -300,7 +313,12 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     if (this.#finalError !== undefined) return this.#giveUp(this.#finalError, pending);
     if (this.#uncertain === 0) this.#attempts.pinTo(undefined);
     else if (!this.#canRetryAt(pending.session.address)) return this.#fail(error);
-    if (stampRefusals.has(code) && this.#uncertain === 0) {
+    if (code === 'OPERATION_FORGOTTEN' && strongWrites.has(this.#message?.type ?? '')) {
+      this.#attempts.dropped(pending.session.address);
+      // No retry can learn what the key has forgotten.
+      if (this.#uncertain > 0 && !this.#attempts.isAnyInFlight) return this.#fail(error);
+      this.#isForgotten = true;
+    } else if (stampRefusals.has(code) && this.#uncertain === 0) {
       if (code === 'STAMP_TOO_FAR_AHEAD' && this.request.kind === 'write') this.#dependencies.clock.refusedAsAhead();
       this.#buildMessage();
     } else if (code === 'WRITE_TOO_OLD') return this.#giveUp(error, pending);
@@ -347,7 +365,12 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     this.#pause?.cancel();
     this.#dropUnsent();
     this.#attempts.dropped(ended.session.address);
-    if (this.request.kind === 'read' || !this.#attempts.isAnyInFlight) this.#fail(this.#finalError);
+    if (this.request.kind === 'read' || this.#isDivisible || !this.#attempts.isAnyInFlight)
+      this.#fail(this.#finalError);
+  }
+
+  get #isDivisible(): boolean {
+    return this.request.sharing?.isDivisible === true;
   }
 
   #fail(error: KvError): void {

@@ -19,6 +19,8 @@ export interface Request<Result> {
    * tried. Default: every node recognises a retry.
    */
   readonly isPinned?: boolean | undefined;
+  /** Present if the request carries the writes of several calls. */
+  readonly sharing?: Sharing;
   readonly judge: Judge<Result>;
   /**
    * Called when the request leaves the send queue; a write gets its stamp then. Called again for a new stamp after a
@@ -26,6 +28,17 @@ export interface Request<Result> {
    * stamps. If this throws, the request fails with the same error.
    */
   message(): Message;
+}
+
+export interface Sharing {
+  /** True if an earlier request may have applied its writes. They keep their stamps. */
+  readonly beginsInDoubt: boolean;
+  /** True if the message has writes that must not be sent any more, unless a node may have applied them. */
+  readonly isOutdated: boolean;
+  /** True if its writes are sent one by one after a refusal. The request then ends without waiting for other attempts. */
+  readonly isDivisible: boolean;
+  /** The driver sets it, so that a call which ends early can report its outcome. */
+  history: () => RequestHistory;
 }
 
 export type Verdict<Result> =

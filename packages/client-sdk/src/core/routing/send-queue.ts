@@ -47,6 +47,8 @@ export class SendQueue {
   settledAt: number = Number.NEGATIVE_INFINITY;
   /** When a node last refused a request as busy. */
   busyAt: number = Number.NEGATIVE_INFINITY;
+  /** The round trip of the last write that got its result, in milliseconds. */
+  lastWriteMs = 0;
   readonly #ports: QueuePorts;
   readonly #waiting = { read: new WaitQueue<QueueWait>(), write: new WaitQueue<QueueWait>() };
   /** The requests that a node has refused. They go before the others of their kind. */
@@ -167,14 +169,9 @@ export class SendQueue {
       else queued.refuse(error);
     };
     const late = (): KvError => this.#ports.outage() ?? shedError;
-    const waiting = new QueueWait(this.#ports, { call, neededMs: neededMsOf(call), late, over });
+    const waiting = new QueueWait(this.#ports, { call, neededMs: call.neededMs, late, over });
     queue.add(waiting, waiting.since);
   }
-}
-
-/** The milliseconds that a request must have left when it leaves a queue. */
-export function neededMsOf(call: CallContext): number {
-  return call.hasOwnTimeout ? (1 - waitShare) * call.timeoutMs : 0;
 }
 
 function queueFull(): KvError {

@@ -116,6 +116,15 @@ export class WriteClock {
     this.#actor = this.#newActor();
   }
 
+  /**
+   * Makes the next stamp the time at which its request will reach the node. A busy key forgets all stamps that are a few
+   * rounds old, so it would refuse a distant client for ever. The estimate of the nodes' time is half a round trip behind.
+   */
+  leadBy(roundTripMs: number): void {
+    const arrivalMs = Number.isFinite(roundTripMs) ? Math.trunc(this.#stampMs() + roundTripMs) : 0;
+    this.#hlc.merge({ ms: Math.max(arrivalMs, this.#heard.ms + 1), counter: 0 });
+  }
+
   #stampMs(): number {
     return this.#isEstimateRefused ? 0 : this.nowMs();
   }

@@ -50,6 +50,12 @@ export function understoodWith(known: number, message: Message): Message {
   return rest;
 }
 
+/** Both builds use it. @throws Error if the message needs release 0.7.0, and the node runs an earlier one */
+export function checkRelease7(known: number, { type }: Message): void {
+  if (type === 'ordered-changes' && (known & webFeatures.release7) === 0)
+    throw new Error(`${type} needs release 0.7.0`);
+}
+
 /** Adapts a message to a node of release 0.4.0. Both builds use it. */
 export function withoutRelease5(known: number, message: Message): Message {
   if ((known & webFeatures.release5) !== 0 || message.type !== 'changes') return message;

@@ -16,7 +16,7 @@ import {
 } from '@kv/wire';
 import { webFeatures } from '@kv/wire/internal';
 import { messageOf } from '../values/errors.ts';
-import { traceWith, type understoodWith, withoutRelease4, withoutRelease5 } from './older-nodes.ts';
+import { checkRelease7, traceWith, type understoodWith, withoutRelease4, withoutRelease5 } from './older-nodes.ts';
 import { graceMs, OwedAnswers } from './owed-answers.ts';
 import type { ClientPorts, Clock, Link, Timer } from './ports.ts';
 import { isWebSocketUrl } from './web-socket-url.ts';
@@ -168,6 +168,11 @@ export class Session {
     return this.#heardAt;
   }
 
+  /** True if the node has said hello without this feature. */
+  lacks(feature: number): boolean {
+    return this.isOpen && (this.#features & feature) === 0;
+  }
+
   get owesPing(): boolean {
     return this.#pingId !== undefined;
   }
@@ -257,7 +262,9 @@ export class Session {
     let frame: Uint8Array;
     let isScan: boolean;
     try {
-      const given = withoutRelease4(this.#features, withoutRelease5(this.#features, waiter.message(pending)));
+      const built = waiter.message(pending);
+      checkRelease7(this.#features, built);
+      const given = withoutRelease4(this.#features, withoutRelease5(this.#features, built));
       const message = this.#handlers.understoodWith?.(this.#features, given) ?? given;
       isScan = message.type === 'scan';
       pending.isPlain = isPlain(message);

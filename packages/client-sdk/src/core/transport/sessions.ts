@@ -94,6 +94,11 @@ export class Sessions {
     return new KvError(isConnected ? 'TIMEOUT' : 'UNREACHABLE', 'no node answered, so the request was not sent');
   }
 
+  /** True if every connected node has this feature. */
+  allHave(feature: number): boolean {
+    return ![...this.#sessions.values()].some((session) => session.lacks(feature));
+  }
+
   isOpen(address: string): boolean {
     return this.#sessions.get(address)?.isOpen === true;
   }

@@ -1,0 +1,307 @@
+import { formatVersion } from '@kv/quorum';
+import { features, type Message } from '@kv/wire';
+import type { ChangeDecision, OrderedChange } from '@kv/wire/internal';
+import fc from 'fast-check';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { refuse } from '../../testing/fake-answers.ts';
+import { type Behaviour, FakeCluster } from '../../testing/fake-cluster.ts';
+import type { Keyspace } from '../api/keyspace.ts';
+import type { KvError } from '../values/errors.ts';
+
+const roundTripMs = 40;
+
+let cluster: FakeCluster;
+let strong: Keyspace;
+/** The writes that the key has applied, in that order. */
+let applied: string[];
+/** The writes of each request that has reached a node. */
+let requests: string[][];
+/** The key's memory of operations. */
+let decided: Map<string, ChangeDecision>;
+
+const times = <Item>(count: number, make: (n: number) => Item): Item[] =>
+  Array.from({ length: count }, (_, n) => make(n));
+
+function changesIn(message: Message): readonly OrderedChange[] {
+  if (message.type === 'change') return [{ ...message, operation: message.operation! }];
+  return message.type === 'ordered-changes' ? message.changes : [];
+}
+
+function labelOf({ to }: OrderedChange): string {
+  if (to.type === 'put') return new TextDecoder().decode(to.value.subarray(0, 8));
+  return to.type === 'add' ? `+${to.by}` : to.type;
+}
+
+/** A sum is the number of writes so far. No condition holds. */
+function decide(change: OrderedChange): ChangeDecision {
+  const id = formatVersion(change.operation);
+  if (change.condition.type !== 'none') return { outcome: 'conflict' };
+  if (!decided.has(id))
+    decided.set(id, { outcome: 'applied', version: change.operation, count: applied.push(labelOf(change)) });
+  return decided.get(id)!;
+}
+
+const serve: Behaviour = (message) => {
+  const [decisions, receipt] = [changesIn(message).map(decide), cluster.receipt(2, 2)];
+  if (message.type === 'change') return { type: 'change-reply', receipt, ...decisions[0]! };
+  return { type: 'ordered-changes-reply', outcome: 'decided', decisions, receipt };
+};
+const loseReply: Behaviour = (...request) => (serve(...request), 'break');
+
+/** The requests that contain the write with this label meet these faults, one each. */
+function disturb(label: string, ...faults: Behaviour[]): void {
+  cluster.everywhere((message, node) => {
+    const labels = changesIn(message).map(labelOf);
+    requests.push(labels);
+    return ((labels.includes(label) && faults.shift()) || serve)(message, node);
+  });
+}
+
+function outcomes(calls: readonly Promise<unknown>[]): Promise<string[]> {
+  const failed = ({ code, outcome }: KvError): string => `${code} ${outcome}`;
+  return cluster.settle(Promise.all(calls.map((call) => call.then(() => 'ok', failed))));
+}
+
+/** Increments with different bounds, which must keep their order. */
+const charge = (by: number, options = {}) => strong.increment('k', by, { max: 1e9 + by, ...options });
+
+async function start(release7: number = features.release7): Promise<void> {
+  cluster = new FakeCluster();
+  cluster.further.push({ ...cluster.topology().keyspaces[0]!, id: 2, name: 'strong', mode: 'strong', sloppy: false });
+  for (const node of cluster.nodes) {
+    node.features |= features.release4 | release7;
+    node.worksForMs = roundTripMs - 2;
+  }
+  [applied, requests, decided] = [[], [], new Map<string, ChangeDecision>()];
+  disturb('');
+  strong = (await cluster.connect()).keyspace('strong');
+}
+
+async function roundTripsOf(calls: () => Promise<unknown>[]): Promise<number> {
+  const before = cluster.time.now;
+  expect(new Set(await outcomes(calls()))).toEqual(new Set(['ok']));
+  return Math.floor((cluster.time.now - before) / roundTripMs);
+}
+
+beforeEach(() => start());
+
+describe('the waiting writes of a strong key', () => {
+  const kinds = {
+    set: (n: number) => [`${n}`, strong.set('k', n)] as const,
+    delete: () => ['delete', strong.delete('k')] as const,
+    charge: (n: number) => [`+${n}`, charge(n)] as const,
+    'equal charge': () => ['+1', charge(1)] as const,
+  };
+  type Kind = keyof typeof kinds;
+
+  it('take at most 80 round trips for a thousand, in any mix, and keep their order', async () => {
+    const stretch = fc.tuple(
+      fc.constantFrom(...(Object.keys(kinds) as Kind[])),
+      fc.constantFrom(1, 1, 2, 8, 9, 14, 40),
+    );
+    const property = fc.asyncProperty(fc.array(stretch, { minLength: 1, maxLength: 5 }), async (stretches) => {
+      await start();
+      const pattern = stretches.flatMap(([kind, length]) => times(length, () => kind));
+      const writes = times(1000, (n) => kinds[pattern[n % pattern.length]!](n + 2));
+      expect(await roundTripsOf(() => writes.map(([, call]) => call))).toBeLessThanOrEqual(80);
+      // Only a blind write right before another may be missing.
+      const labels = writes.map(([label]) => label);
+      const withoutReplaced = (some: string[]) =>
+        some.filter((label, n) => label.startsWith('+') || (some[n + 1] ?? '+').startsWith('+'));
+      expect(withoutReplaced(applied)).toEqual(withoutReplaced(labels));
+    });
+    await fc.assert(property, { numRuns: 12, examples: [[[['charge', 1]]]] });
+  });
+
+  it('each get their own outcome', async () => {
+    const calls = [charge(1), charge(2), strong.set('k', 0, { ifAbsent: true }), charge(3)];
+    expect(await outcomes(calls)).toEqual(['ok', 'ok', 'CONFLICT rejected', 'ok']);
+    expect([await calls[1], await calls[3], requests]).toEqual([2, 3, [['+1'], ['+2', '0', '+3']]]);
+  });
+
+  it('share a request only up to 256 KiB', async () => {
+    await outcomes(times(6, (n) => strong.set('k', `${n}`.repeat(100_000))));
+    expect(requests.map(({ length }) => length)).toEqual([1, 2, 2, 1]);
+  });
+
+  it.each([features.release7, 0])(
+    'skip a backlog of 100 kB values in one round trip (features %i)',
+    async (release) => {
+      await start(release);
+      const value = 'x'.repeat(100_000);
+      expect(await roundTripsOf(() => times(200, () => strong.set('k', value, { timeoutMs: 300 })))).toBe(2);
+    },
+  );
+
+  it('go one by one to nodes of 0.6.0, and equal increments still together', async () => {
+    await start(0);
+    expect(await roundTripsOf(() => [charge(2), charge(3), ...times(10, () => charge(1))])).toBe(3);
+    expect(requests.every(({ length }) => length === 1)).toBe(true);
+  });
+
+  it('keep their order if their keyspace is created again', async () => {
+    disturb(
+      '+2',
+      (...request) => {
+        cluster.further[0] = { ...cluster.further[0]!, id: 3 };
+        cluster.epoch += 1;
+        return refuse('UNKNOWN_KEYSPACE')(...request);
+      },
+      refuse('BUSY'),
+    );
+    expect(await outcomes(times(4, (n) => charge(n + 1)))).toEqual(times(4, () => 'ok'));
+    expect(applied).toEqual(['+1', '+2', '+3', '+4']);
+  });
+});
+
+describe('a shared request', () => {
+  it('is repeated with the same stamps and no further write after a lost reply', async () => {
+    let later: Promise<number> | undefined;
+    disturb('+2', (...request) => ((later = charge(4)), loseReply(...request)));
+    await outcomes([charge(1), charge(2), charge(3)]);
+    await outcomes([later!]);
+    expect(requests).toEqual([['+1'], ['+2', '+3'], ['+2', '+3'], ['+4']]);
+    expect(applied).toEqual(['+1', '+2', '+3', '+4']);
+  });
+
+  it('goes on one by one with the same stamps if only nodes of 0.6.0 are left', async () => {
+    await outcomes([charge(9)]);
+    const upgraded = cluster.nodes.find((node) => node.got('change').length > 0)!;
+    for (const node of cluster.nodes) if (node !== upgraded) node.features &= ~features.release7;
+    for (const node of cluster.nodes.filter((each) => each !== upgraded)) {
+      cluster.stop(node);
+      node.isUp = true;
+    }
+    disturb('+2', (...request) => (serve(...request), cluster.stop(upgraded), 'silence'));
+    expect(await outcomes([charge(1), charge(2), charge(3)])).toEqual(['ok', 'ok', 'ok']);
+    expect([requests.slice(2), applied]).toEqual([
+      [['+2', '+3'], ['+2'], ['+3']],
+      ['+9', '+1', '+2', '+3'],
+    ]);
+  });
+
+  /** The key answers only for the changes at these indexes. */
+  const forget =
+    (...remembered: number[]): Behaviour =>
+    (message) => ({
+      ...{ type: 'ordered-changes-reply', outcome: 'unknown', reason: 'forgotten', receipt: cluster.receipt(2, 2) },
+      decisions: changesIn(message).map((change, index) => (remembered.includes(index) ? decide(change) : undefined)),
+    });
+
+  it('ends the writes that the key has forgotten as unknown, and does not send them again', async () => {
+    disturb('+2', loseReply, forget(2));
+    const expected = ['ok', 'WRITE_UNKNOWN unknown', 'WRITE_UNKNOWN unknown', 'ok'];
+    expect(await outcomes(times(4, (n) => charge(n + 1)))).toEqual(expected);
+    expect([requests.length, applied]).toEqual([3, ['+1', '+2', '+3', '+4']]);
+  });
+
+  it('gives no new stamps after a lost reply, and lets later writes go on at once', async () => {
+    disturb('+2', loseReply, forget());
+    expect(await outcomes(times(3, (n) => charge(n + 1)))).toEqual(['ok', ...times(2, () => 'WRITE_UNKNOWN unknown')]);
+    expect(applied).toEqual(['+1', '+2', '+3']);
+    expect(cluster.time.now).toBeLessThan(5 * roundTripMs);
+  });
+
+  it('gives new stamps to the writes that no attempt has applied', async () => {
+    disturb('+3', forget(0));
+    expect(await outcomes(times(4, (n) => charge(n + 1)))).toEqual(times(4, () => 'ok'));
+    expect([requests.at(-1), applied]).toEqual([
+      ['+3', '+4'],
+      ['+1', '+2', '+3', '+4'],
+    ]);
+  });
+
+  it('reaches a key that forgets every stamp that is older than the way to it', async () => {
+    cluster.everywhere((message, node) => {
+      const isOld = changesIn(message)[0]!.operation.ms < cluster.time.clock.wallMs();
+      if (!isOld) return serve(message, node);
+      const reply = { outcome: 'unknown', reason: 'forgotten', receipt: cluster.receipt(2, 2) } as const;
+      return message.type === 'change' ? { type: 'change-reply', ...reply } : forget()(message, node);
+    });
+    expect(await outcomes(times(3, (n) => charge(n + 1)))).toEqual(['ok', 'ok', 'ok']);
+  });
+});
+
+describe.each<[string, number, (n: number, options: object) => Promise<unknown>]>([
+  ['increments', 5, (n, options) => charge(n, options)],
+  ['a backlog of sets', 50, (n, options) => strong.set('k', n, options)],
+])('among %s, no other call fails if the last one', (_, count, write) => {
+  const label = count === 5 ? `+${count}` : `${count}`;
+  const burst = (options: object) =>
+    outcomes(times(count, (n) => write(n + 1, n + 1 === count ? options : { timeoutMs: 5000 })));
+  const allButLast = (outcome: string) => [...times(count - 1, () => 'ok'), outcome];
+
+  it.each<[string, Behaviour]>([
+    ['arrives', serve],
+    ['is lost', loseReply],
+  ])('is aborted in flight, and the reply %s', async (_fate, fate) => {
+    const abort = new AbortController();
+    disturb(label, (...request) => (abort.abort(), fate(...request)));
+    expect(await burst({ signal: abort.signal })).toEqual(allButLast('ABORTED unknown'));
+    expect(applied.filter((each) => each === label)).toHaveLength(1);
+  });
+
+  it('is aborted between two attempts: it is then not sent again', async () => {
+    const abort = new AbortController();
+    disturb(
+      label,
+      (...request) => (cluster.time.set(roundTripMs + 1, () => abort.abort()), refuse('BUSY')(...request)),
+    );
+    expect(await burst({ signal: abort.signal })).toEqual(allButLast('ABORTED rejected'));
+    expect(applied.at(-1)).toBe(label.replace(`${count}`, `${count - 1}`));
+  });
+
+  it('times out in flight', async () => {
+    disturb(
+      label,
+      () => 'silence',
+      () => 'silence',
+    );
+    expect(await burst({ timeoutMs: 3.5 * roundTripMs })).toEqual(allButLast('WRITE_UNKNOWN unknown'));
+  });
+
+  it('has too little time left to be sent', async () => {
+    expect(await burst({ timeoutMs: 1.5 * roundTripMs })).toEqual(allButLast('TIMEOUT rejected'));
+    expect(applied).not.toContain(label);
+  });
+
+  it('is refused', async () => {
+    disturb(label, refuse('FORBIDDEN'), refuse('FORBIDDEN'));
+    expect(await burst({})).toEqual(allButLast('FORBIDDEN rejected'));
+  });
+});
+
+it('a refusal after a lost reply leaves only the refused write unknown', async () => {
+  disturb('delete', () => 'break', refuse('FORBIDDEN'), refuse('FORBIDDEN'));
+  expect(await outcomes([charge(1), charge(2), strong.delete('k'), charge(3)])).toEqual([
+    'ok',
+    'ok',
+    'WRITE_UNKNOWN unknown',
+    'ok',
+  ]);
+  expect(applied).toEqual(['+1', '+2', '+3']);
+});
+
+it('a full disk takes a deletion that shared its request with a value', async () => {
+  const full: Behaviour = (message) => {
+    const receipt = cluster.receipt(2, 0);
+    const replicas = receipt.replicas.map((each) => ({ ...each, answer: 'refused' as const, reason: 'DISK_FULL' }));
+    const reply = { outcome: 'unavailable', reason: 'too-few-replicas', receipt: { ...receipt, replicas } } as const;
+    return message.type === 'change'
+      ? { type: 'change-reply', ...reply }
+      : { type: 'ordered-changes-reply', decisions: [], ...reply };
+  };
+  disturb('5', ...times(100, () => full));
+  expect(await outcomes([charge(1), strong.delete('k'), strong.set('k', 5)])).toEqual([
+    'ok',
+    'ok',
+    'DISK_FULL rejected',
+  ]);
+});
+
+it('a skipped write is rejected if the outcome of the write that replaces it stays unknown', async () => {
+  disturb('19', ...times(100, (): Behaviour => () => 'break'));
+  const results = await outcomes(times(20, (n) => strong.set('k', n, { timeoutMs: 1000 })));
+  expect([results[0], results.at(-1), applied]).toEqual(['ok', 'WRITE_UNKNOWN unknown', ['0']]);
+  expect(results.slice(1, -1).every((result) => result.endsWith('rejected'))).toBe(true);
+});
