@@ -14,23 +14,30 @@ interface Runtime<Value> {
 
 export class CallContext<Value> {
   #storage: AsyncStorage<Value> | undefined;
-  #running = 0;
+  readonly #running = new Set<Value>();
 
   /** The value of the function that makes this call. */
   get value(): Value | undefined {
     return this.#storage?.getStore();
   }
 
+  /** As {@link value}. Without `AsyncLocalStorage`, it has the values of all running functions. */
+  get possibleValues(): Value[] {
+    if (this.#storage === undefined) return [...this.#running];
+    return this.value === undefined ? [] : [this.value];
+  }
+
+  /** @param value differs from those of the other running functions */
   async run<Result>(value: Value, work: () => Promise<Result>): Promise<Result> {
     // `getBuiltinModule` is no import, so bundlers for browsers pass over it.
     const hooks = (globalThis as Runtime<Value>).process?.getBuiltinModule?.('node:async_hooks');
     const storage = (this.#storage ??= hooks && new hooks.AsyncLocalStorage());
-    if (storage === undefined) return await work();
-    this.#running += 1;
+    this.#running.add(value);
     try {
-      return await storage.run(value, work);
+      return await (storage === undefined ? work() : storage.run(value, work));
     } finally {
-      if ((this.#running -= 1) === 0) disable(storage);
+      this.#running.delete(value);
+      if (storage !== undefined && this.#running.size === 0) disable(storage);
     }
   }
 }

@@ -12,6 +12,7 @@ import { storedForm } from '../format/stored-form.ts';
 import { fromJson } from '../format/values.ts';
 import type { Attempt } from '../store/attempt.ts';
 import { type Page, type PageOptions, readPage } from '../store/pages.ts';
+import type { AwaitSchema } from '../store/schema-limit.ts';
 import type { Store } from '../store/store.ts';
 import { transact } from '../store/transact.ts';
 import { Directory, type Place } from './directory.ts';
@@ -35,6 +36,8 @@ export interface NewJob extends Pick<StoredJob, 'id' | 'named'> {
   readonly input: unknown;
   readonly delayMs: number;
   readonly replace: boolean;
+  /** True if the handler of the job with this id makes the call. */
+  readonly isFromOwnHandler: boolean;
 }
 
 /** A job that has failed too often. */
@@ -72,15 +75,20 @@ export class Jobs<Job> {
     return this.#directory.newId(attempt.lane % shardCount, delayMs);
   }
 
-  /** @throws CollectionError SCHEMA, TOO_LARGE */
-  async enqueue(attempt: Attempt, { id, named, input, delayMs, replace }: NewJob): Promise<void> {
-    const { json: job } = await storedForm(this.#schema, input, await this.decode({ id, job: input }));
+  /**
+   * A generated id has no reservation, so its own handler can use it once more, for the next step of its job.
+   * @throws CollectionError SCHEMA, TOO_LARGE
+   */
+  async enqueue(attempt: Attempt, request: NewJob, awaitSchema: AwaitSchema): Promise<void> {
+    const { id, named, input, delayMs, replace, isFromOwnHandler } = request;
+    const encoding = this.decode({ id, job: input }).then((output) => storedForm(this.#schema, input, output));
+    const { json: job } = await awaitSchema(encoding);
     if (!fitsInto(maxJobBytes, JSON.stringify(job))) {
       const message = `a job for ${this.name} has at most ${maxJobBytes} bytes`;
       throw new CollectionError('TOO_LARGE', message, { collection: this.name, id });
     }
     if (replace) await this.cancel(attempt, id);
-    else if (named && (await this.#directory.isTaken(attempt, id))) return;
+    else if (named && (await this.#directory[isFromOwnHandler ? 'isReserved' : 'isTaken'](attempt, id))) return;
     const place = (named ? undefined : this.#directory.placeIn(id)) ?? this.#placeAfter(attempt, delayMs);
     await this.#put(attempt, { id, job, named, ...unstarted }, place);
   }

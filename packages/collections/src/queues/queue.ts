@@ -8,9 +8,11 @@ import { toJson } from '../format/values.ts';
 import type { Attempt } from '../store/attempt.ts';
 import type { Page, PageOptions } from '../store/pages.ts';
 import type { OpenPart, Part } from '../store/part.ts';
+import { type AwaitSchema, unlimited } from '../store/schema-limit.ts';
 import type { Store } from '../store/store.ts';
 import { transact } from '../store/transact.ts';
 import { type DeadLetter, Jobs, type NewJob, type QueuedJob } from './jobs.ts';
+import { Run } from './run.ts';
 import { type QueueStats, statsOf } from './stats.ts';
 import { type Handler, type QueueWorker, Worker, type WorkerSettings, type WorkOptions } from './worker.ts';
 
@@ -93,23 +95,24 @@ function open<Job>(
   const workers = new Set<Worker<Job>>();
   const stopAll = (): Promise<unknown> => Promise.all([...workers].map((worker) => worker.stop()));
   onAbort(store.closed, () => void stopAll());
-  const enqueueWithin = (attempt: Attempt, request: EnqueueRequest): string => {
+  const enqueueWithin = (attempt: Attempt, request: EnqueueRequest, awaitSchema: AwaitSchema): string => {
     const { id = jobs.newId(attempt, request.delayMs) } = request;
-    void attempt.step(() => jobs.enqueue(attempt, { ...request, id, named: request.id !== undefined }));
+    void attempt.step(() => jobs.enqueue(attempt, { ...request, id, named: request.id !== undefined }, awaitSchema));
     return id;
   };
-  const inOrder = <Result>(id: string, write: () => Promise<Result>): Promise<Result> =>
+  const inOrder = <Result>(id: string, write: (awaitSchema: AwaitSchema) => Promise<Result>): Promise<Result> =>
     store.writeOrder.run(jobs.name, id, write);
   const within = (attempt: Attempt): QueueInTransaction<unknown, Job> => ({
-    enqueue: (job, options) => enqueueWithin(attempt, requestOf(job, options)),
+    enqueue: (job, options) => enqueueWithin(attempt, requestOf(job, options), unlimited),
     get: (id) => attempt.lookup(() => jobs.get(attempt, id)),
     cancel: (id) => attempt.step(() => jobs.cancel(attempt, id)),
   });
   const calls: Queue<Job, unknown> = {
     async enqueue(job, options) {
       const request = requestOf(job, options);
-      const commit = (): Promise<string> => transact(store, (attempt) => enqueueWithin(attempt, request));
-      return await (request.id === undefined ? commit() : inOrder(request.id, commit));
+      const commit = (awaitSchema: AwaitSchema): Promise<string> =>
+        transact(store, (attempt) => enqueueWithin(attempt, request, awaitSchema));
+      return await (request.id === undefined ? commit(unlimited) : inOrder(request.id, commit));
     },
     work(handler, options = {}) {
       if (typeof handler !== 'function') throw new CollectionError('INVALID_ARGUMENT', 'work takes a function');
@@ -141,5 +144,6 @@ function requestOf(job: unknown, options: EnqueueOptions = {}): EnqueueRequest {
   checkInteger('delayMs', delayMs, -Infinity, maxJobDelayMs);
   checkType('replace', replace, 'boolean');
   if (replace && id === undefined) throw new CollectionError('INVALID_ARGUMENT', 'replace needs the id of the job');
-  return { id, input: toJson(job), delayMs: Math.max(0, delayMs), replace };
+  const isFromOwnHandler = id !== undefined && Run.isHandlerOf(id);
+  return { id, input: toJson(job), delayMs: Math.max(0, delayMs), replace, isFromOwnHandler };
 }

@@ -23,13 +23,15 @@ export class Run {
   /** Resolves when the handler has called `stop` of any worker, and still runs after its grace. It probably awaits that call. */
   readonly awaitsStop: Promise<void> = new Promise((resolve) => (this.#endGrace = resolve));
   readonly #ports: Ports;
+  readonly #jobId: string;
   readonly #controller = new AbortController();
   readonly #timers: { cancel(): void }[] = [];
   #abandon!: (ending: Ending) => void;
   readonly #abandoned = new Promise<Ending>((resolve) => (this.#abandon = resolve));
   #hasEnded = false;
 
-  constructor(ports: Ports) {
+  constructor(ports: Ports, jobId: string) {
+    this.#jobId = jobId;
     this.#ports = ports;
   }
 
@@ -37,6 +39,11 @@ export class Run {
   static calling(): Run | undefined {
     const run = context.value;
     return run === undefined || run.#hasEnded ? undefined : run;
+  }
+
+  /** True if the handler of this job makes the call. A runtime that cannot tell gets true while that handler runs. */
+  static isHandlerOf(jobId: string): boolean {
+    return context.possibleValues.some((run) => run.#jobId === jobId);
   }
 
   /** Resolves {@link awaitsStop} after the grace. */

@@ -254,20 +254,32 @@ it('a close that a handler does not await resolves after its job is done', async
   expect(left).toEqual([]);
 });
 
-it.each([
-  [false, ['a']],
-  [true, ['a', 'b']],
-])('a handler enqueues under its generated id only with replace (%s)', async (replace, expected) => {
+it.each([false, true])('a handler enqueues one next job under its generated id (replace: %s)', async (replace) => {
   const db = await store.open({ mail: queue(z.string(), { backoffMs: [0] }) });
   await db.mail.enqueue('a');
   const done: string[] = [];
   db.mail.work(async (job, { id, attempt }) => {
     if (job === 'a' && attempt === 1) throw new Error('no');
     if (job === 'a') await db.mail.enqueue('b', { id, replace });
+    await db.transaction((tx) => tx.mail.enqueue('ignored', { id }));
     done.push(job);
   });
-  await until(() => done.length === expected.length);
+  await until(() => done.length === 2);
   await db.close();
-  expect(done).toEqual(expected);
+  expect(done).toEqual(['a', 'b']);
   expect((await store.keys('mail')).filter((key) => !/^mail.(signal|floor)/.test(key))).toEqual([]);
+});
+
+it('only its own handler may reuse the generated id of a running job', async () => {
+  const db = await store.open({ mail: queue(z.string()), others: queue(z.string()) });
+  const id = await db.mail.enqueue('first');
+  const [running, finish, enqueued] = [gate(), gate(), gate()];
+  db.mail.work(() => (running.open(), finish.opened));
+  await running.opened;
+  await db.mail.enqueue('from outside', { id });
+  await db.others.enqueue('other');
+  db.others.work(() => db.mail.enqueue('from another handler', { id }).then(enqueued.open));
+  await enqueued.opened;
+  expect(await store.keys('mail.due')).toHaveLength(1);
+  finish.open();
 });

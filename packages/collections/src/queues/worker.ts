@@ -62,7 +62,7 @@ export class Worker<Job> implements QueueWorker {
       // The ending of a job is stored while the next job is leased.
       let previous: Promise<unknown> = Promise.resolve();
       for await (const candidate of candidates) {
-        const run = new Run(store.ports);
+        const run = new Run(store.ports, candidate.stored.id);
         const taking = this.#take(candidate, run, previous);
         previous = taking.then((ending) => this.#end(candidate, ending)).finally(() => this.#running.delete(run));
         this.#running.set(run, previous);

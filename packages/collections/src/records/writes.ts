@@ -5,6 +5,7 @@ import { differences } from '../format/paths.ts';
 import { type Fields, fromJson } from '../format/values.ts';
 import type { Attempt, Expiry, Found } from '../store/attempt.ts';
 import type { CatalogCollection } from '../store/catalog.ts';
+import { type AwaitSchema, unlimited } from '../store/schema-limit.ts';
 import type { Item } from './declaration.ts';
 import { type Draft, type Encoded, encodeAt, encodeNew, encodePatch } from './encoding.ts';
 import { entriesIn, type IndexEntry, type StoredRecord, type Table } from './table.ts';
@@ -19,10 +20,12 @@ export interface Reindexed {
 export class RecordWriter {
   readonly #table: Table;
   readonly #attempt: Attempt;
+  readonly #awaitSchema: AwaitSchema;
 
-  constructor(table: Table, attempt: Attempt) {
+  constructor(table: Table, attempt: Attempt, awaitSchema: AwaitSchema = unlimited) {
     this.#table = table;
     this.#attempt = attempt;
+    this.#awaitSchema = awaitSchema;
   }
 
   async get(id: string): Promise<Item | undefined> {
@@ -32,7 +35,7 @@ export class RecordWriter {
 
   async insert(id: string, draft: Draft, expiry: Expiry): Promise<void> {
     const { name: collection } = this.#table;
-    const encoded = await encodeNew(this.#table, id, draft);
+    const encoded = await this.#awaitSchema(encodeNew(this.#table, id, draft));
     const given = draft.input['id'];
     // A record may be stored under the id as it was given, from a time when the schema did not change it.
     for (const each of typeof given === 'string' && given !== '' && given !== id ? [id, given] : [id]) {
@@ -47,7 +50,8 @@ export class RecordWriter {
 
   async put(id: string, draft: Draft, expiry: Expiry): Promise<void> {
     const before = await this.#read(id);
-    await this.#write(before, await encodeAt(this.#table, id, draft, before?.value), expiry);
+    const encoded = await this.#awaitSchema(encodeAt(this.#table, id, draft, before?.value));
+    await this.#write(before, encoded, expiry);
   }
 
   /** @param expiry undefined keeps the deadline */
@@ -56,8 +60,11 @@ export class RecordWriter {
     const names = { collection: table.name, id };
     const before = await this.#read(id);
     if (before === undefined) throw new CollectionError('NOT_FOUND', `${table.name} has no record ${quote(id)}`, names);
-    const fields = typeof changes === 'function' ? changes(await table.decode(id, before.value)) : changes;
-    const encoded = await encodePatch(table, id, before.value, fields);
+    const encode = async (): Promise<Encoded> => {
+      const fields = typeof changes === 'function' ? changes(await table.decode(id, before.value)) : changes;
+      return await encodePatch(table, id, before.value, fields);
+    };
+    const encoded = await this.#awaitSchema(encode());
     await this.#write(before, encoded, expiry ?? before.expiry);
     return encoded.record;
   }
@@ -110,10 +117,10 @@ export class RecordWriter {
       const [index, listed] = [indexIn(key), entriesIn(found.value)];
       const stored = indexes[index];
       try {
-        if (stored !== undefined && table.entryKey(index, stored, await table.decode(holder, found.value)) === key)
-          return false;
+        const record = stored && (await this.#awaitSchema(table.decode(holder, found.value)));
+        if (stored && record && table.entryKey(index, stored, record) === key) return false;
       } catch (error) {
-        if (isCollectionError(error, 'OUTDATED')) throw error;
+        if (isCollectionError(error, 'OUTDATED') || isCollectionError(error, 'CONTENDED')) throw error;
         return false;
       }
       const rest = { ...(found.value as StoredRecord), entries: listed.filter((each) => each !== key) };

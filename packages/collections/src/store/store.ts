@@ -36,7 +36,7 @@ export class Store {
     this.catalog = new Catalog(this.keyspace);
     this.ports = ports ?? realPorts;
     this.retryPorts = ports ?? portsOf(client);
-    this.writeOrder = new WriteOrder(client, name, this.retryPorts.clock, timeoutMs);
+    this.writeOrder = new WriteOrder(client, name, this.retryPorts, timeoutMs);
     this.timeoutMs = timeoutMs;
     this.#onError = onError;
     this.#lane = randomBelow(this.ports, guardCount);

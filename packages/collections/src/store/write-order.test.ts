@@ -1,10 +1,10 @@
 import { KvError } from '@kv/client-sdk';
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { realPorts } from '../base/ports.ts';
 import { collection, queue } from '../index.ts';
 import { fixture, hooked, outcomeOf } from '../testing/fixture.ts';
-import { gate, until } from '../testing/time.ts';
+import { gate, manualTime, until } from '../testing/time.ts';
 
 const store = fixture();
 const Note = z.object({ id: z.string().optional(), tags: z.array(z.string()) });
@@ -114,4 +114,44 @@ it('writes wait as long as earlier ones succeed, and only for the timeout while 
   ]);
   failure = undefined;
   expect(await putFour()).toEqual(Array(4).fill(undefined));
+});
+
+describe('a schema that does not answer', () => {
+  async function openSilent() {
+    const [time, validation] = [manualTime(), gate()];
+    const Silent = Note.refine(async ({ tags }) => !tags.includes('silent') || (await validation.opened, true));
+    const parts = { notes: collection(Silent), saves: queue(Silent) };
+    const db = await store.open(parts, { ports: time.ports, timeoutMs: 1000 });
+    await db.notes.put('a', tagged());
+    return { db, time, validation };
+  }
+  type Silent = Awaited<ReturnType<typeof openSilent>>['db'];
+  const silent = tagged('silent');
+  const deletion = (db: Silent) => db.notes.delete('a');
+
+  it.each<[string, (db: Silent) => Promise<unknown>[]]>([
+    ['an insert', (db) => [db.notes.insert({ id: 'a', ...silent }), deletion(db)]],
+    ['three puts', (db) => [...[1, 2, 3].map(() => db.notes.put('a', silent)), deletion(db)]],
+    ['a patch', (db) => [db.notes.patch('a', silent), deletion(db)]],
+    ['an enqueue', (db) => [db.saves.enqueue(silent, { id: 'a' }), db.saves.cancel('a'), deletion(db)]],
+  ])('fails %s after the timeout, and the later write applies', async (name, write) => {
+    const { db, time, validation } = await openSilent();
+    const calls = write(db).map(outcomeOf);
+    const failing = name === 'three puts' ? 3 : 1;
+    for (const call of calls.slice(0, failing)) await Promise.all([time.pass(1000), call]);
+    expect(await Promise.all(calls)).toEqual(calls.map((_, index) => (index < failing ? 'CONTENDED' : 'ok')));
+    validation.open();
+    await db.notes.put('other', tagged());
+    expect([await db.notes.get('a'), await db.saves.get('a')]).toEqual([undefined, undefined]);
+  });
+
+  it('has no limit while no later write waits', async () => {
+    const { db, time, validation } = await openSilent();
+    const put = db.notes.put('a', silent);
+    await db.notes.put('other', tagged());
+    expect(time.nextInMs()).toBe(Infinity);
+    validation.open();
+    await put;
+    expect(await db.notes.get('a')).toMatchObject(silent);
+  });
 });

@@ -6,6 +6,7 @@ import type { KvClient, KvError } from '@kv/client-sdk';
 import { checkId } from '../base/checks.ts';
 import { CollectionError, isCollectionError, isKvError, messageOf, quote } from '../base/errors.ts';
 import type { Ports } from '../base/ports.ts';
+import { type AwaitSchema, SchemaLimit } from './schema-limit.ts';
 
 /** Consecutive writes to one id that the cluster has failed, or that have lost to other programs. */
 interface Stall {
@@ -14,8 +15,16 @@ interface Stall {
   readonly since: number;
 }
 
-/** For each id with unfinished writes, the end of the last one. These promises never reject. */
-type Tails = Map<string, Promise<Stall | undefined>>;
+/** A write that runs or waits. */
+interface Turn {
+  /** Never rejects. */
+  readonly ended: Promise<Stall | undefined>;
+  /** Tells it that a later write waits. */
+  readonly follow: () => void;
+}
+
+/** For each id with unfinished writes, the last one. */
+type Tails = Map<string, Turn>;
 
 /** The order also holds if a program opens a database twice with one client. */
 const tailsByClient = new WeakMap<KvClient, Tails>();
@@ -23,14 +32,14 @@ const tailsByClient = new WeakMap<KvClient, Tails>();
 export class WriteOrder {
   readonly #tails: Tails;
   readonly #database: string;
-  readonly #clock: Ports['clock'];
+  readonly #ports: Ports;
   readonly #timeoutMs: number;
 
-  constructor(client: KvClient, database: string, clock: Ports['clock'], timeoutMs: number) {
+  constructor(client: KvClient, database: string, ports: Ports, timeoutMs: number) {
     this.#tails = tailsByClient.get(client) ?? (new Map() as Tails);
     tailsByClient.set(client, this.#tails);
     this.#database = database;
-    this.#clock = clock;
+    this.#ports = ports;
     this.#timeoutMs = timeoutMs;
   }
 
@@ -38,36 +47,49 @@ export class WriteOrder {
    * Runs the write after all earlier writes to this id have ended. It waits as long as they make progress. If they
    * keep failing for the database's timeout, it fails without running, so that their timeouts do not add up.
    */
-  async run<Result>(collection: string, id: string, write: () => Promise<Result>): Promise<Result> {
+  async run<Result>(
+    collection: string,
+    id: string,
+    write: (awaitSchema: AwaitSchema) => Promise<Result>,
+  ): Promise<Result> {
     checkId(id);
+    const { clock } = this.#ports;
     const key = `${this.#database}/${collection}/${id}`;
-    const calledAt = this.#clock.monotonicMs();
+    const calledAt = clock.monotonicMs();
     const earlier = this.#tails.get(key);
-    let resolveTail!: (stall: Stall | undefined) => void;
-    const tail = new Promise<Stall | undefined>((resolve) => (resolveTail = resolve));
-    this.#tails.set(key, tail);
+    let [resolveEnd, follow]: [(stall: Stall | undefined) => void, () => void] = [ignore, ignore];
+    const ended = new Promise<Stall | undefined>((resolve) => (resolveEnd = resolve));
+    const followed = new Promise<void>((resolve) => (follow = resolve));
+    const turn = { ended, follow };
+    this.#tails.set(key, turn);
     const end = (stall: Stall | undefined): void => {
-      if (this.#tails.get(key) === tail) this.#tails.delete(key);
-      resolveTail(stall);
+      if (this.#tails.get(key) === turn) this.#tails.delete(key);
+      resolveEnd(stall);
     };
 
-    const stall = earlier && (await earlier);
-    const startedAt = this.#clock.monotonicMs();
+    earlier?.follow();
+    const stall = earlier && (await earlier.ended);
+    const startedAt = clock.monotonicMs();
     if (stall !== undefined && startedAt - Math.max(calledAt, stall.since) >= this.#timeoutMs) {
       end(stall);
       throw notSent(collection, id, stall.lastError);
     }
+    const schemas = new SchemaLimit(this.#ports, this.#timeoutMs, followed, { collection, id });
     try {
-      const result = await write();
+      const result = await write(schemas.awaitSchema);
       end(undefined);
       return result;
     } catch (error) {
       const isStalled = isKvError(error) || isCollectionError(error, 'CONTENDED');
-      end(isStalled ? { lastError: error, since: stall?.since ?? startedAt } : undefined);
+      // One schema that hangs says nothing about the next write, so that write gets its own time.
+      const since = stall?.since ?? schemas.exceededAt ?? startedAt;
+      end(isStalled ? { lastError: error, since } : undefined);
       throw error;
     }
   }
 }
+
+const ignore = (): void => undefined;
 
 function notSent(collection: string, id: string, cause: unknown): Error {
   const reason = `earlier writes to ${quote(id)} of ${collection} kept failing`;
