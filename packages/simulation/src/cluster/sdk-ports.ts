@@ -57,6 +57,20 @@ export function sdkPorts(
   };
 }
 
+/** Whenever `isLost` says so, a link breaks instead of delivering a reply. */
+export function losingReplies(ports: ClientPorts, isLost: () => boolean): ClientPorts {
+  const open = (address: string, handlers: LinkHandlers): Link => {
+    const received = (frame: Uint8Array): void => {
+      if (decodeFrame(frame).message.type === 'hello' || !isLost()) return handlers.received(frame);
+      link.close();
+      handlers.closed('the link was lost');
+    };
+    const link = ports.transport.open(address, { ...handlers, received });
+    return link;
+  };
+  return { ...ports, transport: { open } };
+}
+
 /** A node with a processor accepts a connection in one turn, and answers its hello at the end of the next. */
 function afterGreeting(node: Incarnation | undefined, answer: () => void): void {
   if (node?.hasProcessor === true) node.run(() => node.run(() => node.run(answer, 'immediates')));

@@ -1,6 +1,6 @@
 /** The callers of a run of `overload`. They use the real SDK, and record every call. */
 import { connectWith, type KvClient, type WriteResult } from '@kv/client-sdk/core';
-import { sdkPorts } from '../cluster/sdk-ports.ts';
+import { losingReplies, sdkPorts } from '../cluster/sdk-ports.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
@@ -34,11 +34,20 @@ export class Callers {
     this.#options = { timeoutMs };
   }
 
-  connect(name: string, connectClient: typeof connectWith = connectWith): Promise<KvClient> {
+  /** @param lossChance the share of replies that the client loses, once it has connected */
+  async connect(name: string, connectClient: typeof connectWith = connectWith, lossChance = 0): Promise<KvClient> {
     const machine = this.#world.machine(name);
     machine.start();
     const ports = sdkPorts(this.#world, this.#cluster, machine, this.#random.fork(name));
-    return connectClient(ports, { nodes: this.#cluster.addresses });
+    if (lossChance === 0) return await connectClient(ports, { nodes: this.#cluster.addresses });
+    const random = this.#random.fork(`${name}/losses`);
+    let isConnected = false;
+    const kv = await connectClient(
+      losingReplies(ports, () => isConnected && random.chance(lossChance)),
+      { nodes: this.#cluster.addresses },
+    );
+    isConnected = true;
+    return kv;
   }
 
   /** Each caller makes one call after another until this virtual time. Resolves when the last call has ended. */

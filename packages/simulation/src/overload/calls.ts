@@ -30,9 +30,20 @@ export function failureOf(error: unknown, isRead: boolean): Pick<Call, 'outcome'
  * - `drain`: the crowd begins no more calls, and waits for its last ones.
  * - `recovery`, `after`: the steady load alone.
  * - `order`: waves of the cause, with writers that do not await their calls.
+ * - `hot-key`: eight clients write one key in bursts, and lose replies.
  * - `idle`, `overloaded`: in the scenario `recovery`, a backlog beside a few requests, and beside a crowd.
  */
-export type PhaseName = 'best' | 'before' | 'cause' | 'drain' | 'recovery' | 'after' | 'order' | 'idle' | 'overloaded';
+export type PhaseName =
+  | 'best'
+  | 'before'
+  | 'cause'
+  | 'drain'
+  | 'recovery'
+  | 'after'
+  | 'order'
+  | 'hot-key'
+  | 'idle'
+  | 'overloaded';
 
 export interface Span {
   readonly name: PhaseName;

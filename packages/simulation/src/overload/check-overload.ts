@@ -3,7 +3,7 @@ import type { Violation } from '../history/history.ts';
 import type { Call, PhaseFigures, PhaseName } from './calls.ts';
 import { type Load, silencesVictim } from './draw.ts';
 
-export type Phases = Readonly<Record<Exclude<PhaseName, 'order' | 'idle' | 'overloaded'>, PhaseFigures>>;
+export type Phases = Readonly<Record<Exclude<PhaseName, 'order' | 'hot-key' | 'idle' | 'overloaded'>, PhaseFigures>>;
 
 /** The steady load, as a share of the best rate. */
 export const steadyShare = 0.5;

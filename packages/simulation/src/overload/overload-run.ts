@@ -20,6 +20,7 @@ import { type Call, figuresOf, measureSpan, type PhaseFigures, type PhaseName, t
 import { beginCause } from './causes.ts';
 import { capacityShare, checkOverload, type Phases, steadyShare } from './check-overload.ts';
 import { drawLoad, type Load, optionsOf, silencesVictim, type WorkKind } from './draw.ts';
+import { addToHotCounters, checkHotCounters, type CounterCall, hotClients } from './hot-counters.ts';
 import { checkKeyHistories } from './key-history.ts';
 import { type Writer, Writers } from './writers.ts';
 
@@ -33,6 +34,8 @@ const durationsMs = { warmUp: 1000, best: 2500, before: 2500, cause: 10_000, rec
 const bestCallers: Readonly<Record<WorkKind, number>> = { put: 8, 'strong-put': 6, atomic: 2, shared: 2, mix: 3 };
 /** In a wave, the writers make several times as many calls as the nodes can serve, so nodes and clients queue. */
 const order = { writers: 3, keys: 240, waves: 3, waveMs: 1500, calmMs: 1500 } as const;
+/** The share of replies that a writer loses with its link, so that it repeats requests which were applied. */
+const lossChances = { order: 0.02, hotKey: 0.2 } as const;
 /** Part of every wave, so that few calls are enough for many refusals. */
 const slowProcessors = { kind: 'slow-processor', nodes: 'all', factor: 10 } as const;
 
@@ -50,6 +53,8 @@ export class OverloadRun {
   /** The node that a cause hits if it hits only one. */
   readonly #victim: SimulatedNode;
   readonly #spans: Span[] = [];
+  readonly #hotRandom: SeededRandom;
+  #hotCalls: readonly CounterCall[] = [];
 
   constructor({ seed, bug, slowdown, onTrace }: SeedSettings) {
     const random = new SeededRandom(`${seed}/scenario`);
@@ -74,6 +79,7 @@ export class OverloadRun {
     this.#victim = random.fork('victim').pick([...this.#cluster.nodes.values()]);
     this.#callers = new Callers(this.world, this.#cluster, random.fork('callers'), load.work, load.timeoutMs);
     this.#writers = new Writers(this.world, random.fork('writers'));
+    this.#hotRandom = random.fork('hot-key');
   }
 
   get recorder(): { readonly counts: OperationCounts } {
@@ -92,7 +98,8 @@ export class OverloadRun {
   }
 
   get #calls(): Call[] {
-    return [...this.#callers.calls, ...this.#writers.history.map((call) => ({ ...call, isQuiet: false }))];
+    const ordered = [...this.#writers.history, ...this.#hotCalls];
+    return [...this.#callers.calls, ...ordered.map((call) => ({ ...call, isQuiet: false }))];
   }
 
   async run(): Promise<StoredCopy[]> {
@@ -125,18 +132,15 @@ export class OverloadRun {
     this.violations.push(...checkOverload(load, phases, callers.calls));
     if (load.work === 'shared') await this.#checkCounters(quiet);
     await this.#checkOrder(quiet);
+    await this.#checkHotKeys(quiet);
     return [];
   }
 
-  /** This phase comes last, because its short timeouts and shared keys would distort the rates of the others. */
+  /** This phase comes late, because its short timeouts and shared keys would distort the rates of the others. */
   async #checkOrder(reader: KvClient): Promise<void> {
     const { world } = this;
     const writers = this.#writers;
-    const clients: Writer[] = [];
-    while (clients.length < order.writers) {
-      const name = `writer-${clients.length + 1}`;
-      clients.push({ name, kv: await this.#connect(name) });
-    }
+    const clients = await this.#connectWriters('writer', order.writers, lossChances.order);
     await this.#phase('order', async () => {
       writers.plan(clients, order.keys, order.waves * (order.calmMs + order.waveMs) - order.calmMs);
       await this.#runWaves();
@@ -145,6 +149,29 @@ export class OverloadRun {
     await world.run(durationsMs.recovery);
     await this.#await('the keys could not be read', writers.readAll({ name: 'quiet', kv: reader }));
     this.violations.push(...checkKeyHistories(writers.history));
+  }
+
+  async #checkHotKeys(reader: KvClient): Promise<void> {
+    const clients = await this.#connectWriters('adder', hotClients, lossChances.hotKey);
+    await this.#phase('hot-key', async () => {
+      const calls = addToHotCounters(this.world, this.#hotRandom, clients);
+      this.#hotCalls = await this.#await('the calls at the hot keys did not end', calls);
+    });
+    const finalSums = new Map<string, number>();
+    for (const key of new Set(this.#hotCalls.map((call) => call.key))) {
+      const sum = reader.keyspace<number>('strong').get(key);
+      finalSums.set(key, (await this.#await('a hot key could not be read', sum)) ?? 0);
+    }
+    this.violations.push(...checkHotCounters(this.#hotCalls, finalSums));
+  }
+
+  async #connectWriters(prefix: string, count: number, lossChance: number): Promise<Writer[]> {
+    const writers: Writer[] = [];
+    while (writers.length < count) {
+      const name = `${prefix}-${writers.length + 1}`;
+      writers.push({ name, kv: await this.#connect(name, lossChance) });
+    }
+    return writers;
   }
 
   /** Waves make the send limits of the clients shrink and grow. */
@@ -194,8 +221,8 @@ export class OverloadRun {
     this.#violated('stays-alive', message);
   }
 
-  #connect(name: string): Promise<KvClient> {
-    return this.#await(`${name} could not connect`, this.#callers.connect(name, this.#bug?.connect));
+  #connect(name: string, lossChance?: number): Promise<KvClient> {
+    return this.#await(`${name} could not connect`, this.#callers.connect(name, this.#bug?.connect, lossChance));
   }
 
   #await<Result>(otherwise: string, promise: Promise<Result>): Promise<Result> {

@@ -1,6 +1,8 @@
-/** Bugs of the SDK that reorder one client's writes to a key. */
+/** Bugs that reorder or repeat one client's writes to a key. */
 import { KvClient } from '@kv/client-sdk/core';
 import { clusterAt, type Queued, SendQueue } from '@kv/client-sdk/internal';
+import { applyInOrder } from '@kv/cluster-node/internal';
+import { noOperations } from '@kv/quorum';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 
 export const overlapsStrongWrites: PlantedBug = {
@@ -23,6 +25,36 @@ export const passesSendQueue: PlantedBug = {
     await cluster.connect();
     return new KvClient(cluster);
   },
+};
+
+export const remembersLastOrderedChange: PlantedBug = {
+  name: 'remembers-last-ordered-change',
+  wrong: 'remembers only the last of the changes in one request, so that a retry repeats the others',
+  strategies: (defaults) => ({
+    ...defaults,
+    applyInOrder(steps, current) {
+      const forgetful = steps.slice(0, -1).map((step): typeof step => ({
+        ...step,
+        apply(before) {
+          const { next, result } = step.apply(before);
+          return { next: next && { ...next, memory: before?.memory ?? noOperations }, result };
+        },
+      }));
+      return applyInOrder([...forgetful, ...steps.slice(-1)], current);
+    },
+  }),
+};
+
+export const reversesOrderedChanges: PlantedBug = {
+  name: 'reverses-ordered-changes',
+  wrong: 'makes the changes of one request from the last to the first',
+  strategies: (defaults) => ({
+    ...defaults,
+    applyInOrder(steps, current) {
+      const { next, result } = applyInOrder(steps.toReversed(), current);
+      return { next, result: 'decisions' in result ? { ...result, decisions: result.decisions.toReversed() } : result };
+    },
+  }),
 };
 
 class LeakySendQueue extends SendQueue {
