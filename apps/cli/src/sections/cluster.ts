@@ -49,7 +49,7 @@ export const cluster: Section = {
       summary: 'say whether one node serves, by the exit code',
       forms: ['HOST[:PORT]'],
       options: {
-        'caught-up': flag('also require that it has the writes that it missed while it was down'),
+        'caught-up': flag('also require that it has the writes that it missed, so that the next node may stop'),
         healthy: flag('also require that it hears a majority, has disk space and has no corrupted data'),
         wait: text('DURATION', 'keep asking for up to this time, such as 5m'),
         ca,

@@ -378,6 +378,7 @@ export class ClusterNode {
     const { clock, timers, options, clocks, failures, faults, health, membership, store, peers, upgrade } = this.#parts;
     this.#ticking = timers.set(options.tickMs, () => {
       for (const each of [clocks, faults, membership, store, failures.freeSpace, health, upgrade]) each.tick();
+      this.#parts.caughtUp.tick();
       peers.sweep(clock.monotonicMs());
       for (const service of this.#parts.services) if (this.ready) service.tick?.();
       if (this.#state === 'running') this.#tickLater();

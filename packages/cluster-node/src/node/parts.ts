@@ -70,6 +70,7 @@ import { AccessControl } from '../services/access/access-control.ts';
 import { ActivityReports } from '../services/activity/activity-reports.ts';
 import { HistoryReports } from '../services/activity/history-reports.ts';
 import { TrafficMeter } from '../services/activity/traffic-meter.ts';
+import type { CaughtUp } from '../services/anti-entropy/caught-up.ts';
 import { RecordCopy } from '../services/anti-entropy/record-copy.ts';
 import { Repairer } from '../services/anti-entropy/repairer.ts';
 import { antiEntropyService } from '../services/anti-entropy/service.ts';
@@ -207,6 +208,7 @@ export class Parts extends PartsBase implements Basics {
   readonly atomic: AtomicCoordinator = new AtomicCoordinator(this);
   readonly records: RecordCopy = new RecordCopy(this);
   readonly repairer: Repairer = new Repairer(this);
+  readonly caughtUp: CaughtUp = this.strategies.caughtUp(this);
   readonly dirtyRanges: DirtyRanges = new DirtyRanges(this);
   readonly hints: HintStore = openHints(this);
   readonly replayer: HintReplayer = new HintReplayer(this);

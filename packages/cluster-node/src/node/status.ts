@@ -59,7 +59,10 @@ export interface NodeStatus {
    * The range and owner whose last comparison is the oldest. Absent if this member shares no range with another owner.
    */
   readonly repairDebt?: RepairDebt;
-  /** True if the member is ready, and has compared its ranges with every other live owner since it started. */
+  /**
+   * True if the member is ready, and has the writes that it missed before it started or while it was out of contact. A
+   * member that replaces another must also have received the lost replicas.
+   */
   readonly caughtUp: boolean;
   /** The range whose purge has been held back longest, and the member responsible. Absent if no purge is held back. */
   readonly purgeDebt?: PurgeDebt;
@@ -154,7 +157,7 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
     ...(diskFullForMs !== undefined && { diskFullForMs }),
     ...(disk !== undefined && { disk }),
     ...(repairDebt !== undefined && { repairDebt }),
-    caughtUp: ready && repairer.caughtUp,
+    caughtUp: ready && parts.caughtUp.isTrue,
     ...(purgeDebt !== undefined && { purgeDebt }),
     lostRanges: parts.losses.ranges.length,
     scrub: parts.scrubber.status(),

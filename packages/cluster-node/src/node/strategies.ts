@@ -31,6 +31,7 @@ import { RangeOwnership } from '../replica/ranges/range-ownership.ts';
 import { Watermarks } from '../replica/ranges/watermarks.ts';
 import type { SiblingStrategies } from '../replica/sibling-decisions.ts';
 import { RangeTree } from '../replica/trees/range-tree.ts';
+import { CaughtUp } from '../services/anti-entropy/caught-up.ts';
 import { isNewerVersion } from '../services/anti-entropy/exchange-driver.ts';
 import { mergeRecord } from '../services/hand-back/merge-record.ts';
 import { HintStore } from '../services/handoff/hint-store.ts';
@@ -82,6 +83,7 @@ export class AllStrategies {
   readonly scheduler: Factory<typeof Scheduler> = (...given) => new Scheduler(...given);
   readonly workQueue: Factory<typeof WorkQueue> = (...given) => new WorkQueue(...given);
   readonly responsiveness: Factory<typeof Responsiveness> = (...given) => new Responsiveness(...given);
+  readonly caughtUp: Factory<typeof CaughtUp> = (...given) => new CaughtUp(...given);
 }
 
 interface OldNames {
@@ -102,6 +104,7 @@ type Later =
   | 'scheduler'
   | 'workQueue'
   | 'responsiveness'
+  | 'caughtUp'
   | 'journals'
   | 'watches'
   | 'recallLives'

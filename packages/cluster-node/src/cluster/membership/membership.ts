@@ -30,6 +30,7 @@ import {
 } from './gossip-frames.ts';
 import { Hearsay } from './hearsay.ts';
 import type { Incarnations } from './incarnations.ts';
+import { MajorityContact } from './majority-contact.ts';
 import { MemberSearch } from './member-search.ts';
 import { StartCheck } from './start-check.ts';
 import { folderBehind, hasLeft, wasRemoved } from './stop-errors.ts';
@@ -57,6 +58,7 @@ const unheardForMs = 10_000;
 export class Membership {
   /** Rises whenever {@link stateOf} may return another state for a member. */
   changes = 0;
+  readonly contact: MajorityContact;
   readonly #parts: MembershipParts;
   readonly #gossiper: Gossiper;
   readonly #search: MemberSearch;
@@ -87,6 +89,7 @@ export class Membership {
       { clusterId, id: self, generation: identity.generation, address, status: 'normal', seeds },
     );
     this.#hearsay = new Hearsay(parts, this.#gossiper);
+    this.contact = new MajorityContact(parts, this.#gossiper);
   }
 
   /** The new topology may have other members, or other addresses for them. */
@@ -122,6 +125,7 @@ export class Membership {
     this.#greetAll([...this.#search.guess(), ...this.#check.awaited]);
     if (this.#parts.clock.monotonicMs() >= this.#silenceEnds) this.#giveUpOnUnheard();
     this.#execute(this.#gossiper.tick(this.#parts.clock.monotonicMs()));
+    this.contact.tick();
   }
 
   /** @param operationId the operation id in the frame's header */
@@ -137,6 +141,7 @@ export class Membership {
       this.#answering.add(from);
       this.#search.end(from);
     }
+    this.contact.received(from, message);
     const { changes } = this;
     const silent = 'summary' in frame ? this.#hearsay.longSilent() : [];
     const effects = this.#gossiper.receive(from, message, clock.monotonicMs());

@@ -3,6 +3,7 @@
  * or is vacant. The ring gives the owners of most ranges. For a moving range the topology lists the owner of each
  * place, and the current step.
  */
+import { majority } from '@kv/quorum';
 import { type MovingRange, type TopologyKeyspace, type TopologyState, vacant } from '@kv/wire';
 import { numberOfRange } from '../../base/range.ts';
 import type { PlacedRange, PlacedTopology, Topology } from './topology.ts';
@@ -129,4 +130,14 @@ export function otherRingMembers({ elastic, members, owners }: TopologyState, se
 
 export function isVacant(member: string): boolean {
   return member.startsWith(vacantPrefix);
+}
+
+/**
+ * True if a vacant or additional place can be filled now. The receiver needs the records of a majority of the owners.
+ * If it waited for owners that do not answer, it could not fill other places meanwhile.
+ */
+export function canFill(owners: readonly number[], answers: (member: number) => boolean): boolean {
+  const left = owners.filter((owner) => owner !== vacant);
+  const places = left.length < owners.length ? owners.length : owners.length + 1;
+  return left.filter(answers).length >= Math.min(left.length, majority(places));
 }

@@ -13,6 +13,7 @@ import type { HintStore } from '../handoff/hint-store.ts';
 import type { TrafficMeter } from './traffic-meter.ts';
 
 interface ActivityParts extends Uses<'clock' | 'corrected' | 'engine' | 'failures' | 'self' | 'timers'> {
+  readonly caughtUp: { readonly rangesLeft: number };
   readonly handshake: Handshake;
   readonly hints: HintStore;
   readonly peers: PeerRequests;
@@ -158,7 +159,7 @@ export class ActivityReports implements Service {
   }
 
   #report(samples: boolean): ActivityReport {
-    const { clock, corrected, engine, failures, hints, repairer, topology, traffic } = this.#parts;
+    const { caughtUp, clock, corrected, engine, failures, hints, repairer, topology, traffic } = this.#parts;
     const { runBytes, valueBytes, segmentBytes } = engine.stats();
     const disk = failures.freeSpace.space;
     const debt = repairer.debt();
@@ -182,7 +183,7 @@ export class ActivityReports implements Service {
       },
       ...(debt !== undefined && { repairDebtMs: Math.floor(debt.ageMs) }),
       ...(process !== undefined && { process }),
-      backlog: { rangesToCompare: repairer.rangesToCompare, hints: waiting },
+      backlog: { rangesToCompare: caughtUp.rangesLeft, hints: waiting },
       ...traffic.recent(),
       ...(samples && { samples: traffic.samples() }),
     };

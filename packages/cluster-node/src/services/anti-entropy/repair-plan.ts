@@ -142,6 +142,15 @@ export class RepairPlan {
     }
   }
 
+  /** Makes all surveys and all singles due, whatever their backoff. Comparisons that are in progress are repeated. */
+  compareAgain(now: number): void {
+    for (const [id, peer] of this.#peers) {
+      peer.surveyAt = Math.min(peer.surveyAt, now);
+      peer.retries = 0;
+      for (const range of peer.singles) this.#singles.mark({ range: String(range), peer: id });
+    }
+  }
+
   /** Begins the most overdue survey of a reachable peer. The caller must call {@link surveyed} for it. */
   beginSurvey(now: number, isReachable: (peer: string) => boolean): Survey | undefined {
     let due: [string, Peer] | undefined;

@@ -170,8 +170,8 @@ describe('anti-entropy', () => {
 
   it('has caught up after a restart once every live owner was compared, and stays so when another returns', async () => {
     const [a, b, c] = (await start()) as [TestMember, TestMember, TestMember];
-    expect(a.node!.status().caughtUp).toBe(true);
     await cluster.elapse(12_000);
+    expect(a.node!.status().caughtUp).toBe(true);
     for (const other of [a, b]) cluster.cut(other, c);
     await a.node!.close();
     await cluster.elapse(12_000);

@@ -21,6 +21,7 @@ interface RepairerParts
   extends ExchangeParts,
     SurveyParts,
     Uses<'clock' | 'corrected' | 'engine' | 'failures' | 'options' | 'random' | 'ready'> {
+  readonly caughtUp: { readonly isTrue: boolean; readonly isRestoring: boolean };
   readonly hintTraffic: HintTraffic;
   readonly membership: Membership;
 }
@@ -46,12 +47,6 @@ const confirmedKey = systemKey('confirmed-time');
 /** The confirmed time is stored again once it has moved this far. So a restart may overstate the debt by this much. */
 const writeEveryMs = 10_000;
 
-/**
- * A member that hears no other owner for this long after its start counts as caught up: the others may be down for
- * good.
- */
-const aloneMs = 60_000;
-
 /** Surveys wait at most this long for the hash trees after a start. Each range without a tree would become a single. */
 const firstBuildMs = 5000;
 /** Higher: a member with many far peers catches up sooner. Lower: less work at once. */
@@ -70,7 +65,6 @@ export class Repairer {
   #weighAt = 0;
   /** In monotonic milliseconds. Undefined before `start`. */
   #startedAt: number | undefined;
-  #caughtUp = false;
   #isBuilding = false;
   /**
    * All writes before this time are known to be at all other owners, in milliseconds since 1970. Undefined before any
@@ -135,12 +129,12 @@ export class Repairer {
   }
 
   async #buildTrees(): Promise<void> {
-    const { clock, scheduler, trees } = this.#parts;
+    const { caughtUp, clock, scheduler, trees } = this.#parts;
     this.#isBuilding = true;
     await trees.buildAll((piece) => scheduler.run('recovery', piece));
     this.#isBuilding = false;
     // The postponed ranges would otherwise wait for their backoff.
-    if (trees.unbuilt.size === 0 && !this.caughtUp) this.#plan.surveyAgain(() => true, clock.monotonicMs());
+    if (trees.unbuilt.size === 0 && !caughtUp.isTrue) this.#plan.surveyAgain(() => true, clock.monotonicMs());
   }
 
   /** Records that the owner lacks writes of the range. Marked comparisons run before all others. */
@@ -174,38 +168,31 @@ export class Repairer {
     return rangesWith(this.#parts, peer, this.#followed, keyspaces);
   }
 
-  /**
-   * True once each range has been compared with every other live owner since this member started. It then stays true.
-   */
-  get caughtUp(): boolean {
-    if (this.#caughtUp) return true;
+  /** The other members that own a range together with this one. */
+  get peers(): Iterable<string> {
+    return this.#plan.peers;
+  }
+
+  /** False until this member has shared a range with another owner, and while it restores the replicas of a lost member. */
+  get hasConfirmedTime(): boolean {
+    return this.#confirmedMs !== undefined;
+  }
+
+  /** Compares all ranges with all other owners as soon as possible. Equal ranges cost only a survey. */
+  compareAgain(): void {
+    this.#plan.compareAgain(this.#parts.clock.monotonicMs());
+  }
+
+  /** True if this member has all writes that these owners had at the monotonic `time`. */
+  isConfirmedSince(time: number, isMeant: (peer: string) => boolean): boolean {
     const now = this.#parts.clock.monotonicMs();
-    const runsForMs = now - (this.#startedAt ?? 0);
-    const ofAlive = this.#plan.debt(now, (peer) => this.#mayBeAlive(peer));
-    // A member that starts before its network works hears no other member at first, and still lacks the writes that it missed.
-    const debt = ofAlive ?? (runsForMs < aloneMs ? this.#plan.debt(now) : undefined);
-    this.#caughtUp = debt === undefined || debt.ageMs <= runsForMs;
-    return this.#caughtUp;
+    return (this.#plan.debt(now, isMeant)?.ageMs ?? 0) <= now - time;
   }
 
-  /** The number of ranges that this member has yet to compare with a live owner before it has {@link caughtUp}. */
-  get rangesToCompare(): number {
-    if (this.caughtUp) return 0;
-    const left = new Set<number>();
-    for (const peer of this.#plan.peers) {
-      if (!this.#mayBeAlive(peer)) continue;
-      const ranges = this.#plan.confirmedBefore(this.#startedAt ?? 0, peer);
-      for (const range of ranges === 'all' ? Array.from(this.#rangesWith(peer), numberOfRange) : ranges)
-        left.add(range);
-    }
-    return left.size;
-  }
-
-  /** Near owners can be confirmed while a far one is still unheard or suspect. */
-  #mayBeAlive(peer: string): boolean {
-    const { clock, membership } = this.#parts;
-    const runsForMs = clock.monotonicMs() - (this.#startedAt ?? 0);
-    return this.#isAlive(peer) || (runsForMs < aloneMs && membership.stateOf(peer) !== 'down');
+  /** Returns the numbers of the ranges in which this member may lack writes that the owner had at the monotonic `time`. */
+  unconfirmedSince(time: number, peer: string): readonly number[] {
+    const ranges = this.#plan.confirmedBefore(time, peer);
+    return ranges === 'all' ? Array.from(this.#rangesWith(peer), numberOfRange) : ranges;
   }
 
   readonly #isAlive = (peer: string): boolean => this.#parts.membership.stateOf(peer) === 'alive';
@@ -214,8 +201,9 @@ export class Repairer {
     this.#isAlive(peer) && !this.#parts.hintTraffic.delaysRepairWith(peer);
 
   #noteConfirmed(): void {
-    const { clock, corrected, engine, failures } = this.#parts;
-    if (clock.monotonicMs() < this.#noteAt) return;
+    const { caughtUp, clock, corrected, engine, failures } = this.#parts;
+    // The missing record tells a replacement after a restart that it is still incomplete.
+    if (clock.monotonicMs() < this.#noteAt || caughtUp.isRestoring) return;
     this.#noteAt = clock.monotonicMs() + noteEveryMs;
     const debt = this.debt();
     const confirmedMs = Math.trunc(corrected.wallMs() - (debt?.ageMs ?? 0));

@@ -5,6 +5,7 @@
  */
 import { majority } from '@kv/quorum';
 import { type MoveStep, vacant } from '@kv/wire';
+import { canFill } from '../../cluster/topology/places.ts';
 
 export interface Places {
   /** The member in each place, as its index in the topology, or `vacant`. */
@@ -132,16 +133,6 @@ function copying(places: Places, step: MoveStep, situation: Situation): Places {
   if (from !== undefined && !canSpare(owners, from, situation)) return owners.includes(vacant) ? { owners } : places;
   const place = owners.indexOf(from ?? vacant);
   return { owners: place < 0 ? [...owners, to] : owners.with(place, to), step: { ...step, phase: 'handing-over' } };
-}
-
-/**
- * True if a vacant or additional place can be filled now. The receiver needs the records of a majority of the owners.
- * If it waited for owners that do not answer, it could not fill other places meanwhile.
- */
-function canFill(owners: readonly number[], answers: (member: number) => boolean): boolean {
-  const left = owners.filter((owner) => owner !== vacant);
-  const places = left.length < owners.length ? owners.length : owners.length + 1;
-  return left.filter(answers).length >= Math.min(left.length, majority(places));
 }
 
 /**

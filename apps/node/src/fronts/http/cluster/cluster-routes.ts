@@ -52,8 +52,8 @@ export function addClusterRoutes(
           in: 'query',
           schema: { type: 'string' },
           description:
-            'If it is given, with any value: whether it has also been compared with every other owner that was up since it ' +
-            'started. That takes about a minute. Ask so before the next node is restarted.',
+            'If it is given, with any value, the node must also have the writes that it missed while it was down, paused or ' +
+            'cut off. A replacement must have received the lost replicas. Ask every node before you stop the next one.',
         },
         {
           name: 'healthy',
@@ -81,7 +81,7 @@ export function addClusterRoutes(
       const problem = context.req.query('healthy') === undefined ? undefined : whyAvoid(current);
       if (problem !== undefined) throw new Problem('NOT_READY', `this node serves what it can, but ${problem}`);
       if (context.req.query('caught-up') !== undefined && !current.caughtUp) {
-        throw new Problem('NOT_READY', 'this node serves, and is still comparing its data with the others');
+        throw new Problem('NOT_READY', 'this node serves, but is still catching up: do not stop another node yet');
       }
       return context.text('ready\n');
     },

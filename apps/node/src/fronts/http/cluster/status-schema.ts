@@ -228,7 +228,7 @@ export const statusSchema = z.object({
     .optional()
     .meta({ description: 'The range whose last comparison with another owner is the oldest, and this owner.' }),
   caughtUp: z.boolean().meta({
-    description: 'True if it serves, and has been compared with every other owner that was up since it started.',
+    description: 'True if it serves, and has the writes that it missed while it was down, paused or cut off.',
   }),
   purgeDebt: z
     .object({

@@ -1,0 +1,65 @@
+/**
+ * Tells whether the majority may have declared this member down. A paused or partitioned member cannot wait to be told,
+ * and its own failure detector is deliberately slow in that state. So it measures how long it has been out of contact.
+ */
+import type { Gossiper, GossipMessage } from '@kv/gossip';
+import { majority } from '@kv/quorum';
+import type { Uses } from '../../base/basics.ts';
+import type { PlacedTopology } from '../topology/topology.ts';
+
+/** A little less than the shortest silence after which the failure detector declares a member down. */
+const maxSilenceMs = 5000;
+/** In a large cluster, two members may not gossip with each other for a long time. So an accusation must expire. */
+const accusationMs = 10_000;
+
+interface MajorityContactParts extends Uses<'clock' | 'self'> {
+  readonly topology: () => PlacedTopology;
+}
+
+/** All times are monotonic milliseconds. */
+export class MajorityContact {
+  readonly #parts: MajorityContactParts;
+  readonly #gossiper: Pick<Gossiper, 'member'>;
+  /** When each voter last reported this member as suspect or down, unless it has withdrawn that or has answered since. */
+  readonly #accusedAt = new Map<string, number>();
+  #answeredAt = Number.NEGATIVE_INFINITY;
+  #contactAt = Number.NEGATIVE_INFINITY;
+  #wasInterrupted = false;
+
+  constructor(parts: MajorityContactParts, gossiper: Pick<Gossiper, 'member'>) {
+    this.#parts = parts;
+    this.#gossiper = gossiper;
+  }
+
+  /** It reads the clock, so it is true immediately after a pause, before any timer or frame. It stays true for at least one tick. */
+  get isLost(): boolean {
+    return this.#wasInterrupted || this.#isOverdue();
+  }
+
+  /** A member that receives gossip but cannot send still sees fresh heartbeats. Only acks and accusations reveal that. */
+  received(from: string, { type, suspects }: GossipMessage): void {
+    const { clock, self, topology } = this.#parts;
+    if (type === 'gossip-ack') this.#answeredAt = clock.monotonicMs();
+    const accuses = type === 'gossip-syn' && suspects.includes(self) && topology().state.voters.includes(from);
+    if (accuses) this.#accusedAt.set(from, clock.monotonicMs());
+    else this.#accusedAt.delete(from);
+  }
+
+  tick(): void {
+    const { clock, self, topology } = this.#parts;
+    const { voters } = topology().state;
+    const now = clock.monotonicMs();
+    const heardAt = (voter: string): number => {
+      if (voter === self) return now;
+      const isAccuser = now - (this.#accusedAt.get(voter) ?? -Infinity) < accusationMs;
+      return isAccuser ? -Infinity : Math.min(this.#answeredAt, this.#gossiper.member(voter)?.lastHeardAt ?? -Infinity);
+    };
+    const newestFirst = voters.map(heardAt).sort((a, b) => (a > b ? -1 : 1));
+    this.#wasInterrupted = Number.isFinite(this.#contactAt) && this.#isOverdue();
+    this.#contactAt = Math.max(this.#contactAt, newestFirst[majority(voters.length) - 1] ?? now);
+  }
+
+  #isOverdue(): boolean {
+    return this.#parts.clock.monotonicMs() - this.#contactAt >= maxSilenceMs;
+  }
+}

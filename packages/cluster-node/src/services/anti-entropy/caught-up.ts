@@ -1,0 +1,166 @@
+/**
+ * Decides whether this member has caught up, so that the next node may stop.
+ *
+ * It falls behind when it starts, steps back or loses contact with the majority. When it is back, it notes the time. It
+ * has caught up once each of its ranges has been compared with every live owner after that time. Later writes do not
+ * count, so the result then stays true. A member that replaces another must first receive the lost replicas.
+ */
+import { type MovingRange, vacant } from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
+import type { StateOf } from '../../base/member-state.ts';
+import { numberOfRange } from '../../base/range.ts';
+import { canFill } from '../../cluster/topology/places.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import { hearsMajority } from '../../cluster/topology/voters.ts';
+
+/** What this class needs from the repairer. Times are monotonic milliseconds, and ranges are given by their numbers. */
+interface Comparisons {
+  readonly peers: Iterable<string>;
+  /** False until this folder has held complete replicas. It survives restarts. */
+  readonly hasConfirmedTime: boolean;
+  compareAgain(): void;
+  isConfirmedSince(time: number, isMeant: (peer: string) => boolean): boolean;
+  unconfirmedSince(time: number, peer: string): Iterable<number>;
+}
+
+interface CaughtUpParts extends Uses<'clock' | 'identity' | 'ready' | 'self'> {
+  readonly health: { readonly hasSteppedBack: boolean };
+  readonly membership: { readonly contact: { readonly isLost: boolean } };
+  readonly repairer: Comparisons;
+  readonly stateOf: StateOf;
+  readonly topology: () => PlacedTopology;
+}
+
+/** Each change of the phase makes the member compare its ranges again. */
+type Phase = 'not-serving' | 'cut-off' | 'restoring' | 'serving';
+
+/** A member that hears no other owner stops waiting for them after this time: they may be down for good. */
+const aloneMs = 60_000;
+/** After a partition, gossip needs a few rounds to show which of the members that seemed down are alive. */
+const rediscoveryMs = 3000;
+
+export class CaughtUp {
+  readonly #parts: CaughtUpParts;
+  #phase: Phase = 'not-serving';
+  /** When the phase began, in monotonic milliseconds. */
+  #since: number;
+  /** Until this time, members that seem down may well be alive. */
+  #rediscoveredAt = 0;
+  #hasHadContact = false;
+  #hasCaughtUp = false;
+  #missing: { readonly topology: PlacedTopology; readonly ranges: readonly MovingRange[] } | undefined;
+
+  constructor(parts: CaughtUpParts) {
+    this.#parts = parts;
+    this.#since = parts.clock.monotonicMs();
+  }
+
+  /** Call it in every tick, also while the member does not serve. */
+  tick(): void {
+    const { clock, repairer } = this.#parts;
+    const phase = this.#phaseNow();
+    if (phase !== this.#phase) {
+      this.#since = clock.monotonicMs();
+      if (this.#phase === 'cut-off' && this.#hasHadContact) this.#rediscoveredAt = this.#since + rediscoveryMs;
+      this.#phase = phase;
+      this.#hasCaughtUp = false;
+      this.#hasHadContact ||= phase === 'serving' || phase === 'restoring';
+      repairer.compareAgain();
+    }
+    // In the other phases, an owner that returns must make the result false again.
+    if (phase === 'serving') this.#hasCaughtUp ||= this.isTrue;
+  }
+
+  get isTrue(): boolean {
+    const { repairer, stateOf, topology } = this.#parts;
+    const phase = this.#phaseNow();
+    if (phase === 'not-serving') return false;
+    if (this.#holdsNothingShared()) return true;
+    if (phase !== this.#phase) return false;
+    if (this.#hasCaughtUp) return true;
+    // The member is about to regain contact, or the others cannot hear it.
+    if (phase === 'cut-off' && hearsMajority(topology().state.voters, stateOf)) return false;
+    if (this.#missingRanges().some(this.#canArrive)) return false;
+    return repairer.isConfirmedSince(this.#since, this.#awaitedPeers());
+  }
+
+  /** The number of ranges that this member has yet to receive or to compare. */
+  get rangesLeft(): number {
+    if (this.isTrue) return 0;
+    const { clock, repairer } = this.#parts;
+    const since = this.#phaseNow() === this.#phase ? this.#since : clock.monotonicMs();
+    const left = new Set(this.#missingRanges().map(numberOfRange));
+    for (const peer of [...repairer.peers].filter(this.#mayBeAlive)) {
+      for (const range of repairer.unconfirmedSince(since, peer)) left.add(range);
+    }
+    return left.size;
+  }
+
+  /** True while this member has never held complete replicas, and must fill the places of a lost member. */
+  get isRestoring(): boolean {
+    return this.#missingRanges().length > 0;
+  }
+
+  #phaseNow(): Phase {
+    const { health, membership, ready } = this.#parts;
+    if (!ready() || health.hasSteppedBack) return 'not-serving';
+    if (membership.contact.isLost) return 'cut-off';
+    return this.isRestoring ? 'restoring' : 'serving';
+  }
+
+  #holdsNothingShared(): boolean {
+    const [peer] = this.#parts.repairer.peers;
+    return peer === undefined && !this.isRestoring;
+  }
+
+  /**
+   * Members that already held data fill vacant places too, after a removal. They do not count as restoring: all of them
+   * would leave the load balancer at once.
+   */
+  #missingRanges(): readonly MovingRange[] {
+    const { repairer, self } = this.#parts;
+    if (repairer.hasConfirmedTime) return [];
+    const topology = this.#parts.topology();
+    if (this.#missing?.topology === topology) return this.#missing.ranges;
+    const own = topology.state.members.findIndex(({ id }) => id === self);
+    const ranges = (topology.state.elastic?.moving ?? []).filter(({ keyspaceId, partition, owners }) => {
+      const keyspace = topology.keyspaceById(keyspaceId);
+      if (keyspace === undefined || !owners.includes(vacant) || owners.includes(own)) return false;
+      return topology.targetOwners(keyspace, partition).includes(self);
+    });
+    this.#missing = { topology, ranges };
+    return ranges;
+  }
+
+  /** False if the copy waits for an owner that is down. */
+  readonly #canArrive = ({ owners }: MovingRange): boolean => {
+    const { members } = this.#parts.topology().state;
+    return this.#mayBeAlone() || canFill(owners, (owner) => this.#mayBeAlive(members[owner]?.id ?? ''));
+  };
+
+  #awaitedPeers(): (peer: string) => boolean {
+    const hearsNoPeer = ![...this.#parts.repairer.peers].some(this.#mayBeAlive);
+    return hearsNoPeer && this.#mayBeAlone() ? () => true : this.#mayBeAlive;
+  }
+
+  /** True while the silence of the others may be the fault of this member's network. */
+  #mayBeAlone(): boolean {
+    return this.#phase === 'cut-off' && this.#waitsForSilentPeers();
+  }
+
+  readonly #mayBeAlive = (peer: string): boolean => {
+    const { clock, identity, stateOf } = this.#parts;
+    const state = stateOf(peer);
+    if (state === 'alive' || clock.monotonicMs() < this.#rediscoveredAt) return true;
+    // A member that starts for the first time cannot tell whether an unheard one has ever run.
+    if (state === 'unheard' && identity.generation === 1 && !this.isRestoring) return false;
+    return state !== 'down' && this.#waitsForSilentPeers();
+  };
+
+  /** Founders start one after the other, so the first does not wait for the rest. */
+  #waitsForSilentPeers(): boolean {
+    const { clock, identity } = this.#parts;
+    const isFounding = identity.generation === 1 && !this.#hasHadContact && !this.isRestoring;
+    return !isFounding && clock.monotonicMs() - this.#since < aloneMs;
+  }
+}
