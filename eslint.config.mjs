@@ -6,7 +6,7 @@ import { layers } from './tools/workspace/lint/layers.mjs';
 import { onlyImports } from './tools/workspace/lint/only-imports.mjs';
 
 /** The kinds of project that every program may import. */
-const libraries = ['layer:core', 'layer:protocol', 'layer:member', 'layer:host', 'layer:client'];
+const libraries = ['layer:core', 'layer:protocol', 'layer:member', 'layer:host', 'layer:client', 'layer:admin'];
 
 /** Each row names a kind of project, and the kinds that it may import. A project without a tag may import nothing. */
 const depConstraints = [
@@ -14,6 +14,7 @@ const depConstraints = [
   { sourceTag: 'layer:front', onlyDependOnLibsWithTags: [] },
   { sourceTag: 'layer:protocol', onlyDependOnLibsWithTags: ['pkg:quorum'] },
   { sourceTag: 'layer:client', onlyDependOnLibsWithTags: ['pkg:wire', 'pkg:hash-ring', 'pkg:quorum'] },
+  { sourceTag: 'layer:admin', onlyDependOnLibsWithTags: ['pkg:client-sdk'] },
   // Its tests run on the embedded store.
   { sourceTag: 'layer:collections', onlyDependOnLibsWithTags: ['pkg:client-sdk', 'layer:embedded'] },
   { sourceTag: 'layer:member', onlyDependOnLibsWithTags: ['layer:core', 'layer:protocol'] },

@@ -170,7 +170,7 @@ class Node implements RunningNode {
       member: () => this.#member,
       isMember: (member) => this.member.topology.member(member) !== undefined,
       heard: (member) => this.#links.heard(member),
-      connected: (member) => this.#links.connected(member),
+      connected: (member, source) => this.#links.connected(member, source),
       met: (hello) => void founder.meet(origin.self, hello, this.member).catch((error: Error) => this.#fatal(error)),
       admit: gate && ((socket, hello) => gate.greet(socket, hello)),
       nameOf,

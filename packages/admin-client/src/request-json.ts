@@ -5,6 +5,7 @@ import { addAbortSignal } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import type { SecureContextOptions } from 'node:tls';
 import { urlToHttpOptions } from 'node:url';
+import { dnsCache, lookupWith } from '@kv/client-sdk/internal/dns';
 
 export interface JsonRequest {
   readonly method: string;
@@ -13,7 +14,7 @@ export interface JsonRequest {
   readonly body?: object | undefined;
   /** The TLS options, if the node speaks TLS. */
   readonly tls?: SecureContextOptions | undefined;
-  /** Default: ten seconds. */
+  /** Default: ten seconds. The DNS lookup does not count: the system's resolver has its own limit. */
   readonly timeoutMs?: number | undefined;
   /** Ends the request early. */
   readonly signal?: AbortSignal | undefined;
@@ -38,8 +39,10 @@ export async function requestText(
   { method, path, headers, body, tls, timeoutMs = 10_000, signal }: JsonRequest,
 ): Promise<JsonAnswer<string>> {
   const { hostname, port } = urlToHttpOptions(new URL(`${tls === undefined ? 'http' : 'https'}://${address}`));
+  const addresses = await unlessAborted(dnsCache.resolve(hostname ?? ''), signal);
+  const lookup = lookupWith(() => Promise.resolve(addresses));
   const options = {
-    ...{ hostname, port, method, path, agent: false, ...tls, rejectUnauthorized: true },
+    ...{ hostname, port, lookup, method, path, agent: false, ...tls, rejectUnauthorized: true },
     ...{ headers: { 'content-type': 'application/json', ...headers }, signal: AbortSignal.timeout(timeoutMs) },
   };
   return new Promise((resolve, reject) => {
@@ -53,5 +56,15 @@ export async function requestText(
       .on('error', (error) => reject(error instanceof AggregateError ? (error.errors[0] as Error) : error))
       .end(body && JSON.stringify(body));
     if (signal !== undefined) addAbortSignal(signal, outgoing);
+  });
+}
+
+function unlessAborted<Result>(promise: Promise<Result>, signal: AbortSignal | undefined): Promise<Result> {
+  if (signal === undefined) return promise;
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal.reason as Error);
+    if (signal.aborted) abort();
+    signal.addEventListener('abort', abort);
+    void promise.then(resolve, reject).finally(() => signal.removeEventListener('abort', abort));
   });
 }

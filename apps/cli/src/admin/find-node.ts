@@ -1,5 +1,7 @@
 import { type Credentials, type HealthStatus, type MemberStatus, parseStatus, requestNode } from '@kv/admin-client';
 import { connect } from '@kv/client-sdk';
+import { splitAddress } from '@kv/client-sdk/core';
+import { dnsCache } from '@kv/client-sdk/internal/dns';
 import { CommandError } from '../terminal/command-error.ts';
 import { credentialsOf, type Endpoint } from './endpoint.ts';
 
@@ -22,6 +24,7 @@ const slowNodeMs = 15_000;
 export async function findNode(endpoint: Endpoint, kv: string, timeoutMs?: number): Promise<ServingNode> {
   const { addresses, tls, token } = endpoint;
   const credentials = credentialsOf(endpoint);
+  await lookUpTogether(addresses);
   let refusal: string | undefined;
   let refusalCode: string | undefined;
   let starting: string | undefined;
@@ -53,4 +56,19 @@ export async function findNode(endpoint: Endpoint, kv: string, timeoutMs?: numbe
   if (tls !== undefined || !failure.endsWith('is it running?'))
     throw new CommandError(failure, refusalCode ?? 'UNREACHABLE');
   throw new CommandError(`no node answers at ${addresses.join(', ')}: is it running? ${kv} start`, 'UNREACHABLE');
+}
+
+/**
+ * Waits for the first name that DNS answers. Dead DNS takes many seconds to fail, which would otherwise add up for all nodes.
+ * @throws CommandError if DNS answers for no name
+ */
+async function lookUpTogether(addresses: readonly string[]): Promise<void> {
+  const lookups = addresses.map(async (address) => dnsCache.resolve(splitAddress(address).host));
+  const errors = await Promise.any(lookups).then(
+    () => [],
+    ({ errors: all }: AggregateError) => all as NodeJS.ErrnoException[],
+  );
+  if (errors.length === 0 || errors.some(({ code }) => code !== 'EAI_AGAIN')) return;
+  const remedy = 'check the name servers of this machine';
+  throw new CommandError(`DNS does not answer for ${addresses.join(', ')}: ${remedy}`, 'UNREACHABLE');
 }

@@ -6,6 +6,7 @@ import { createWriteStream } from 'node:fs';
 import { type IncomingMessage, request as requestPlain } from 'node:http';
 import { request as requestTls } from 'node:https';
 import { pipeline } from 'node:stream/promises';
+import { cachedLookup as lookup } from '@kv/client-sdk/internal/dns';
 import { splitAddress } from '@kv/node/formats';
 import { authOf, type Endpoint } from '../admin/endpoint.ts';
 import { CommandError } from '../terminal/command-error.ts';
@@ -78,7 +79,7 @@ async function getFrom(
   { member: { address }, path, silentMs: timeout = 60_000, stopped }: MemberFile,
 ): Promise<IncomingMessage> {
   const { tls, headers } = authOf(endpoint);
-  const options = { ...splitAddress(address), path, headers, timeout, signal: stopped, agent: false, ...tls };
+  const options = { ...splitAddress(address), lookup, path, headers, timeout, signal: stopped, agent: false, ...tls };
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const request = (tls === undefined ? requestPlain : requestTls)(options, resolve);
     request.on('timeout', () => request.destroy(new Error(`it sent nothing for ${timeout} ms`)));

@@ -4,6 +4,7 @@
  */
 import { IncomingMessage, request, STATUS_CODES } from 'node:http';
 import { request as requestTls } from 'node:https';
+import type { LookupFunction } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
 import { webSocketPath } from '@kv/wire';
@@ -77,18 +78,29 @@ export interface Dialing {
  * Connects and asks for frames.
  *
  * @param tls undefined: plain HTTP
+ * @param timeoutMs includes the wait for `lookup`. A DNS lookup that takes longer goes on, and a later dial uses its answer
  * @param done exactly one of the callbacks is called, never synchronously
  */
 export function dialUpgrade(
-  { host, port }: { host: string; port: number },
+  { host, port, lookup }: { host: string; port: number; lookup: LookupFunction },
   tls: DialedTls | undefined,
   timeoutMs: number,
   done: { upgraded(dialed: Dialed): void; failed(error: Error): void },
 ): Dialing {
   const headers = { connection: 'Upgrade', upgrade: upgradeProtocol };
-  const plain = { host, port, agent: false, headers } as const;
+  let isResolving = false;
+  const watchedLookup: LookupFunction = (name, options, found) => {
+    isResolving = true;
+    lookup(name, options, (...result) => {
+      isResolving = false;
+      found(...result);
+    });
+  };
+  const plain = { host, port, lookup: watchedLookup, agent: false, headers } as const;
   const outgoing = tls === undefined ? request(plain) : requestTls({ ...plain, ...tls });
-  const timer = setTimeout(() => outgoing.destroy(new Error(`no answer in ${timeoutMs} ms`)), timeoutMs);
+  const timer = setTimeout(() => {
+    outgoing.destroy(new Error(`no answer ${isResolving ? 'from DNS ' : ''}in ${timeoutMs} ms`));
+  }, timeoutMs);
   let settled = false;
   const settle = (run: () => void): void => {
     clearTimeout(timer);
@@ -100,7 +112,10 @@ export function dialUpgrade(
     outgoing.destroy();
     settle(() => done.failed(new Error(`the other end answered ${response.statusCode}, not a connection of frames`)));
   });
-  outgoing.on('error', (error) => settle(() => done.failed(error)));
+  // If a name has several addresses, Node reports one error for all of them, without a message.
+  outgoing.on('error', (error) =>
+    settle(() => done.failed(error instanceof AggregateError ? (error.errors[0] as Error) : error)),
+  );
   outgoing.end();
   return {
     cancel() {

@@ -4,9 +4,10 @@ import type { Duplex } from 'node:stream';
 import { Admission, createCounters, defaultOptions } from '@kv/cluster-node';
 import { zeroStamp } from '@kv/quorum';
 import { decodeFrame, encodeFrame, type Hello } from '@kv/wire';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { FrameServer } from '../fronts/frames/frame-server.ts';
 import { helloFrame } from '../network/connection.ts';
+import { FakeDns } from '../testing/fake-dns.ts';
 import { eventually, memberId } from '../testing/test-cluster.ts';
 import { PeerLinks, type PeerLinksDependencies } from './peer-links.ts';
 
@@ -39,6 +40,7 @@ class Peer {
   refusal: Error | undefined;
   readonly #frames: FrameServer;
   #server: Server | undefined;
+  host = '127.0.0.1';
   port = 0;
 
   constructor(id: string) {
@@ -57,7 +59,7 @@ class Peer {
   }
 
   get address(): string {
-    return `127.0.0.1:${this.port}`;
+    return `${this.host}:${this.port}`;
   }
 
   async listen(answer: (socket: Duplex, head: Buffer) => void = this.serve): Promise<void> {
@@ -67,7 +69,7 @@ class Peer {
       this.sockets.push(socket);
       answer(socket, head);
     });
-    await new Promise<void>((resolve) => server.listen(this.port, '127.0.0.1', resolve));
+    await new Promise<void>((resolve) => server.listen(this.port, this.host, resolve));
     this.port = (server.address() as AddressInfo).port;
     this.#server = server;
   }
@@ -381,5 +383,112 @@ describe('a link on which nothing comes back', () => {
       send(6);
       return peer.operations.includes(6);
     });
+  });
+});
+
+describe('a link to a peer with a host name', () => {
+  let dns: FakeDns;
+  /** The address that `checkHello` got for each hello. */
+  let dialed: (string | undefined)[];
+
+  beforeEach(async () => {
+    dns = new FakeDns();
+    dialed = [];
+    links = new PeerLinks({ ...dependencies, checkHello: (_hello, address) => void dialed.push(address) });
+    await peer.listen();
+  });
+
+  const sendByName = (operationId: number): void =>
+    links.send(peer.id, `${dns.host}:${peer.port}`, frameNumber(operationId));
+
+  async function deliver(operationId: number, to = peer): Promise<void> {
+    await eventually(() => {
+      sendByName(operationId);
+      return to.operations.includes(operationId);
+    }, 120_000);
+  }
+
+  /** Starts a node at the peer's port on 127.0.0.2. */
+  async function startOther(id: string): Promise<Peer> {
+    const other = Object.assign(new Peer(id), { host: '127.0.0.2', port: peer.port });
+    onTestFinished(() => other.stop());
+    await other.listen();
+    return other;
+  }
+
+  it('uses the answer of a lookup that outlasts a dial', { tags: 'thorough' }, async () => {
+    sendByName(1);
+    await eventually(() => losses > 0, 120_000);
+    expect(reasons).toEqual(['no answer from DNS in 2000 ms']);
+    dns.answer('127.0.0.1');
+    dns.hang();
+    await deliver(2);
+  });
+
+  it('reconnects while DNS hangs', async () => {
+    dns.answer('127.0.0.1');
+    await deliver(1);
+    dns.hang();
+    await peer.stop();
+    await eventually(() => {
+      sendByName(2);
+      return dns.waiting.length > 0;
+    }, 120_000);
+    await peer.listen();
+    await deliver(3);
+    expect(dns.waiting).toHaveLength(1);
+  });
+
+  it('sends nothing to the node that has the old IP address, and reaches the peer when DNS has the new one', async () => {
+    const other = await startOther(memberId(2));
+    dns.answer(other.host);
+    sendByName(1);
+    await eventually(() => losses > 0);
+    dns.answer(peer.host);
+    await deliver(2);
+    // Operation 0 is the refusal of its hello.
+    expect(new Set(other.operations)).toEqual(new Set([0]));
+  });
+
+  it('dials the IP address from which the peer has connected if DNS is wrong', async () => {
+    dns.answer('127.0.0.2');
+    links.connected(peer.id, '::ffff:127.0.0.1');
+    await deliver(1);
+    // This hello does not show who listens at the name. A node that has taken over the name would stop with ADDRESS_TAKEN.
+    expect(dialed).toEqual([undefined]);
+  });
+
+  it('leaves a connection that is still open when the peer connects from a new IP address', async () => {
+    const before = await startOther(peer.id);
+    dns.answer(before.host);
+    links.connected(peer.id, before.host);
+    await deliver(1, before);
+    links.connected(peer.id, peer.host);
+    sendByName(2);
+    await eventually(() => peer.operations.includes(2));
+    expect(reasons).toEqual(['the peer has moved to 127.0.0.1']);
+    expect(before.dials).toBe(1);
+  });
+
+  it('behind NAT, keeps its connection, and dials the source address only once while the peer is down', async () => {
+    const gateway = await startOther(memberId(2));
+    dns.answer(peer.host);
+    links.connected(peer.id, '127.0.0.3');
+    await deliver(1);
+    links.connected(peer.id, gateway.host);
+    await deliver(2);
+    expect(losses).toBe(0);
+    await peer.stop();
+    await eventually(() => {
+      sendByName(3);
+      return gateway.dials > 0;
+    }, 120_000);
+    await peer.listen((socket) => socket.destroy());
+    await eventually(() => {
+      sendByName(3);
+      return peer.dials > 2;
+    }, 120_000);
+    expect(gateway.dials).toBe(1);
+    expect(gateway.operations).not.toContain(3);
   });
 });

@@ -4,20 +4,24 @@
  *
  * idle ──send──▶ connecting ──hello──▶ open ──lost──▶ backoff ──send, or a reply waits──▶ connecting …
  */
-import { Socket } from 'node:net';
+import { isIP, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { decodeFrame, type Hello } from '@kv/wire';
 import { splitAddress } from '../config/listen-address.ts';
 import { Connection, keepAliveMs, refusedBecause } from '../network/connection.ts';
 import { type DialedTls, dialUpgrade } from '../network/upgrade.ts';
+import { PeerRoute } from './peer-route.ts';
 
 export interface PeerLinkHandlers {
   /** This end's hello, as a frame. */
   hello(): Uint8Array;
   /** Undefined: the peer speaks plain HTTP. */
   tls?(): DialedTls | undefined;
-  /** Throws if the node at the address is not the peer. */
-  checkHello(theirs: Hello): void;
+  /**
+   * Throws if the node that answers is not the peer.
+   * @param dialed the link's address, or undefined if the dial went to the IP address from which the peer had connected
+   */
+  checkHello(theirs: Hello, dialed: string | undefined): void;
   /** The peer refused this node. @param epoch the peer's epoch, or 0 */
   refused(code: string, epoch: number): void;
   /** Frames can be sent, for the first time or again. */
@@ -57,6 +61,7 @@ export class PeerLink {
   readonly address: string;
   readonly #handlers: PeerLinkHandlers;
   readonly #now: () => number;
+  readonly #route = new PeerRoute();
   #connection: Connection | undefined;
   #abort: (() => void) | undefined;
   /** Frames that wait for the connection. Invariant: empty while it is open. */
@@ -115,14 +120,22 @@ export class PeerLink {
   /** Call it when a frame arrives from the peer, on any connection. */
   heard(): void {
     this.#clearStall();
+    this.#route.heard();
     if (!this.#isRefused) this.#endBackoffBy(this.#lostAt + heardBackoffMs);
     if (!this.#isSilent) return;
     this.#isSilent = false;
     if (this.#connection?.isOpen === true && !this.#isRefused) this.#accepted();
   }
 
-  /** Ends the backoff: the peer has connected to this node, so it runs and waits for answers. */
-  wake(): void {
+  /**
+   * Ends the backoff: the peer has connected to this node, so it runs and waits for answers.
+   * @param source the IP address from which it has connected
+   */
+  wake(source: string | undefined): void {
+    const hasName = isIP(splitAddress(this.address).host) === 0;
+    const hasMoved = hasName && source !== undefined && this.#route.connectedFrom(source);
+    // The old address may drop packets, and then only a timeout would end the connection or the dial.
+    if (hasMoved && (this.#connection ?? this.#abort) !== undefined) this.#lose(`the peer has moved to ${source}`);
     this.#endBackoffBy(0);
   }
 
@@ -172,7 +185,8 @@ export class PeerLink {
     clearTimeout(this.#redial);
     this.#redial = undefined;
     this.#keepOnlyFreshReplies();
-    const dialing = dialUpgrade(splitAddress(this.address), this.#handlers.tls?.(), connectTimeoutMs, {
+    const target = { ...splitAddress(this.address), lookup: this.#route.nextLookup() };
+    const dialing = dialUpgrade(target, this.#handlers.tls?.(), connectTimeoutMs, {
       upgraded: ({ socket, head }) => {
         this.#abort = undefined;
         if (head.length > 0) socket.unshift(head);
@@ -186,8 +200,11 @@ export class PeerLink {
 
   #open(socket: Duplex): void {
     const connection: Connection = new Connection(socket, this.#handlers.hello(), {
-      check: (hello) => this.#handlers.checkHello(hello),
-      opened: () => this.#flush(connection),
+      check: (hello) => this.#handlers.checkHello(hello, this.#route.usesSource ? undefined : this.address),
+      opened: () => {
+        this.#route.reached((socket as Socket).remoteAddress);
+        this.#flush(connection);
+      },
       frame: (frame) => this.#hear(connection, frame),
       closed: (error) => {
         if (this.#connection === connection) this.#lose(error?.message ?? 'the peer closed the connection');

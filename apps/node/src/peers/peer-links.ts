@@ -8,7 +8,7 @@ import { PeerLink, type PeerLinkHandlers } from './peer-link.ts';
 export interface PeerLinksDependencies {
   hello(): Uint8Array;
   /** @throws when the hello is not that of a member of this cluster */
-  checkHello(theirs: Hello, address: string): void;
+  readonly checkHello: PeerLinkHandlers['checkHello'];
   /** Absent, or returns undefined, if the members speak plain HTTP. */
   readonly tls?: (member: string, address: string) => DialedTls | undefined;
   /** See {@link PeerLinkHandlers.refused}. */
@@ -22,6 +22,8 @@ export class PeerLinks implements Transport {
   readonly #dependencies: PeerLinksDependencies;
   readonly #now: () => number;
   readonly #links = new Map<string, PeerLink>();
+  /** The IP address from which each member has last connected. A link may be made later. */
+  readonly #sources = new Map<string, string | undefined>();
   /** Members whose outage is logged already. An outage is one line, however many frames it loses. */
   readonly #lostMembers = new Set<string>();
   #closed = false;
@@ -45,9 +47,10 @@ export class PeerLinks implements Transport {
     this.#links.get(member)?.heard();
   }
 
-  /** `member` has opened a connection to this node. */
-  connected(member: string): void {
-    this.#links.get(member)?.wake();
+  /** `member` has opened a connection to this node, from the IP address `source`. */
+  connected(member: string, source?: string): void {
+    this.#sources.set(member, source);
+    this.#links.get(member)?.wake(source);
   }
 
   close(): void {
@@ -61,13 +64,14 @@ export class PeerLinks implements Transport {
     known?.close();
     const handlers: PeerLinkHandlers = {
       hello: () => this.#dependencies.hello(),
-      checkHello: (theirs) => this.#checkHello(to, address, theirs),
+      checkHello: (theirs, dialed) => this.#checkHello(to, dialed, theirs),
       tls: () => this.#dependencies.tls?.(to, address),
       refused: (code, epoch) => this.#dependencies.refused?.(code, epoch),
       made: () => this.#made(to),
       lost: (reason) => this.#lost(to, reason),
     };
     const link = new PeerLink(address, handlers, this.#now);
+    link.wake(this.#sources.get(to));
     this.#links.set(to, link);
     return link;
   }
@@ -84,8 +88,8 @@ export class PeerLinks implements Transport {
     linkLost(member);
   }
 
-  #checkHello(to: string, address: string, theirs: Hello): void {
-    this.#dependencies.checkHello(theirs, address);
+  #checkHello(to: string, dialed: string | undefined, theirs: Hello): void {
+    this.#dependencies.checkHello(theirs, dialed);
     if (theirs.role !== 'node' || theirs.nodeId !== to) {
       throw new Error(`expected node ${to}, got ${theirs.role} ${theirs.nodeId}`);
     }

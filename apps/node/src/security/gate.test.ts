@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import type { HttpBindings } from '@hono/node-server';
+import { cachedLookup } from '@kv/client-sdk/internal/dns';
 import type { AccessEntry } from '@kv/wire';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { Problem } from '../base/problem-details.ts';
@@ -165,7 +166,12 @@ function dial(member: string, at = port): Promise<string> {
       },
       failed: ({ message }: Error) => resolve(message),
     };
-    dialUpgrade({ host: '127.0.0.1', port: at }, gate.dial(member, `127.0.0.1:${at}`), 2000, done);
+    dialUpgrade(
+      { host: '127.0.0.1', port: at, lookup: cachedLookup },
+      gate.dial(member, `127.0.0.1:${at}`),
+      2000,
+      done,
+    );
   });
 }
 

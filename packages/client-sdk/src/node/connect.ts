@@ -27,6 +27,7 @@ const nodePorts: ClientPorts = {
   random: { next: () => Math.random(), bytes: (count) => randomBytes(count) },
   transport: {
     open: (address, ...rest) => (isWebSocketUrl(address) ? webSocketTransport : nodeTransport).open(address, ...rest),
+    resolve: (address) => (isWebSocketUrl(address) ? undefined : nodeTransport.resolve?.(address)),
   },
   warn(code, message) {
     if (warned.has(message)) return;

@@ -35,6 +35,8 @@ export function describeFailure(error: Failure): string {
       return 'connection reset';
     case 'ENOTFOUND':
       return 'no such host';
+    case 'EAI_AGAIN':
+      return 'DNS does not answer: check the name servers of this machine';
     case 'ERR_TLS_CERT_ALTNAME_INVALID':
       return `its certificate is not for this address, but for ${namesIn(error)}: use one of these, or give it a certificate for this one too`;
     case 'CERT_HAS_EXPIRED':

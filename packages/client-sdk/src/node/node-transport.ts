@@ -2,10 +2,11 @@
  * The transport for Node, Bun and Deno: an HTTP request asks for the upgrade, and then frames travel over the same socket. It writes
  * this request itself, because the `node:http` of Bun 1.3 cannot upgrade.
  */
-import { connect, isIP, type Socket } from 'node:net';
+import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
 import { checkServerIdentity, connect as connectEncrypted, type SecureContextOptions } from 'node:tls';
 import { FramePool, Outbox } from '@kv/wire';
 import { type Link, type LinkHandlers, splitAddress, type TlsOptions, type Transport } from '../core/index.ts';
+import { dnsCache, lookupWith } from './dns-cache.ts';
 import { describeAnswer, describeFailure, describeHangUp } from './link-failure.ts';
 import { setImmediate, setTimeout } from './real-time.ts';
 
@@ -20,10 +21,15 @@ const framePool = new FramePool();
 
 export const nodeTransport: Transport = {
   open: (address, handlers, tls) => new NodeLink(address, handlers, tls),
+  resolve(address) {
+    const { host } = splitAddress(address);
+    return isIP(host) === 0 ? dnsCache.resolve(host).catch(() => undefined) : undefined;
+  },
 };
 
 class NodeLink implements Link {
   readonly framePool: FramePool = framePool;
+  isResolving = false;
   readonly #handlers: LinkHandlers;
   readonly #isEncrypted: boolean;
   #socket: Socket | undefined;
@@ -46,7 +52,13 @@ class NodeLink implements Link {
 
   #ask(address: string, tls: TlsOptions | undefined): Socket {
     const { host, port } = splitAddress(address);
-    const socket = tls === undefined ? connect({ host, port }) : connectChecked(host, port, tls);
+    const lookup = lookupWith(() => {
+      this.isResolving = true;
+      // The old IP address may drop packets, or belong to another node by now.
+      const moved = (): void => this.#lose('its IP address has changed');
+      return dnsCache.resolve(host, moved).finally(() => (this.isResolving = false));
+    });
+    const socket = tls === undefined ? connect({ host, port, lookup }) : connectChecked(host, port, lookup, tls);
     socket.on('data', (chunk: Buffer) => this.#receive(socket, chunk));
     socket.on('error', (error: Error) => this.#fail(error));
     socket.on('end', () => this.#end());
@@ -103,9 +115,9 @@ class NodeLink implements Link {
   }
 }
 
-function connectChecked(host: string, port: number, tls: TlsOptions): Socket {
+function connectChecked(host: string, port: number, lookup: LookupFunction, tls: TlsOptions): Socket {
   const isName = isIP(host) === 0;
-  const socket = connectEncrypted({ host, port, ...(isName && { servername: host }), ...secretsOf(tls) });
+  const socket = connectEncrypted({ host, port, lookup, ...(isName && { servername: host }), ...secretsOf(tls) });
   if (isName || process.versions['bun'] === undefined) return socket;
   // Bun 1.3 does not check that the certificate is for this IP address.
   return socket.once('secureConnect', () => {

@@ -33,8 +33,8 @@ export interface FrameServerDependencies {
   heard(member: string): void;
   /** Tracks which connections are in use. A member's connection always is. Default: no limit. */
   readonly limiter?: Pick<ConnectionLimiter, 'begin' | 'end' | 'countClosing'>;
-  /** A member has opened a connection. Called before its first frame is received. */
-  readonly connected?: (member: string) => void;
+  /** A member has opened a connection from the IP address `source`. Called before its first frame is received. */
+  readonly connected?: (member: string, source: string | undefined) => void;
   /** False once the member has been removed. Default: true. */
   readonly isMember?: (member: string) => boolean;
   /** Authenticates the sender of a hello. Default: every caller may do everything. @throws Problem UNAUTHENTICATED */
@@ -256,7 +256,7 @@ export class FrameServer {
     const from = hello.nodeId;
     limiter.begin(socket);
     this.#peers.set(connection, from);
-    this.#dependencies.connected?.(from);
+    this.#dependencies.connected?.(from, (socket as Socket).remoteAddress);
     return (frame) => {
       this.#dependencies.heard(from);
       member.receive(from, frame);

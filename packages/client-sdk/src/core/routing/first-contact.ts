@@ -26,14 +26,47 @@ export async function makeContact(ports: ClientPorts, { nodes, timeoutMs }: Targ
     const limitMs = Math.max(timeoutMs, firstTryMs);
     const schedule = { nodes, startWithinMs: limitMs, retryForMs: timeoutMs, limitMs };
     if (await keepTrying(ports, schedule, fetch, failures)) return;
-  } else {
-    for (const address of nodes) {
-      const fetched = await fetch(address);
-      if (fetched.failure === undefined) return;
-      failures.set(address, fetched);
-    }
-  }
+  } else if (await tryInOrder(ports, nodes, fetch, failures)) return;
   throw noContact(nodes, failures, timeoutMs);
+}
+
+/**
+ * Tries each address once, and records its failure. A DNS lookup does not count towards the time of an attempt. If it is slow, the next
+ * address is tried meanwhile.
+ */
+function tryInOrder(
+  { timers, transport }: ClientPorts,
+  nodes: readonly string[],
+  fetch: Fetch,
+  failures: Map<string, Failed>,
+): Promise<boolean> {
+  return new Promise((resolve, reject) => {
+    let [begun, failed, isReached] = [0, 0, false];
+    let headStart: Timer | undefined;
+    const begin = (index: number): void => {
+      if (index === begun && index < nodes.length && !isReached) attempt(begun++).catch(reject);
+    };
+    const attempt = async (index: number): Promise<void> => {
+      const address = nodes[index] ?? '';
+      const lookup = transport.resolve?.(address);
+      if (lookup !== undefined) {
+        const timer = (headStart = timers.set(defaultGreetingMs, () => begin(index + 1)));
+        await lookup;
+        timer.cancel();
+        if (isReached) return;
+      }
+      const fetched = await fetch(address);
+      if (fetched.failure === undefined) {
+        isReached = true;
+        headStart?.cancel();
+        return resolve(true);
+      }
+      failures.set(address, fetched);
+      if ((failed += 1) === nodes.length) resolve(false);
+      begin(index + 1);
+    };
+    begin(0);
+  });
 }
 
 /**

@@ -45,6 +45,8 @@ export interface Link {
    * allocated.
    */
   readonly framePool?: FramePool;
+  /** True while the link waits for DNS. */
+  readonly isResolving?: boolean;
   /**
    * Only after `opened`. @param atOnce true writes the frame now, instead of with the others of this turn of the event
    * loop
@@ -59,6 +61,11 @@ export interface Transport {
    * @param tls undefined for plain text; otherwise the link must be encrypted, or fail
    */
   open(address: string, handlers: LinkHandlers, tls?: () => TlsOptions): Link;
+  /**
+   * Looks up the host name of an address, so that `open` need not wait for DNS. Undefined if there is nothing to look up. The promise
+   * never rejects: `open` reports the failure.
+   */
+  resolve?(address: string): Promise<unknown> | undefined;
 }
 
 export interface ClientPorts {

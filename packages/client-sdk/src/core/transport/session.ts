@@ -150,7 +150,8 @@ export class Session {
     this.#handlers = handlers;
     this.#clock = ports.clock;
     this.#heardAt = ports.clock.monotonicMs();
-    const late = (): void => this.#lose(`no hello in ${greetWithinMs} ms`);
+    const late = (): void =>
+      this.#lose(`no ${this.#link.isResolving ? 'answer from DNS' : 'hello'} in ${greetWithinMs} ms`);
     this.#greeting = ports.timers.set(greetWithinMs, late);
     this.#link = ports.transport.open(address, {
       opened: () => this.#sayHello(),

@@ -1,0 +1,88 @@
+/** The SDK and the admin client reach a node by its name, also if DNS is slow or dead. */
+import { once } from 'node:events';
+import { createServer } from 'node:https';
+import { type AddressInfo, createServer as createRawServer } from 'node:net';
+import { setTimeout as pause } from 'node:timers/promises';
+import { requestText } from '@kv/admin-client';
+import { connect } from '@kv/client-sdk';
+import { dnsCache } from '@kv/client-sdk/internal/dns';
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { certify, createAuthority } from './security/certificates.ts';
+import { FakeDns } from './testing/fake-dns.ts';
+import { clusterId } from './testing/test-certificates.ts';
+import { memberId } from './testing/test-cluster.ts';
+
+const authority = await createAuthority(clusterId);
+const ca = authority.certificate;
+
+let dns: FakeDns;
+beforeEach(() => {
+  dns = new FakeDns();
+});
+
+/** Starts a server at 127.0.0.1 that answers 418, with a certificate for this name. Returns its port. */
+async function listenAs(name: string): Promise<number> {
+  const { certificate, key } = await certify(authority, { type: 'member', clusterId, id: memberId(0) }, [name]);
+  const server = createServer({ cert: certificate, key }, (_request, response) => response.writeHead(418).end());
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return (server.address() as AddressInfo).port;
+}
+
+const connectTo = (port: number): Promise<unknown> => connect({ nodes: [`${dns.host}:${port}`], tls: { ca } });
+const request = (port: number, options: object = {}): Promise<{ status: number }> =>
+  requestText(`${dns.host}:${port}`, { method: 'GET', path: '/', tls: { ca }, ...options });
+
+/** Caches the address, and returns when a new lookup hangs. */
+async function cacheAndHang(address: string): Promise<void> {
+  dns.answer(address);
+  await dnsCache.resolve(dns.host);
+  dns.hang();
+  await vi.waitUntil(async () => (await dnsCache.resolve(dns.host)) && dns.waiting.length > 0);
+}
+
+it('a lookup does not count towards the timeout of a request', async () => {
+  const port = await listenAs(dns.host);
+  const timeout = vi.spyOn(AbortSignal, 'timeout');
+  onTestFinished(() => timeout.mockRestore());
+  const asked = request(port);
+  await pause(300);
+  expect(timeout).not.toHaveBeenCalled();
+  dns.answer('127.0.0.1');
+  expect(await asked).toMatchObject({ status: 418 });
+  expect(timeout).toHaveBeenCalledOnce();
+});
+
+it('a signal ends a request that waits for DNS', async () => {
+  await expect(request(1, { signal: AbortSignal.timeout(1) })).rejects.toThrow('aborted');
+});
+
+it('both try the next address of a name if the first refuses', async () => {
+  const port = await listenAs(dns.host);
+  dns.answer('::1', '127.0.0.2', '127.0.0.1');
+  expect(await request(port)).toMatchObject({ status: 418 });
+  await expect(connectTo(port)).rejects.toThrow('answered 418');
+});
+
+it('both use the cached address while DNS hangs, and check the certificate against the name', async () => {
+  const [right, wrong] = [await listenAs(dns.host), await listenAs('127.0.0.1')];
+  await cacheAndHang('127.0.0.1');
+  expect(await request(right)).toMatchObject({ status: 418 });
+  await expect(connectTo(right)).rejects.toThrow('answered 418');
+  await expect(request(wrong)).rejects.toMatchObject({ code: 'ERR_TLS_CERT_ALTNAME_INVALID' });
+  await expect(connectTo(wrong)).rejects.toThrow('its certificate is not for this address');
+  expect(dns.waiting).toHaveLength(1);
+});
+
+it('the SDK leaves a cached address that is silent as soon as DNS has a new one', { tags: 'thorough' }, async () => {
+  const port = await listenAs(dns.host);
+  const silent = createRawServer();
+  onTestFinished(() => void silent.close());
+  await once(silent.listen(port, '127.0.0.2'), 'listening');
+  await cacheAndHang('127.0.0.2');
+  const connecting = connectTo(port);
+  await once(silent, 'connection');
+  dns.answer('127.0.0.1');
+  await expect(connecting).rejects.toThrow('its IP address has changed');
+  await expect(connectTo(port)).rejects.toThrow('answered 418');
+});

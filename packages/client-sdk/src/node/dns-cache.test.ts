@@ -1,0 +1,135 @@
+import type { LookupAddress } from 'node:dns';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { DnsCache } from './dns-cache.ts';
+
+interface Question {
+  readonly host: string;
+  answer(...addresses: string[]): void;
+  fail(code: string): void;
+}
+
+let questions: Question[];
+let cache: DnsCache;
+
+beforeEach(() => {
+  vi.useFakeTimers();
+  questions = [];
+  cache = new DnsCache({
+    lookup: (host) =>
+      new Promise<LookupAddress[]>((resolve, reject) => {
+        questions.push({
+          host,
+          answer: (...addresses) => resolve(addresses.map((address) => ({ address, family: 4 }))),
+          fail: (code) => reject(Object.assign(new Error(code), { code })),
+        });
+      }),
+    monotonicMs: () => Date.now(),
+    setTimer(delayMs, run) {
+      const timer = setTimeout(run, delayMs);
+      return () => clearTimeout(timer);
+    },
+  });
+});
+afterEach(() => vi.useRealTimers());
+
+const pass = (ms: number): Promise<unknown> => vi.advanceTimersByTimeAsync(ms);
+
+/** Asks the cache. `outcome` becomes the addresses, or the code of the error. */
+function ask(host = 'kv-1', moved?: () => void): { outcome?: string } {
+  const asked: { outcome?: string } = {};
+  cache.resolve(host, moved).then(
+    (addresses) => (asked.outcome = addresses.map(({ address }) => address).join()),
+    ({ message }: Error) => (asked.outcome = message),
+  );
+  return asked;
+}
+
+/** Leaves an answer in the cache that is a day old. */
+async function cacheOld(...addresses: string[]): Promise<void> {
+  ask();
+  questions.pop()?.answer(...addresses);
+  await pass(86_400_000);
+}
+
+it('makes no lookup for an IP address', async () => {
+  expect(await cache.resolve('::1')).toEqual([{ address: '::1', family: 6 }]);
+  expect(questions).toEqual([]);
+});
+
+it('shares one slow lookup between all who ask meanwhile, and reuses its answer for a second', async () => {
+  const first = ask();
+  await pass(15_000);
+  const second = ask();
+  questions[0]?.answer('10.0.0.1', '10.0.0.2');
+  await pass(999);
+  const third = ask();
+  await pass(0);
+  expect([first, second, third]).toEqual(Array(3).fill({ outcome: '10.0.0.1,10.0.0.2' }));
+  expect(questions).toHaveLength(1);
+});
+
+it('returns the new address at once if DNS is quick', async () => {
+  await cacheOld('10.0.0.1');
+  const moved = vi.fn();
+  const asked = ask('kv-1', moved);
+  await pass(100);
+  questions[0]?.answer('10.0.0.9');
+  await pass(0);
+  expect(asked.outcome).toBe('10.0.0.9');
+  expect(moved).not.toHaveBeenCalled();
+});
+
+it.each([
+  [['10.0.0.9'], 1],
+  [['10.0.0.9', '10.0.0.1'], 0],
+])('returns the cached address while DNS is slow, and after the answer %j reports %i moves', async (found, moves) => {
+  await cacheOld('10.0.0.1');
+  const moved = vi.fn();
+  const early = ask('kv-1', moved);
+  await pass(250);
+  const later = ask();
+  await pass(0);
+  expect([early.outcome, later.outcome]).toEqual(['10.0.0.1', '10.0.0.1']);
+  questions[0]?.answer(...found);
+  await pass(5000);
+  expect(moved).toHaveBeenCalledTimes(moves);
+  const last = ask();
+  await pass(250);
+  expect(last.outcome).toBe(found.join());
+});
+
+it.each([
+  ['EAI_AGAIN', '10.0.0.1'],
+  ['ENOTFOUND', 'ENOTFOUND'],
+])('after the error %s it returns %s', async (code, outcome) => {
+  await cacheOld('10.0.0.1');
+  const asked = ask();
+  questions[0]?.fail(code);
+  await pass(0);
+  expect(asked.outcome).toBe(outcome);
+});
+
+it('asks again a second after a failure', async () => {
+  const failed = ask();
+  questions[0]?.fail('EAI_AGAIN');
+  await pass(1000);
+  const again = ask();
+  questions[1]?.answer('10.0.0.1');
+  await pass(0);
+  expect([failed.outcome, again.outcome]).toEqual(['EAI_AGAIN', '10.0.0.1']);
+});
+
+it('runs four lookups at a time, in order, and a queued one does not hold up a cached address', async () => {
+  await cacheOld('10.0.0.1');
+  const hosts = Array.from({ length: 30 }, (_, index) => `other-${index}`);
+  for (const host of hosts) ask(host);
+  const cached = ask();
+  await pass(250);
+  expect(cached.outcome).toBe('10.0.0.1');
+  for (const [ended] of hosts.entries()) {
+    expect(questions).toHaveLength(Math.min(ended + 4, 31));
+    questions[ended]?.fail('EAI_AGAIN');
+    await pass(0);
+  }
+  expect(questions.map(({ host }) => host)).toEqual([...hosts, 'kv-1']);
+});
