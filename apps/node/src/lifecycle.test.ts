@@ -15,7 +15,9 @@ import {
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { askToLeave } from '@kv/admin-client';
+import { connect } from '@kv/client-sdk';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { noteRemoval } from './bootstrap/rejoin.ts';
 import { type ProcessMessage, runProcess } from './lifecycle.ts';
 import { successorOf } from './security/successor.ts';
@@ -235,6 +237,25 @@ describe('a node process', () => {
     await process.ended();
   });
 
+  it('as PID 1 with a disk that hangs, ends without a signal, and fails the liveness probe', {
+    tags: 'thorough',
+  }, async () => {
+    const [hangFile, logFile] = [join(cluster.folder, 'hang'), join(cluster.folder, 'init.log')];
+    const execve = vi.fn();
+    const process = start({ 'hang-disk-file': hangFile, 'log-file': logFile, 'log-level': 'info' });
+    Object.assign(process, { pid: 1, execPath: 'node', execve });
+    await process.ready();
+    const ask = (path: string) => send({ port: cluster.ports[0] ?? 0, path });
+    writeFileSync(hangFile, '');
+    await expect.poll(() => readFileSync(logFile, 'utf8')).toContain('disk-stalled');
+    process.emit('uncaughtException', new Error('the disk has failed'));
+    expect([process.signals, process.exits]).toEqual([[], [1]]);
+    expect(execve.mock.calls).toEqual([['node', ['node', '--eval', 'process.exit(1)'], {}]]);
+    await expect(ask('/livez')).rejects.toThrow();
+    rmSync(hangFile);
+    await expect.poll(() => readFileSync(logFile, 'utf8')).toContain('"event":"stopped"');
+  });
+
   it('does not wait for a request that never ends', async () => {
     const process = start();
     await process.ready();
@@ -412,6 +433,29 @@ async function listening(): Promise<{ server: Server; port: number }> {
   const address = server.address();
   return { server, port: typeof address === 'object' ? (address?.port ?? 0) : 0 };
 }
+
+it('a node that has left drains, also if it gets SIGTERM meanwhile', { tags: 'thorough' }, async () => {
+  const four = await TestCluster.start({ nodes: 4 });
+  onTestFinished(() => four.close());
+  await four.stopNode(3);
+  const { topology = '', node = '', data } = four.config(3);
+  const process = start({ topology, node, data, drain: '1h' });
+  await process.ready();
+  const address = `127.0.0.1:${four.ports[0]}`;
+  const timers = vi.spyOn(globalThis, 'setTimeout');
+  onTestFinished(() => timers.mockRestore());
+  await askToLeave(address, 'node-4');
+  await vi.waitUntil(() => process.messages.at(-1)?.type === 'left');
+  process.emit('SIGTERM');
+  const ask = async (path: string) => (await send({ port: four.ports[3] ?? 0, path })).status;
+  expect([await ask('/readyz'), await ask('/livez'), process.exits]).toEqual([503, 200, []]);
+  await using kv = await connect(`kv://127.0.0.1:${four.ports[3]},${address}`);
+  await kv.keyspace().set('key', 1);
+  // Ends the drain.
+  const [close] = timers.mock.calls.find(([, ms]) => ms === 3_600_000) ?? [];
+  close?.();
+  expect(await process.ended()).toBe(0);
+});
 
 describe('a node that healing has removed', () => {
   it('sets its files aside, joins as a new member with its old certificate, and starts again by the same command', {

@@ -25,7 +25,13 @@ const stopWithinMs = 4500;
 /** How long a failing process may take to send the reason to its parent. */
 const reportWithinMs = 500;
 
-type Host = Pick<NodeJS.Process, 'argv' | 'env' | 'on' | 'send' | 'exit' | 'kill' | 'pid' | 'stdout' | 'stderr'>;
+type Host = Pick<
+  NodeJS.Process,
+  'argv' | 'env' | 'on' | 'send' | 'exit' | 'kill' | 'pid' | 'stdout' | 'stderr' | 'execPath'
+> & {
+  /** Node has it from 22.15 on. */
+  readonly execve?: ((file: string, args: string[], env: NodeJS.ProcessEnv) => void) | undefined;
+};
 
 export function runProcess(host: Host): void {
   const lifecycle = new Lifecycle(host);
@@ -39,6 +45,7 @@ class Lifecycle {
   #node: RunningNode | undefined;
   #log: ProcessLog | undefined;
   #stopping = false;
+  #isSignalled = false;
   /** Why the disk is stalled. Undefined while it answers. */
   #stall: string | undefined;
 
@@ -61,18 +68,16 @@ class Lifecycle {
     for (const signal of ['SIGTERM', 'SIGINT'] as const) {
       this.#host.on(
         signal,
-        withoutEcho(() => this.#stop(signal, config.drain)),
+        withoutEcho(() => this.#signalled(signal, config.drain)),
       );
     }
     // SIGHUP comes from a program that rotates logs, or from a terminal that closes. A node that logs to this terminal ends with it.
     const logsToTerminal = config.logFile === undefined && this.#host.stdout.isTTY;
     this.#host.on('SIGHUP', () => {
       if (!logsToTerminal) this.#log?.reopen();
-      else if (!this.#stopping) this.#stop('SIGHUP');
+      else this.#stop('SIGHUP');
     });
-    this.#host.on('disconnect', () => {
-      if (!this.#stopping) this.#stop('disconnect');
-    });
+    this.#host.on('disconnect', () => this.#stop('disconnect'));
     this.#host.on('uncaughtException', (error) => this.fail(error));
     this.#host.on('unhandledRejection', (error) => this.fail(error));
     await this.#run(config);
@@ -98,8 +103,9 @@ class Lifecycle {
         const rejoinAt = rejoinAddressesIn(error);
         if (rejoinAt !== undefined) {
           starting.then((node) => this.#rejoin(config, rejoinAt, node)).catch((cause: unknown) => this.fail(cause));
-        } else if ('code' in error && error.code === 'LEFT') this.#report({ type: 'left' }, () => this.#stop('left'));
-        else this.fail(error);
+        } else if ('code' in error && error.code === 'LEFT') {
+          this.#report({ type: 'left' }, () => this.#stop('left', config.drain));
+        } else this.fail(error);
       },
     });
     try {
@@ -125,13 +131,18 @@ class Lifecycle {
     if (!this.#stopping) await this.#run(config);
   }
 
-  /** The first call stops cleanly; a second signal, or too long a stop, exits at once. */
+  /** Only a second signal exits at once. The first may come while a node that has left drains, as when Kubernetes scales in. */
+  #signalled(signal: string, drainMs: number | undefined): void {
+    if (this.#isSignalled) return this.#exit(1);
+    this.#isSignalled = true;
+    this.#stop(signal, drainMs);
+  }
+
+  /** Stops cleanly, unless a stop has begun already. */
   #stop(reason: string, drainMs = 0): void {
+    if (this.#stopping) return;
     const node = this.#node;
-    if (this.#stopping || node === undefined) {
-      this.#exit(this.#stopping ? 1 : 0);
-      return;
-    }
+    if (node === undefined) return this.#exit(0);
     this.#stopping = true;
     node.log.info('stopping', { reason });
     node.drain();
@@ -150,8 +161,21 @@ class Lifecycle {
   /** An orderly exit waits for the threads that wait for the disk. Acknowledged writes are synced, so a kill loses nothing. */
   #exit(code: number): void {
     if (this.#stall === undefined) return this.#host.exit(code);
+    if (this.#host.pid === 1) return this.#exitAsInit(code);
     this.#host.stderr.write(`${this.#who}: ends by SIGKILL, because ${this.#stall}\n`);
     this.#host.kill(this.#host.pid, 'SIGKILL');
+  }
+
+  /**
+   * Linux drops a SIGKILL that PID 1 sends to itself. But `execve` kills the other threads too, so the node becomes a program that only
+   * exits. Without `execve`, the exit waits for the disk. The ports close first, so that probes fail meanwhile.
+   */
+  #exitAsInit(code: number): void {
+    const host = this.#host;
+    host.stderr.write(`${this.#who}: ends without a clean stop, because ${this.#stall}\n`);
+    host.execve?.(host.execPath, [host.execPath, '--eval', `process.exit(${code})`], {});
+    this.#node?.close().catch(() => undefined);
+    host.exit(code);
   }
 
   #report(message: ProcessMessage, done: () => void = () => undefined): void {

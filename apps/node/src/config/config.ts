@@ -176,7 +176,8 @@ const options = z.strictObject({
     .optional()
     .meta({
       value: 'TIME',
-      description: 'after `SIGTERM`, serve for this time while `/readyz` says no, so that load balancers go elsewhere',
+      description:
+        'after `SIGTERM`, serve for this time while `/readyz` says no, so that load balancers go elsewhere; a node that has left answers 503 for this time',
     }),
   healAfter: text
     .transform(parseDuration)
