@@ -1,12 +1,15 @@
 /** Which cluster a command finds, and as whom it asks there. */
 import dns from 'node:dns';
+import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { init } from '../testing/commands.ts';
 import { askAny } from './ask.ts';
 import { authOf, findEndpoint } from './endpoint.ts';
+import { findNode } from './find-node.ts';
 
 let here: string;
 beforeEach(() => {
@@ -60,14 +63,28 @@ it('a token is not sent where nothing is encrypted', () => {
 });
 
 it('says why a node does not answer, also if its name has several addresses', async () => {
-  // The error of several connections has no message. Here the look-up of the name fails with this error, so the test connects to no server.
-  const failure = new AggregateError([new Error('refused'), new Error('unreachable')]);
-  const lookup = (_name: string, _options: object, found: (error: Error) => void): void => {
-    setImmediate(found, failure);
+  // The error of several connections has no message.
+  const server = createServer();
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const { port } = server.address() as AddressInfo;
+  await once(server.close(), 'close');
+  const addresses = ['127.0.0.1', '127.0.0.2'].map((address) => ({ address, family: 4 }));
+  const lookup = (_name: string, _options: object, found: (error: null, all: object[]) => void): void => {
+    setImmediate(found, null, addresses);
   };
   vi.spyOn(dns, 'lookup').mockImplementation(lookup as never);
-  const asked = askAny({ addresses: ['kv.example:7400'], variables: {} }, 'GET', '/');
-  await expect(asked).rejects.toThrow('no node answers at kv.example:7400 (refused)');
+  const asked = askAny({ addresses: [`kv.example:${port}`], variables: {} }, 'GET', '/');
+  await expect(asked).rejects.toThrow(`no node answers at kv.example:${port} (connect ECONNREFUSED 127.0.0.1:${port})`);
+});
+
+it('says that DNS does not answer after one round of lookups, however many nodes there are', async () => {
+  const waiting: ((error: Error) => void)[] = [];
+  const lookup = (_name: string, _options: object, found: (error: Error) => void): void => void waiting.push(found);
+  vi.spyOn(dns, 'lookup').mockImplementation(lookup as never);
+  const found = findNode({ addresses: ['a.example:7400', 'b.example:7400'], variables: {} }, 'kv');
+  await vi.waitUntil(() => waiting.length === 2);
+  for (const fail of waiting) fail(Object.assign(new Error('getaddrinfo EAI_AGAIN'), { code: 'EAI_AGAIN' }));
+  await expect(found).rejects.toThrow('DNS does not answer for a.example:7400, b.example:7400: check the name servers');
 });
 
 it('a certificate that is missing is named in one line', () => {
