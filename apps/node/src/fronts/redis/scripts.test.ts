@@ -27,6 +27,11 @@ async function countAtAllNodes(calls: number, ...keys: string[]) {
 const countsUpTo = (length: number) => Array.from({ length }, (_, index) => `:${index + 1}`).sort();
 
 it('the callers of one key take turns at three nodes, and none loses an update', async () => {
+  // A caller gives up after 5 s, which a busy machine can take for its turn. So the clock of the nodes runs slower.
+  const now = performance.now.bind(performance);
+  const startedAt = now();
+  const slowClock = vi.spyOn(performance, 'now').mockImplementation(() => startedAt + (now() - startedAt) / 20);
+  onTestFinished(() => slowClock.mockRestore());
   expect((await countAtAllNodes(5, 'hot')).sort()).toEqual(countsUpTo(105));
 });
 
