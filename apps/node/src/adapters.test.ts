@@ -1,4 +1,5 @@
 /** The SDK's adapters against real nodes: the suite that Keyv publishes for its stores, and the contract of unstorage. */
+// @module-tag thorough
 import { EventEmitter } from 'node:events';
 import { createRequire } from 'node:module';
 import { connect, type KvClient } from '@kv/client-sdk';
@@ -28,7 +29,7 @@ afterAll(async () => {
 
 const store = (): KeyvStoreAdapter => new KeyvKv(kv.keyspace());
 
-describe('Keyv 5', { tags: 'thorough' }, () => {
+describe('Keyv 5', () => {
   keyvTestSuite(vitest, Keyv, store);
   keyvIteratorTests(vitest, Keyv, store);
 });

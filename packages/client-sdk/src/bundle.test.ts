@@ -39,7 +39,7 @@ async function bundle(entry: string): Promise<Bundle> {
 }
 
 describe('a bundle of the client', () => {
-  it('holds no coordinator, and no format of records that only nodes keep', async () => {
+  it('holds no coordinator, and no format of records that only nodes keep', { tags: 'thorough' }, async () => {
     const { code, files } = await bundle('node/index.ts');
     expect(files).toContain('client-sdk/src/core/routing/request-driver.ts');
     expect(files).toContain('wire/src/frames/frame.ts');
@@ -57,7 +57,7 @@ describe('a bundle of the client', () => {
     expect(code).not.toMatch(/class (WriteOperation|ReadOperation|RequestLedger|Tally)\b/);
   });
 
-  it('holds only packages that it may import', async () => {
+  it('holds only packages that it may import', { tags: 'thorough' }, async () => {
     const { files } = await bundle('node/index.ts');
     const packages = new Set(files.map((file) => file.split('/')[0]));
     expect([...packages].sort()).toEqual(['client-sdk', 'hash-ring', 'quorum', 'wire']);

@@ -35,7 +35,7 @@ async function countDuring(work: Promise<unknown>): Promise<number> {
 }
 
 describe('backup', () => {
-  it('copies one moment while calls go on, to a folder that opens', async () => {
+  it('copies one moment while calls go on, to a folder that opens', { tags: 'thorough' }, async () => {
     await kv.keyspace().set('before', 'kept');
     await countDuring(Promise.all(['one', 'two'].map((name) => kv.backup(join(parent, 'backups', name)))));
     expect(readdirSync(join(parent, 'backups'))).toEqual(['one', 'two']);

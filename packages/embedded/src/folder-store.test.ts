@@ -62,7 +62,7 @@ it('keeps keyspaces and values from one opening to the next, also under fake tim
   }
 });
 
-it('refuses a second process, and has every acknowledged write after kill -9', async () => {
+it('refuses a second process, and has every acknowledged write after kill -9', { tags: 'thorough' }, async () => {
   const child = startProgram(
     `for (let n = 0; ; n++) { await kv.keyspace('default').set('key:' + n, n); console.log(n); }`,
   );
@@ -78,7 +78,7 @@ it('refuses a second process, and has every acknowledged write after kill -9', a
   expect(await Promise.all(acknowledged.map((n) => keyspace.get(`key:${n}`)))).toEqual(acknowledged);
 });
 
-it('tells a process of Next.js how to avoid a folder that is in use', async () => {
+it('tells a process of Next.js how to avoid a folder that is in use', { tags: 'thorough' }, async () => {
   const held = await folderStore(prepareFolder(data));
   onTestFinished(() => void vi.unstubAllEnvs());
   vi.stubEnv('NEXT_RUNTIME', 'nodejs');

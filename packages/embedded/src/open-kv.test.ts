@@ -23,7 +23,7 @@ describe.each([1, 3])('a store in memory with %i node(s)', (nodes) => {
     expect(await carts.get('cart')).toEqual(['milk', 'tea']);
   });
 
-  it('scans more data than its memtables hold', async () => {
+  it('scans more data than its memtables hold', { tags: 'thorough' }, async () => {
     await using kv = await openKv({ nodes, memoryBudget: 16, timeoutMs: 60_000 });
     const files = kv.keyspace<Uint8Array>('default');
     const keys = Array.from({ length: 120 }, (_, index) => `file:${index}`);

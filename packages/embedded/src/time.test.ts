@@ -17,17 +17,21 @@ async function expectExpiry(keyspace: Keyspace, key: string): Promise<void> {
 }
 
 describe.each([1, 3])('%i node(s) under fake timers', (nodes) => {
-  it.each([0, Date.UTC(2001, 0), Date.UTC(2100, 0)])('expire keys of all kinds when the date was %i', async (now) => {
-    vi.useFakeTimers({ now });
-    await using kv = await openKv({ nodes });
-    await kv.keyspaces.create('strong', { mode: 'strong' });
-    await kv.keyspaces.create('siblings', { conflict: 'siblings' });
-    for (const name of ['default', 'strong', 'siblings']) await expectExpiry(kv.keyspace(name), 'key');
-    await kv.node(1).stop();
-    await kv.node(1).start();
-    expect(await kv.keyspace('strong').set('key', 1, { ifAbsent: true })).toMatchObject({ outcome: 'applied' });
-    expect(vi.getTimerCount()).toBe(0);
-  });
+  it.each([0, Date.UTC(2001, 0), Date.UTC(2100, 0)])(
+    'expire keys of all kinds when the date was %i',
+    { tags: 'thorough' },
+    async (now) => {
+      vi.useFakeTimers({ now });
+      await using kv = await openKv({ nodes });
+      await kv.keyspaces.create('strong', { mode: 'strong' });
+      await kv.keyspaces.create('siblings', { conflict: 'siblings' });
+      for (const name of ['default', 'strong', 'siblings']) await expectExpiry(kv.keyspace(name), 'key');
+      await kv.node(1).stop();
+      await kv.node(1).start();
+      expect(await kv.keyspace('strong').set('key', 1, { ifAbsent: true })).toMatchObject({ outcome: 'applied' });
+      expect(vi.getTimerCount()).toBe(0);
+    },
+  );
 
   it('follow each test that sets an earlier date, and keep keys between the tests', async () => {
     await using kv = await openKv({ nodes });
@@ -97,25 +101,29 @@ it('completes calls that are under way while the time advances', async () => {
   expect(await counters.get('runs')).toBe(10);
 });
 
-it.each([500, hourMs])('completes concurrent calls while the time advances in steps of %i ms', async (stepMs) => {
-  vi.useFakeTimers();
-  await using kv = await openKv({ nodes: 3, timeoutMs: 60_000 });
-  await kv.keyspaces.create('strong', { mode: 'strong' });
-  const strong = kv.keyspace<number>('strong');
-  const calls = Array.from({ length: 5 }, (_, number) => [
-    strong.update('updated', (count = 0) => count + 1),
-    strong.increment('incremented'),
-    strong.atomic().increment('left').increment('right').commit(),
-    kv.keyspace('default').set('set', number),
-  ]);
-  const settled = Promise.allSettled(calls.flat());
-  // The store notices a step when a call reads its clock.
-  const reads: Promise<unknown>[] = [];
-  setInterval(() => reads.push(kv.keyspace('default').get('other')), stepMs);
-  vi.advanceTimersByTime(130 * stepMs);
-  await vi.advanceTimersByTimeAsync(30 * stepMs);
-  await Promise.all(reads);
-  expect((await settled).filter(({ status }) => status === 'rejected')).toEqual([]);
-  expect(await strong.getMany(['updated', 'incremented', 'left', 'right'], { values: true })).toEqual([5, 5, 5, 5]);
-  expect(await kv.keyspace('default').get('set')).toBe(4);
-});
+it.each([500, hourMs])(
+  'completes concurrent calls while the time advances in steps of %i ms',
+  { tags: 'thorough' },
+  async (stepMs) => {
+    vi.useFakeTimers();
+    await using kv = await openKv({ nodes: 3, timeoutMs: 60_000 });
+    await kv.keyspaces.create('strong', { mode: 'strong' });
+    const strong = kv.keyspace<number>('strong');
+    const calls = Array.from({ length: 5 }, (_, number) => [
+      strong.update('updated', (count = 0) => count + 1),
+      strong.increment('incremented'),
+      strong.atomic().increment('left').increment('right').commit(),
+      kv.keyspace('default').set('set', number),
+    ]);
+    const settled = Promise.allSettled(calls.flat());
+    // The store notices a step when a call reads its clock.
+    const reads: Promise<unknown>[] = [];
+    setInterval(() => reads.push(kv.keyspace('default').get('other')), stepMs);
+    vi.advanceTimersByTime(130 * stepMs);
+    await vi.advanceTimersByTimeAsync(30 * stepMs);
+    await Promise.all(reads);
+    expect((await settled).filter(({ status }) => status === 'rejected')).toEqual([]);
+    expect(await strong.getMany(['updated', 'incremented', 'left', 'right'], { values: true })).toEqual([5, 5, 5, 5]);
+    expect(await kv.keyspace('default').get('set')).toBe(4);
+  },
+);

@@ -172,7 +172,7 @@ describe('whatever comes in', () => {
     return a;
   }
 
-  it('never throws, and a message refused changes nothing', () => {
+  it('never throws, and a message refused changes nothing', { tags: 'thorough' }, () => {
     const types = fc.constantFrom('gossip-syn', 'gossip-ack', 'gossip-ack2');
     let refusals = 0;
     fc.assert(

@@ -82,7 +82,7 @@ describe('members that exchange summaries', () => {
     return [...new Set(others.map((gossiper) => gossiper.member(id)?.liveness))];
   }
 
-  it('name at most two members in a message while nothing happens', () => {
+  it('name at most two members in a message while nothing happens', { tags: 'thorough' }, () => {
     const cluster = settled({ seed: 1, members: 70 });
     let most = 0;
     cluster.onSend = ({ message }) => {
@@ -96,19 +96,23 @@ describe('members that exchange summaries', () => {
   it.each([
     ['all', () => true],
     ['half', (id: string) => id < 'm007'],
-  ])('notice a crash and a restart, and suspect no other member, if %s of them read summaries', (_, readsSummaries) => {
-    const cluster = settled({ seed: 2, members: 12, loss: 0.1, delayMs: [1, 200], readsSummaries });
-    cluster.crash('m002');
-    cluster.runFor(12_000);
-    expect(seenAs(cluster, 'm002')).toEqual(['down']);
-    cluster.start('m002');
-    cluster.runFor(60_000);
-    for (const id of cluster.ids) expect(seenAs(cluster, id)).toEqual(['alive']);
-    const suspected = cluster.observed.flatMap(({ effect }) =>
-      effect.type === 'member-suspected' ? [effect.member.id] : [],
-    );
-    expect(new Set(suspected)).toEqual(new Set(['m002']));
-  });
+  ])(
+    'notice a crash and a restart, and suspect no other member, if %s of them read summaries',
+    { tags: 'thorough' },
+    (_, readsSummaries) => {
+      const cluster = settled({ seed: 2, members: 12, loss: 0.1, delayMs: [1, 200], readsSummaries });
+      cluster.crash('m002');
+      cluster.runFor(12_000);
+      expect(seenAs(cluster, 'm002')).toEqual(['down']);
+      cluster.start('m002');
+      cluster.runFor(60_000);
+      for (const id of cluster.ids) expect(seenAs(cluster, id)).toEqual(['alive']);
+      const suspected = cluster.observed.flatMap(({ effect }) =>
+        effect.type === 'member-suspected' ? [effect.member.id] : [],
+      );
+      expect(new Set(suspected)).toEqual(new Set(['m002']));
+    },
+  );
 
   it('report a member as down that sends but cannot receive', () => {
     const cluster = settled({ seed: 3, members: 8 });

@@ -66,7 +66,7 @@ describe('a join of which 95 % cannot go to the joiner', () => {
     expect(balanceOf(from, 2).worstDeviation).toBeLessThanOrEqual(1);
   });
 
-  it('sends at most six of seven moves there, in any of the balanced rings there are', () => {
+  it('sends at most six of seven moves there, in any of the balanced rings there are', { tags: 'thorough' }, () => {
     expect(greatestPartToJoiners(from, [...servers, joined], 2)).toBeCloseTo(6 / 7, 9);
   });
 
@@ -86,6 +86,7 @@ describe('a join of which 95 % cannot go to the joiner', () => {
     { partitions: 4, before: 3, copies: 2 },
   ])(
     'has no smaller one of equal servers: $partitions partitions, $before servers, $copies copies',
+    { tags: 'thorough' },
     ({ partitions, before, copies }) => {
       let rings = 0;
       for (const racks of waysToShareRacks(before + 1)) {

@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { execFile } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -150,7 +151,7 @@ describe('kv', () => {
     expect(typeErrors(new Map([['program.ts', program]]), { types: [], skipDefaultLibCheck: true })).toEqual([]);
   });
 
-  it('has types for ES modules and for CommonJS', { tags: 'thorough' }, async () => {
+  it('has types for ES modules and for CommonJS', async () => {
     expect(await complaintsAboutTypes(packed.get('kv')!, 'strict')).toEqual([]);
   });
 
@@ -218,7 +219,7 @@ describe.each(packages)('@kv/%s', (name) => {
     expect(messages.map((message) => formatMessage(message, pkg, { color: false }))).toEqual([]);
   });
 
-  it('has types that TypeScript resolves correctly', { tags: 'thorough' }, async () => {
+  it('has types that TypeScript resolves correctly', async () => {
     const profile = withCommonJs.includes(name) ? 'strict' : 'esm-only';
     expect(await complaintsAboutTypes(packedAs(name), profile)).toEqual([]);
   });

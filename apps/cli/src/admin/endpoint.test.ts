@@ -28,7 +28,9 @@ function startedHere(address: string): void {
   writeFileSync(join(here, '.data/topology.json'), JSON.stringify({ members: [{ address }] }));
 }
 
-it('the cluster is that of the command line, else of the environment, else of a folder here', async () => {
+it('the cluster is that of the command line, else of the environment, else of a folder here', {
+  tags: 'thorough',
+}, async () => {
   const found = (folder?: string): readonly string[] => findEndpoint(folder).addresses;
   expect(found()).toEqual(['127.0.0.1:7400']);
   startedHere('127.0.0.1:7800');

@@ -1,4 +1,5 @@
 /** What `kv backup` keeps, and what it refuses. */
+// @module-tag thorough
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -43,9 +44,7 @@ describe('of a running node', () => {
     expect(readdirSync(join(source.cluster.folder, 'node-1/checkpoints'))).toEqual([]);
   });
 
-  it('only older backups of the same cluster and kind are removed, and no file that another one has', {
-    tags: 'thorough',
-  }, async () => {
+  it('only older backups of the same cluster and kind are removed, and no file that another one has', {}, async () => {
     await fill('a');
     await backUp('--name', 'first');
     const first = JSON.parse(readFileSync(join(folder, 'first.json'), 'utf8')) as BackupDocument;
@@ -61,28 +60,24 @@ describe('of a running node', () => {
     expect(await restoreFrom('--keyspace', 'default', '--name', 'other')).toContain('is restored');
   });
 
-  it.each(['files/', 'second.json'])(
-    'what is removed before %s is written is copied again',
-    { tags: 'thorough' },
-    async (written) => {
-      await fill('a');
-      await backUp('--name', 'first');
-      await fill('b');
-      const keep = Object.getOwnPropertyDescriptor(FolderTarget.prototype, 'keep')?.value as FolderTarget['keep'];
-      let isRemoved = false;
-      vi.spyOn(FolderTarget.prototype, 'keep').mockImplementation(function (this: FolderTarget, ...asked) {
-        if (!isRemoved && asked[1].startsWith(written)) {
-          for (const file of filesIn()) if (file.includes('.run-')) rmSync(join(folder, file));
-          isRemoved = true;
-        }
-        return keep.apply(this, asked);
-      });
-      await backUp('--name', 'second');
-      vi.restoreAllMocks();
-      expect(isRemoved).toBe(true);
-      expect(await restoreFrom('--name', 'second', '--keyspace', 'default')).toContain('200 values');
-    },
-  );
+  it.each(['files/', 'second.json'])('what is removed before %s is written is copied again', async (written) => {
+    await fill('a');
+    await backUp('--name', 'first');
+    await fill('b');
+    const keep = Object.getOwnPropertyDescriptor(FolderTarget.prototype, 'keep')?.value as FolderTarget['keep'];
+    let isRemoved = false;
+    vi.spyOn(FolderTarget.prototype, 'keep').mockImplementation(function (this: FolderTarget, ...asked) {
+      if (!isRemoved && asked[1].startsWith(written)) {
+        for (const file of filesIn()) if (file.includes('.run-')) rmSync(join(folder, file));
+        isRemoved = true;
+      }
+      return keep.apply(this, asked);
+    });
+    await backUp('--name', 'second');
+    vi.restoreAllMocks();
+    expect(isRemoved).toBe(true);
+    expect(await restoreFrom('--name', 'second', '--keyspace', 'default')).toContain('200 values');
+  });
 
   it('a node whose disk is full gives up what it keeps for backups', async () => {
     const { member } = source.cluster.node(0);
@@ -386,7 +381,7 @@ describe('of members that are not as they should be', () => {
     await expect(fetched).rejects.toThrow('node-1 was cut off while it sent a.run');
   });
 
-  it('a large file takes no more memory than a small one', { tags: 'thorough' }, async () => {
+  it('a large file takes no more memory than a small one', async () => {
     setFlagsFromString('--expose-gc');
     const collectGarbage = runInNewContext('gc') as () => void;
     const memory = () => {

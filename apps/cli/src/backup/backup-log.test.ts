@@ -1,4 +1,5 @@
 /** What is written after a backup can be restored as well, as of any moment. */
+// @module-tag thorough
 import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -69,7 +70,7 @@ it('brings back what there was at a moment between two fetches, in every kind of
   await expect(restoreFrom('--at', 'noon', ...all)).rejects.toThrow('--at takes a time such as');
 });
 
-it('brings back the keyspaces that there were at the moment', { tags: 'thorough' }, async () => {
+it('brings back the keyspaces that there were at the moment', async () => {
   const values = source.kv.keyspace('default');
   await values.set('key', 'before');
   const backup = await follow('followed');
@@ -86,9 +87,7 @@ it('brings back the keyspaces that there were at the moment', { tags: 'thorough'
   expect(await values.get('key')).toBe('before');
 });
 
-it('is read to its end where no moment is named, and not needed for the moment of the backup', {
-  tags: 'thorough',
-}, async () => {
+it('is read to its end where no moment is named, and not needed for the moment of the backup', {}, async () => {
   const values = source.kv.keyspace('default');
   await values.set('key', 'old');
   const backup = await follow('followed');
@@ -106,9 +105,7 @@ it('is read to its end where no moment is named, and not needed for the moment o
   expect(await values.get('key')).toBe('old');
 });
 
-it('is read whole although stamps are ahead of the clocks, as they can be for long after a wrong one', {
-  tags: 'thorough',
-}, async () => {
+it('is read whole although stamps are ahead of the clocks, as they can be for long after a wrong one', {}, async () => {
   vi.spyOn(AccessControl.prototype, 'nowMs', 'get').mockImplementation(() => Date.now() - 3_600_000);
   const values = source.kv.keyspace('default');
   const backup = await follow('followed');
@@ -118,9 +115,7 @@ it('is read whole although stamps are ahead of the clocks, as they can be for lo
   expect(await values.get('key')).toBe('new');
 });
 
-it('is kept by the members for one backup at a time, and no longer than it is wanted', {
-  tags: 'thorough',
-}, async () => {
+it('is kept by the members for one backup at a time, and no longer than it is wanted', {}, async () => {
   const first = await follow('first');
   writeFileSync(join(source.cluster.folder, 'node-1/kept/.DS_Store'), '');
   const next = await follow('next', first);
@@ -136,9 +131,7 @@ it('is kept by the members for one backup at a time, and no longer than it is wa
   expect(readdirSync(join(source.cluster.folder, 'node-1/checkpoints'))).toEqual([]);
 });
 
-it('is fetched also while the files of the next backup are copied, for both of them', {
-  tags: 'thorough',
-}, async () => {
+it('is fetched also while the files of the next backup are copied, for both of them', {}, async () => {
   const first = await follow('first');
   await source.kv.keyspace('default').set('key', 'value');
   const keep = Object.getOwnPropertyDescriptor(FolderTarget.prototype, 'keep')?.value as FolderTarget['keep'];
@@ -156,9 +149,7 @@ it('is fetched also while the files of the next backup are copied, for both of t
   expect(fetched()).toEqual(expect.arrayContaining(['logs/first/until', `logs/${next.name}/until`]));
 });
 
-it('goes on with the next backup although the last one lacks its end, and old ones cannot be removed', {
-  tags: 'thorough',
-}, async () => {
+it('goes on with the next backup although the last one lacks its end, and old ones cannot be removed', {}, async () => {
   const first = await follow('first');
   await first.end(findEndpoint(undefined));
   writeFileSync(join(folder, 'files', memberId(0), 'left-by-an-interrupted-backup'), '');
@@ -179,7 +170,7 @@ const segmentsOf = (member: number): string[] => {
   return readdirSync(ofMember).map((segment) => join(ofMember, segment));
 };
 
-it('names the latest moment that it has if its last segments are missing or cut', { tags: 'thorough' }, async () => {
+it('names the latest moment that it has if its last segments are missing or cut', async () => {
   const values = source.kv.keyspace('default');
   const backup = await follow('followed');
   await values.set('key', 'early', { level: 'all' });
@@ -198,7 +189,7 @@ it('names the latest moment that it has if its last segments are missing or cut'
   expect(await values.get('key')).toBe('early');
 });
 
-it('refuses a restore if one log is lost and another member was down', { tags: 'thorough' }, async () => {
+it('refuses a restore if one log is lost and another member was down', async () => {
   const backup = await follow('followed');
   await source.cluster.stopNode(2);
   await eventually(() => source.cluster.node(0).member.status().members[2]?.state === 'down', 30_000);
@@ -208,9 +199,7 @@ it('refuses a restore if one log is lost and another member was down', { tags: '
   await expect(restoreFrom('--keyspace', 'default')).rejects.toThrow('too few replicas of it can be read');
 });
 
-it('stays whole if a member restarts, or if its index is damaged while it is followed', {
-  tags: 'thorough',
-}, async () => {
+it('stays whole if a member restarts, or if its index is damaged while it is followed', {}, async () => {
   const values = source.kv.keyspace('default');
   const backup = await follow('followed');
   await values.set('first', 1, { level: 'all' });

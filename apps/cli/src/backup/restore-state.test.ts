@@ -1,4 +1,5 @@
 /** An interrupted restore resumes. */
+// @module-tag thorough
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Keyspace, KvError } from '@kv/client-sdk';
@@ -11,7 +12,6 @@ import { RestoreState, type SavedState, stateKeyspaceName } from './restore-stat
 const source = useSource({ nodes: 1 }, 'each');
 const folder = useFolder();
 const keys = Array.from({ length: 100 }, (_, index) => `key ${index}`);
-const thorough = { tags: 'thorough' };
 
 const restoreCarts = (...more: string[]): Promise<string> => restore(['--from', folder, '-k', 'carts', ...more]);
 const drop = (name: string): Promise<unknown> => source.kv.keyspaces.drop(name, { confirm: name });
@@ -97,7 +97,7 @@ it('waits while an overloaded cluster rejects writes', async () => {
   expect(await carts()).toEqual(['bread,milk']);
 });
 
-it('does not touch the keyspaces that were complete', thorough, async () => {
+it('does not touch the keyspaces that were complete', async () => {
   await drop('carts');
   await drop('default');
   await interrupt(51, () => restore(['--from', folder]));
@@ -107,14 +107,14 @@ it('does not touch the keyspaces that were complete', thorough, async () => {
   expect(await carts()).toEqual(['bread,milk']);
 });
 
-it('begins anew if the temporary keyspace was dropped', thorough, async () => {
+it('begins anew if the temporary keyspace was dropped', async () => {
   await interrupt(151);
   await drop((await temporaryNames()).at(-1) ?? '');
   await restoreCarts();
   expect(await carts()).toEqual(['bread,milk']);
 });
 
-it('uses another backup only if the command names it', thorough, async () => {
+it('uses another backup only if the command names it', async () => {
   await interrupt(151);
   await backup(['--to', folder, '--name', 'second']);
   rmSync(join(folder, 'first.json'));
@@ -123,7 +123,7 @@ it('uses another backup only if the command names it', thorough, async () => {
   expect(await carts()).toEqual(['bread,milk,tea']);
 });
 
-it('keeps the old data and the progress after SIGTERM', thorough, async () => {
+it('keeps the old data and the progress after SIGTERM', async () => {
   const save = Object.getOwnPropertyDescriptor(RestoreState.prototype, 'save')?.value as RestoreState['save'];
   vi.spyOn(RestoreState.prototype, 'save').mockImplementationOnce(function (this: RestoreState, ...call) {
     process.listeners('SIGTERM').at(-1)?.('SIGTERM');
@@ -134,7 +134,7 @@ it('keeps the old data and the progress after SIGTERM', thorough, async () => {
   expect(await temporaryNames()).toHaveLength(2);
 });
 
-it('two commands at once duplicate no sibling', thorough, async () => {
+it('two commands at once duplicate no sibling', async () => {
   const outcomes = await Promise.allSettled([restoreCarts(), restoreCarts()]);
   const failures = outcomes.filter((outcome) => outcome.status === 'rejected');
   for (const { reason } of failures) expect(reason).toMatchObject({ code: 'RESTORE_UNDER_WAY' });
@@ -142,7 +142,7 @@ it('two commands at once duplicate no sibling', thorough, async () => {
   expect(await temporaryNames()).toEqual([]);
 });
 
-it('a command that lost its lock continues, unless another one has resumed the restore', thorough, async () => {
+it('a command that lost its lock continues, unless another one has resumed the restore', async () => {
   const created = new Date().toISOString();
   const origin = { backup: 'first', created, until: created, requested: {} };
   const options = { name: 'state', replicas: 1, source: origin, stopped: new AbortController().signal };

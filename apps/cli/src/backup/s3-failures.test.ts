@@ -105,7 +105,7 @@ describe.each(passing)('after the fault `%s`', (fault) => {
     ['its beginning', 1],
     ['its second part', 3],
     ['its completion', 4],
-  ])('at %s, an upload in parts stores the whole file', async (_, at) => {
+  ])('at %s, an upload in parts stores the whole file', { tags: 'thorough' }, async (_, at) => {
     await keep(await openWith((request) => request === at && fault));
     expect(bucket.object?.equals(content)).toBe(true);
   });

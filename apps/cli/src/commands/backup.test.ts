@@ -1,4 +1,5 @@
 /** `kv backup` and `kv restore` as they are typed. */
+// @module-tag thorough
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { EventEmitter } from 'node:events';
 import type { RequestOptions } from 'node:http';
 import { Readable } from 'node:stream';
@@ -103,7 +104,7 @@ describe('kv status', () => {
     await expect(kv('status')).rejects.toThrow('gave no status within 15 s: it may be overloaded');
   });
 
-  it('tells below the members how many more can be lost, where the node says it', { tags: 'thorough' }, async () => {
+  it('tells below the members how many more can be lost, where the node says it', async () => {
     nodesThat(() => ({ body: { members: [], canLose: { data: 2, availability: 1 } } }));
     expect(await kv('status')).toContain('any node can fail, and requests still succeed');
   });

@@ -14,7 +14,7 @@ const kv = async (line: string): Promise<string> => String(await runCommand(line
 const json = async (line: string): Promise<Record<string, unknown>> => JSON.parse(await kv(`${line} --json`)) as never;
 const refusal = (line: string, code: string): Promise<void> => expect(kv(line)).rejects.toMatchObject({ code });
 
-it('creates, changes, renames and drops a keyspace', async () => {
+it('creates, changes, renames and drops a keyspace', { tags: 'thorough' }, async () => {
   expect(await kv('keyspace create a --ttl 30m --replicas 2 --read-level one')).toMatch(
     /^a +eventual +last-write-wins +2 +one +quorum +30m +true +true$/m,
   );
@@ -45,7 +45,7 @@ it('shows the ring, the autoscaler, metrics and readiness', async () => {
   expect(await kv(`ready 127.0.0.1:${source.cluster.ports[1]}`)).toContain('serves');
 });
 
-it('previews a move, makes it, and waits for its end', async () => {
+it('previews a move, makes it, and waits for its end', { tags: 'thorough' }, async () => {
   vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   onTestFinished(() => void vi.restoreAllMocks());
   for (const line of ['weight node-1 2 --dry-run', 'leave node-4 --dry-run', 'plan --add 127.0.0.1:1']) {

@@ -1,4 +1,5 @@
 /** The commands as they are typed, up to where a node would start. */
+// @module-tag thorough
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import {

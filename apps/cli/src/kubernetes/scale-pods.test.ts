@@ -145,7 +145,7 @@ describe('the pods of a cluster', () => {
 
   const nothing = (): void => undefined;
 
-  it('start as nodes are wanted, and end only after their members have left', async () => {
+  it('start as nodes are wanted, and end only after their members have left', { tags: 'thorough' }, async () => {
     const said = await follow(
       () => (wanted = 5),
       () => {

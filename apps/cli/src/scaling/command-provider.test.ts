@@ -1,4 +1,5 @@
 /** The provider with real shell commands. The test plays the cluster and the clock. */
+// @module-tag thorough
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -263,7 +263,7 @@ describe('JSON', () => {
     expect(await notesOn(input)).toEqual([expect.stringContaining('read "Items", skipped "Count"')]);
   });
 
-  it('reads a list that is longer than any record', async () => {
+  it('reads a list that is longer than any record', { tags: 'thorough' }, async () => {
     const item = `{"id":1,"a":"${'x'.repeat(900_000)}"}`;
     const entries = await entriesIn(`{"data":[${Array<string>(10).fill(item).join()}]}`);
     expect(entries).toMatchObject(Array<object>(10).fill({ key: '1' }));
@@ -304,7 +304,7 @@ it.each([
     `id,a\n1,"${`${'x'.repeat(999)}\n`.repeat(5000)}"\n2,x`,
     'lines 2 to 5002: the record is longer',
   ],
-])('refuses %s as a bad line, and goes on', async (_, input, message) => {
+])('refuses %s as a bad line, and goes on', { tags: 'thorough' }, async (_, input, message) => {
   expect(await read(input)).toEqual([expect.stringContaining(message), expect.stringMatching(/^2=/)]);
 });
 

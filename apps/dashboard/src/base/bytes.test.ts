@@ -4,7 +4,7 @@ import { bytesOf, fromBase64, showKey, toBase64url } from './bytes.ts';
 import { linkTo, parseRoute } from './route.ts';
 
 describe('a key', () => {
-  it('keeps its bytes in a request and in a link', () => {
+  it('keeps its bytes in a request and in a link', { tags: 'thorough' }, () => {
     const keys = fc.oneof(fc.uint8Array({ minLength: 1 }), fc.string({ unit: 'binary', minLength: 1 }).map(bytesOf));
     fc.assert(
       fc.property(keys, (bytes) => {

@@ -1,4 +1,5 @@
 /** Tokens as their holders meet them: over HTTP and by the client, while others change what they may do. */
+// @module-tag thorough
 import { connect, type KvError } from '@kv/client-sdk';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startNode } from '../compose.ts';
@@ -69,7 +70,7 @@ describe('a request over HTTP', () => {
     expect((await ask('GET', '/v1/whoami', undefined)).status).toBe(401);
   });
 
-  it('may call exactly the operations that its token allows', { tags: 'thorough' }, async () => {
+  it('may call exactly the operations that its token allows', async () => {
     const { paths } = jsonOf(await ask('GET', '/openapi.json', undefined, { tls: administrator })) as {
       readonly paths: Readonly<Record<string, object>>;
     };

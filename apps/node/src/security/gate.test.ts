@@ -80,7 +80,7 @@ function serialShown(ca: string): Promise<string | undefined> {
   });
 }
 
-it('takes up new certificates and a new authority without a failed request', async () => {
+it('takes up new certificates and a new authority without a failed request', { tags: 'thorough' }, async () => {
   const next = await TestCertificates.create();
   const both = certificates.authority.certificate + next.authority.certificate;
   const agent = new Agent({ keepAlive: true, maxSockets: 2 });

@@ -117,7 +117,7 @@ describe('a write whose answers are lost', () => {
 });
 
 describe('a loss of power everywhere', () => {
-  it('loses nothing that was acknowledged, whichever other writes survive', async () => {
+  it('loses nothing that was acknowledged, whichever other writes survive', { tags: 'thorough' }, async () => {
     let seed = 1;
     const random = (): number => {
       seed = (Math.imul(seed, 1_664_525) + 1_013_904_223) >>> 0;
@@ -142,7 +142,7 @@ describe('a loss of power everywhere', () => {
 });
 
 describe('a write that was rejected', () => {
-  it('is never read, not even where one owner might have taken it', async () => {
+  it('is never read, not even where one owner might have taken it', { tags: 'thorough' }, async () => {
     const [a, b, c] = members;
     await cluster.put(a, 'key', 'before', { w: 3 });
     for (const { disk } of members) {

@@ -116,7 +116,7 @@ describe('a sibling with a time to live', () => {
     expect(await read(c)).toEqual(['again']);
   });
 
-  it('is purged by every owner once it is old enough', async () => {
+  it('is purged by every owner once it is old enough', { tags: 'thorough' }, async () => {
     const purging = { purgeAfterMs: 20_000, purgeIntervalMs: 2000, repairIntervalMs: 2000 };
     await start({ options: purging });
     await put(a, 'value', { ttlMs: 1000, w: 3 });
@@ -127,7 +127,9 @@ describe('a sibling with a time to live', () => {
     expect(await read(c)).toEqual(['again']);
   });
 
-  it('is still read through a member that started with its clock a day ahead while another was down', async () => {
+  it('is still read through a member that started with its clock a day ahead while another was down', {
+    tags: 'thorough',
+  }, async () => {
     await start();
     await put(b, 'alive', { ttlMs: 60_000 });
     await cluster.kill(c);

@@ -217,7 +217,9 @@ describe('a write that is tried again', () => {
 
 describe('an owner that assigns dots', () => {
   /** Actor amnesia. A member that lost everything must not give dots that others would take for its old ones. */
-  it('refuses to start on an emptied disk, and assigns no dot twice even if that goes unnoticed', async () => {
+  it('refuses to start on an emptied disk, and assigns no dot twice even if that goes unnoticed', {
+    tags: 'thorough',
+  }, async () => {
     for (let number = 0; number < 40; number += 1) {
       const found = await get(a);
       await put(a, 'old', { w: 3, ...('context' in found && { context: contextOf(found) }) });

@@ -135,7 +135,7 @@ describe('a member whose disk is slow', () => {
     expect((await Promise.all(reads)).map(textIn)).toEqual(keys.map(() => 'old'));
   });
 
-  it('hands over the writes that still wait for their reads', async () => {
+  it('hands over the writes that still wait for their reads', { tags: 'thorough' }, async () => {
     const { cluster, member, disk, moved, keys } = await coldCluster(1);
     await cluster.put(member, 'any', 'this stamp raises the stored ceiling, so the next writes need not');
     disk.hold();

@@ -151,7 +151,7 @@ describe('a keyspace with copies in two data centres', () => {
     expect(await cluster.get(silent, 'key', { keyspace: 'wide', r: 1 })).toMatchObject({ outcome: 'found' });
   });
 
-  it('has a write at each-quorum on a majority of each, or refuses it', async () => {
+  it('has a write at each-quorum on a majority of each, or refuses it', { tags: 'thorough' }, async () => {
     const { outcome, receipt } = await cluster.put(paris[0]!, 'key', 'value', each);
     expect([outcome, receipt.needed, receipt.got]).toEqual(['applied', 4, 4]);
     for (const side of [berlin, paris]) {

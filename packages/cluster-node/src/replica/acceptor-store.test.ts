@@ -277,40 +277,44 @@ describe('a stored acceptor', () => {
     ['stored with the record', undefined],
     ['kept in memory', 1e6],
     ['sealed because the memory is full', 200],
-  ])('never forgets what it answered, whenever the power fails, if promises are %s', async (_, promiseBytes) => {
-    const step = fc.record({ type: fc.constantFrom('prepare', 'accept'), counter: fc.integer({ min: 1, max: 12 }) });
-    let answered = 0;
-    await fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 12 }), fc.nat({ max: 40 }), async (steps, turns) => {
-        const disk = new CrashableFileSystem();
-        const manifest = new MemoryManifest();
-        const { store, engine } = await open(disk, manifest, undefined, promiseBytes);
-        let [promised, accepted] = [0, 0];
-        for (const { type, counter } of steps) {
-          const take = ({ outcome }: { outcome: string }): void => {
-            answered += 1;
-            if (outcome === 'outbid') return;
-            promised = Math.max(promised, counter);
-            if (type === 'accept') accepted = Math.max(accepted, counter);
-          };
-          store.serve(place, type === 'prepare' ? toPrepare(counter) : toAccept(counter), take, refuse);
-        }
-        for (let turn = 0; turn < turns; turn += 1) await (turn % 4 === 3 ? setImmediate() : Promise.resolve());
-        const kept = { promised, accepted };
-        const survived = disk.afterPowerLoss(seededRandom(turns));
-        // Like an earlier release, this acceptor knows only records and seals.
-        const after = await open(survived, manifest);
-        const found = after.store.query(place, 'ballot');
-        expect(found.promised?.counter ?? 0).toBeGreaterThanOrEqual(kept.promised);
-        expect(found.accepted?.ballot.counter ?? 0).toBeGreaterThanOrEqual(kept.accepted);
-        // Queued proposers are still served by the previous incarnation.
-        for (let turn = 0; turn < 40; turn += 1) await setImmediate();
-        await Promise.all([after.engine.close(), engine.close()]);
-      }),
-      { numRuns: 60 },
-    );
-    expect(answered).toBeGreaterThan(60);
-  });
+  ])(
+    'never forgets what it answered, whenever the power fails, if promises are %s',
+    { tags: 'thorough' },
+    async (_, promiseBytes) => {
+      const step = fc.record({ type: fc.constantFrom('prepare', 'accept'), counter: fc.integer({ min: 1, max: 12 }) });
+      let answered = 0;
+      await fc.assert(
+        fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 12 }), fc.nat({ max: 40 }), async (steps, turns) => {
+          const disk = new CrashableFileSystem();
+          const manifest = new MemoryManifest();
+          const { store, engine } = await open(disk, manifest, undefined, promiseBytes);
+          let [promised, accepted] = [0, 0];
+          for (const { type, counter } of steps) {
+            const take = ({ outcome }: { outcome: string }): void => {
+              answered += 1;
+              if (outcome === 'outbid') return;
+              promised = Math.max(promised, counter);
+              if (type === 'accept') accepted = Math.max(accepted, counter);
+            };
+            store.serve(place, type === 'prepare' ? toPrepare(counter) : toAccept(counter), take, refuse);
+          }
+          for (let turn = 0; turn < turns; turn += 1) await (turn % 4 === 3 ? setImmediate() : Promise.resolve());
+          const kept = { promised, accepted };
+          const survived = disk.afterPowerLoss(seededRandom(turns));
+          // Like an earlier release, this acceptor knows only records and seals.
+          const after = await open(survived, manifest);
+          const found = after.store.query(place, 'ballot');
+          expect(found.promised?.counter ?? 0).toBeGreaterThanOrEqual(kept.promised);
+          expect(found.accepted?.ballot.counter ?? 0).toBeGreaterThanOrEqual(kept.accepted);
+          // Queued proposers are still served by the previous incarnation.
+          for (let turn = 0; turn < 40; turn += 1) await setImmediate();
+          await Promise.all([after.engine.close(), engine.close()]);
+        }),
+        { numRuns: 60 },
+      );
+      expect(answered).toBeGreaterThan(60);
+    },
+  );
 });
 
 describe('a promise in memory', () => {

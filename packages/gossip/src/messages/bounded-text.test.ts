@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { isBoundedText, utf8Length } from './bounded-text.ts';
 
 describe('utf8Length', () => {
-  it('counts the bytes that an encoder writes', () => {
+  it('counts the bytes that an encoder writes', { tags: 'thorough' }, () => {
     const text = fc.string({ unit: 'binary', maxLength: 50 });
     fc.assert(
       fc.property(text, (value) => {

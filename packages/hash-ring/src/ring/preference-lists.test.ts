@@ -37,7 +37,7 @@ describe('a preference list', () => {
     );
   });
 
-  it('uses racks evenly: none holds two more than another that has a server left', () => {
+  it('uses racks evenly: none holds two more than another that has a server left', { tags: 'thorough' }, () => {
     fc.assert(
       fc.property(anyRing(), fc.integer({ min: 1, max: 6 }), (ring, copies) => {
         const sizes = tally(owning(ring).map(rackOf));

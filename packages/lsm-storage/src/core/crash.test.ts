@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { describe, expect, it } from 'vitest';
 import type { Durability, FileSystem } from '../core/index.ts';
 import { CrashEnumeration } from '../testing/crash-enumeration.ts';

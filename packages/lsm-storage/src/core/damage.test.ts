@@ -143,23 +143,27 @@ async function harmFile(store: Store, path: string, times: number, moments: read
 }
 
 describe('damage', { timeout: soak.timeout }, () => {
-  it.each(['.run', '.values', '.log', 'manifest.db'])('of a %s is refused or does no harm', async (suffix) => {
-    const store = await makeStore(true);
-    const now = store.history.slice(-1);
-    const paths = (await store.disk.list('')).filter((name) => name.endsWith(suffix));
-    expect(paths.length).toBeGreaterThan(0);
-    for (const path of paths) {
-      // Of the sealed last segment a cut is like a crash before the seal: the state of an earlier moment.
-      const newest = path === paths.at(-1) && suffix === '.log';
-      const refused = await harmFile(
-        store,
-        path,
-        Math.ceil(soak.times(160, 64) / paths.length),
-        newest ? store.history : now,
-      );
-      expect(refused).toBeGreaterThan(0);
-    }
-  });
+  it.each(['.run', '.values', '.log', 'manifest.db'])(
+    'of a %s is refused or does no harm',
+    { tags: 'thorough' },
+    async (suffix) => {
+      const store = await makeStore(true);
+      const now = store.history.slice(-1);
+      const paths = (await store.disk.list('')).filter((name) => name.endsWith(suffix));
+      expect(paths.length).toBeGreaterThan(0);
+      for (const path of paths) {
+        // Of the sealed last segment a cut is like a crash before the seal: the state of an earlier moment.
+        const newest = path === paths.at(-1) && suffix === '.log';
+        const refused = await harmFile(
+          store,
+          path,
+          Math.ceil(soak.times(160, 64) / paths.length),
+          newest ? store.history : now,
+        );
+        expect(refused).toBeGreaterThan(0);
+      }
+    },
+  );
 
   it('of the log of a crashed store is refused, or is a torn tail', { tags: 'thorough' }, async () => {
     const store = await makeStore(false);

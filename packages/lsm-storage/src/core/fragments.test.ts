@@ -87,7 +87,9 @@ async function versionsOn(disk: CrashableFileSystem): Promise<Set<number | undef
 }
 
 describe('a compaction in steps', { timeout: soak.timeout }, () => {
-  it('may end after any step: reads, later compactions and a repair find the same contents', async () => {
+  it('may end after any step: reads, later compactions and a repair find the same contents', {
+    tags: 'thorough',
+  }, async () => {
     for (let seed = 1; seed <= soak.times(10, 1); seed++) {
       const chance = seededRandom(-seed);
       let interruptions = 0;
@@ -274,25 +276,29 @@ describe('fragments', () => {
     ['first', 0, 150],
     ['middle', 70, 230],
     ['last', 150, KEYS],
-  ])('keep the %s keys deleted in a repair that finds obsolete files', async (_name, from, to) => {
-    const dropRange: BatchOperation[] = [{ type: 'delete-range', from: keyOf(from), to: keyOf(to) }];
-    const deleteEach = Array.from(
-      { length: to - from },
-      (_, n): BatchOperation => ({ type: 'delete', key: keyOf(from + n) }),
-    );
-    for (const batch of [dropRange, deleteEach]) {
-      const { disk, engine, contents } = await filled(7, 15);
-      await engine.compact();
-      // The snapshot keeps the old files on disk, but not the tombstones.
-      const snapshot = engine.snapshot();
-      for (const write of batch) carryOut(write, contents);
-      await engine.batch(batch);
-      await engine.compact();
-      expect(await repairedContents(disk.clone())).toEqual(Object.fromEntries(contents));
-      snapshot.release();
-      await engine.close();
-    }
-  });
+  ])(
+    'keep the %s keys deleted in a repair that finds obsolete files',
+    { tags: 'thorough' },
+    async (_name, from, to) => {
+      const dropRange: BatchOperation[] = [{ type: 'delete-range', from: keyOf(from), to: keyOf(to) }];
+      const deleteEach = Array.from(
+        { length: to - from },
+        (_, n): BatchOperation => ({ type: 'delete', key: keyOf(from + n) }),
+      );
+      for (const batch of [dropRange, deleteEach]) {
+        const { disk, engine, contents } = await filled(7, 15);
+        await engine.compact();
+        // The snapshot keeps the old files on disk, but not the tombstones.
+        const snapshot = engine.snapshot();
+        for (const write of batch) carryOut(write, contents);
+        await engine.batch(batch);
+        await engine.compact();
+        expect(await repairedContents(disk.clone())).toEqual(Object.fromEntries(contents));
+        snapshot.release();
+        await engine.close();
+      }
+    },
+  );
 
   it('are all removed when every key is deleted', async () => {
     const { disk, engine } = await filled(7, 10);

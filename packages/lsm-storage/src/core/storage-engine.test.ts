@@ -250,7 +250,9 @@ describe('batch', () => {
     await engine.close();
   });
 
-  it('is refused whole if it is too large, also where it is many operations that hold next to nothing', async () => {
+  it('is refused whole if it is too large, also where it is many operations that hold next to nothing', {
+    tags: 'thorough',
+  }, async () => {
     const engine = await open();
     const value = new Uint8Array(2 ** 24);
     const large = Array.from({ length: 5 }, (): BatchOperation => ({ type: 'put', key: KEY, value }));

@@ -96,7 +96,9 @@ class FaultyStore {
 const takesSpace = (call: FaultyCall): boolean => call === 'write' || call === 'create';
 
 describe('a full disk', { timeout: soak.timeout }, () => {
-  it('at whatever call: refuses writes, loses nothing, and goes on by itself once there is space', async () => {
+  it('at whatever call: refuses writes, loses nothing, and goes on by itself once there is space', {
+    tags: 'thorough',
+  }, async () => {
     let from = 1;
     for (; ; from += STEP) {
       const store = await FaultyStore.open({ code: 'DISK_FULL', picks: takesSpace, from, count: Infinity });
@@ -383,7 +385,7 @@ describe('a failing disk', { timeout: soak.timeout }, () => {
     expect(poisoned).toBeGreaterThan(from / STEP / 2);
   });
 
-  it('in reading: the read fails and says where, or holds; the next one is right', async () => {
+  it('in reading: the read fails and says where, or holds; the next one is right', { tags: 'thorough' }, async () => {
     let from = 1;
     for (; from < 60; from++) {
       const picks = (call: FaultyCall, path: string): boolean => call === 'read' && !path.endsWith('.log');

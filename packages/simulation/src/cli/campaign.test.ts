@@ -93,7 +93,7 @@ describe('runCampaign', () => {
     for (const bug of bugs) expect(bug).toMatchObject({ seeds: 6, seed: 15, check: 'no-lost-write' });
   });
 
-  it('seeks a bug only in seeds that have the faults that it needs', async () => {
+  it('seeks a bug only in seeds that have the faults that it needs', { tags: 'thorough' }, async () => {
     const { list, tasks } = runners(bugsFoundAt(40));
     await runCampaign({ ...args, scenario: 'strong' }, list, silent);
     const seeds = tasks.flat().flatMap(({ bug, seed }) => (bug === 'swallows-disk-full' ? [seed] : []));

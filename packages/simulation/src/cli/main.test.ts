@@ -1,4 +1,5 @@
 /** The command itself, as a process: what it prints and how it exits. */
+// @module-tag thorough
 import { spawn } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import type { Report } from '../report.ts';
@@ -36,7 +37,7 @@ describe('npm run simulate', () => {
     expect(Object.keys(report.faults)).toHaveLength(26);
   });
 
-  it('exits with 1 and names the replaying command when a promise was broken', { tags: 'thorough' }, async () => {
+  it('exits with 1 and names the replaying command when a promise was broken', async () => {
     // Otherwise it would find out which of them the bug needs, in a run for each.
     const faultless = ['--without', plannedKinds.join(',')];
     const { code, output } = await simulate(...quick, ...faultless, '--bug', 'last-arrival-wins');

@@ -48,7 +48,7 @@ describe('renewSeeds', () => {
       ['convergence'],
       'seed 6 of eventual fails without the bug: convergence: a copy is gone',
     ],
-  ])('fails and keeps the old seed if %s', async (_, checks, message) => {
+  ])('fails and keeps the old seed if %s', { tags: 'thorough' }, async (_, checks, message) => {
     const before = { [bug]: [6, 'replica-memory'] } as const;
     const { isDone, lines, seeds } = await renew(before, () => checks);
     expect([isDone, seeds, lines[1]]).toEqual([false, before, `${bug}: ${message}`]);

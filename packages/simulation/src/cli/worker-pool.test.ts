@@ -1,4 +1,5 @@
 /** A real process, as the command has two of them. */
+// @module-tag thorough
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { bundleSimulator } from './testing/bundle.ts';
 
@@ -19,7 +20,7 @@ describe('Worker', () => {
     worker.stop();
   });
 
-  it('plants a bug when it is told to, and forgets it for the next seed', { tags: 'thorough' }, async () => {
+  it('plants a bug when it is told to, and forgets it for the next seed', async () => {
     const planted = await worker.run({ ...task, bug: 'last-arrival-wins' });
     const clean = await worker.run(task);
     expect(planted.violations.length).toBeGreaterThan(0);

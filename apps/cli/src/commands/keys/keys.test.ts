@@ -22,7 +22,7 @@ describe.each(['default', 'strong', 'siblings'])('in keyspace %s', (name) => {
     expect(await shell(`delete never-written -k ${name}`)).toMatchObject({ code: 0 });
   });
 
-  it('delete asks before it deletes a prefix, and keeps the other keys', async () => {
+  it('delete asks before it deletes a prefix, and keeps the other keys', { tags: 'thorough' }, async () => {
     for (const key of ['p/1', 'p/2', 'p/2', 'p/3', 'pq']) await shell(`put ${key} x -k ${name}`);
     const err = `this deletes 3 keys of keyspace ${name}: add --yes to confirm\n`;
     expect(await shell(`delete --prefix p/ -k ${name}`)).toMatchObject({ code: 1, err });

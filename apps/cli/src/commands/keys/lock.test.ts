@@ -28,7 +28,9 @@ const locked = (options: string, script: string) =>
   shell(['lock', '-k', 'strong', ...options.split(' '), '--', 'sh', '-c', script]);
 
 describe('kv lock', () => {
-  it('gives the command a rising token, ends with its exit code, and releases the lock', async () => {
+  it('gives the command a rising token, ends with its exit code, and releases the lock', {
+    tags: 'thorough',
+  }, async () => {
     const file = newFile();
     expect((await locked('job', `echo $KV_LOCK_TOKEN >> ${file}; exit 7`)).code).toBe(7);
     expect((await locked('job --wait 0', `echo $KV_LOCK_TOKEN >> ${file}; kill -9 $$`)).code).toBe(137);
@@ -57,6 +59,7 @@ describe('kv lock', () => {
 
   it.each(['SIGTERM', 'SIGHUP'] as const)(
     'ends all descendants after %s, before it releases the lock',
+    { tags: 'thorough' },
     async (signal) => {
       const [locks, file] = [await openLocks(), newFile()];
       const handlers = process.listeners(signal);

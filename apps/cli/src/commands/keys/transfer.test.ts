@@ -1,4 +1,5 @@
 /** `kv import` and `kv export`, against a node that speaks TLS. */
+// @module-tag thorough
 import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -187,7 +188,7 @@ it('a token reads and writes only what it may', async () => {
   }
 });
 
-it('refuses oversized records within 256 MB of memory', { tags: 'thorough', timeout: 60_000 }, async () => {
+it('refuses oversized records within 256 MB of memory', { timeout: 60_000 }, async () => {
   const files = [
     file('text.jsonl', `{"id":1,"text":"${'a\\n'.repeat(7e6)}"}\n`),
     file('fields.csv', `id,v\n1,${'7,'.repeat(15e6)}\n`),

@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { once } from 'node:events';
 import { connect, type KvError } from '@kv/client-sdk';
 import { zeroStamp } from '@kv/quorum';

@@ -62,7 +62,7 @@ it('ends a request whose client does not read the answer, and no connection that
   frames.socket.destroy();
 });
 
-it.each(['plain', 'TLS'])('waits for a client that reads slowly: %s', async (kind) => {
+it.each(['plain', 'TLS'])('waits for a client that reads slowly: %s', { tags: 'thorough' }, async (kind) => {
   const bytes = 4 * beyondBuffers;
   const certificates = await TestCertificates.create();
   const { certificate: cert, key } = await certificates.member('member');

@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { createHash } from 'node:crypto';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { RespClient } from '../../testing/resp-client.ts';
@@ -36,7 +37,7 @@ it('the callers of one key take turns at three nodes, and none loses an update',
 });
 
 // Like transactions, scripts for several keys claim no turn at the owners. So one may be told to try again.
-it('a script for two keys loses no update', { tags: 'thorough' }, async () => {
+it('a script for two keys loses no update', async () => {
   const counts = (await countAtAllNodes(3, 'left', 'right')).filter((reply) => !reply.startsWith('-TRYAGAIN'));
   expect(counts.sort()).toEqual(countsUpTo(counts.length));
   using client = new RespClient(cluster.redisPorts[0]!);

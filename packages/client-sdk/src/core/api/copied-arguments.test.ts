@@ -35,7 +35,9 @@ function written(): Map<string, string> {
 }
 
 describe.each(Object.entries(keyspaces))('%s', (_name, schema) => {
-  it('a set stores the bytes, and the object, that it was called with, under the key of then', async () => {
+  it('a set stores the bytes, and the object, that it was called with, under the key of then', {
+    tags: 'thorough',
+  }, async () => {
     const values = await open(schema);
     const buffer = Buffer.alloc(3);
     const object = { n: 0 };
@@ -80,7 +82,7 @@ describe.each(Object.entries(keyspaces))('%s, of a generator that fills the same
     for (const buffer of filled()) yield [buffer, buffer];
   }
 
-  it('setMany stores every entry as it came, and deleteMany deletes every key', async () => {
+  it('setMany stores every entry as it came, and deleteMany deletes every key', { tags: 'thorough' }, async () => {
     const values = await open(schema);
     await cluster.settle(values.setMany(entries()));
     expect(written()).toEqual(new Map(texts.map((text) => [text, text])));

@@ -64,7 +64,9 @@ it('a lock does not wait behind the other writes of its client', async () => {
   await kv.close();
 });
 
-it('a holder sends fewer writes at once while they would delay its renewals at the nodes', async () => {
+it('a holder sends fewer writes at once while they would delay its renewals at the nodes', {
+  tags: 'thorough',
+}, async () => {
   freezes = false;
   const kv = await cluster.connect();
   const locks = kv.keyspace('locks');

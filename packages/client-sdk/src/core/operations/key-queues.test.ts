@@ -96,7 +96,7 @@ describe('writes to a key of a strong keyspace', () => {
   it.each<[string, Behaviour]>([
     ['is refused as BUSY', refuse('BUSY')],
     ['loses its link', () => 'break'],
-  ])('apply in call order if the first %s', async (_, fault) => {
+  ])('apply in call order if the first %s', { tags: 'thorough' }, async (_, fault) => {
     for (const [first, writeFirst] of Object.entries(writes)) {
       for (const [second, writeSecond] of Object.entries(writes)) {
         applied = [];

@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { setImmediate as turn } from 'node:timers/promises';
 import { StorageError } from '@kv/lsm-storage/core';
 import { decodeFrame, features } from '@kv/wire';

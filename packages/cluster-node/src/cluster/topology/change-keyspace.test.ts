@@ -36,7 +36,7 @@ describe('a keyspace that is created while servers join or leave', () => {
     changeKeyspace(state, idOf(1), { kind: 'create', name: 'new', settings: {}, ...(replicas && { replicas }) })
       .keyspaces[1]?.replicas;
 
-  it('is refused if the topology could not list all ranges that may move', () => {
+  it('is refused if the topology could not list all ranges that may move', { tags: 'thorough' }, () => {
     const refusal = expect.objectContaining({ code: 'TOO_MANY_KEYSPACES' }) as Error;
     const sharedBy = (count: number): TopologyState => ({
       ...first,

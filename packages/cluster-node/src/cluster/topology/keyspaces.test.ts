@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { inlineJobs, noCodec, StorageEngine, StorageError } from '@kv/lsm-storage/core';
 import { changeIdAt, decodeFrame, encodeFrame, type KeyspaceChange, keyspaceRanges, type Message } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';

@@ -334,6 +334,7 @@ describe('after its coordinator has died', () => {
 
   it.each(['nothing', 'stop', 'kill', 'join'] as const)(
     'the owners release its keys by themselves, after %s',
+    { tags: 'thorough' },
     async (event) => {
       await start();
       await abandon('release', [set('a', 'new'), set('b', 'new')]);

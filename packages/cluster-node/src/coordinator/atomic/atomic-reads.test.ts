@@ -78,7 +78,9 @@ it.each([
   expect(reader.node!.topology.state.required !== undefined).toBe(hasChanged);
 });
 
-it('a read stops fetching values once they exceed its limit, and a check has no such limit', async () => {
+it('a read stops fetching values once they exceed its limit, and a check has no such limit', {
+  tags: 'thorough',
+}, async () => {
   const keys = Array.from({ length: 20 }, (_, index) => `k${index}`);
   const checks: AtomicPart[] = [];
   for (const key of keys) {

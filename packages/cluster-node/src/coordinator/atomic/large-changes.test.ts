@@ -24,7 +24,9 @@ afterEach(() => cluster.close());
 
 const sets = (prefix: string, length: number) => Array.from({ length }, (_, index) => set(`${prefix}/${index}`, 'x'));
 
-it('slow members apply a burst of large changes that their client sends to all of them', async () => {
+it('slow members apply a burst of large changes that their client sends to all of them', {
+  tags: 'thorough',
+}, async () => {
   slowDown(1);
   let prepares = 0;
   cluster.tap(({ type }) => (prepares += Number(type === 'prepare')));

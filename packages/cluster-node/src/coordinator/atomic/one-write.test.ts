@@ -1,4 +1,5 @@
 /** Atomic changes at a member that has the only copy of their keys. The other members make theirs with intents. */
+// @module-tag thorough
 import { CrashableFileSystem, MemoryManifest, seededRandom } from '@kv/lsm-storage/contract';
 import { type BatchOperation, inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
 import { afterEach, describe, expect, it } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { noOperations } from '@kv/quorum';
 import type { StepAction } from '@kv/wire';

@@ -197,7 +197,7 @@ describe.each(reads)('%s', (_, read) => {
     expect(reader.node!.counters.standIns).toBe(1);
   });
 
-  it('does not hedge once other reads have used up the budget', async () => {
+  it('does not hedge once other reads have used up the budget', { tags: 'thorough' }, async () => {
     const [reader, owners] = await start({ hedgeShare: 0 });
     owners.forEach(slowDown);
     const { counters } = reader.node!;

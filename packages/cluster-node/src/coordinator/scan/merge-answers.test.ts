@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { compareKeys } from '@kv/anti-entropy';
 import { compareMetas, encodeRecordMeta, isTombstoneMeta, type ScannedEntry, versionOfMeta } from '@kv/wire';
 import { describe, expect, it } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { decodeFrame, type Message, type ScanOrder } from '@kv/wire';
 import { afterEach, describe, expect, it, vi } from 'vitest';
@@ -132,33 +133,29 @@ describe('an ordered scan', () => {
   it.each([
     { members: 3, partitions: 8192 },
     { members: 4, partitions: 4096 },
-  ])(
-    'groups $partitions partitions of $members members, and asks for them, in time slices',
-    { tags: 'thorough' },
-    async (size) => {
-      await start(size);
-      await putAll(keysFrom(10));
-      const waiting: (() => void)[] = [];
-      const slices = vi
-        .spyOn(TimeSlices.prototype, 'answer')
-        .mockImplementation((step) => new Promise((resolve) => waiting.push(() => resolve(step()))));
-      let keys: string[] | undefined;
-      a.node?.scan({ keyspace: 'default', order: 'ascending', values: false }, (result) => {
-        keys = result.outcome === 'page' ? result.entries.map(({ key }) => textOf(key)) : [];
-      });
-      const sentBySlice: number[] = [];
-      do {
-        await cluster.settle();
-        sentBySlice.push(sent.splice(0).length);
-        waiting[sentBySlice.length - 1]?.();
-      } while (sentBySlice.length <= waiting.length);
-      slices.mockRestore();
-      await cluster.elapseUntil(() => keys !== undefined);
-      expect(keys).toEqual(keysFrom(10));
-      expect(sentBySlice.findIndex((count) => count > 0)).toBeGreaterThan(2);
-      expect(Math.max(...sentBySlice)).toBeLessThanOrEqual(maxSentAtOnce);
-    },
-  );
+  ])('groups $partitions partitions of $members members, and asks for them, in time slices', async (size) => {
+    await start(size);
+    await putAll(keysFrom(10));
+    const waiting: (() => void)[] = [];
+    const slices = vi
+      .spyOn(TimeSlices.prototype, 'answer')
+      .mockImplementation((step) => new Promise((resolve) => waiting.push(() => resolve(step()))));
+    let keys: string[] | undefined;
+    a.node?.scan({ keyspace: 'default', order: 'ascending', values: false }, (result) => {
+      keys = result.outcome === 'page' ? result.entries.map(({ key }) => textOf(key)) : [];
+    });
+    const sentBySlice: number[] = [];
+    do {
+      await cluster.settle();
+      sentBySlice.push(sent.splice(0).length);
+      waiting[sentBySlice.length - 1]?.();
+    } while (sentBySlice.length <= waiting.length);
+    slices.mockRestore();
+    await cluster.elapseUntil(() => keys !== undefined);
+    expect(keys).toEqual(keysFrom(10));
+    expect(sentBySlice.findIndex((count) => count > 0)).toBeGreaterThan(2);
+    expect(Math.max(...sentBySlice)).toBeLessThanOrEqual(maxSentAtOnce);
+  });
 
   it('limits the bytes that all groups send together', async () => {
     await start({ members: 12, partitions: 64, options: { scanAnswerBytes: 1000, scanPageBytes: 300 } });

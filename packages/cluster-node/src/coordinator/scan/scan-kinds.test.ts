@@ -152,7 +152,7 @@ describe('a scan of a keyspace with siblings', () => {
     expect(merged).toMatchObject({ outcome: 'applied', siblings: 1 });
   });
 
-  it('leaves out values that were not asked for, and those whose time is over', async () => {
+  it('leaves out values that were not asked for, and those whose time is over', { tags: 'thorough' }, async () => {
     await start();
     await cluster.put(a, 'key', 'short', { keyspace, ttlMs: 60_000 });
     await cluster.put(b, 'key', 'longer', { keyspace, ttlMs: 120_000 });
@@ -172,7 +172,7 @@ describe('a scan of a keyspace with siblings', () => {
     expect(await scanAll({ keyspace })).toEqual([]);
   });
 
-  it('gives a key whose values fill a frame a page of its own', async () => {
+  it('gives a key whose values fill a frame a page of its own', { tags: 'thorough' }, async () => {
     await start();
     for (const key of ['{t}a', '{t}c', '{t}d']) await cluster.put(a, key, 'x'.repeat(600_000), { keyspace, w: 3 });
     for (const member of cluster.members) for (const other of cluster.members) cluster.cut(member, other);

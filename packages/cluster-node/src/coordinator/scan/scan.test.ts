@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { StorageError, StoreReads } from '@kv/lsm-storage/core';
 import {
@@ -100,7 +101,7 @@ describe('a scan', () => {
     }
   });
 
-  describe('behind many deleted keys', { tags: 'thorough' }, () => {
+  describe('behind many deleted keys', () => {
     const number = (i: number): string => `{queue}${String(i).padStart(4, '0')}`;
     const prefix = bytesOf('{queue}');
     let told: number[] = [];
@@ -130,9 +131,7 @@ describe('a scan', () => {
     });
   });
 
-  it('asks for several partitions at once where they have few keys, and for one after the other where they have many', {
-    tags: 'thorough',
-  }, async () => {
+  it('asks for several partitions at once where they have few keys, and for one after the other where they have many', {}, async () => {
     await start({ partitions: 64, options: { scanPageMs: minute, repairIntervalMs: 1e6 * minute } });
     for (let i = 0; i < 640; i += 1) await cluster.put(a, `key ${i}`, 'x', { w: 3 });
     await cluster.elapse(countedMs);

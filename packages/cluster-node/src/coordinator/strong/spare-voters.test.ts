@@ -124,6 +124,7 @@ const faults = {
 
 it.each(Object.keys(faults).flatMap((fault) => [1, 2].map((index) => [index, fault as keyof typeof faults] as const)))(
   'owner %i %s, and few changes wait for it',
+  { tags: 'thorough' },
   async (index, fault) => {
     const usualMs = await insert();
     const sick = owners[index] as TestMember;

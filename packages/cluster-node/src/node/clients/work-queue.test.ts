@@ -125,7 +125,9 @@ describe('a request that waits', () => {
     expect(last?.refusal).toBe('NOT_READY');
   });
 
-  it('gives its place back if it is invalid, however many such requests follow each other', () => {
+  it('gives its place back if it is invalid, however many such requests follow each other', {
+    tags: 'thorough',
+  }, () => {
     const running = calls(2, change('a'));
     const invalid = calls(50_000, change('a'), {
       start: () => {

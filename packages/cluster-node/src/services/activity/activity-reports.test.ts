@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { type ActivityReport, decodeFrame, features } from '@kv/wire';
 import { afterEach, beforeEach, expect, it } from 'vitest';

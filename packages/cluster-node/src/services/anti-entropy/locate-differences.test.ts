@@ -77,11 +77,11 @@ async function readsToRepair(ours: readonly number[], theirs: readonly number[])
   return [here.read.entries, there.read.entries];
 }
 
-it('a few keys of a large range are repaired by reading 256 entries for each', async () => {
+it('a few keys of a large range are repaired by reading 256 entries for each', { tags: 'thorough' }, async () => {
   expect(await readsToRepair([17], [4711, size])).toEqual([3 * 256, 3 * 256]);
 });
 
-it('many keys are repaired by reading the range', async () => {
+it('many keys are repaired by reading the range', { tags: 'thorough' }, async () => {
   const many = Array.from({ length: 30 }, (_, n) => n * 7);
   expect(Math.min(...(await readsToRepair(many, [])))).toBeGreaterThanOrEqual(size);
 });

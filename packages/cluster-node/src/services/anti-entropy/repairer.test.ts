@@ -36,7 +36,9 @@ async function heldBy(member: TestMember, keys: readonly string[]): Promise<unkn
 }
 
 describe('anti-entropy', () => {
-  it('brings a member that was cut off what it missed, deletions too, without anybody reading', async () => {
+  it('brings a member that was cut off what it missed, deletions too, without anybody reading', {
+    tags: 'thorough',
+  }, async () => {
     const withoutHints = { options: { ...options, hintBytesPerOwner: 0 } };
     const [a, b, c] = (await start(withoutHints)) as [TestMember, TestMember, TestMember];
     const keys = Array.from({ length: 40 }, (_, i) => `key ${i}`);
@@ -79,7 +81,9 @@ describe('anti-entropy', () => {
     expect(await heldBy(c, ['key'])).toEqual([version]);
   });
 
-  it('finds nothing to do if nothing is missing, also after a restart rebuilds the tree', async () => {
+  it('finds nothing to do if nothing is missing, also after a restart rebuilds the tree', {
+    tags: 'thorough',
+  }, async () => {
     const [a, b, c] = (await start()) as [TestMember, TestMember, TestMember];
     for (let i = 0; i < 60; i += 1) await cluster.put(a, `key ${i}`, 'value', { w: 3 });
     await c.node!.close();

@@ -43,7 +43,9 @@ async function agreedBy(at: TestMember, without: TestMember): Promise<unknown[]>
 }
 
 describe('anti-entropy of a strong keyspace', () => {
-  it('brings a member that was cut off what was accepted meanwhile, deletions too, without anybody reading', async () => {
+  it('brings a member that was cut off what was accepted meanwhile, deletions too, without anybody reading', {
+    tags: 'thorough',
+  }, async () => {
     for (const key of keys) await cluster.change(a, key, 'first');
     cluster.cut(a, c);
     cluster.cut(b, c);

@@ -69,7 +69,9 @@ it('backups are dated by rising stamps, even if these are ahead of all clocks', 
   await cluster.close();
 });
 
-it('a backup keeps hints until it is made: the owner may have been copied before it got them', async () => {
+it('a backup keeps hints until it is made: the owner may have been copied before it got them', {
+  tags: 'thorough',
+}, async () => {
   const cluster = await started();
   const { owners, others } = cluster.placesOf('key');
   const [away, second, third] = owners as [TestMember, TestMember, TestMember];

@@ -48,7 +48,7 @@ async function valuesOf(
   return found.sort();
 }
 
-it('stored values are the newest that any member has, hints included', async () => {
+it('stored values are the newest that any member has, hints included', { tags: 'thorough' }, async () => {
   const cluster = await TestCluster.start({ turn, members: 5, keyspaces });
   await cluster.elapse(1000);
   const [first, second] = cluster.members as [TestMember, TestMember];
@@ -102,7 +102,9 @@ it('stored values are found although members whose clocks were ahead dropped the
   expect(await valuesOf(cluster, 'default')).toEqual(['mortal=value']);
 });
 
-it('stored values exclude those that were deleted and purged while a new member copied their range', async () => {
+it('stored values exclude those that were deleted and purged while a new member copied their range', {
+  tags: 'thorough',
+}, async () => {
   const options = { purgeAfterMs: 20_000, purgeIntervalMs: 2000, repairIntervalMs: 3_600_000, expiredKeptMs: 1000 };
   const cluster = await TestCluster.start({ turn, options });
   await cluster.elapse(1000);
@@ -156,6 +158,7 @@ it('a store without hints and moving ranges is searched once for each bucket', a
 
 it.each(['default', 'strong', 'carts'])(
   'a value of %s is read once, and again only after a failure',
+  { tags: 'thorough' },
   async (keyspace) => {
     const cluster = await TestCluster.start({ turn, keyspaces });
     await cluster.elapse(1000);

@@ -109,7 +109,7 @@ describe('a member with a corrupt disk', () => {
     expect(await answersOf(c)).toEqual(whole);
   });
 
-  it('gets back a value that is kept apart', async () => {
+  it('gets back a value that is kept apart', { tags: 'thorough' }, async () => {
     const [a, , c] = (await start()) as [TestMember, TestMember, TestMember];
     for (const name of names) await cluster.put(a, name, name.repeat(500), { w: 3 });
     await corrupt(c, { ending: '.values', share: 0.4 });
@@ -273,7 +273,9 @@ describe('corrupt hints', () => {
 describe('an acceptor with a corrupt disk', () => {
   const keyspaces = [{ name: 'strong', replicas: 3, mode: 'strong' as const }];
 
-  it('does not vote on lost keys until it has them from the others, and breaks no promise', async () => {
+  it('does not vote on lost keys until it has them from the others, and breaks no promise', {
+    tags: 'thorough',
+  }, async () => {
     const [a, b, c] = (await start({ keyspaces })) as [TestMember, TestMember, TestMember];
     for (const name of names) await cluster.change(a, name, name.repeat(60));
     await cluster.elapse(500);
@@ -328,7 +330,9 @@ describe('a strong key that two of three owners lost', () => {
 });
 
 describe('a proposal from before the loss', () => {
-  it('that the member had accepted, and that reaches another owner only afterwards, is not taken for chosen', async () => {
+  it('that the member had accepted, and that reaches another owner only afterwards, is not taken for chosen', {
+    tags: 'thorough',
+  }, async () => {
     const keyspaces = [{ name: 'strong', replicas: 3, mode: 'strong' as const }];
     const members = await start({ members: 4, keyspaces });
     const { topology } = members[0]!.node!;

@@ -166,7 +166,7 @@ describe('in a cluster of five, one of a key’s three owners killed', () => {
 });
 
 describe('with two of a key’s three owners killed, in a cluster of five', () => {
-  it('writes and reads go on with fallbacks, and say so; strict ones are refused', async () => {
+  it('writes and reads go on with fallbacks, and say so; strict ones are refused', { tags: 'thorough' }, async () => {
     await start(5);
     const { owners, others } = cluster.placesOf('key');
     const [a, b, c] = owners as [TestMember, TestMember, TestMember];

@@ -1,4 +1,5 @@
 /** A scaled hour has six purge intervals, like a real one. */
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { StorageEngine } from '@kv/lsm-storage/core';
 import { decodeRegisterMeta, features } from '@kv/wire';

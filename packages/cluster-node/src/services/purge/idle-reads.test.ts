@@ -114,7 +114,7 @@ it('after a crash, the rebuild of the hash trees finds the deadlines again', asy
   await cluster.elapseUntil(() => total('deletionsPurged') === 100);
 });
 
-it('a member that has received the range purges its values when they are due', async () => {
+it('a member that has received the range purges its values when they are due', { tags: 'thorough' }, async () => {
   const leaver = await start(3, 100, dayMs);
   const joiner = await cluster.addMember();
   await cluster.elapse(3000);

@@ -69,7 +69,9 @@ it('members of a cluster without keyspaces have a ring all the same', () => {
 });
 
 describe('copies on their way to another ring', () => {
-  it('move one place of a range at a time, and only if they must, whatever is reported and when', () => {
+  it('move one place of a range at a time, and only if they must, whatever is reported and when', {
+    tags: 'thorough',
+  }, () => {
     const runs = fc.record({
       members: fc.integer({ min: 3, max: 5 }),
       more: fc.integer({ min: 1, max: 2 }),

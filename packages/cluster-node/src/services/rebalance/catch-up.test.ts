@@ -107,7 +107,9 @@ it.each<Partial<NamedKeyspace>>([{ mode: 'eventual' }, { mode: 'strong' }, { con
   },
 );
 
-it('a handover gets overwrites, deletions, and more keys than a page of the log has', async () => {
+it('a handover gets overwrites, deletions, and more keys than a page of the log has', {
+  tags: 'thorough',
+}, async () => {
   await start();
   await copy(leave);
   await write('old', 20, 'changed');
@@ -143,6 +145,7 @@ it('a sender of the last release is not asked for its log', async () => {
 
 it.each([1, 2])(
   'a new place is filled without a listing while writes go on, and owner %d misses some',
+  { tags: 'thorough' },
   async (index) => {
     await start({ replicas: 3 });
     await copy(() => cluster.changeKeyspace(receiver, { kind: 'alter', name: 'default', replicas: 4, settings: {} }));

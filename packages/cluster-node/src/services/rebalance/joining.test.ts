@@ -40,7 +40,9 @@ async function expectDisksInOrder(): Promise<void> {
 }
 
 describe('a member that joins', () => {
-  it('receives its share of each keyspace while all are read and written, and no request fails', async () => {
+  it('receives its share of each keyspace while all are read and written, and no request fails', {
+    tags: 'thorough',
+  }, async () => {
     const first = await started(64);
     for (const key of keys) {
       await cluster.put(first, key, 'old');
@@ -116,7 +118,7 @@ describe('a member that joins', () => {
     expect(pages.asked).toBeLessThan(500);
   });
 
-  it('compares a range with no other owner before it has all of it', async () => {
+  it('compares a range with no other owner before it has all of it', { tags: 'thorough' }, async () => {
     cluster = await TestCluster.start({ turn, options: { repairIntervalMs: 500 } });
     await cluster.elapse(100);
     const senders = [...cluster.members];
@@ -172,7 +174,7 @@ describe('a member that joins', () => {
     await expectDisksInOrder();
   });
 
-  it('leaves the only copy at the sender until it has all of it', async () => {
+  it('leaves the only copy at the sender until it has all of it', { tags: 'thorough' }, async () => {
     const single = { keyspace: 'single' };
     cluster = await TestCluster.start({ turn, members: 3, keyspaces: [{ name: 'single', replicas: 1 }] });
     await cluster.elapse(100);

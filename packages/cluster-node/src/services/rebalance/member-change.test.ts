@@ -121,7 +121,7 @@ describe('a cluster with more ranges than can move at once', () => {
   it.each<[string, MemberChange]>([
     ['removes', { kind: 'remove', name: 'm2', acceptDataLoss: true }],
     ['replaces', { kind: 'join', member: memberOf(9), instead: 'm2', acceptDataLoss: true }],
-  ])('%s a dead member', (_, change) => {
+  ])('%s a dead member', { tags: 'thorough' }, (_, change) => {
     const repaired = changeMembers(clusterOf(2, 2048), change, stateOf);
     expect(repaired.members.map(({ id }) => id)).not.toContain(idOf(2));
     expect(decodeTopologyRecord(encodeTopologyRecord(repaired)).elastic?.moving).toHaveLength(65_536);

@@ -30,11 +30,11 @@ const decisive: readonly (readonly [Rule, number, Partial<ModelOptions>])[] = [
 ];
 
 describe('a copy that moves', () => {
-  it('is never lost and never stale, whatever the order of events', () => {
+  it('is never lost and never stale, whatever the order of events', { tags: 'thorough' }, () => {
     for (let seed = 0; seed < 150; seed += 1) expect(runSeed(seed), `run ${seed}`).toEqual([]);
   });
 
-  it('arrives although members die while the number of copies changes', () => {
+  it('arrives although members die while the number of copies changes', { tags: 'thorough' }, () => {
     for (let seed = 0; seed < 100; seed += 1)
       expect(runSeed(seed, { ...troubled, members: 6 }), `run ${seed}`).toEqual([]);
   });

@@ -46,7 +46,7 @@ it('a dry run shows the moves before any begins', async () => {
   expect(first.node?.status().canLose).toEqual({ data: 2, availability: 1 });
 });
 
-it('a move can be paused, and called off: then the member that joined leaves again', async () => {
+it('a move can be paused, and called off: then the member that joined leaves again', { tags: 'thorough' }, async () => {
   await started();
   expect(await changed('pause')).toMatchObject({ outcome: 'refused', error: { code: 'NOTHING_MOVES' } });
   const fourth = await cluster.addMember();

@@ -128,6 +128,7 @@ describe('another number of copies', () => {
     ['a newer', 2],
   ])(
     'counts for a request that a member planned before it heard of it, of a client with %s epoch',
+    { tags: 'thorough' },
     async (_, epoch) => {
       const first = await started(6, 3);
       const late = cluster.members[5]!;
@@ -231,7 +232,9 @@ describe('another number of copies', () => {
     expect(await refused('plain', 2)).toBe('MEMBER_DOWN');
   });
 
-  it('comes by itself where a cluster grows from one server to three, and no further', async () => {
+  it('comes by itself where a cluster grows from one server to three, and no further', {
+    tags: 'thorough',
+  }, async () => {
     const first = await started(1, 1);
     for (const key of keys) await cluster.put(first, key, 'value', { keyspace: 'plain' });
     for (const replicas of [2, 3, 3]) {

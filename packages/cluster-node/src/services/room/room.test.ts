@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
 import { TestCluster } from '../../testing/test-cluster.ts';

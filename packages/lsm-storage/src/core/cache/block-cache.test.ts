@@ -291,7 +291,9 @@ function hitRatios(scanEvery: number): { readonly s3fifo: number; readonly lru: 
 }
 
 describe('block cache against least recently used', () => {
-  it('has more hits on a skewed workload, and loses less to scans (S3-FIFO, sections 3 and 5)', () => {
+  it('has more hits on a skewed workload, and loses less to scans (S3-FIFO, sections 3 and 5)', {
+    tags: 'thorough',
+  }, () => {
     const calm = hitRatios(Number.POSITIVE_INFINITY);
     const scanned = hitRatios(5000);
     expect(calm.s3fifo).toBeGreaterThan(calm.lru + 0.01);

@@ -98,7 +98,9 @@ describe('memory of blocks', () => {
     await engine.close();
   });
 
-  it('has the entries of a block as long as a scan, a lookup or a decision looks at them', async () => {
+  it('has the entries of a block as long as a scan, a lookup or a decision looks at them', {
+    tags: 'thorough',
+  }, async () => {
     const random = seededRandom(5);
     const engine = await openOn(new CrashableFileSystem(), { blockBytes: 512, cacheBytes: 32 * 1024 });
     const COUNT = 2000;

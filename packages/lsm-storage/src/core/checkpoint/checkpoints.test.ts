@@ -70,7 +70,7 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
     await again.close();
   });
 
-  it('can be made while writes, flushes and compactions go on, and of a checkpoint', async () => {
+  it('can be made while writes, flushes and compactions go on, and of a checkpoint', { tags: 'thorough' }, async () => {
     const { disk, engine, contents } = await filledStore({ ...FILLED_OPTIONS, memtableBytes: 4096, scaling: 0 });
     for (let round = 4; round < 12; round++) {
       const before = new Map(contents);

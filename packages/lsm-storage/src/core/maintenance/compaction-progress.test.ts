@@ -99,7 +99,7 @@ describe('progress of a compaction', () => {
     await engine.close();
   });
 
-  it('survives an exception from onCompaction, and reports it', async () => {
+  it('survives an exception from onCompaction, and reports it', { tags: 'thorough' }, async () => {
     for (const at of ['begun', 'running', 'ended'] as const) {
       const cause = new Error(`not at ${at}`);
       let throws = true;

@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem, seededRandom } from '../../contract/index.ts';
 import { HeldReads } from '../../testing/held-reads.ts';
@@ -121,7 +122,7 @@ describe('overwritten values', () => {
     await engine.close();
   });
 
-  it('take at most as much room as the live data, and 0.6 of it on average', { tags: 'thorough' }, async () => {
+  it('take at most as much room as the live data, and 0.6 of it on average', async () => {
     const shares: number[] = [];
     let measure = (): void => undefined;
     const { engine, write, isWhole } = await loaded({ onCompaction: () => measure() });
@@ -182,7 +183,7 @@ describe('overwritten values', () => {
     await engine.close();
   });
 
-  it('are collected without a loss, wherever the power fails', { tags: 'thorough' }, async () => {
+  it('are collected without a loss, wherever the power fails', async () => {
     const store = await overwritten({ memtableBytes: 8 * MIB });
     await cutPowerDuring(store, () => wait(store.clock, 30));
     // One merge reveals the garbage, and the next one relocates the live values.
@@ -192,7 +193,7 @@ describe('overwritten values', () => {
 });
 
 describe('values in the runs of a store that had a higher `separateBytes`', () => {
-  it('move to value files without a loss, wherever the power fails', { tags: 'thorough' }, async () => {
+  it('move to value files without a loss, wherever the power fails', async () => {
     const store = await overwritten({ separateBytes: 4096, memtableBytes: 8 * MIB });
     expect(store.engine.stats().valueBytes).toBe(0);
     await store.engine.close();
@@ -287,9 +288,7 @@ describe('a step of idle work', () => {
     await engine.close();
   });
 
-  it('gives way before writes slow down, and is done later, wherever the power fails', {
-    tags: 'thorough',
-  }, async () => {
+  it('gives way before writes slow down, and is done later, wherever the power fails', {}, async () => {
     let holds = true;
     let release = (): void => undefined;
     const jobs: Jobs = {

@@ -50,7 +50,7 @@ function expectHeld(arena: EntryArena, written: readonly Written[]): void {
 describe('entry arena', () => {
   const groups = fc.array(fc.array(entry, { minLength: 1, maxLength: 6 }), { maxLength: 6 });
 
-  it('gives back all fields of what was appended, over slabs of any size', () => {
+  it('gives back all fields of what was appended, over slabs of any size', { tags: 'thorough' }, () => {
     fc.assert(
       fc.property(groups, fc.integer({ min: 33, max: 400 }), (drawn, slabBytes) => {
         const arena = new EntryArena(new SlabPool(slabBytes, 0));
@@ -64,7 +64,9 @@ describe('entry arena', () => {
     );
   });
 
-  it('hands a group out as it lies in memory: room for the header first, then its entries, nothing between', () => {
+  it('hands a group out as it lies in memory: room for the header first, then its entries, nothing between', {
+    tags: 'thorough',
+  }, () => {
     fc.assert(
       fc.property(groups, fc.integer({ min: 33, max: 400 }), (drawn, slabBytes) => {
         const arena = new EntryArena(new SlabPool(slabBytes, 0));

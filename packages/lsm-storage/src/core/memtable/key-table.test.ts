@@ -53,7 +53,9 @@ class Keys {
 }
 
 describe('key table', () => {
-  it('finds each version of each key, whatever was added and taken out again, with few hashes or many', () => {
+  it('finds each version of each key, whatever was added and taken out again, with few hashes or many', {
+    tags: 'thorough',
+  }, () => {
     const step = fc.oneof(
       { weight: 4, arbitrary: fc.array(fc.nat(49).map(String), { maxLength: 60 }) },
       { weight: 1, arbitrary: fc.nat(80) },

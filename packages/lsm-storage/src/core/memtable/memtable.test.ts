@@ -108,7 +108,7 @@ describe('memtable', () => {
     );
   });
 
-  it('forgets its last entries, ranges too, and goes on as if they had never been', () => {
+  it('forgets its last entries, ranges too, and goes on as if they had never been', { tags: 'thorough' }, () => {
     const round = fc.record({ more: fc.array(write, { maxLength: 30 }), forgotten: fc.nat(30) });
     fc.assert(
       fc.property(fc.array(round, { maxLength: 6 }), (rounds) => {

@@ -23,7 +23,7 @@ describe('sorting entries by key', () => {
   it.each([
     ['few', 0, 100],
     ['many', 600, 900],
-  ])('puts %s keys in byte order, whatever they have in common', (_, minLength, maxLength) => {
+  ])('puts %s keys in byte order, whatever they have in common', { tags: 'thorough' }, (_, minLength, maxLength) => {
     const drawn = fc.uniqueArray(fc.oneof(tail, wide), {
       minLength,
       maxLength,
@@ -39,7 +39,7 @@ describe('sorting entries by key', () => {
     );
   });
 
-  it('holds for heads that use all bits', () => {
+  it('holds for heads that use all bits', { tags: 'thorough' }, () => {
     const keys = Array.from({ length: 70_000 }, (_, i) => {
       const hash = Math.imul(i + 1, 0x9e3779b1) >>> 0;
       return Uint8Array.of(hash >>> 24, hash >>> 16, hash >>> 8, hash, i >>> 8, i);

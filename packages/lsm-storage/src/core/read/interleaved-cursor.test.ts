@@ -12,7 +12,9 @@ const interleave = (low: string, high: string) => ({
 const keyOf = (number: number): string => `${'abcde'[number % 5]}${String(number).padStart(2, '0')}`;
 
 describe('interleaved ranges', () => {
-  it('give the live entries in the order of their keys without the head, from memtables and runs', async () => {
+  it('give the live entries in the order of their keys without the head, from memtables and runs', {
+    tags: 'thorough',
+  }, async () => {
     const step = fc.record({ number: fc.nat({ max: 59 }), kind: fc.nat({ max: 11 }) });
     const run = fc.record({
       steps: fc.array(step, { minLength: 40, maxLength: 120 }),

@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { describe, expect, it } from 'vitest';
 import type { CrashableFileSystem } from '../../contract/index.ts';
 import { blocksOf, corruptInPlace, FILLED_OPTIONS } from '../../testing/filled-store.ts';
@@ -68,7 +69,7 @@ describe('the loss of a run', () => {
   it.each([
     ['in what it stores', LAST_BYTE],
     ['in the length that its header says', HEADER],
-  ])('of any one block, damaged %s, is the keys of that block, and no more', { tags: 'thorough' }, async (_, byte) => {
+  ])('of any one block, damaged %s, is the keys of that block, and no more', async (_, byte) => {
     const layers = await layeredStore();
     const blocks = await blocksOf(layers.disk, layers.run);
     expect(blocks.length).toBeGreaterThan(6);
@@ -207,7 +208,7 @@ describe('the loss of a value file', () => {
   it.each([
     ['in what it stores', LAST_BYTE],
     ['in the length that its header says', HEADER],
-  ])('of any one value, damaged %s, is its key', { tags: 'thorough' }, async (_, byte) => {
+  ])('of any one value, damaged %s, is its key', async (_, byte) => {
     const layers = await layeredStore();
     const apart = [...layers.middle].filter(([, value]) => value !== undefined && value.length >= 200);
     expect(await blocksOf(layers.disk, layers.values)).toHaveLength(apart.length);

@@ -325,7 +325,9 @@ describe('repair', { timeout: soak.timeout }, () => {
     expect(await contentsOn(disk)).toEqual(await expectedWithout(2));
   });
 
-  it('cut short by a power loss at any call can be done again, and loses nothing more', async () => {
+  it('cut short by a power loss at any call can be done again, and loses nothing more', {
+    tags: 'thorough',
+  }, async () => {
     const { disk } = await closedStore();
     damage(disk, runFileName(3));
     damage(disk, valueFileName(2));

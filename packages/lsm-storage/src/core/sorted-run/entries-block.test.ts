@@ -188,7 +188,9 @@ describe('entries block', () => {
     expect(mixed).toBeLessThan(2000);
   });
 
-  it('decodes any bytes to entries or to a CorruptionError, and asks for no more memory than they have', () => {
+  it('decodes any bytes to entries or to a CorruptionError, and asks for no more memory than they have', {
+    tags: 'thorough',
+  }, () => {
     const mutated = fc
       .tuple(entries, fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 4 }), fc.nat(8))
       .map(([list, changes, cut]) => {

@@ -37,7 +37,7 @@ describe('the loss of a run', () => {
     await run.close();
   });
 
-  it('of pages of the index alone is no key: the blocks say what is in them', async () => {
+  it('of pages of the index alone is no key: the blocks say what is in them', { tags: 'thorough' }, async () => {
     for (const unread of [[0], [1], [0, 1], [2], [0, 1, 2]]) {
       const { run, added } = await openLong(unread);
       expect(added.pages).toHaveLength(3);
@@ -46,7 +46,9 @@ describe('the loss of a run', () => {
     }
   });
 
-  it('of pages and of blocks is what lies behind the first such block, up to the next page that can be read', async () => {
+  it('of pages and of blocks is what lies behind the first such block, up to the next page that can be read', {
+    tags: 'thorough',
+  }, async () => {
     for (const unread of [[0], [1], [0, 1], [2], [1, 2]]) {
       const { run, added, disk } = await openLong(unread);
       const blocks = await blocksOf(disk, PATH);

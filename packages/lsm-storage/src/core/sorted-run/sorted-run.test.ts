@@ -148,7 +148,9 @@ describe('sorted run', () => {
     await opened.run.verify();
   });
 
-  it('asks its filters no more where all keys are there, and again after one that is not', async () => {
+  it('asks its filters no more where all keys are there, and again after one that is not', {
+    tags: 'thorough',
+  }, async () => {
     const disk = new CrashableFileSystem();
     const opened = await openRun(disk, MANY, noCodec, PLAN, new BlockCache(0));
     let reads = 0;

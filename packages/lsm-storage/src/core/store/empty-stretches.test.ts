@@ -59,7 +59,9 @@ function expectAsModel(
 afterEach(() => vi.restoreAllMocks());
 
 describe('scans behind deletions', () => {
-  it('show what a sorted list has, whatever is deleted, expires and is put again meanwhile', async () => {
+  it('show what a sorted list has, whatever is deleted, expires and is put again meanwhile', {
+    tags: 'thorough',
+  }, async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(fc.record({ step, scans: fc.array(scan, { minLength: 1, maxLength: 4 }) }), { maxLength: 25 }),
@@ -99,21 +101,25 @@ describe('scans behind deletions', () => {
     ['the last key', 'memtable', true],
     ['the first key', 'run', false],
     ['the last key', 'run', true],
-  ])('take %s of a queue in a %s again and again without passing those taken before', async (_, where, reverse) => {
-    const engine = await openOn(new CrashableFileSystem());
-    const jobs = Array.from({ length: 2000 }, (_each, i) => bytes(`job${String(i).padStart(4, '0')}`));
-    await engine.batch(jobs.map((job) => ({ type: 'put', key: job, value: bytes('') })));
-    if (where === 'run') await engine.flush();
-    const next = vi.spyOn(MergeCursor.prototype, 'next');
-    for (const job of reverse ? jobs.toReversed() : jobs) {
-      const [first] = engine.scan({ prefix: bytes('job'), limit: 1, reverse });
-      expect(text(first!.key)).toBe(text(job));
-      await engine.delete(job);
-      await engine.put(bytes(`done${text(job)}`), bytes(''));
-    }
-    expect(next.mock.calls.length).toBeLessThan(5 * jobs.length);
-    await engine.close();
-  });
+  ])(
+    'take %s of a queue in a %s again and again without passing those taken before',
+    { tags: 'thorough' },
+    async (_, where, reverse) => {
+      const engine = await openOn(new CrashableFileSystem());
+      const jobs = Array.from({ length: 2000 }, (_each, i) => bytes(`job${String(i).padStart(4, '0')}`));
+      await engine.batch(jobs.map((job) => ({ type: 'put', key: job, value: bytes('') })));
+      if (where === 'run') await engine.flush();
+      const next = vi.spyOn(MergeCursor.prototype, 'next');
+      for (const job of reverse ? jobs.toReversed() : jobs) {
+        const [first] = engine.scan({ prefix: bytes('job'), limit: 1, reverse });
+        expect(text(first!.key)).toBe(text(job));
+        await engine.delete(job);
+        await engine.put(bytes(`done${text(job)}`), bytes(''));
+      }
+      expect(next.mock.calls.length).toBeLessThan(5 * jobs.length);
+      await engine.close();
+    },
+  );
 
   it('take the first keys of many queues in turn, likewise', { tags: 'thorough' }, async () => {
     const engine = await openOn(new CrashableFileSystem());

@@ -192,6 +192,7 @@ describe('a lookup that waits for the disk', () => {
 
 it.each([1, 2, 3, 4, 5, 6])(
   'writes take effect and are answered in the order of their calls, and none blocks, when reads end in any order (seed %i)',
+  { tags: 'thorough' },
   async (seed) => {
     const random = seededRandom(seed);
     const draw = (below: number) => Math.floor(random() * below);

@@ -140,22 +140,26 @@ describe('findOrder', () => {
     );
   });
 
-  it.each(Object.entries(mutations))('judges as the definition does where %s', (_what, mutate) => {
-    const places = fc.tuple(fc.nat(), fc.nat());
-    let illegal = 0;
-    fc.assert(
-      fc.property(legalHistories(6), places, (legal, [first, second]) => {
-        const mutated = mutate(legal, first % legal.length, second % legal.length);
-        const expected = asDefined(mutated);
-        if (expected === 'impossible') illegal += 1;
-        expect(verdictOf(mutated)).toBe(expected);
-      }),
-      { numRuns: 1000 },
-    );
-    expect(illegal).toBeGreaterThan(10);
-  });
+  it.each(Object.entries(mutations))(
+    'judges as the definition does where %s',
+    { tags: 'thorough' },
+    (_what, mutate) => {
+      const places = fc.tuple(fc.nat(), fc.nat());
+      let illegal = 0;
+      fc.assert(
+        fc.property(legalHistories(6), places, (legal, [first, second]) => {
+          const mutated = mutate(legal, first % legal.length, second % legal.length);
+          const expected = asDefined(mutated);
+          if (expected === 'impossible') illegal += 1;
+          expect(verdictOf(mutated)).toBe(expected);
+        }),
+        { numRuns: 1000 },
+      );
+      expect(illegal).toBeGreaterThan(10);
+    },
+  );
 
-  it('agrees with the definition on arbitrary histories', () => {
+  it('agrees with the definition on arbitrary histories', { tags: 'thorough' }, () => {
     const verdicts = { linearizable: 0, impossible: 0 };
     fc.assert(
       fc.property(anyHistories(6), (history) => {

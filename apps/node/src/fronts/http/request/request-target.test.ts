@@ -66,7 +66,7 @@ describe('a key in the path', () => {
     expect(() => decodeKey(segment, 'base64url')).toThrow(/base64url/);
   });
 
-  it('takes any text percent-encoded and any bytes as base64url, padded or not', () => {
+  it('takes any text percent-encoded and any bytes as base64url, padded or not', { tags: 'thorough' }, () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary', minLength: 1 }), (key) => {
         expect(decodeKey(encodeURIComponent(key), undefined)).toEqual(utf8(key));
