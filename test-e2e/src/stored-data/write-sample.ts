@@ -83,7 +83,7 @@ export async function writeEverything(keyspaces: string): Promise<void> {
 async function beginAtomicChange(keyspaces: string): Promise<KeptAnswer[]> {
   const keys = Array.from({ length: 100 }, (_, index) => `atomic-${index}`);
   const body = JSON.stringify({ operations: keys.map((key) => ({ type: 'put', key, value: { text: 'together' } })) });
-  const change = await fetch(`${keyspaces}/strong/atomic`, { method: 'POST', body });
+  const change = await fetch(`${keyspaces}/strong/atomic?timeout=60000`, { method: 'POST', body });
   if (change.status === 404) return [];
   if (!change.ok) throw new Error(`the atomic change failed: ${await change.text()}`);
   // All keys have the same value and version. Reading each would give the members time to release them.

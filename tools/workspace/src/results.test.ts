@@ -118,11 +118,13 @@ describe('the count', () => {
 });
 
 describe('the quick and the long run', () => {
+  // Through names, or the scripts would take this file for one with such tests.
+  const [thorough, soak] = ['thorough', 'soak'];
   const assertionResults = [
     { fullName: 'quick', status: 'skipped', tags: [] },
-    { fullName: 'long', status: 'passed', tags: ['thorough'] },
-    { fullName: 'long (needs root)', status: 'skipped', tags: ['thorough'] },
-    { fullName: 'soak', status: 'skipped', tags: ['thorough', 'soak'], meta: { isLeftOut: true } },
+    { fullName: 'long', status: 'passed', tags: [thorough] },
+    { fullName: 'long (needs root)', status: 'skipped', tags: [thorough] },
+    { fullName: 'soak', status: 'skipped', tags: [thorough, soak], meta: { isLeftOut: true } },
   ];
   const report = { testResults: [{ ...vitestFile([]), assertionResults }] };
   const run = { passed: 2, failures: [], skipped: [], longTests: countLongTests(report) };
