@@ -141,7 +141,7 @@ describe('is held back', () => {
     expect(new Cluster(2, bounds).run(1, () => idle, { vacancies: 0 }).members).toBe(2);
   });
 
-  it('by any measure that the members left would have too much of', () => {
+  it('by any measure that the members left would have too much of', { tags: 'thorough' }, () => {
     const cluster = new Cluster(4, { ...bounds, latencyMs: 50 });
     cluster.run(hour, () => ({ disk: 2 }));
     cluster.run(hour, () => ({ loop: 1.6 }));
@@ -153,7 +153,7 @@ describe('is held back', () => {
   });
 });
 
-it('removes no member if `inAfterMs` is infinite, and is as quick after days as at first', () => {
+it('removes no member if `inAfterMs` is infinite, and is as quick after days as at first', { tags: 'thorough' }, () => {
   const autoscaler = new Autoscaler({ ...bounds, inAfterMs: Infinity });
   const loads = Array.from({ length: 4 }, () => idle);
   let decision: Decision | undefined;

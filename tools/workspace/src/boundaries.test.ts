@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { beforeAll, describe, expect, it } from 'vitest';
 import { lintText, prepareLint } from './lint-text.ts';
 

@@ -32,24 +32,28 @@ it.each<[string, (n: number) => number]>([
   ['in batches', (n) => Math.floor(n / 100) * 1000],
   ['in a burst, and a few next year', (n) => (n < 10 ? 9000 * hour + n * hour : n)],
   ['ever more thinly', (n) => n ** 2],
-])('the depth of a million jobs that are due %s is estimated from few of them', async (_, delayOf) => {
-  // Every shard is answered from this list, because writing the jobs would take minutes.
-  const keys = Array.from({ length: 1_000_000 / shardCount }, (_, n) =>
-    jobKey('mail', 0, now + delayOf(n), `j${n}`),
-  ).sort();
-  let read = 0;
-  const listing = hooked(store.kv, (method, run, argument) => {
-    if (method !== 'scanPage') return run();
-    const { range, order, limit } = argument as ScanBounds & { order: string; limit: number };
-    const [gt, gte, lt] = [range?.gt, range?.gte, range?.lt].map((key) => key && String(key).replace(/\d+}/, '0}'));
-    const inRange = keys.filter((key) => key > (gt ?? '') && key >= (gte ?? '') && key < (lt ?? '~'));
-    const page = (order === 'descending' ? inRange.reverse() : inRange).slice(0, limit);
-    read += page.length;
-    return Promise.resolve({
-      entries: page.map((key) => ({ key: key.replace(/^.*}/, String((argument as ScanBounds).prefix)) })),
+])(
+  'the depth of a million jobs that are due %s is estimated from few of them',
+  { tags: 'thorough' },
+  async (_, delayOf) => {
+    // Every shard is answered from this list, because writing the jobs would take minutes.
+    const keys = Array.from({ length: 1_000_000 / shardCount }, (_, n) =>
+      jobKey('mail', 0, now + delayOf(n), `j${n}`),
+    ).sort();
+    let read = 0;
+    const listing = hooked(store.kv, (method, run, argument) => {
+      if (method !== 'scanPage') return run();
+      const { range, order, limit } = argument as ScanBounds & { order: string; limit: number };
+      const [gt, gte, lt] = [range?.gt, range?.gte, range?.lt].map((key) => key && String(key).replace(/\d+}/, '0}'));
+      const inRange = keys.filter((key) => key > (gt ?? '') && key >= (gte ?? '') && key < (lt ?? '~'));
+      const page = (order === 'descending' ? inRange.reverse() : inRange).slice(0, limit);
+      read += page.length;
+      return Promise.resolve({
+        entries: page.map((key) => ({ key: key.replace(/^.*}/, String((argument as ScanBounds).prefix)) })),
+      });
     });
-  });
-  const { depth } = await (await store.open({ mail }, { ports: portsAt(now) }, listing)).mail.stats();
-  expect(Math.abs(depth / 1_000_000 - 1)).toBeLessThan(0.25);
-  expect(read).toBeLessThan(20_000);
-});
+    const { depth } = await (await store.open({ mail }, { ports: portsAt(now) }, listing)).mail.stats();
+    expect(Math.abs(depth / 1_000_000 - 1)).toBeLessThan(0.25);
+    expect(read).toBeLessThan(20_000);
+  },
+);

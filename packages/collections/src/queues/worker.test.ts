@@ -1,4 +1,5 @@
 /** Handlers that are slow, hang, crash their program, or stop their worker. */
+// @module-tag thorough
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { KvError } from '@kv/client-sdk';
 import { describe, expect, it, vi } from 'vitest';

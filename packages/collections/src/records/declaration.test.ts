@@ -1,4 +1,5 @@
 /** Old and new programs on one database. */
+// @module-tag thorough
 import { KvError } from '@kv/client-sdk';
 import { describe, expect, it, vi } from 'vitest';
 import { z } from 'zod';

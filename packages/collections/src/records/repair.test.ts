@@ -1,4 +1,5 @@
 /** Indexes after damage, and after a restore under a running program. */
+// @module-tag thorough
 import { KvError } from '@kv/client-sdk';
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
@@ -150,9 +151,7 @@ describe('after a restore', () => {
     for (const call of calls) expect(await outcomeOf(call()), String(call)).toBe('OUTDATED');
   });
 
-  it('to a copy whose index was not complete, a program completes it before it answers', {
-    tags: 'thorough',
-  }, async () => {
+  it('to a copy whose index was not complete, a program completes it before it answers', {}, async () => {
     await (await store.open(plain)).users.put('a', { email: 'a' });
     const [reached, resumed] = [gate(), gate()];
     const stalled = hooked(store.kv, (method, run) =>
@@ -168,7 +167,7 @@ describe('after a restore', () => {
     expect(await all(db.users.byCity.list('Oslo'))).toHaveLength(1);
   });
 
-  it('a worker runs the jobs that have come back', { tags: 'thorough' }, async () => {
+  it('a worker runs the jobs that have come back', async () => {
     const db = await store.open({ mail: queue(z.string()) });
     await db.mail.enqueue('job');
     const restore = await store.backUp();

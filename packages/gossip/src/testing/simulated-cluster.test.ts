@@ -1,4 +1,5 @@
 /** What gossip promises, held against whole clusters in bad weather. Seeds are fixed: a failure here fails every time. */
+// @module-tag thorough
 import { describe, expect, it } from 'vitest';
 import {
   type ObservedEffect,
@@ -73,21 +74,18 @@ describe('a cluster that starts', () => {
 });
 
 describe('healthy members', () => {
-  const title = 'are never declared down: $members members, loss $loss, $minutes min';
   it.each([
     { members: 3, loss: 0.05, minutes: 30 },
     { members: 10, loss: 0.05, minutes: 10 },
+    { members: 50, loss: 0.05, minutes: 0.5 },
     { members: 5, loss: 0.2, minutes: 10 },
-  ])(title, expectNoneDown);
-  it.each([{ members: 50, loss: 0.05, minutes: 0.5 }])(title, { tags: 'thorough' }, expectNoneDown);
-
-  function expectNoneDown({ members, loss, minutes }: { members: number; loss: number; minutes: number }): void {
+  ])('are never declared down: $members members, loss $loss, $minutes min', ({ members, loss, minutes }) => {
     const cluster = settled({ seed: 21, members, loss, delayMs: [1, 200] });
     cluster.runFor(minutes * minute);
     expect(happened(cluster, 'member-down')).toEqual([]);
     // Suspicion is for the silent: at most one in a member's hour here.
     expect(happened(cluster, 'member-suspected').length).toBeLessThanOrEqual((members * minutes) / 60);
-  }
+  });
 
   it('do not flap even where every third message is lost', () => {
     const cluster = settled({ seed: 22, members: 5, loss: 0.33 });
@@ -97,14 +95,11 @@ describe('healthy members', () => {
 });
 
 describe('a crash', () => {
-  const title = 'among $members members is seen by all within $within ms, and by none at once';
   it.each([
     { members: 3, within: 12_000, seeds: [31, 32, 33, 34, 35] },
     { members: 10, within: 12_000, seeds: [31, 32, 33] },
-  ])(title, expectCrashSeen);
-  it.each([{ members: 50, within: 20_000, seeds: [31] }])(title, { tags: 'thorough' }, expectCrashSeen);
-
-  function expectCrashSeen({ members, within, seeds }: { members: number; within: number; seeds: number[] }): void {
+    { members: 50, within: 20_000, seeds: [31] },
+  ])('among $members members is seen by all within $within ms, and by none at once', ({ members, within, seeds }) => {
     for (const seed of seeds) {
       const cluster = settled({ seed, members, loss: 0.05 });
       cluster.crash('m002');
@@ -117,7 +112,7 @@ describe('a crash', () => {
       expect(happened(cluster, 'member-alive')).toEqual([]);
       expect(happened(cluster, 'member-down').length).toBe(members - 1);
     }
-  }
+  });
 
   it('ends with the restart: all see the higher generation alive', () => {
     for (const downtime of [500, 30_000]) {

@@ -1,4 +1,5 @@
 /** Reads and writes that overlap, over drawn misfortunes: what N, R and W promise. */
+// @module-tag thorough
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {

@@ -99,20 +99,26 @@ describe('a write that reached one of three replicas before its coordinator died
     expect(writer.answers[0]!.receipt.replicas.map(({ answer }) => answer)).toEqual(['pending', 'applied', 'pending']);
   });
 
-  it.each(['a', 'b', 'c'])('at %s: four reads over any pairs in any order never go from new to old', (holder) => {
-    for (const sequence of orders.flatMap((a) => orders.flatMap((b) => orders.map((c) => [a, b, c])))) {
-      for (const last of orders) {
-        const cluster = clusterHolding([holder], () => 0);
-        const seen = [...sequence, last].map((order) => readPair(cluster, order)?.ms);
-        const meeting = [...sequence, last].findIndex((order) => order.indexOf(holder) < 2);
-        const expected = seen.map((_, index) => (meeting >= 0 && index >= meeting ? fresh.ms : old.ms));
-        expect(seen).toEqual(expected);
+  it.each(['a', 'b', 'c'])(
+    'at %s: four reads over any pairs in any order never go from new to old',
+    { tags: 'thorough' },
+    (holder) => {
+      for (const sequence of orders.flatMap((a) => orders.flatMap((b) => orders.map((c) => [a, b, c])))) {
+        for (const last of orders) {
+          const cluster = clusterHolding([holder], () => 0);
+          const seen = [...sequence, last].map((order) => readPair(cluster, order)?.ms);
+          const meeting = [...sequence, last].findIndex((order) => order.indexOf(holder) < 2);
+          const expected = seen.map((_, index) => (meeting >= 0 && index >= meeting ? fresh.ms : old.ms));
+          expect(seen).toEqual(expected);
+        }
       }
-    }
-  });
+    },
+  );
 
   /** Steps from every state are followed until nothing new is reached, so the claim holds for any number of reads. */
-  it('no number of reads goes from new to old, whatever the network does (every schedule)', () => {
+  it('no number of reads goes from new to old, whatever the network does (every schedule)', {
+    tags: 'thorough',
+  }, () => {
     const steps = new Map<number, Step[]>();
     for (const holders of [0, 1, 2, 3]) {
       const found = new Map<string, Step>();

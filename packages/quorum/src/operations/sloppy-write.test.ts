@@ -313,23 +313,27 @@ describe('every schedule of small writes', () => {
     ),
   );
 
-  it.each(cases)('N=$n, $fallbacks fallbacks, down: "$down", sloppy: $sloppy', ({ n, fallbacks, down, sloppy }) => {
-    for (let needed = 1; needed <= n; needed += 1) {
-      const plan: ReplicaPlan = {
-        replicas: ['a', 'b'].slice(0, n),
-        needed,
-        epoch: 1,
-        down: [...down],
-        sloppy,
-        fallbacks: ['x', 'y'].slice(0, fallbacks),
-        coordinator: 'a',
-      };
-      explore((choose) => {
-        const run = new SmallRun(plan, choose);
-        expect(run.answers).toHaveLength(1);
-        if (run.answers[0]!.outcome === 'rejected') return;
-        expect([...run.provided].sort()).toEqual([...plan.replicas]);
-      });
-    }
-  });
+  it.each(cases)(
+    'N=$n, $fallbacks fallbacks, down: "$down", sloppy: $sloppy',
+    { tags: 'thorough' },
+    ({ n, fallbacks, down, sloppy }) => {
+      for (let needed = 1; needed <= n; needed += 1) {
+        const plan: ReplicaPlan = {
+          replicas: ['a', 'b'].slice(0, n),
+          needed,
+          epoch: 1,
+          down: [...down],
+          sloppy,
+          fallbacks: ['x', 'y'].slice(0, fallbacks),
+          coordinator: 'a',
+        };
+        explore((choose) => {
+          const run = new SmallRun(plan, choose);
+          expect(run.answers).toHaveLength(1);
+          if (run.answers[0]!.outcome === 'rejected') return;
+          expect([...run.provided].sort()).toEqual([...plan.replicas]);
+        });
+      }
+    },
+  );
 });

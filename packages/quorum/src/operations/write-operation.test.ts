@@ -133,19 +133,23 @@ describe('the outcome of a write (truth table)', () => {
     }
   });
 
-  it.each([1, 2, 3, 4, 5, 6, 7])('N=%i: every W, every multiset of answers, in random orders with duplicates', (n) => {
-    for (const [seed, answers] of multisets(n).entries()) {
-      const events = answers.map((kind, index) => ({ replica: servers[index]!, kind }));
-      const twice = [...events, ...events];
-      const orders = fc.shuffledSubarray(twice, { minLength: n, maxLength: twice.length });
-      for (const [index, order] of fc.sample(orders, { numRuns: 4, seed }).entries()) {
-        // The subarray may leave an answer out, so every case is also run with all of them, duplicated.
-        const w = 1 + (index % n);
-        check(n, w, order);
-        for (let level = 1; level <= n; level += 1) check(n, level, [...order, ...twice]);
+  it.each([1, 2, 3, 4, 5, 6, 7])(
+    'N=%i: every W, every multiset of answers, in random orders with duplicates',
+    { tags: 'thorough' },
+    (n) => {
+      for (const [seed, answers] of multisets(n).entries()) {
+        const events = answers.map((kind, index) => ({ replica: servers[index]!, kind }));
+        const twice = [...events, ...events];
+        const orders = fc.shuffledSubarray(twice, { minLength: n, maxLength: twice.length });
+        for (const [index, order] of fc.sample(orders, { numRuns: 4, seed }).entries()) {
+          // The subarray may leave an answer out, so every case is also run with all of them, duplicated.
+          const w = 1 + (index % n);
+          check(n, w, order);
+          for (let level = 1; level <= n; level += 1) check(n, level, [...order, ...twice]);
+        }
       }
-    }
-  });
+    },
+  );
 
   it('also when a replica changes its story: tries again, is cut off after its answer, or is superseded later', () => {
     const event = fc.record({ replica: fc.constantFrom(...servers, 'stranger'), kind: fc.constantFrom(...kinds) });

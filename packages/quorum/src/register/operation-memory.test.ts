@@ -44,7 +44,9 @@ describe('the memory of the last operation of each client', () => {
     expect([filled(1), filled(100)]).toEqual([limits.many, limits.few + 1]);
   });
 
-  it('takes nothing that was done for new, though members that do not know of it take turns', () => {
+  it('takes nothing that was done for new, though members that do not know of it take turns', {
+    tags: 'thorough',
+  }, () => {
     const operation = fc.record({ ms: fc.integer({ min: 1, max: 30 }), actor: fc.constantFrom('a', 'b', 'c') });
     const turn = fc.record({ operation, isOld: fc.boolean() });
     fc.assert(

@@ -62,7 +62,9 @@ function played(seed: number, options: Partial<RegisterRunOptions>): RegisterRun
 }
 
 describe('a register (CASPaxos)', () => {
-  it('is linearizable whatever the network does, and does no operation twice or after saying that it was not done', () => {
+  it('is linearizable whatever the network does, and does no operation twice or after saying that it was not done', {
+    tags: 'thorough',
+  }, () => {
     let done = 0;
     fc.assert(
       fc.property(fc.integer(), voters, fc.constantFrom(0, 0.05, 0.15, 0.3), steady, (seed, sets, trouble, steady) => {

@@ -310,7 +310,9 @@ const scenarios = fc.integer({ min: 1, max: 5 }).chain((n) => {
 });
 
 describe('reads and writes that overlap', () => {
-  it('answer once; see what was acknowledged (R+W>N), never less than before (2R>N), and only what was written', () => {
+  it('answer once; see what was acknowledged (R+W>N), never less than before (2R>N), and only what was written', {
+    tags: 'thorough',
+  }, () => {
     let found = 0;
     let merged = 0;
     fc.assert(

@@ -30,7 +30,7 @@ it('reads commands however they are cut into chunks', () => {
   );
 });
 
-it('reads damaged input the same way in any chunks, and holds no more than its limits', () => {
+it('reads damaged input the same way in any chunks, and holds no more than its limits', { tags: 'thorough' }, () => {
   const piece = fc.constantFrom('*', '$', '-', '\r\n', '\n', '0', '2', '99999999999', '"', "'", '\\', ' ');
   const damaged = fc.array(
     fc.oneof(

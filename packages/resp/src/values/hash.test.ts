@@ -35,6 +35,7 @@ it.each([
   ],
 ] as const)(
   'keeps every entry that comes of %s as it was made, and knows its size, whichever is used next',
+  { tags: 'thorough' },
   (_, first) => {
     const step = fc.record({
       back: fc.nat(3),

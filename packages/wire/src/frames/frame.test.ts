@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { deepStrictEqual } from 'node:assert/strict';
 import { describe, expect, it } from 'vitest';
 import fc, { type Arbitrary } from 'fast-check';

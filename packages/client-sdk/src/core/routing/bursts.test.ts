@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { beforeEach, describe, expect, it } from 'vitest';
 import { found, putVersions, refuse, writeReply } from '../../testing/fake-answers.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
@@ -27,7 +28,7 @@ async function outcomes(calls: readonly Promise<unknown>[]): Promise<Record<stri
 }
 
 describe('many calls at once', () => {
-  it('are all done though that takes longer than the default time of one', { tags: 'thorough' }, async () => {
+  it('are all done though that takes longer than the default time of one', async () => {
     for (const node of cluster.nodes) node.worksForMs = 2000;
     const startedAt = cluster.time.now;
     expect(await outcomes(Array.from({ length: 60 }, (_, n) => values.set(`${n}`, large)))).toEqual({ done: 60 });
@@ -157,7 +158,7 @@ describe('many calls at once', () => {
     expect(cluster.time.now - startedAt).toBeLessThanOrEqual(65_000);
   });
 
-  it('wait for as long as the queue advances', { tags: 'thorough' }, async () => {
+  it('wait for as long as the queue advances', async () => {
     for (const node of cluster.nodes) node.worksForMs = 2000;
     const startedAt = cluster.time.now;
     expect(await outcomes(Array.from({ length: 1000 }, (_, n) => values.set(`${n}`, n)))).toEqual({ done: 1000 });
@@ -318,7 +319,7 @@ describe('many calls at once', () => {
     expect(Math.max(...stamped) - Math.min(...stamped)).toBeGreaterThan(4000);
   });
 
-  it('are refused where more than 256 MiB would wait, and the others are done', { tags: 'thorough' }, async () => {
+  it('are refused where more than 256 MiB would wait, and the others are done', async () => {
     const many = Array.from({ length: 150 }, (_, n) => values.set(`${n}`, large));
     const { done = 0, QUEUE_FULL: refused = 0 } = await outcomes(many);
     expect(done + refused).toBe(150);

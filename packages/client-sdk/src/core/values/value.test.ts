@@ -38,7 +38,7 @@ describe('values', () => {
     expect(decodeValue(contentType, bytes)).toEqual(value);
   });
 
-  it('come back as they were', () => {
+  it('come back as they were', { tags: 'thorough' }, () => {
     fc.assert(
       fc.property(fc.oneof(fc.jsonValue(), fc.string({ unit: 'binary' }), fc.uint8Array()), (value) => {
         const { contentType, bytes } = encodeValue(value);

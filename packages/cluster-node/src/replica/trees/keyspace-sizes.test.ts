@@ -41,7 +41,9 @@ it('counts the keys that have a value, also after a stop and after a crash', asy
   }
 });
 
-it('estimates the whole keyspace at a member that holds a part of it, before and after flushes', async () => {
+it('estimates the whole keyspace at a member that holds a part of it, before and after flushes', {
+  tags: 'thorough',
+}, async () => {
   const engines: StorageEngine[] = [];
   const strategies = { ...defaultStrategies, engine: (engine: StorageEngine) => (engines.push(engine), engine) };
   cluster = await TestCluster.start({ turn: () => setImmediate(), members: 5, partitions: 16, options, strategies });

@@ -1,4 +1,5 @@
 /** When a keeper erases the journal of a former member. */
+// @module-tag thorough
 import { encodeKeptJournalKey, keptJournalsRange } from '@kv/wire/internal';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { deleteRanges } from '../../base/range.ts';

@@ -2,6 +2,7 @@
  * Runs real members against a model, which is a map. The partitions split, a member joins and takes halves of buckets,
  * and another split follows. Each case kills one member at another step of this, while keys are written and deleted.
  */
+// @module-tag thorough
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { strayRecords } from '../../testing/stray-records.ts';

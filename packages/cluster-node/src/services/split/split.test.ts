@@ -19,7 +19,7 @@ function founded(members: ReturnType<typeof memberOf>[], partitions: number, key
 const three = numbers(1, 3).map((n) => memberOf(n));
 
 describe('a split', () => {
-  it('leaves every key with its owners and fallbacks, in their order', () => {
+  it('leaves every key with its owners and fallbacks, in their order', { tags: 'thorough' }, () => {
     const member = fc.record({ weight: fc.integer({ min: 1, max: 3 }), rack: fc.constantFrom('a', 'b', 'c', 'd') });
     const keys = fc.array(fc.uint8Array({ minLength: 1 }), { minLength: 20 });
     fc.assert(
@@ -72,7 +72,7 @@ describe('a split', () => {
   });
 });
 
-it('a cluster that grows from three members stays even', () => {
+it('a cluster that grows from three members stays even', { tags: 'thorough' }, () => {
   let state = founded(three, 256);
   const found = [12, 38, 39, 50, 76, 128, 200].map((size) => {
     state = { ...state, members: numbers(1, size).map((n) => memberOf(n)) };

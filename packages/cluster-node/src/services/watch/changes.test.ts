@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { decodeFrame, type Message } from '@kv/wire';
 import { afterEach, describe, expect, it, vi } from 'vitest';
@@ -122,7 +123,7 @@ describe('the changes of a prefix', () => {
     expect(counters.watchReads).toBeGreaterThan(0);
   });
 
-  it('include writes during the listing, and more keys than a reply holds', { tags: 'thorough' }, async () => {
+  it('include writes during the listing, and more keys than a reply holds', async () => {
     await start({ options: { scanPageBytes: 100 } });
     await Promise.all(names(30).map((key) => cluster.put(a, key, 'old')));
     const mirror = new TestMirror(cluster);

@@ -1,4 +1,5 @@
 /** Watchers of a prefix in a cluster that is large, or whose members and ranges change. */
+// @module-tag thorough
 import { decodeFrame, maxPollItems } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
 import { memberWaitMs } from '../../cluster/calls/long-polls.ts';
