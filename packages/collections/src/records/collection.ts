@@ -85,18 +85,6 @@ function callsOf(store: Store, table: Table): RecordCalls<Item, Fields> {
     transact(store, (attempt) => write(new RecordWriter(table, attempt, awaitSchema)));
   const commitInOrder = <Result>(id: string, write: RecordWrite<Result>): Promise<Result> =>
     store.writeOrder.run(name, id, (awaitSchema) => commit(write, awaitSchema));
-  /** The schema of a draft has run since the call, so the limits of several drafts that hang do not add up. */
-  const whenValidated = <Result>(
-    id: string,
-    draft: Draft,
-    write: (awaitSchema: AwaitSchema) => Promise<Result>,
-  ): Promise<Result> => {
-    const calledAt = store.retryPorts.clock.monotonicMs();
-    return store.writeOrder.run(name, id, async (awaitSchema) => {
-      await awaitSchema(draft.verdict, calledAt);
-      return await write(awaitSchema);
-    });
-  };
   const calls: RecordCalls<Item, Fields> = {
     async get(id) {
       const stored = await keyspace.get(keyOf(name, id));
@@ -107,22 +95,20 @@ function callsOf(store: Store, table: Table): RecordCalls<Item, Fields> {
       // The id is drawn before any wait, so calls that are not awaited get their ids in order.
       const fresh = newId(store.ports);
       const insertIfFinal = async (id: string, awaitSchema: AwaitSchema): Promise<boolean> => {
+        await awaitSchema(draft.verdict);
         const isFinal = id === (draft.id ?? fresh);
         if (isFinal) await commit((writer) => writer.insert(id, draft, expiry), awaitSchema);
         return isFinal;
       };
       // The call takes its place in the order at once. It takes another if an asynchronous schema changes the id.
       const early = isId(draft.id) ? draft.id : fresh;
-      if (await whenValidated(early, draft, (awaitSchema) => insertIfFinal(early, awaitSchema))) return early;
+      if (await store.writeOrder.run(name, early, (awaitSchema) => insertIfFinal(early, awaitSchema))) return early;
       const id = draft.id ?? fresh;
       await accept(table, id, draft);
       await commitInOrder(id, (writer) => writer.insert(id, draft, expiry));
       return id;
     },
-    async put(id, record, options) {
-      const [draft, expiry] = [new Draft(table, checkedFields(record)), newExpiryOf(table, options)];
-      await whenValidated(id, draft, (awaitSchema) => commit((writer) => writer.put(id, draft, expiry), awaitSchema));
-    },
+    put: async (id, record, options) => await commitInOrder(id, preparePut(table, id, record, options)),
     patch: async (id, changes, options) => await commitInOrder(id, preparePatch(id, changes, options)),
     delete: (id) => commitInOrder(id, (writer) => writer.delete(id)),
     async page(options = {}) {
@@ -166,8 +152,8 @@ function callsWithin(store: Store, table: Table, attempt: Attempt): RecordCallsI
       return id;
     },
     put(id, record, options) {
-      const [draft, expiry] = [new Draft(table, checkedFields(record)), newExpiryOf(table, options)];
-      void attempt.step(() => writer.put(id, draft, expiry));
+      const write = preparePut(table, id, record, options);
+      void attempt.step(() => write(writer));
     },
     patch(id, changes, options) {
       const write = preparePatch(id, changes, options);
@@ -179,6 +165,12 @@ function callsWithin(store: Store, table: Table, attempt: Attempt): RecordCallsI
 
 /** A write with its own copy of the caller's arguments. It may run later, and in several attempts. */
 type RecordWrite<Result> = (writer: RecordWriter) => Promise<Result>;
+
+function preparePut(table: Table, id: string, record: Fields, options: WriteOptions | undefined): RecordWrite<void> {
+  const draft = new Draft(table, checkedFields(record));
+  const expiry = newExpiryOf(table, options);
+  return (writer) => writer.put(id, draft, expiry);
+}
 
 function preparePatch(
   id: string,

@@ -2,52 +2,61 @@
 import { CollectionError, quote } from '../base/errors.ts';
 import type { Ports } from '../base/ports.ts';
 
-/**
- * Waits for a schema of the write. If a later write is waiting when the schema has taken the database's timeout, it
- * rejects with CONTENDED: the write can no longer apply in order.
- * @param since when the schema began, in monotonic milliseconds. Default: now
- */
-export type AwaitSchema = <Result>(validation: Promise<Result>, since?: number) => Promise<Result>;
+/** Waits for a schema of the write. Rejects with CONTENDED if the schema exceeds its time while a later write waits. */
+export type AwaitSchema = <Result>(validation: Promise<Result>) => Promise<Result>;
 
 /** For a write that no other waits for. */
 export const unlimited: AwaitSchema = (validation) => validation;
 
-interface Names {
+interface LimitTerms {
   readonly collection: string;
   readonly id: string;
+  readonly timeoutMs: number;
+  /** In monotonic milliseconds. */
+  readonly calledAt: number;
+  /** How many writes in a row have exceeded their time, right before this one. */
+  readonly hangs: number;
+  /** Resolves once a later write waits. */
+  readonly followed: Promise<void>;
 }
 
 export class SchemaLimit {
-  /** When a schema last exceeded its time, in monotonic milliseconds. */
-  exceededAt: number | undefined;
-  readonly awaitSchema: AwaitSchema;
+  isExceeded = false;
+  readonly #ports: Ports;
+  readonly #terms: LimitTerms;
 
-  /** @param followed resolves once a later write waits */
-  constructor({ clock, timers }: Ports, timeoutMs: number, followed: Promise<void>, names: Names) {
-    this.awaitSchema = async (validation, since = clock.monotonicMs()) => {
-      let timer: { cancel(): void } | undefined;
-      let hasEnded = false;
-      const exceeded = new Promise<never>((_, reject) => {
-        const giveUp = (): void => {
-          this.exceededAt = clock.monotonicMs();
-          reject(schemaTooSlow(names, timeoutMs));
-        };
-        void followed.then(() => {
-          if (!hasEnded) timer = timers.set(Math.max(0, since + timeoutMs - clock.monotonicMs()), giveUp);
-        });
-      });
-      try {
-        return await Promise.race([validation, exceeded]);
-      } finally {
-        hasEnded = true;
-        timer?.cancel();
-      }
-    };
+  constructor(ports: Ports, terms: LimitTerms) {
+    this.#ports = ports;
+    this.#terms = terms;
   }
+
+  /** Each hang halves the time of the next write, so a backlog of hangs ends within two timeouts. No write fails before its own timeout. */
+  readonly awaitSchema: AwaitSchema = async (validation) => {
+    const { clock, timers } = this.#ports;
+    const { timeoutMs, calledAt, hangs, followed } = this.#terms;
+    const deadline = Math.max(calledAt + timeoutMs, clock.monotonicMs() + timeoutMs / 2 ** hangs);
+    let timer: { cancel(): void } | undefined;
+    let hasEnded = false;
+    const exceeded = new Promise<never>((_, reject) => {
+      const giveUp = (): void => {
+        this.isExceeded = true;
+        reject(schemaTooSlow(this.#terms));
+      };
+      void followed.then(() => {
+        if (!hasEnded) timer = timers.set(Math.max(0, deadline - clock.monotonicMs()), giveUp);
+      });
+    });
+    try {
+      return await Promise.race([validation, exceeded]);
+    } finally {
+      hasEnded = true;
+      timer?.cancel();
+    }
+  };
 }
 
-function schemaTooSlow(names: Names, timeoutMs: number): CollectionError {
-  const reason = `the schema of ${names.collection} did not answer within ${timeoutMs} ms`;
-  const message = `${reason} while a later write to ${quote(names.id)} waited, so this write was not sent`;
-  return new CollectionError('CONTENDED', message, names);
+function schemaTooSlow({ collection, id, timeoutMs }: LimitTerms): CollectionError {
+  const reason = `the schema of ${collection} did not answer within ${timeoutMs} ms`;
+  const message = `${reason} while a later write to ${quote(id)} waited, so this write was not sent`;
+  return new CollectionError('CONTENDED', message, { collection, id });
 }

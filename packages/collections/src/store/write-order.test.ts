@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { realPorts } from '../base/ports.ts';
 import { collection, queue } from '../index.ts';
 import { fixture, hooked, outcomeOf } from '../testing/fixture.ts';
-import { gate, manualTime, until } from '../testing/time.ts';
+import { gate, until } from '../testing/time.ts';
 
 const store = fixture();
 const Note = z.object({ id: z.string().optional(), tags: z.array(z.string()) });
@@ -116,42 +116,62 @@ it('writes wait as long as earlier ones succeed, and only for the timeout while 
   expect(await putFour()).toEqual(Array(4).fill(undefined));
 });
 
-describe('a schema that does not answer', () => {
+describe('a schema that is slow to answer', () => {
   async function openSilent() {
-    const [time, validation] = [manualTime(), gate()];
+    let nowMs = 0;
+    /** The time that each schema got. It passes at once. */
+    const limitsMs: number[] = [];
+    const set = (delayMs: number, run: () => void) =>
+      realPorts.timers.set(0, () => (limitsMs.push(delayMs), (nowMs += delayMs), run()));
+    const ports = { ...realPorts, clock: { ...realPorts.clock, monotonicMs: () => nowMs }, timers: { set } };
+    const validation = gate();
     const Silent = Note.refine(async ({ tags }) => !tags.includes('silent') || (await validation.opened, true));
-    const parts = { notes: collection(Silent), saves: queue(Silent) };
-    const db = await store.open(parts, { ports: time.ports, timeoutMs: 1000 });
+    const db = await store.open({ notes: collection(Silent), saves: queue(Silent) }, { ports, timeoutMs: 1000 });
     await db.notes.put('a', tagged());
-    return { db, time, validation };
+    return { db, limitsMs, validation };
   }
   type Silent = Awaited<ReturnType<typeof openSilent>>['db'];
   const silent = tagged('silent');
-  const deletion = (db: Silent) => db.notes.delete('a');
 
-  it.each<[string, (db: Silent) => Promise<unknown>[]]>([
-    ['an insert', (db) => [db.notes.insert({ id: 'a', ...silent }), deletion(db)]],
-    ['three puts', (db) => [...[1, 2, 3].map(() => db.notes.put('a', silent)), deletion(db)]],
-    ['a patch', (db) => [db.notes.patch('a', silent), deletion(db)]],
-    ['an enqueue', (db) => [db.saves.enqueue(silent, { id: 'a' }), db.saves.cancel('a'), deletion(db)]],
-  ])('fails %s after the timeout, and the later write applies', async (name, write) => {
-    const { db, time, validation } = await openSilent();
-    const calls = write(db).map(outcomeOf);
-    const failing = name === 'three puts' ? 3 : 1;
-    for (const call of calls.slice(0, failing)) await Promise.all([time.pass(1000), call]);
-    expect(await Promise.all(calls)).toEqual(calls.map((_, index) => (index < failing ? 'CONTENDED' : 'ok')));
+  it.each<[string, (db: Silent) => Promise<unknown>]>([
+    ['inserts', (db) => db.notes.insert({ id: 'a', ...silent })],
+    ['puts', (db) => db.notes.put('a', silent)],
+    ['patches', (db) => db.notes.patch('a', silent)],
+    ['enqueues', (db) => db.saves.enqueue(silent, { id: 'a' })],
+  ])('fails three %s within two timeouts, and the later writes apply', async (_, write) => {
+    const { db, limitsMs, validation } = await openSilent();
+    const calls = [
+      write(db),
+      write(db),
+      write(db),
+      db.saves.cancel('a'),
+      db.notes.put('a', tagged('later')),
+      db.notes.delete('a'),
+    ];
+    expect(await Promise.all(calls.map(outcomeOf))).toEqual(['CONTENDED', 'CONTENDED', 'CONTENDED', 'ok', 'ok', 'ok']);
+    expect(limitsMs).toEqual([1000, 500, 250]);
     validation.open();
     await db.notes.put('other', tagged());
     expect([await db.notes.get('a'), await db.saves.get('a')]).toEqual([undefined, undefined]);
   });
 
   it('has no limit while no later write waits', async () => {
-    const { db, time, validation } = await openSilent();
+    const { db, validation } = await openSilent();
     const put = db.notes.put('a', silent);
     await db.notes.put('other', tagged());
-    expect(time.nextInMs()).toBe(Infinity);
     validation.open();
     await put;
     expect(await db.notes.get('a')).toMatchObject(silent);
+  });
+
+  it('has the whole timeout once the earlier writes have succeeded, however long they took', async () => {
+    let nowMs = 0;
+    const limitsMs: number[] = [];
+    const set = (delayMs: number) => (limitsMs.push(delayMs), { cancel: () => undefined });
+    const ports = { ...realPorts, clock: { ...realPorts.clock, monotonicMs: () => nowMs }, timers: { set } };
+    const client = hooked(store.kv, (method, run) => ((nowMs += method === 'commit' ? 5000 : 0), run()));
+    const { notes } = await store.open(declaration, { ports, timeoutMs: 1000 }, client);
+    await Promise.all([1, 2, 3].map(() => notes.put('a', tagged())));
+    expect(limitsMs).toEqual([1000, 1000]);
   });
 });

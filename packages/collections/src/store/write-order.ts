@@ -15,10 +15,17 @@ interface Stall {
   readonly since: number;
 }
 
+/** Tells the next write how the earlier ones have ended. */
+interface Ending {
+  readonly stall?: Stall;
+  /** The number of consecutive writes whose schema has exceeded its time. */
+  readonly hangs?: number;
+}
+
 /** A write that runs or waits. */
 interface Turn {
   /** Never rejects. */
-  readonly ended: Promise<Stall | undefined>;
+  readonly ended: Promise<Ending>;
   /** Tells it that a later write waits. */
   readonly follow: () => void;
 }
@@ -57,33 +64,33 @@ export class WriteOrder {
     const key = `${this.#database}/${collection}/${id}`;
     const calledAt = clock.monotonicMs();
     const earlier = this.#tails.get(key);
-    let [resolveEnd, follow]: [(stall: Stall | undefined) => void, () => void] = [ignore, ignore];
-    const ended = new Promise<Stall | undefined>((resolve) => (resolveEnd = resolve));
+    let [resolveEnd, follow]: [(ending: Ending) => void, () => void] = [ignore, ignore];
+    const ended = new Promise<Ending>((resolve) => (resolveEnd = resolve));
     const followed = new Promise<void>((resolve) => (follow = resolve));
     const turn = { ended, follow };
     this.#tails.set(key, turn);
-    const end = (stall: Stall | undefined): void => {
+    const end = (ending: Ending): void => {
       if (this.#tails.get(key) === turn) this.#tails.delete(key);
-      resolveEnd(stall);
+      resolveEnd(ending);
     };
 
     earlier?.follow();
-    const stall = earlier && (await earlier.ended);
+    const { stall, hangs = 0 }: Ending = earlier === undefined ? {} : await earlier.ended;
     const startedAt = clock.monotonicMs();
-    if (stall !== undefined && startedAt - Math.max(calledAt, stall.since) >= this.#timeoutMs) {
-      end(stall);
+    const timeoutMs = this.#timeoutMs;
+    if (stall !== undefined && startedAt - Math.max(calledAt, stall.since) >= timeoutMs) {
+      end({ stall });
       throw notSent(collection, id, stall.lastError);
     }
-    const schemas = new SchemaLimit(this.#ports, this.#timeoutMs, followed, { collection, id });
+    const schemas = new SchemaLimit(this.#ports, { collection, id, timeoutMs, calledAt, hangs, followed });
     try {
       const result = await write(schemas.awaitSchema);
-      end(undefined);
+      end({});
       return result;
     } catch (error) {
       const isStalled = isKvError(error) || isCollectionError(error, 'CONTENDED');
-      // One schema that hangs says nothing about the next write, so that write gets its own time.
-      const since = stall?.since ?? schemas.exceededAt ?? startedAt;
-      end(isStalled ? { lastError: error, since } : undefined);
+      if (schemas.isExceeded) end({ hangs: hangs + 1 });
+      else end(isStalled ? { stall: { lastError: error, since: stall?.since ?? startedAt } } : {});
       throw error;
     }
   }
