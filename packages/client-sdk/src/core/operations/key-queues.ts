@@ -22,12 +22,12 @@ import type { ChangeAnswer } from './change.ts';
 import { type RunRequest, sendTogether, SharedChange } from './shared-request.ts';
 import { supersededBy, versionBelow } from './write-order.ts';
 
-/** Of a shorter backlog every write is sent, so that readers can see each version. */
+/** Of a shorter backlog every write is sent, so that its outcome depends on no other write. */
 const minSkipped = 8;
 /** Bounds the search for the write to send, and the number of writes that depend on its outcome. */
 const maxSkipped = 1024;
 /** Higher: large values need fewer round trips. Lower: on a slow link, a write waits less for the values behind it. */
-const maxSharedBytes = 256 * 1024;
+const maxSharedBytes = 64 * 1024;
 
 export interface OrderTerms {
   /** The group of the write for each of its keys. Without a group, it runs alone. */
@@ -272,7 +272,8 @@ export class Ticket {
       const change = new SharedChange();
       for (const { ticket } of backlog) {
         ticket.#shared = change;
-        ticket.#latestAtStart = this.#queues.taken;
+        // Only the last write of the request sees the value that the next ones will find, so only it may share a conflict.
+        ticket.#latestAtStart = backlog === backlogs.at(-1) ? this.#queues.taken : 0;
         ticket.#wait?.enter();
       }
       return change;

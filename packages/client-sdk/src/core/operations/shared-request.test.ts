@@ -5,12 +5,14 @@ import fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { refuse } from '../../testing/fake-answers.ts';
 import { type Behaviour, FakeCluster } from '../../testing/fake-cluster.ts';
+import type { KvClient } from '../api/client.ts';
 import type { Keyspace } from '../api/keyspace.ts';
 import type { KvError } from '../values/errors.ts';
 
 const roundTripMs = 40;
 
 let cluster: FakeCluster;
+let kv: KvClient;
 let strong: Keyspace;
 /** The writes that the key has applied, in that order. */
 let applied: string[];
@@ -74,7 +76,8 @@ async function start(release7: number = features.release7): Promise<void> {
   }
   [applied, requests, decided] = [[], [], new Map<string, ChangeDecision>()];
   disturb('');
-  strong = (await cluster.connect()).keyspace('strong');
+  kv = await cluster.connect();
+  strong = kv.keyspace('strong');
 }
 
 async function roundTripsOf(calls: () => Promise<unknown>[]): Promise<number> {
@@ -119,8 +122,8 @@ describe('the waiting writes of a strong key', () => {
     expect([await calls[1], await calls[3], requests]).toEqual([2, 3, [['+1'], ['+2', '0', '+3']]]);
   });
 
-  it('share a request only up to 256 KiB', async () => {
-    await outcomes(times(6, (n) => strong.set('k', `${n}`.repeat(100_000))));
+  it('share a request only up to 64 KiB', async () => {
+    await outcomes(times(6, (n) => strong.set('k', `${n}`.repeat(30_000))));
     expect(requests.map(({ length }) => length)).toEqual([1, 2, 2, 1]);
   });
 
@@ -137,6 +140,26 @@ describe('the waiting writes of a strong key', () => {
     await start(0);
     expect(await roundTripsOf(() => [charge(2), charge(3), ...times(10, () => charge(1))])).toBe(3);
     expect(requests.every(({ length }) => length === 1)).toBe(true);
+  });
+
+  it('do not get the conflict of a write that another one has followed', async () => {
+    const validate = (value: unknown) => Promise.resolve({ value });
+    const checked = kv.keyspace('strong', { schema: { '~standard': { version: 1, vendor: 'test', validate } } });
+    const create = (digit: string) => checked.set('k', digit.repeat(40_000), { ifAbsent: true });
+    await outcomes([checked.set('k', 1), create('2'), checked.delete('k'), create('3')]);
+    expect(requests.map(({ length }) => length)).toEqual([1, 2, 1]);
+  });
+
+  it('keep their default timeout beside a call with a long one, while other keys make progress', async () => {
+    disturb('+2', ...times(1000, () => refuse('NOT_READY')));
+    let outcome: string | undefined;
+    void Promise.allSettled([
+      charge(1),
+      charge(2).catch(({ code }: KvError) => (outcome = code)),
+      charge(3, { timeoutMs: 300_000 }),
+    ]);
+    while (cluster.time.now < 6000) await cluster.settle(strong.set('other', 0));
+    expect(outcome).toBe('NOT_READY');
   });
 
   it('keep their order if their keyspace is created again', async () => {

@@ -10,6 +10,7 @@ import { type QueuePorts, QueueWait } from '../routing/queue-wait.ts';
 import {
   type Request,
   type RequestHistory,
+  type RequestProgress,
   type Sharing,
   timeoutError,
   type Verdict,
@@ -43,7 +44,7 @@ export class SharedChange {
   request: SharedRequest | undefined;
 
   get history(): RequestHistory {
-    return this.request?.history() ?? unsent;
+    return this.request?.progress.history ?? unsent;
   }
 
   get last(): Caller {
@@ -62,7 +63,20 @@ export class SharedChange {
         this.request?.callerLeft();
       };
       const late = (): KvError => timeoutError(call.timeoutMs, history());
-      const caller = { call, request, resolve, reject, wait: new QueueWait(ports, { call, neededMs: 0, late, over }) };
+      // As in a request of its own, a default timeout pauses only while the request waits.
+      const whileWaiting = (at: number): number => Math.min(at, this.request?.progress.waitedUntil ?? at);
+      const ownPorts = {
+        ...ports,
+        heardAt: () => whileWaiting(ports.heardAt()),
+        settledAt: () => whileWaiting(ports.settledAt()),
+      };
+      const caller = {
+        call,
+        request,
+        resolve,
+        reject,
+        wait: new QueueWait(ownPorts, { call, neededMs: 0, late, over }),
+      };
       this.callers.add(caller);
     });
   }
@@ -127,7 +141,7 @@ class SharedRequest implements Request<void>, Sharing {
   readonly sharing: Sharing = this;
   readonly beginsInDoubt: boolean;
   isOutdated = false;
-  history: () => RequestHistory;
+  progress: RequestProgress;
   /** In the order of the latest message. */
   #changes: readonly SharedChange[];
   readonly #unwanted = new AbortController();
@@ -139,7 +153,7 @@ class SharedRequest implements Request<void>, Sharing {
     this.to = (requests.at(-1) as Request<ChangeAnswer>).to;
     this.bytes = requests.reduce((sum, { bytes }) => sum + bytes, 0);
     this.beginsInDoubt = isInDoubt;
-    this.history = () => ({ ...unsent, isInDoubt });
+    this.progress = { history: { ...unsent, isInDoubt }, waitedUntil: Infinity };
     for (const change of changes) change.request = this;
   }
 

@@ -14,7 +14,15 @@ import { Attempts, type Candidates, hasLeft, maxHedgeDelayMs } from './attempts.
 import { abortError, type CallContext } from './call-context.ts';
 import { candidatesFor } from './candidates.ts';
 import { goneOr } from './keyspace-gone.ts';
-import { lostLinkError, type Request, type RequestHistory, timeoutError, type Verdict, writeError } from './request.ts';
+import {
+  lostLinkError,
+  type Request,
+  type RequestHistory,
+  type RequestProgress,
+  timeoutError,
+  type Verdict,
+  writeError,
+} from './request.ts';
 import type { Queued, SendQueue } from './send-queue.ts';
 import { onAbort } from './signals.ts';
 import { SilenceWatch } from './silence-watch.ts';
@@ -54,7 +62,7 @@ export function runRequest<Result>(
   });
 }
 
-class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
+class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, RequestProgress {
   operationId = 0;
   readonly request: Request<Result>;
   readonly call: CallContext;
@@ -65,6 +73,8 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
   /** The attempts that were sent, in that order. Undefined before the first one. */
   #sent: PendingRequest[] | undefined;
   #beganAt = 0;
+  /** False while the request waits in the send queue, and once it is settled. */
+  #isRunning = false;
   /** The milliseconds that the call had left when the request began. */
   #timeMs = 0;
   /** The attempt that waits until its link is open and has room. There is at most one. */
@@ -105,7 +115,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
     this.#attempts = new Attempts(this, dependencies.ports.random);
     if (request.sharing === undefined) return;
     this.#uncertain = Number(request.sharing.beginsInDoubt);
-    request.sharing.history = () => this.#history;
+    request.sharing.progress = this;
   }
 
   candidates(): readonly string[] {
@@ -119,6 +129,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
   begin(): void {
     const { signal, timeoutMs } = this.call;
     this.#beganAt = this.#now();
+    this.#isRunning = true;
     this.#busySince = this.#beganAt;
     this.#timeMs = this.#remainingMs;
     this.#dependencies.alarm.add(this);
@@ -148,7 +159,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
 
   wake(now: number): void {
     if (this.call.deadline <= now) this.#countBusyTime(false);
-    if (this.call.deadline <= now) this.#fail(this.#finalError ?? timeoutError(this.call.timeoutMs, this.#history));
+    if (this.call.deadline <= now) this.#fail(this.#finalError ?? timeoutError(this.call.timeoutMs, this.history));
     else if (this.#sendBy > now) this.#hedgeIfSilent(now);
     else {
       this.#sendBy = never;
@@ -374,17 +385,22 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
   }
 
   #fail(error: KvError): void {
-    const reported = this.request.kind === 'write' ? writeError(error, this.#history) : error;
+    const reported = this.request.kind === 'write' ? writeError(error, this.history) : error;
     const { keyspaceId } = this.request.to;
     this.#finish(() => this.refuse(keyspaceId === 0 ? reported : goneOr(reported, keyspaceId)));
   }
 
-  get #history(): RequestHistory {
+  get waitedUntil(): number {
+    return this.#isRunning ? Math.max(this.#beganAt, this.#dependencies.queue.busyAt) : never;
+  }
+
+  get history(): RequestHistory {
     return { isInDoubt: this.#uncertain !== 0, last: this.#lastError, isWaitingToSend: this.#isWaitingToSend };
   }
 
   /** Stops watching the time and the signal, until the request begins again. */
   #suspend(): void {
+    this.#isRunning = false;
     this.#pause?.cancel();
     this.#forgetSignal?.();
     this.#silence.stop();

@@ -37,8 +37,14 @@ export interface Sharing {
   readonly isOutdated: boolean;
   /** True if its writes are sent one by one after a refusal. The request then ends without waiting for other attempts. */
   readonly isDivisible: boolean;
-  /** The driver sets it, so that a call which ends early can report its outcome. */
-  history: () => RequestHistory;
+  /** The driver sets it, so that each call can watch its own timeout, and report its outcome if it ends early. */
+  progress: RequestProgress;
+}
+
+export interface RequestProgress {
+  readonly history: RequestHistory;
+  /** Until then the request has only waited, in a queue or for busy nodes. Infinity unless it is running. */
+  readonly waitedUntil: number;
 }
 
 export type Verdict<Result> =

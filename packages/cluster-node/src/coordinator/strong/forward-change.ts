@@ -277,10 +277,9 @@ class Forwarding implements Sleeper {
  * because it shared its round with a value.
  */
 function lacksSpace(reply: AnswerTo<Forwarded>, message: Forwarded): boolean {
-  const addsData = message.type === 'change' && message.to.type !== 'delete';
-  return (
-    addsData && reply.type === 'change-reply' && reply.outcome === 'unavailable' && failedForDiskSpace(reply.receipt)
-  );
+  const changes = message.type === 'ordered-changes' ? message.changes : message.type === 'change' ? [message] : [];
+  const addsData = changes.some(({ to }) => to.type !== 'delete');
+  return addsData && reply.outcome === 'unavailable' && failedForDiskSpace(reply.receipt);
 }
 
 function resultIn(message: ChangeReply, { deadline }: Change): ChangeResult {
