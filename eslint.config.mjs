@@ -89,6 +89,7 @@ const layersOf = {
     'shop',
     'overload',
     'recovery',
+    'maintenance',
     'planted-bugs',
     'cli',
   ],

@@ -21,6 +21,8 @@ const knownSeeds = readKnownSeeds();
 const bugsOfCi = [
   'admits-everything',
   'background-goes-first',
+  'caught-up-for-ever',
+  'caught-up-while-empty',
   'context-not-kept',
   'counts-ack-twice',
   'forgets-given-watermark',
@@ -155,6 +157,14 @@ describe('runSeed', () => {
     { tags: 'thorough' },
     async ({ seed, backlog }) => {
       expect(await runClean('recovery', seed)).toMatchObject({ load: { backlog }, violations: [] });
+    },
+  );
+
+  it.each([1, ...inSoak(2, 3, 4)])(
+    'keeps every key available during maintenance, seed %i',
+    { tags: 'thorough' },
+    async (seed) => {
+      expect((await runClean('maintenance', seed)).violations).toEqual([]);
     },
   );
 

@@ -1,6 +1,7 @@
 /** Runs one seed and checks the result. */
 import type { Availability } from './checkers/availability.ts';
 import type { Violation } from './history/history.ts';
+import { MaintenanceRun } from './maintenance/maintenance-run.ts';
 import { type LoadFigures, OverloadRun } from './overload/overload-run.ts';
 import { type RecoveryFigures, RecoveryRun } from './recovery/recovery-run.ts';
 import type { FaultEpisode } from './scenario/fault-plan.ts';
@@ -83,7 +84,10 @@ function stopAtViolation(simulation: ReturnType<typeof runOf>): void {
   simulation.world.scheduler.after(1000, () => stopAtViolation(simulation));
 }
 
-function runOf(settings: SeedSettings): Simulation | UnattendedRun | ShopRun | OverloadRun | RecoveryRun {
+function runOf(
+  settings: SeedSettings,
+): Simulation | UnattendedRun | ShopRun | OverloadRun | RecoveryRun | MaintenanceRun {
+  if (settings.scenario === 'maintenance') return new MaintenanceRun(settings);
   if (settings.scenario === 'recovery') return new RecoveryRun(settings);
   if (settings.scenario === 'overload') return new OverloadRun(settings);
   if (settings.scenario === 'collections') return new ShopRun(settings);

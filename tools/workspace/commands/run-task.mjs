@@ -179,6 +179,7 @@ const simulations = [
   'collections',
   'overload',
   'recovery',
+  'maintenance',
 ];
 
 /** Each entry is the folder of a program, followed by its options. */

@@ -16,8 +16,9 @@ import {
   type TopologyConfig,
 } from '@kv/cluster-node';
 import { openManifestImage } from '@kv/lsm-storage';
-import type { Codec, FileSystem, Manifest, RunPage } from '@kv/lsm-storage/core';
-import { decodeFrame, type TopologyState } from '@kv/wire';
+import type { Codec, FileSystem, Manifest, RunPage, StorageEngine } from '@kv/lsm-storage/core';
+import { decodeFrame, encodeAcceptorKey, encodeDataKey, type TopologyState } from '@kv/wire';
+import { bucketOf } from '../history/range-names.ts';
 import { type CrashLosses, type CrashOutcome, processCrash } from '../world/disk/crash.ts';
 import type { Incarnation } from '../world/kernel/incarnation.ts';
 import type { Machine } from '../world/machine.ts';
@@ -83,6 +84,7 @@ export class SimulatedNode {
   #send: ((address: string, frame: Uint8Array) => void) | undefined;
   #hints: HintStore | undefined;
   #losses: Losses | undefined;
+  #engine: StorageEngine | undefined;
   /** The operation ids of each client's requests, by the client's address. */
   readonly #requests = new Map<string, Set<number>>();
 
@@ -135,6 +137,17 @@ export class SimulatedNode {
   /** True if it may run on an older copy of its data folder. */
   get isBehind(): boolean {
     return !this.#isOut && this.machine.disk.isSetBack;
+  }
+
+  /** True if the ring assigns the key to this running node, but its storage has no record of it. */
+  async lacks(keyspaceId: number, key: Uint8Array): Promise<boolean> {
+    const topology = this.#node?.topology;
+    const keyspace = topology?.keyspaceById(keyspaceId);
+    if (topology === undefined || keyspace === undefined) return false;
+    const partition = topology.partitionOf(key);
+    if (!topology.targetOwners(keyspace, partition).includes(this.config.nodeId)) return false;
+    const encodeKey = keyspace.mode === 'strong' ? encodeAcceptorKey : encodeDataKey;
+    return (await this.#engine?.get(encodeKey(bucketOf(partition, topology.state), keyspaceId, key))) === undefined;
   }
 
   /** Ends its process, if there is one, for the rest of the run. */
@@ -262,10 +275,11 @@ export class SimulatedNode {
     return isNew;
   }
 
-  /** Wraps the strategies to capture the hint store and the losses that they create. */
+  /** Wraps the strategies to capture the engine, the hint store and the losses that they create. */
   #watched(strategies: Strategies): Strategies {
     return {
       ...strategies,
+      engine: (opened) => (this.#engine = strategies.engine?.(opened) ?? opened),
       hintStore: (...given) => (this.#hints = strategies.hintStore(...given)),
       losses: (engine) => (this.#losses = strategies.losses(engine)),
     };

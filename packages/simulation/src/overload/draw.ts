@@ -1,6 +1,7 @@
 /** Draws one kind of work and one cause of overload for a seed of the scenario `overload`. */
 import { never } from '../options/purge-options.ts';
 import { calmed, drawOptions, type ScenarioOptions } from '../scenario/options.ts';
+import type { ScenarioName } from '../scenario/scenarios.ts';
 import { defaultDiskOptions } from '../world/disk/disk-options.ts';
 import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { defaultNetworkOptions } from '../world/network/network-options.ts';
@@ -72,8 +73,12 @@ export function silencesVictim({ kind }: Cause): boolean {
 }
 
 /** The nodes have the product's default timers and budgets, on a healthy network and healthy disks. */
-export function optionsOf(seed: number, { nodes }: Pick<Load, 'nodes'>): ScenarioOptions {
-  const drawn = calmed(drawOptions(new SeededRandom(`${seed}/options`), 'overload'));
+export function optionsOf(
+  seed: number,
+  { nodes }: Pick<Load, 'nodes'>,
+  scenario: ScenarioName = 'overload',
+): ScenarioOptions {
+  const drawn = calmed(drawOptions(new SeededRandom(`${seed}/options`), scenario));
   const timers = { requestTimeoutMs: 5000, standInAfterMs: 200, hintAfterMs: 500, repairIntervalMs: 60_000 };
   const storage = { memtableBytes: 2 ** 24, blockBytes: 4096, separateBytes: 4096, cacheBytes: 2 ** 24 };
   const purge = { afterMs: never, intervalMs: never };
@@ -81,7 +86,7 @@ export function optionsOf(seed: number, { nodes }: Pick<Load, 'nodes'>): Scenari
     ...drawn,
     leaps: [],
     cluster: { ...drawn.cluster, ...timers, ...storage, nodes, partitions: 16, hintMaxAgeMs: 3_600_000, purge },
-    keyspaces: drawn.keyspaces.map((each) => ({ ...each, replicas: 3, sloppy: each.mode === 'eventual' })),
+    keyspaces: drawn.keyspaces.map((each) => ({ ...each, replicas: 3, sloppy: each.name === 'eventual' })),
     network: { ...defaultNetworkOptions, cutToleranceMs: 3000 },
     disk: { ...defaultDiskOptions, stallChance: 0 },
   };

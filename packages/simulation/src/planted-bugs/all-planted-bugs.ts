@@ -1,5 +1,6 @@
 /** Every bug that can be planted, by name. */
 import * as atomic from './atomic-bugs.ts';
+import * as caughtUp from './caught-up-bugs.ts';
 import * as eventual from './eventual-bugs.ts';
 import * as healing from './healing-bugs.ts';
 import * as membership from './membership-bugs.ts';
@@ -37,6 +38,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...showing('overload', overload),
   ...showing('overload', order),
   ...showing('recovery', scheduler),
+  ...showing('maintenance', caughtUp),
 ].sort((a, b) => (a.name < b.name ? -1 : 1));
 
 /** @param bugs a module that exports nothing else */
@@ -59,6 +61,7 @@ export function bugsWithin(scenario: ScenarioName): readonly PlantedBug[] {
     'collections',
     'overload',
     'recovery',
+    'maintenance',
   ].includes(scenario);
   if (hasOwnBugs) return plantedBugs.filter(({ within }) => within === scenario);
   return plantedBugs.filter(({ within }) => within === undefined || [scenario, ...keyspaces].includes(within));

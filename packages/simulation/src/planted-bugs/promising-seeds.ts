@@ -5,6 +5,7 @@
 import type { KeyspaceOptions } from '../options/keyspace-options.ts';
 import { needsLeaps, purgesTombstones } from '../options/purge-options.ts';
 import { drawLoad, type Load, optionsOf } from '../overload/draw.ts';
+import { drawMaintenance } from '../maintenance/draw.ts';
 import { drawRecovery, type RecoveryLoad, recoveryOptions } from '../recovery/draw.ts';
 import type { FaultEpisode } from '../scenario/fault-plan.ts';
 import type { ScenarioName } from '../scenario/scenarios.ts';
@@ -278,6 +279,7 @@ export function* promisingSeeds(
   const conditions = [...(conditionsOfBugs[bug] ?? []), ...more];
   const draw = (seed: number): Drawn => {
     if (scenario === 'overload') return { load: drawLoad(seed), options: optionsOf(seed, drawLoad(seed)), plan: [] };
+    if (scenario === 'maintenance') return { options: drawMaintenance(seed).options, plan: [] };
     if (scenario === 'recovery') {
       const recovery = drawRecovery(seed);
       return { recovery, options: recoveryOptions(seed, recovery), plan: [] };

@@ -24,7 +24,8 @@ export interface PlantedBug extends Replacements {
     | 'unattended'
     | 'collections'
     | 'overload'
-    | 'recovery';
+    | 'recovery'
+    | 'maintenance';
   /** Makes the SDK clients of `overload`. */
   readonly connect?: typeof connectWith;
   /** True if the bug shows only where partitions split. */

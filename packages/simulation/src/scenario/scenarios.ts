@@ -50,6 +50,7 @@ export interface Scenario {
  * - `collections`: a shop on `@kv/collections`. It has its own run, see `shop/`.
  * - `overload`: nodes with processors, and more work than they can do. It has its own run, see `overload/`.
  * - `recovery`: such nodes catch up or join, while they are idle and while they are overloaded. See `recovery/`.
+ * - `maintenance`: the next node goes down as soon as all say that they have caught up. See `maintenance/`.
  */
 export const scenarioNames = [
   'eventual',
@@ -66,6 +67,7 @@ export const scenarioNames = [
   'collections',
   'overload',
   'recovery',
+  'maintenance',
 ] as const;
 export type ScenarioName = (typeof scenarioNames)[number];
 
@@ -97,6 +99,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   },
   centres: { keyspaces: ['centres'], faults: true },
   recovery: { keyspaces: ['eventual'], faults: true },
+  maintenance: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
   overload: { keyspaces: ['eventual', 'strong'], faults: true },
   atomic: { keyspaces: ['strong'], faults: true, moving: 0.2, splitting: 0.3, hasFocus: true, bank: 1, oneCopy: 0.3 },
   collections: { keyspaces: ['strong'], faults: true, oneCopy: 0.3 },
