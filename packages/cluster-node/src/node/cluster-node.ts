@@ -123,6 +123,8 @@ export class ClusterNode {
     this.#clientServer = new ClientServer(parts, this.entrance);
     inputs.opened.storageClock.certain = parts.clocks.certain;
     inputs.opened.upgrade.isComplete = () => parts.handshake.isUpgraded();
+    inputs.opened.load.neededBytes = () => parts.room.neededBytes;
+    inputs.opened.load.isCpuBusy = () => parts.responsiveness.loadWith(parts.self) !== 'calm';
     let { partitions } = parts.topology().state;
     parts.store.onChange = (current, changed) => {
       parts.log.info('topology-changed', { epoch: current.epoch });

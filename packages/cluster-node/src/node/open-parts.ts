@@ -59,6 +59,8 @@ export interface NodeParts {
   readonly storageClock: ExpiryClock;
   /** The engine asks this before it begins a new format. The member replaces the function once it exists. */
   readonly upgrade: { isComplete: () => boolean };
+  /** The engine asks these before it compacts. The member replaces them too. */
+  readonly load: { neededBytes: () => number; isCpuBusy: () => boolean };
   readonly options: ClusterNodeOptions;
   readonly dotActor: string;
   /** The member empties this array, so that a tree can be freed when its range moves away. */
@@ -98,8 +100,15 @@ export async function openParts<Member>(
   const clock = storageClock(ports, options);
   const upgrade = { isComplete: () => false };
   const mayWriteFragments = (): boolean => upgrade.isComplete();
+  const load = { neededBytes: () => 0, isCpuBusy: () => false };
+  const asked = {
+    freeBytes,
+    mayWriteFragments,
+    neededBytes: () => load.neededBytes(),
+    isCpuBusy: () => load.isCpuBusy(),
+  };
   const engine = await StorageEngine.open(
-    { fileSystem, manifest: await openManifest(), jobs, codec, clock, freeBytes, mayWriteFragments },
+    { fileSystem, manifest: await openManifest(), jobs, codec, clock, ...asked },
     storage,
   );
   const removedFolders: OpenedFolder[] = [];
@@ -125,6 +134,7 @@ export async function openParts<Member>(
       fileSystem,
       storageClock: clock,
       upgrade,
+      load,
       options,
       dotActor,
       savedTrees,

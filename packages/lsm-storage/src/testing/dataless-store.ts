@@ -6,7 +6,7 @@
 import { type CompactionPlan, type CompactionTerms, referencedBytes } from '../core/compaction/compaction-plan.ts';
 import { isWorthFinishing, pickCompaction } from '../core/compaction/pick-compaction.ts';
 import { MAX_RELOCATED_PER_FILE, type Step, stepsOf } from '../core/compaction/steps.ts';
-import { fragmentBytesOf, isSpaceShort, storeBytesOf } from '../core/compaction/working-space.ts';
+import { fragmentBytesOf, isSpaceShort, neededBytesOf, storeBytesOf } from '../core/compaction/working-space.ts';
 import {
   bytesOf,
   filesOf,
@@ -161,6 +161,7 @@ export class DatalessStore {
       hiddenRunBytes,
       freeBytes,
       short,
+      spareBytes: freeBytes - neededBytesOf(this, this.#shape.memtableBytes),
       droppedBytes: this.#droppedBytes,
     };
   }

@@ -20,6 +20,8 @@ export interface StoreOverrides {
   readonly clock?: StorageClock;
   readonly jobs?: Jobs;
   readonly freeBytes?: () => number;
+  readonly neededBytes?: () => number;
+  readonly isCpuBusy?: () => boolean;
   readonly mayWriteFragments?: () => boolean;
   readonly wrapFileSystem?: (fileSystem: FileSystem) => FileSystem;
   readonly wrapManifest?: (manifest: Manifest) => Manifest;
@@ -40,6 +42,8 @@ export async function openOn(
       codec: overrides.codec ?? noCodec,
       clock: overrides.clock ?? new ManualClock(),
       freeBytes: overrides.freeBytes,
+      neededBytes: overrides.neededBytes,
+      isCpuBusy: overrides.isCpuBusy,
       mayWriteFragments: overrides.mayWriteFragments,
     },
     options,

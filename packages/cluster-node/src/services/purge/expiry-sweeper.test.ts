@@ -89,6 +89,17 @@ it('values that nobody uses again cost nothing until they expire, and then leave
   for (const key of ['{tag}renewed0', '{tag}lasting0']) expect((await cluster.get(first, key)).outcome).toBe('found');
 });
 
+it('one expired value among many others goes within 15 seconds if the disk is full', async () => {
+  let free = 1e9;
+  const diskSpace = () => ({ free, total: 1e9 });
+  const [member] = await start(1, { diskSpace, options: { ...options, purgeIntervalMs: 600_000 } });
+  await put(member, 'lasting', 20);
+  await put(member, 'file', 1, 20_000);
+  free = 1;
+  expect((await workIn(17_000)).accepts).toBe(0);
+  expect((await workIn(15_000)).accepts).toBe(1);
+});
+
 it('one expired value among many others waits for a day', async () => {
   const [member] = await start(1);
   await put(member, 'lasting', 20);

@@ -3,7 +3,7 @@
  * it does in a get. The purger then removes the tombstone.
  *
  * A sweep reads all keys and metas of its range. Only the first live owner sweeps, and only when enough values are due
- * to pay for that. It reads a value only if the meta lacks the deadline, as in the format of releases before 0.6.0.
+ * to pay for that, or its disk is full: a few values may have most of the bytes. It reads a value only if the meta lacks the deadline, as in the format of releases before 0.6.0.
  */
 import type { IteratorOptions, KeyedEntry } from '@kv/lsm-storage/core';
 import { acceptedKindIn, deadlineOfMeta, decodeRegisterMeta, decodeRegisterValue } from '@kv/wire';
@@ -43,6 +43,8 @@ interface KeyDeadline {
 const batchEntries = 256;
 /** A sweep may read this many entries for each value that is due. Higher: expired values take less room; lower: fewer reads. */
 const readsPerDueValue = 8;
+/** While the disk is full, passes follow each other after this time at the latest. */
+const fullDiskIntervalMs = 15_000;
 /** A pass runs this many rounds at once, and as many more for each minute that it has lasted. So it keeps up with any writers. */
 const roundsAtOnce = 8;
 
@@ -65,8 +67,10 @@ export class ExpirySweeper implements Service {
   }
 
   tick(): void {
-    const { clock, options } = this.#parts;
-    if (this.#isPassing || clock.monotonicMs() < this.#passAt + options.purgeIntervalMs) return;
+    const { clock, failures, options } = this.#parts;
+    const sinceMs = clock.monotonicMs() - this.#passAt;
+    if (this.#isPassing || sinceMs < Math.min(options.purgeIntervalMs, fullDiskIntervalMs)) return;
+    if (sinceMs < options.purgeIntervalMs && !failures.freeSpace.isShort) return;
     this.#passAt = clock.monotonicMs();
     this.#isPassing = true;
     void this.#pass().then(() => (this.#isPassing = false));
@@ -100,11 +104,11 @@ export class ExpirySweeper implements Service {
   }
 
   #isWorthSweeping(range: Range, { tree }: RangeTree): boolean {
-    const { clocks, expiries, options } = this.#parts;
+    const { clocks, expiries, failures, options } = this.#parts;
     const nowMs = clocks.certainMs();
     const overdueMs = nowMs - expiries.earliestMs(range);
     if (overdueMs < 0) return false;
-    if (overdueMs >= maxWaitIntervals * options.purgeIntervalMs) return true;
+    if (failures.freeSpace.isShort || overdueMs >= maxWaitIntervals * options.purgeIntervalMs) return true;
     return tree.entries <= readsPerDueValue * Math.max(1, expiries.countDueBy(range, nowMs));
   }
 

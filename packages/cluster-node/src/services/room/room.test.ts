@@ -1,9 +1,10 @@
 // @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 import type { MemberChange } from '../rebalance/member-change.ts';
+import { Room } from './room.ts';
 
 let cluster: TestCluster;
 afterEach(() => cluster.close());
@@ -47,6 +48,19 @@ const noRoomAt = (name: string) => ({
   message: expect.stringMatching(`^${name} would get about`) as unknown,
 });
 const leave = { kind: 'leave', name: 'node-4' } as const;
+
+it('a member collects its garbage early only while it expects a move', async () => {
+  const [a] = await start();
+  const neededBytes = vi.spyOn(Room.prototype, 'neededBytes', 'get');
+  const askedAfterWrite = async () => {
+    await cluster.put(a, 'key', 'x'.repeat(10_000), { w: 3 });
+    await cluster.elapse(200);
+    return neededBytes.mock.results.at(-1)?.value as number;
+  };
+  expect(await askedAfterWrite()).toBe(total / 3);
+  await preview(a, leave);
+  expect(await askedAfterWrite()).toBeGreaterThan(total / 3 + 100_000);
+});
 
 describe('a plan that would fill a disk', () => {
   it.each<MemberChange>([leave, { kind: 'weigh', name: 'node-2', weight: 5 }, { kind: 'remove', name: 'node-4' }])(

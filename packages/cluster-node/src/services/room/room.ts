@@ -38,6 +38,8 @@ const askWithinMs = 2000;
 const announceEveryMs = 1000;
 /** A `room-lacking` message expires after this time, unless it is repeated. */
 const lackingForMs = 3500;
+/** After a check of its room, a member expects a move, or another check, for this long. */
+const expectsMoveForMs = 600_000;
 /** A refusal names at most this many members, because it must fit into a frame. */
 const maxNamed = 5;
 
@@ -56,6 +58,7 @@ export class Room implements Service {
   /** The members that have paused incoming copies, including this one, and when they last reported it. */
   readonly #lacking = new Map<string, { readonly room: DiskRoom; readonly at: number }>();
   #announceAt = 0;
+  #checkedAt = Number.NEGATIVE_INFINITY;
 
   constructor(parts: RoomParts) {
     this.#parts = parts;
@@ -70,6 +73,20 @@ export class Room implements Service {
   get shortage(): string | undefined {
     const room = ownRoom(this.#parts);
     return room === undefined || room.free >= room.kept ? undefined : `the receiver ${describeShortage(room)}`;
+  }
+
+  /**
+   * The free bytes below which this member refuses writes, or moves if it expects any. The storage engine collects its
+   * garbage before that. Keeping the room for moves at all times would make overwrites very costly on a disk that is 90 % full.
+   */
+  get neededBytes(): number {
+    const { clock, failures, self, topology } = this.#parts;
+    const { space } = failures.freeSpace;
+    if (space === undefined) return 0;
+    const isMoving = (topology().state.elastic?.moving.length ?? 0) > 0;
+    const wasChecked = clock.monotonicMs() - this.#checkedAt < expectsMoveForMs;
+    const expectsMove = isMoving ? awaitsCopies(self, topology()) : wasChecked;
+    return (expectsMove ? ownRoom(this.#parts)?.kept : undefined) ?? failures.freeSpace.reserveOf(space);
   }
 
   /** True while copies wait for room on this member's disk. */
@@ -191,6 +208,7 @@ export class Room implements Service {
 
   async #report(ranges: readonly Range[], deadline: number): Promise<RoomReport> {
     const now = this.#parts.clock.monotonicMs();
+    this.#checkedAt = now;
     const sizes = await measureRanges(this.#parts, ranges, now + Math.min(askWithinMs, deadline - now) / 2);
     const disk = ownRoom(this.#parts, this.#parts.handBack.deletableBytes);
     return { type: 'room-report', ...(disk !== undefined && { disk }), sizes };

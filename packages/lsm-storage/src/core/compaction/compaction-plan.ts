@@ -70,6 +70,8 @@ export interface CompactionTerms {
   readonly overdue?: boolean;
   /** True if disk space is short. Default false. */
   readonly short?: boolean;
+  /** The free space above the level at which writes are refused; negative below it. Read if `short`. Default 0. */
+  readonly spareBytes?: number;
   /** Optional work leaves the files up to this number alone. Default 0. */
   readonly pinnedUpTo?: number;
   /** The size of a fragment. Default: runs are not divided. */
@@ -96,8 +98,16 @@ export interface CompactionTerms {
 
 /** Returns an upper bound for the bytes that a compaction writes. */
 export function outputBytes(plan: CompactionPlan, runs: readonly RunOutline[]): number {
-  const files = inputFilesOf(plan, runs);
-  return bytesOf(files) + relocatedBytes(plan.relocate, files);
+  return bytesOf(inputFilesOf(plan, runs)) + plannedValueBytes(plan, runs);
+}
+
+/** The bytes of the values that a plan relocates. Whole runs have far fewer references than their fragments together. */
+export function plannedValueBytes(plan: CompactionPlan, runs: readonly RunOutline[]): number {
+  if (plan.cut !== undefined) return relocatedBytes(plan.relocate, inputFilesOf(plan, runs));
+  return relocatedBytes(
+    plan.relocate,
+    runs.filter(({ number }) => plan.inputs.includes(number)),
+  );
 }
 
 export function inputFilesOf(plan: CompactionPlan, runs: readonly RunOutline[]): RunDescription[] {

@@ -4,15 +4,20 @@
  *
  * A sample of each run's keys is looked up in the older runs. Later flushes and merges of other runs do not change
  * which values a run overwrites, so each run is sampled once.
+ *
+ * That sample may miss the few keys that overwrite large values. So while space is short, a sample of the older runs' bytes
+ * is also looked up in the newer run, and the larger total counts.
  */
 
 import { wholeBytes } from '../block-file/block.ts';
 import { hashKey } from '../entries/key-hash.ts';
 import type { DiskReader } from '../io/read-queue.ts';
 import { bytesOf } from '../manifest/run-outline.ts';
+import type { Weight } from '../sorted-run/byte-sample.ts';
 import type { Run } from '../sorted-run/run.ts';
 import { referencedBytes } from './compaction-plan.ts';
 import { MIN_HIDDEN_BYTES } from './plan-garbage.ts';
+import { MIN_RECLAIMED_BYTES } from './plan-reclaim.ts';
 
 /** A run gets one sample for this many entries, so sampling costs a small share of writing it. */
 const ENTRIES_PER_SAMPLE = 256;
@@ -21,10 +26,7 @@ const MIN_SAMPLES = 32;
 const MAX_SAMPLES = 256;
 
 /** The size of overwritten entries in the runs, and of their values in value files. */
-export interface Overwritten {
-  readonly runBytes: number;
-  readonly valueBytes: number;
-}
+type Overwritten = Weight;
 
 const NOTHING: Overwritten = { runBytes: 0, valueBytes: 0 };
 
@@ -32,6 +34,8 @@ const NOTHING: Overwritten = { runBytes: 0, valueBytes: 0 };
 export class Overwrites {
   /** The data that each run overwrites in the older ones. */
   readonly #bytes: WeakMap<Run, Overwritten> = new WeakMap();
+  /** The same, estimated from the bytes of the older runs. */
+  readonly #weighed: WeakMap<Run, Overwritten> = new WeakMap();
   readonly #isSpaceShort: () => boolean;
 
   /** While space is short, it also samples the runs that have no value files below them. */
@@ -41,14 +45,17 @@ export class Overwrites {
 
   /** The hidden garbage, as far as the runs have been sampled. */
   in(runs: readonly Run[]): Overwritten {
-    return {
-      runBytes: runs.slice(0, -1).reduce((sum, run) => sum + (this.#bytes.get(run)?.runBytes ?? 0), 0),
-      valueBytes: aboveValues(runs).reduce((sum, run) => sum + (this.#bytes.get(run)?.valueBytes ?? 0), 0),
+    const larger = (newer: readonly Run[], name: keyof Overwritten): number => {
+      const totalIn = (estimates: WeakMap<Run, Overwritten>): number =>
+        newer.reduce((sum, run) => sum + (estimates.get(run)?.[name] ?? 0), 0);
+      return Math.max(totalIn(this.#bytes), Math.round(totalIn(this.#weighed)));
     };
+    return { runBytes: larger(runs.slice(0, -1), 'runBytes'), valueBytes: larger(aboveValues(runs), 'valueBytes') };
   }
 
   lacksSample(runs: readonly Run[]): boolean {
-    return this.#worthSampling(runs).some((run) => !this.#bytes.has(run));
+    const lacksWeight = this.#worthWeighing(runs).some((run) => !this.#weighed.has(run));
+    return lacksWeight || this.#worthSampling(runs).some((run) => !this.#bytes.has(run));
   }
 
   /**
@@ -62,6 +69,16 @@ export class Overwrites {
       if (bytes === undefined) return;
       this.#bytes.set(run, bytes);
     }
+    for (const [i, run] of this.#worthWeighing(runs).entries()) {
+      if (this.#weighed.has(run)) continue;
+      const bytes = await weighOverwritten(run, runs.slice(i + 1), reader, cancelled).catch(() => NOTHING);
+      if (bytes === undefined) return;
+      this.#weighed.set(run, bytes);
+    }
+  }
+
+  #worthWeighing(runs: readonly Run[]): readonly Run[] {
+    return runs.slice(1).some(isLarge) && this.#isSpaceShort() ? runs.slice(0, -1) : [];
   }
 
   #worthSampling(runs: readonly Run[]): readonly Run[] {
@@ -100,6 +117,35 @@ async function overwrittenBy(
   // One very large value in the sample must not stand for more than there is.
   const below = older.reduce((sum, { description }) => sum + referencedBytes(description), 0);
   return { runBytes, valueBytes: Math.min(below, Math.round(valueBytes)) };
+}
+
+/** Resolves to `undefined` if it was cancelled. */
+async function weighOverwritten(
+  run: Run,
+  older: readonly Run[],
+  reader: DiskReader,
+  cancelled: () => boolean,
+): Promise<Overwritten | undefined> {
+  const sum = { runBytes: 0, valueBytes: 0 };
+  for (const [i, base] of older.entries()) {
+    const sample = isLarge(base) ? await base.sampleByBytes(reader, cancelled) : [];
+    for (const { key, runBytes, valueBytes } of sample ?? []) {
+      if (cancelled()) break;
+      if ((await run.find(key, hashKey(key), reader)) === undefined) continue;
+      // The oldest run that hides an entry counts it.
+      const between = older.slice(0, i);
+      if ([run, ...between].some((each) => each.deletedByRange(key))) continue;
+      if ((await sizeOfNewest(key, between, reader)) !== NOTHING) continue;
+      sum.runBytes += runBytes;
+      sum.valueBytes += valueBytes;
+    }
+  }
+  return cancelled() ? undefined : sum;
+}
+
+/** A smaller run cannot hide enough garbage to be worth a sample of its bytes. */
+export function isLarge({ description }: Run): boolean {
+  return description.bytes + referencedBytes(description) >= MIN_RECLAIMED_BYTES;
 }
 
 /** The size of the newest entry of a key. In the run it counts as an average entry. */

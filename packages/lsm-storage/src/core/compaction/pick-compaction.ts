@@ -2,7 +2,7 @@
  * Picks the runs to merge. They are always adjacent in age. The first of these reasons that holds decides:
  *
  * - A tier has too many runs. All runs of the lowest such tier are merged.
- * - Disk space is short, and there is garbage.
+ * - Disk space is short, and there is more garbage than the free space allows.
  * - The value files hold too much garbage.
  * - A run holds tombstones or expired entries that no other merge would reach.
  * - Range deletions have left garbage.

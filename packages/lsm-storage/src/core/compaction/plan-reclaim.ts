@@ -1,6 +1,7 @@
 /**
- * Plans the work that is too costly for ordinary overwrites: it frees what range deletions gave up, and all garbage when
- * disk space is short. The best yield comes first, and no plan begins with a file that the disk has no space for.
+ * Plans the work that is too costly for ordinary overwrites: it frees what range deletions gave up, and the garbage that a
+ * disk with little free space cannot afford. The best yield comes first, and no plan begins with a file that the disk has
+ * no space for.
  */
 
 import { bytesOf, filesOf, largestBytesOf, type RunOutline } from '../manifest/run-outline.ts';
@@ -8,13 +9,17 @@ import type { RunDescription, ValueFileDescription } from '../ports/manifest.ts'
 import { type CompactionPlan, type CompactionTerms, planOf, relocationOf, rewriteOf } from './compaction-plan.ts';
 import { type FileGarbage, garbageOf, passBytes, totalOf, upTo } from './plan-garbage.ts';
 
-/** The share of the live data that may stay as garbage. */
+/** The share of the live data that may stay as garbage of range deletions, and as any garbage on a full disk. */
 const AMPLE_SHARE = 0.05;
 export const SHORT_SHARE = 0.01;
 /** Garbage is deleted by ranges, overwritten, or unreferenced in value files. Each kind gets an equal part of the share. */
 const KINDS = 3;
 /** A relocation rewrites many keys, so it aims this far below its limit. */
 const MARGIN = 1 / 2;
+/** Overwrites go on, so their garbage is collected in smaller portions: the files are emptier if it waits longer. */
+const OVERWRITES_MARGIN = 3 / 4;
+/** A merge that rewrites fewer bytes than it reveals may begin at this share of the allowed garbage. */
+const WORTH_REVEALING = 1 / 8;
 /** Less is left to other compactions. */
 export const MIN_RECLAIMED_BYTES: number = 256 * 1024;
 /** Flushes and steps write no file of this many fragments. */
@@ -33,13 +38,42 @@ export function planReclaim(
   const overwritten = hiddenBytes + hiddenRunBytes;
   const live = bytesOf(runs) + valueBytes - garbage - deleted - overwritten;
   const limit = Math.max(MIN_RECLAIMED_BYTES, ((short ? SHORT_SHARE : AMPLE_SHARE) * live) / KINDS);
-  const collectable = short ? garbage : Math.min(garbage, droppedBytes);
+  const dropped = Math.min(garbage, droppedBytes);
+  const minAllowed = Math.max(MIN_RECLAIMED_BYTES, ((KINDS - 1) / KINDS) * SHORT_SHARE * live);
   const plan =
     (deleted > limit ? planDeleted(runs, terms) : undefined) ??
-    (short && overwritten > Math.max(limit, garbage) ? planOverwritten(runs, terms) : undefined) ??
-    (collectable > limit ? planRelocation(runs, files, collectable - MARGIN * limit, terms) : undefined) ??
+    (dropped > limit ? planRelocation(runs, files, dropped - MARGIN * limit, terms) : undefined) ??
+    (short ? planExcess(runs, files, { garbage, overwritten, minAllowed }, terms) : undefined) ??
     planSplit(runs, terms);
   return plan && { ...plan, optional: true, unhurried: !short };
+}
+
+interface Garbage {
+  /** Unreferenced in value files. */
+  readonly garbage: number;
+  readonly overwritten: number;
+  /** The bytes of both that stay even on a full disk. */
+  readonly minAllowed: number;
+}
+
+/**
+ * Garbage may take half of the space that would be spare without it. So the cost of an overwrite rises steadily as the
+ * disk fills, and nearly all garbage is gone before writes are refused.
+ */
+function planExcess(
+  runs: readonly RunOutline[],
+  files: readonly FileGarbage[],
+  { garbage, overwritten, minAllowed }: Garbage,
+  terms: CompactionTerms,
+): CompactionPlan | undefined {
+  const total = garbage + overwritten;
+  const allowed = Math.max(minAllowed, ((terms.spareBytes ?? 0) + total) / 2);
+  if (total <= allowed) return undefined;
+  const reveals = overwritten > Math.min(garbage, Math.max(bytesOf(runs), WORTH_REVEALING * allowed));
+  const merge = reveals ? planOverwritten(runs, terms) : undefined;
+  // If most garbage cannot be revealed, relocations would copy nearly full files again and again.
+  if (merge !== undefined || garbage <= allowed / 2) return merge;
+  return planRelocation(runs, files, Math.min(total - OVERWRITES_MARGIN * allowed, garbage - allowed / 4), terms);
 }
 
 /** Rewrites the file of which range tombstones delete the most for its size. */

@@ -13,7 +13,14 @@ import { ALL_KEYS, earlierEnd, endsAfter } from '../entries/key-ranges.ts';
 import type { KeyRange } from '../entries/versioned-entry.ts';
 import { bytesOf, filesOf, largestBytesOf, type RunOutline } from '../manifest/run-outline.ts';
 import type { RunDescription } from '../ports/manifest.ts';
-import { type CompactionPlan, inputFilesOf, mayShrink, overlaps, relocatedBytes } from './compaction-plan.ts';
+import {
+  type CompactionPlan,
+  inputFilesOf,
+  mayShrink,
+  overlaps,
+  plannedValueBytes,
+  relocatedBytes,
+} from './compaction-plan.ts';
 
 /** A window ends early when it has this many fragments for each newer run. */
 const FRAGMENTS_PER_NEWER_RUN = 3;
@@ -61,7 +68,7 @@ export function spaceNeeded(plan: CompactionPlan, runs: readonly RunOutline[], f
   const largest = largestBytesOf(files);
   const newer = plan.files === undefined ? runs.filter(({ number }) => plan.inputs.includes(number)).slice(0, -1) : [];
   const stepBytes = maxStepBytes(newer.length, fragmentBytes, largest) + peakCopiedBytes(newer);
-  return Math.min(bytesOf(files), stepBytes) + relocatedBytes(plan.relocate, files);
+  return Math.min(bytesOf(files), stepBytes) + plannedValueBytes(plan, runs);
 }
 
 /** The most that one step writes for the base, and for the files of newer runs that begin in its window. */

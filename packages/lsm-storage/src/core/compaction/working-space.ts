@@ -56,6 +56,11 @@ export function isSpaceShort(store: StoreFiles, memtableBytes: number, freeBytes
   return freeBytes < SHORT_SHARE * storeBytesOf(store) + SHORT_BYTES + SHORT_MEMTABLES * memtableBytes;
 }
 
+/** The free space that a store needs for its flushes and compactions. */
+export function neededBytesOf(store: StoreFiles, memtableBytes: number): number {
+  return 2 * memtableBytes + workingBytesOf(store, memtableBytes);
+}
+
 function relocationBytesOf({ runs, valueFiles }: StoreFiles): number {
   return Math.min(RELOCATED_SHARE * bytesOf(valueFiles), RELOCATED_PER_RUN_BYTE * bytesOf(runs));
 }

@@ -62,6 +62,8 @@ export class ReadQueue {
   };
   /** Counts the asynchronous lookups and iterators that are not background work, even if they need no disk read. */
   foregroundCalls = 0;
+  /** Counts the disk reads of these calls. */
+  foregroundReads = 0;
   readonly #limit: number;
   readonly #monotonicMs: () => number;
   readonly #requests: Lane = new Lane();
@@ -91,6 +93,7 @@ export class ReadQueue {
   /** Queues a read, which `begin` starts. */
   enqueue(begin: () => Promise<Uint8Array>, options: ReadOptions | undefined): Promise<Uint8Array> {
     const lane = options?.background === true ? this.#background : this.#requests;
+    if (lane === this.#requests) this.foregroundReads++;
     const deadlineMs = options?.deadlineMs ?? Infinity;
     if (deadlineMs < Infinity && lane.size >= MAX_WAITING && !lane.isWithinShare(options?.flow, MAX_WAITING)) {
       return Promise.reject(this.#dropped(`${MAX_WAITING} reads wait for the disk already`));

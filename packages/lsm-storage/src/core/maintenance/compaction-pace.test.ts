@@ -42,9 +42,13 @@ async function loaded(overrides: StoreOverrides = {}) {
 }
 
 /** Drops every tenth key, and ticks until the live values begin to move. */
-async function reclaiming(request: (store: Awaited<ReturnType<typeof loaded>>) => unknown, freeBytes = Infinity) {
+async function reclaiming(
+  request: (store: Awaited<ReturnType<typeof loaded>>) => unknown,
+  freeBytes = Infinity,
+  isCpuBusy = true,
+) {
   let free = Infinity;
-  const store = await loaded({ freeBytes: () => free });
+  const store = await loaded({ freeBytes: () => free, isCpuBusy: () => isCpuBusy });
   const starts = Array.from({ length: COUNT / 10 }, (_, i) => 10 * i);
   await store.engine.batch(starts.map((start) => ({ type: 'delete-range', from: key(start), to: key(start + 1) })));
   free = freeBytes;
@@ -69,7 +73,7 @@ describe('the pace of compactions', () => {
     await close();
   });
 
-  it('is low while the store serves reads, and full soon after they stop', async () => {
+  it('is low while reads keep the CPU busy, and full soon after they stop', async () => {
     const { engine, tick, close } = await reclaiming(({ engine }) => manyReads(engine));
     let mib = 0;
     for (let i = 0; i < 1000 / TICK_MS; i++) mib += await tick(() => manyReads(engine));
@@ -88,6 +92,14 @@ describe('the pace of compactions', () => {
     const { engine, tick, close } = await reclaiming(({ engine }) => engine.get(key(1)));
     let mib = 0;
     for (let i = 0; i < 1000 / TICK_MS; i++) mib += await tick(() => engine.get(key(1)));
+    expect(mib).toBeGreaterThan(12);
+    await close();
+  });
+
+  it('is high beside many reads from the cache, while the CPU has time to spare', async () => {
+    const { engine, tick, close } = await reclaiming(({ engine }) => manyReads(engine), Infinity, false);
+    let mib = 0;
+    for (let i = 0; i < 1000 / TICK_MS; i++) mib += await tick(() => manyReads(engine));
     expect(mib).toBeGreaterThan(12);
     await close();
   });

@@ -8,6 +8,7 @@ import { tierShape } from '../compaction/tiers.ts';
 import { storeBytesOf } from '../compaction/working-space.ts';
 import type { ReadQueue } from '../io/read-queue.ts';
 import { monotonicMsOf, type StorageClock } from '../ports/clock.ts';
+import type { StoragePorts } from '../ports/storage-ports.ts';
 import type { Store } from '../store/store.ts';
 import type { DiskBudget } from './disk-budget.ts';
 
@@ -21,14 +22,16 @@ const QUIET_BYTES_PER_SECOND = 64 * 1024 * 1024;
 const HALVING_REQUESTS_PER_SECOND = 10;
 /** The logged bytes that count as one request. The log holds compressed values. */
 const REQUEST_BYTES = 1024;
+/** A read from the cache needs no disk and little CPU. This many count as one request, unless the CPU is busy. */
+const CACHED_READS_PER_REQUEST = 100;
 /** Each written byte lets compactions read and write this many bytes, and one more for each run. */
 const BYTES_PER_WRITTEN_BYTE = 2;
 
-export interface CompactionPaceDependencies {
+export interface CompactionPaceDependencies extends Pick<StoragePorts, 'isCpuBusy'> {
   readonly store: Store;
   readonly clock: StorageClock;
   readonly log: Pick<CommitLog, 'bytesAppended'>;
-  readonly readQueue: Pick<ReadQueue, 'foregroundCalls'>;
+  readonly readQueue: Pick<ReadQueue, 'foregroundCalls' | 'foregroundReads'>;
   readonly budget: Pick<DiskBudget, 'isShort'>;
   /** True if a caller waits for the compaction, or writes soon will. */
   readonly isUrgent: () => boolean;
@@ -39,6 +42,7 @@ interface Sample {
   readonly atMs: number;
   readonly writtenBytes: number;
   readonly reads: number;
+  readonly diskReads: number;
 }
 
 export class CompactionPace {
@@ -67,9 +71,11 @@ export class CompactionPace {
   }
 
   #rateBetween(start: Sample, end: Sample): number {
-    const { store, budget } = this.#use;
+    const { store, budget, isCpuBusy } = this.#use;
     const writtenBytes = end.writtenBytes - start.writtenBytes;
-    const requests = end.reads - start.reads + writtenBytes / REQUEST_BYTES;
+    const reads = end.reads - start.reads;
+    const costlyReads = isCpuBusy?.() === true ? reads : Math.min(reads, end.diskReads - start.diskReads);
+    const requests = costlyReads + (reads - costlyReads) / CACHED_READS_PER_REQUEST + writtenBytes / REQUEST_BYTES;
     if (requests === 0 || budget.isShort) return Infinity;
     const seconds = Math.abs(end.atMs - start.atMs) / 1000;
     const writeRate = writtenBytes / seconds;
@@ -82,6 +88,7 @@ export class CompactionPace {
 
   #takeSample(): Sample {
     const { clock, log, readQueue } = this.#use;
-    return { atMs: monotonicMsOf(clock), writtenBytes: log.bytesAppended, reads: readQueue.foregroundCalls };
+    const { foregroundCalls: reads, foregroundReads: diskReads } = readQueue;
+    return { atMs: monotonicMsOf(clock), writtenBytes: log.bytesAppended, reads, diskReads };
   }
 }

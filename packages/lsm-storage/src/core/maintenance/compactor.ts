@@ -10,7 +10,7 @@ import {
 } from '../compaction/compaction-plan.ts';
 import { Expiry } from '../compaction/expiry.ts';
 import { fitted, pickCompaction, planFull, planRange, planTier } from '../compaction/pick-compaction.ts';
-import { MIN_RECLAIMED_BYTES } from '../compaction/plan-reclaim.ts';
+import { MIN_RECLAIMED_BYTES, SHORT_SHARE } from '../compaction/plan-reclaim.ts';
 import { isMostlyTombstones } from '../compaction/plan-tombstones.ts';
 import { whollyDeleted } from '../compaction/range-deleted.ts';
 import { MAX_RELOCATED_PER_FILE, spaceNeeded } from '../compaction/steps.ts';
@@ -56,7 +56,7 @@ export class Compactor {
   #isGivingWay = false;
   /** The monotonic time at which even an idle store last had no garbage of range deletions to collect. */
   #reclaimedAt: number;
-  readonly #expiry: Expiry = new Expiry();
+  readonly #expiry: Expiry;
   /** Oldest runs that keep their tombstones because no purge rule releases them. */
   readonly #heldTombstones: Set<number> = new Set();
 
@@ -65,6 +65,7 @@ export class Compactor {
     this.#options = options;
     this.runner = new PlanRunner(dependencies, options);
     this.estimates = new Estimates(dependencies.store, dependencies.reader, () => dependencies.budget.isShort);
+    this.#expiry = new Expiry(() => dependencies.budget.isShort);
     this.#reclaimedAt = monotonicMsOf(dependencies.clock);
   }
 
@@ -250,6 +251,7 @@ export class Compactor {
       overdue,
       quiet: activity === 'quiet',
       short: budget.isShort,
+      spareBytes: budget.spareBytes,
       pinnedUpTo,
       maxRelocatedPerFile: MAX_RELOCATED_PER_FILE,
       maxIdleBytes: this.#maxIdleBytes,
@@ -288,11 +290,16 @@ export class Compactor {
 
   /** Ignores damage, and leaves it to readers and compactions to report. */
   async #planExpired(): Promise<CompactionPlan | undefined> {
-    const { store, clock, reader } = this.#use;
+    const { store, clock, reader, budget } = this.#use;
+    if (this.expiresAt > clock.now()) return undefined;
+    // A rewrite frees nothing while a checkpoint or a reader keeps the files.
+    const spareBytes = budget.isShort && (await budget.pinnedUpTo()) === 0 ? budget.spareBytes : Infinity;
+    const allowedShare = Math.max(SHORT_SHARE, spareBytes / storeBytesOf(store));
+    const cancelled = (): boolean => this.#stopped || this.#delaysWrites();
     const version = store.current;
     version.retain();
     try {
-      const number = await this.#expiry.find(version.runs, clock.now(), reader);
+      const number = await this.#expiry.find(version.runs, { now: clock.now(), allowedShare, reader, cancelled });
       const at = store.runs.findIndex((run) => run.number === number);
       return at < 0 ? undefined : planOf(store.runs, at, at + 1, 'tombstones');
     } catch {

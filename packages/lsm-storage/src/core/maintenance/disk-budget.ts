@@ -1,12 +1,13 @@
 /** Tells compactions how much disk space they have, and how large their files may be. */
 
-import { fragmentBytesOf, isSpaceShort, workingBytesOf } from '../compaction/working-space.ts';
+import { fragmentBytesOf, isSpaceShort, neededBytesOf, workingBytesOf } from '../compaction/working-space.ts';
 import { CHECKPOINTS_DIRECTORY, highestFileNumber } from '../io/file-names.ts';
 import type { StoragePorts } from '../ports/storage-ports.ts';
 import type { Store } from '../store/store.ts';
 import type { Reserve } from './reserve.ts';
 
-export interface DiskBudgetDependencies extends Pick<StoragePorts, 'fileSystem' | 'freeBytes' | 'mayWriteFragments'> {
+export interface DiskBudgetDependencies
+  extends Pick<StoragePorts, 'fileSystem' | 'freeBytes' | 'neededBytes' | 'mayWriteFragments'> {
   readonly store: Store;
   readonly reserve: Reserve;
   readonly memtableBytes: number;
@@ -37,6 +38,14 @@ export class DiskBudget {
   get isShort(): boolean {
     const { store, reserve, memtableBytes } = this.#use;
     return reserve.isReleased || isSpaceShort(store, memtableBytes, this.#freeBytes());
+  }
+
+  /** The free space above the level at which work is refused; negative below it. `Infinity` unless space is short. */
+  get spareBytes(): number {
+    if (!this.isShort) return Infinity;
+    const { store, reserve, memtableBytes, neededBytes } = this.#use;
+    const freeBytes = reserve.isReleased ? 0 : this.#freeBytes();
+    return freeBytes - Math.max(neededBytesOf(store, memtableBytes), neededBytes?.() ?? 0);
   }
 
   get workingBytes(): number {

@@ -23,6 +23,7 @@ class Scene {
   readonly clock = new ManualClock();
   engine!: StorageEngine;
   mayWriteFragments = true;
+  neededBytes = 0;
   #capacity = 1e12;
   readonly #sizes = new Map<string, number>();
 
@@ -34,6 +35,7 @@ class Scene {
     this.engine = await openOn(this.disk, OPTIONS, {
       clock: this.clock,
       freeBytes: () => this.#capacity - this.bytes,
+      neededBytes: () => this.neededBytes,
       mayWriteFragments: () => this.mayWriteFragments,
       wrapFileSystem: () => this.#limited(),
     });
@@ -176,9 +178,80 @@ describe('the garbage of a few overwrites', () => {
     await scene.put(keys, (n) => (n % 10 === 0 ? sizeOf(n) : 0));
     await scene.pass(60);
     expect(scene.bytes).toBeGreaterThan(1.1 * 8.4 * MB);
-    scene.leaveFree(MB);
+    scene.leaveFree(0.6 * MB);
     await scene.pass(20);
     expect(scene.bytes).toBeLessThan(1.04 * 8.4 * MB);
+  });
+
+  it.each(MIXES.slice(0, 2))(
+    'stays while it fits, until the application needs the space: %s',
+    async (_name, keys, sizeOf) => {
+      await using scene = await filled(keys, sizeOf);
+      scene.leaveFree(4 * MB);
+      const { compactedBytes } = scene.engine.stats();
+      await scene.put(keys, (n) => (n % 25 === 0 ? sizeOf(n) : 0));
+      await scene.pass(20);
+      expect(scene.engine.stats().compactedBytes - compactedBytes).toBeLessThan(MB);
+      const { bytes } = scene;
+      scene.neededBytes = 4 * MB;
+      await scene.put(keys, (n) => (n % 25 === 1 ? sizeOf(n) : 0));
+      await scene.pass(20);
+      expect(scene.bytes).toBeLessThan(bytes);
+    },
+  );
+});
+
+describe('a few large values among many small ones on a full disk', () => {
+  const KEYS = 6000;
+  const TTL_MS = 3_600_000;
+  const large = (every: number): number[] => Array.from({ length: KEYS / every }, (_, i) => i * every + 7);
+  const SIZES: [name: string, every: number, largeBytes: number, smallBytes: number][] = [
+    ['in value files', 600, 300_000, 20],
+    ['a seventh of the store', 1000, 250_000, 1500],
+    ['in the runs', 10, 3500, 20],
+  ];
+
+  describe.each(SIZES)('%s', (_name, every, largeBytes, smallBytes) => {
+    const numbers = large(every);
+    const largeTotal = numbers.length * largeBytes;
+    const sizeOf = (n: number): number => (n % every === 7 ? largeBytes : smallBytes);
+    const each = (scene: Scene, write: (key: Uint8Array) => Promise<unknown>): Promise<unknown> =>
+      scene.clock.until(Promise.all(numbers.map((n) => write(keyOf(n)))));
+
+    async function expectFreed(scene: Scene, act: () => unknown): Promise<void> {
+      scene.leaveFree(0.6 * MB);
+      const { bytes } = scene;
+      await act();
+      await scene.pass(20);
+      expect(bytes - scene.bytes).toBeGreaterThan(largeTotal / 2);
+      expect(valueBytesOf(scene.engine)).toBe((KEYS - numbers.length) * smallBytes);
+    }
+
+    it('give their space back when they are deleted', async () => {
+      await using scene = await filled(KEYS, sizeOf);
+      await expectFreed(scene, () => each(scene, (key) => scene.engine.delete(key)));
+    });
+
+    it('give it back when they are replaced with empty values, beside many other writes', async () => {
+      await using scene = await filled(KEYS, sizeOf);
+      await expectFreed(scene, async () => {
+        const others = Array.from({ length: 2000 }, (_, n) => Uint8Array.of(n % PARTITIONS, 0, 255, n >>> 8, n));
+        await scene.engine.batch(others.map((key) => ({ type: 'put', key, value: new Uint8Array(0) })));
+        await each(scene, (key) => scene.engine.put(key, new Uint8Array(0)));
+      });
+    });
+
+    it('give it back when they expire, long after another value', async () => {
+      await using scene = await filled(KEYS, (n) => (n % every === 7 ? 0 : smallBytes));
+      const now = scene.clock.now();
+      await each(scene, (key) => scene.engine.put(key, new Uint8Array(largeBytes), { deadline: now + TTL_MS }));
+      await scene.engine.put(Uint8Array.of(255), Uint8Array.of(1), { deadline: now + 60_000 });
+      await scene.engine.flush();
+      await scene.engine.compact();
+      scene.clock.advance(TTL_MS - 20_000);
+      await scene.pass(15);
+      await expectFreed(scene, () => scene.pass(5));
+    });
   });
 });
 

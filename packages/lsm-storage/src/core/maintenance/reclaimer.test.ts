@@ -142,6 +142,21 @@ describe('deleted data', () => {
     await engine.close();
   });
 
+  it('leaves the log when a few large values among many small ones have expired', async () => {
+    const clock = new ManualClock();
+    const engine = await openOn(new CrashableFileSystem(), { durability: 'none' }, { clock });
+    for (let i = 0; i < 1000; i++) {
+      const isLarge = i % 250 === 7;
+      await engine.put(key(i), new Uint8Array(isLarge ? 1e6 : 20), { deadline: isLarge ? clock.now() + 5000 : 0 });
+    }
+    for (let second = 0; second < 20; second++) {
+      clock.advance(1000);
+      await isSettled(new Promise(() => undefined));
+    }
+    expect(engine.stats().segmentBytes).toBeLessThan(1000);
+    await engine.close();
+  });
+
   it('leaves the log when its deadline has passed', async () => {
     const disk = new CrashableFileSystem();
     const clock = new ManualClock();

@@ -3,11 +3,15 @@
  * much, and starts the compactions that a busy store defers.
  */
 
+import { isLarge } from '../compaction/overwrites.ts';
 import { SHORT_SHARE } from '../compaction/plan-reclaim.ts';
 import { DeletedParts } from '../compaction/range-deleted.ts';
+import { hashKey } from '../entries/key-hash.ts';
 import type { DiskReader } from '../io/read-queue.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { StorageClock } from '../ports/clock.ts';
+import { weightOf } from '../sorted-run/byte-sample.ts';
+import type { Run } from '../sorted-run/run.ts';
 import type { StoreVersion } from '../store/store-version.ts';
 import type { Store } from '../store/store.ts';
 import type { Activity, Compactor } from './compactor.ts';
@@ -69,7 +73,7 @@ export class Reclaimer {
   /** The flush count and the size of the active memtable at the last check. */
   #flushes = 0;
   #memtableBytes = 0;
-  /** Settles when the pending estimates of range deletions are done. */
+  /** Settles when the pending estimates of deletions are done. */
   #estimating: Promise<unknown> = Promise.resolve();
   /** The data that the range deletions of a memtable delete in the runs. */
   readonly #deleted: WeakMap<Memtable, DeletedParts> = new WeakMap();
@@ -123,11 +127,28 @@ export class Reclaimer {
     }
     this.#delays = 0;
     const version = store.current;
-    if (version.active.ranges.isEmpty) return this.#reclaim(pause, isDeleting, 0);
-    const measuring = version.heldDuring(this.#estimating.then(() => this.#measureRanges(version)));
+    const unsampled = this.#runsToSample(version, isDeleting);
+    if (version.active.ranges.isEmpty && unsampled.length === 0) return this.#reclaim(pause, isDeleting, 0);
+    const measure = async (): Promise<number> => {
+      // Readers and compactions report damage.
+      for (const run of unsampled)
+        await run.sampleByBytes(this.#use.reader, () => this.#stopped).catch(() => undefined);
+      return version.active.ranges.isEmpty ? 0 : this.#measureRanges(version);
+    };
+    const measuring = version.heldDuring(this.#estimating.then(measure));
     this.#estimating = measuring.then((bytes) => {
       if (!this.#stopped) this.#reclaim(pause, isDeleting, bytes);
     });
+  }
+
+  /** The runs without whose samples the memtable may seem to free too little. */
+  #runsToSample({ active, runs }: StoreVersion, isDeleting: boolean): Run[] {
+    const { compactor, budget } = this.#use;
+    const shrinkingWrites = (budget.isShort ? active.size : active.deletions) - active.rangeCount;
+    // Each step of a compaction changes a run, and its end causes another check.
+    if (shrinkingWrites === 0 || compactor.runner.plan !== undefined) return [];
+    const unsampled = runs.filter((run) => run.byteSample === undefined && isLarge(run));
+    return unsampled.length === 0 || this.#freesMuch(active, 0, isDeleting) ? [] : unsampled;
   }
 
   /** Returns the bytes that the active memtable's range deletions free in runs. Stops at enough for any flush. */
@@ -184,22 +205,32 @@ export class Reclaimer {
   /** True if a flush pays off, by the dead bytes in the log and the bytes that its deletions free in runs. */
   #freesMuch(memtable: Memtable, rangeBytes: number, isDeleting: boolean): boolean {
     const now = this.#use.clock.now();
-    if (memtable.deletions === 0 && memtable.earliestDeadline > now) return false;
+    const { isShort } = this.#use.budget;
+    const mayBeDead = memtable.deletions > 0 || memtable.earliestDeadline <= now;
+    if (!mayBeDead && !isShort) return false;
     const { runs } = this.#use.store.current;
     let entries = 0;
     let stored = 0;
     // While deletions continue, the memtable fills up, and that flush frees what was written and deleted in it.
     const deletions = memtable.deletions - (isDeleting ? memtable.recentKeyDeletions : 0);
-    let freed = rangeBytes + (isDeleting ? 0 : memtable.deadShare(now) * memtable.bytes);
+    let freed = rangeBytes + (isDeleting || !mayBeDead ? 0 : memtable.deadShare(now) * memtable.bytes);
     for (const { description } of runs) {
       entries += description.entries;
       stored += description.references.reduce((bytes, reference) => bytes + reference.bytes, description.bytes);
     }
-    // Assume that each deletion frees one average entry. This upper bound needs no lookups.
-    if (entries > 0) freed += Math.min(1, deletions / entries) * stored;
+    // The samples are too coarse for a few average entries, and the average says nothing about a few large ones.
+    const averageBytes = entries === 0 ? 0 : Math.min(1, deletions / entries) * stored;
+    freed += Math.max(averageBytes, shrunkBytes(memtable, runs));
     const minBytes = Math.max(MIN_FREED_BYTES, isDeleting ? BUSY_SHARE * this.#use.memtableBytes : 0);
-    const isThorough = rangeBytes >= minBytes || this.#use.budget.isShort;
+    const isThorough = rangeBytes >= minBytes || isShort;
     const share = isThorough ? SHORT_SHARE : LARGE_SHARE;
     return freed >= minBytes && freed >= Math.min(memtable.bytes, share * (stored + memtable.bytes));
   }
+}
+
+/** Estimates the bytes of the sampled runs that a memtable deletes, or replaces with much smaller values. */
+function shrunkBytes(memtable: Memtable, runs: readonly Run[]): number {
+  const sample = runs.flatMap((run) => run.byteSample ?? []);
+  const shrunk = weightOf(sample, ({ key, valueLength }) => memtable.shrinks(key, hashKey(key), valueLength));
+  return shrunk.runBytes + shrunk.valueBytes;
 }

@@ -30,8 +30,12 @@ export function groupIntoRuns<File extends { readonly description: RunDescriptio
   return runs;
 }
 
-/** `files` are all files of one run, in key order. */
-export function outlineOf(files: readonly RunDescription[]): RunOutline {
+/**
+ * `files` are all files of one run, in key order.
+ * @param previous an outline that has most of these files. Each fragment may point to every value file, so adding up all
+ *   references again at each step of a compaction would block the thread
+ */
+export function outlineOf(files: readonly RunDescription[], previous?: RunOutline): RunOutline {
   const first = files[0] as RunDescription;
   if (files.length === 1) return first;
   const deadlines = files.map((file) => file.earliestDeadline).filter((deadline) => deadline !== 0);
@@ -48,8 +52,21 @@ export function outlineOf(files: readonly RunDescription[]): RunOutline {
     smallestKey: first.smallestKey,
     largestKey: files.at(-1)?.largestKey,
     earliestDeadline: deadlines.length === 0 ? 0 : Math.min(...deadlines),
-    references: [...referencesByFile(files).values()].sort((left, right) => left.file - right.file),
+    references: referencesOf(files, previous).sort((left, right) => left.file - right.file),
   };
+}
+
+function referencesOf(files: readonly RunDescription[], previous: RunOutline | undefined): ValueReference[] {
+  if (previous?.files === undefined) return [...referencesByFile(files).values()];
+  const [before, now] = [new Set(previous.files), new Set(files)];
+  const removed = referencesByFile(previous.files.filter((file) => !now.has(file)));
+  const sums = referencesByFile([previous, ...files.filter((file) => !before.has(file))]);
+  for (const { file, values, bytes } of removed.values()) {
+    const sum = sums.get(file) as ValueReference;
+    if (sum.values === values) sums.delete(file);
+    else sums.set(file, { file, values: sum.values - values, bytes: sum.bytes - bytes });
+  }
+  return [...sums.values()];
 }
 
 /** Adds up the references to each value file. */

@@ -218,6 +218,42 @@ export class EntryArena {
     return packedValueAt(slab, start, start + (restLengthAt(slab, at) as number));
   }
 
+  /** The size of the stored value. 0 for a tombstone. */
+  valueLength(entry: number): number {
+    return restLengthAt(this.#slabOfEntry(entry), this.#at[entry] as number) ?? 0;
+  }
+
+  /** Returns up to `count` entries at even distances in the slabs, so a large entry is drawn more often than a small one. */
+  sampleByBytes(count: number): number[] {
+    const sizes = this.#slabs.map((slab) => (slab === this.#slab ? this.#used : slab.length));
+    const stride = sizes.reduce((sum, size) => sum + size, 0) / count;
+    const sample: number[] = [];
+    let position = stride / 2;
+    for (const [number, size] of sizes.entries()) {
+      for (; position < size; position += stride) {
+        const entry = this.#entryAround(number, position);
+        if (entry !== undefined) sample.push(entry);
+      }
+      position -= size;
+    }
+    return sample;
+  }
+
+  /** Returns `undefined` for a group's header and for the unused end of a slab. */
+  #entryAround(slab: number, position: number): number | undefined {
+    let [low, high] = [0, this.#count];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const order = (this.#slabOf[middle] as number) - slab || (this.#at[middle] as number) - position;
+      if (order > 0) high = middle;
+      else low = middle + 1;
+    }
+    const entry = low - 1;
+    if (entry < 0 || this.#slabOf[entry] !== slab) return undefined;
+    const end = restStartAt(this.#slabOfEntry(entry), this.#at[entry] as number) + this.valueLength(entry);
+    return position < end ? entry : undefined;
+  }
+
   /** A view of the exclusive end of a range, or `undefined` if it has no end. */
   rangeEnd(entry: number): Uint8Array | undefined {
     const slab = this.#slabOfEntry(entry);

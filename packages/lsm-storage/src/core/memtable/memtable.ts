@@ -63,6 +63,11 @@ export class Memtable {
     return this.#deletions;
   }
 
+  /** The number of range tombstones. */
+  get rangeCount(): number {
+    return this.#rangeCount;
+  }
+
   /** The number of `deletions` whose key already had an entry in this memtable. Those of a replayed log do not count. */
   get recentKeyDeletions(): number {
     return this.#recentKeyDeletions;
@@ -126,13 +131,16 @@ export class Memtable {
     }
   }
 
-  /** Estimates the share of entries, from 0 to 1, that a flush drops or writes without a value. */
+  /** Estimates the share of bytes, from 0 to 1, in entries that a flush drops or writes without a value. */
   deadShare(now: number): number {
-    const step = Math.max(1, this.size / SAMPLED_ENTRIES);
-    let sampled = 0;
-    let dead = 0;
-    for (let at = 0; at < this.size; at += step, sampled++) if (this.#isDead(Math.floor(at), now)) dead++;
-    return sampled === 0 ? 0 : dead / sampled;
+    const sample = this.entries.sampleByBytes(SAMPLED_ENTRIES);
+    return sample.length === 0 ? 0 : sample.filter((entry) => this.#isDead(entry, now)).length / sample.length;
+  }
+
+  /** True if the newest entry of the key deletes a value of this size, or replaces it with one of less than half. */
+  shrinks(key: Uint8Array, hash: number, valueLength: number): boolean {
+    const entry = this.find(key, hash, this.lastSequence);
+    return entry >= 0 && (this.isTombstone(entry) || 2 * this.entries.valueLength(entry) < valueLength);
   }
 
   /** Preallocates room for this many entries. */

@@ -21,6 +21,13 @@ export interface StoragePorts {
    */
   readonly freeBytes?: (() => number) | undefined;
   /**
+   * Returns the free bytes below which the application refuses work. The engine collects nearly all garbage before the
+   * free space falls that low. Default: what the engine itself needs.
+   */
+  readonly neededBytes?: (() => number) | undefined;
+  /** While this returns true, reads from the cache slow compactions down as much as reads from disk. Default: false. */
+  readonly isCpuBusy?: (() => boolean) | undefined;
+  /**
    * While this returns false, the engine does not begin to divide runs into fragments, so releases before 0.6.0 can still
    * open the store. A store that has fragments goes on writing them. Default: true.
    */

@@ -7,19 +7,20 @@ import { coversKey, mergeRanges } from '../entries/key-ranges.ts';
 import type { CursorStart, FoundEntry, KeyRange } from '../entries/versioned-entry.ts';
 import type { DiskReader, ReadFrom } from '../io/read-queue.ts';
 import { groupIntoRuns, outlineOf, type RunOutline } from '../manifest/run-outline.ts';
+import { type ByteSample, sampleByBytes } from './byte-sample.ts';
 import { FragmentsCursor } from './fragments-cursor.ts';
 import type { RunCursor } from './run-cursor.ts';
 import type { SampledKey } from './sample-keys.ts';
 import type { SortedRun } from './sorted-run.ts';
-
-const SAMPLED_FILES = 16;
 
 /** Groups files into runs, newest first. Reuses each of the `known` runs whose files are unchanged. */
 export function runsOf(files: readonly SortedRun[], known: readonly Run[] = []): Run[] {
   return groupIntoRuns(files).map((group) => {
     const isSame = (run: Run): boolean =>
       run.files.length === group.length && run.files.every((file, i) => file === group[i]);
-    return known.find(isSame) ?? new Run(group);
+    const { firstSequence } = (group[0] as SortedRun).description;
+    const previous = known.find((run) => run.description.firstSequence === firstSequence);
+    return previous !== undefined && isSame(previous) ? previous : new Run(group, previous?.description);
   });
 }
 
@@ -29,10 +30,15 @@ export class Run {
   readonly description: RunOutline;
   /** Its range tombstones, sorted and disjoint. They apply only to older runs. */
   readonly ranges: readonly KeyRange[];
+  #byteSample: ByteSample | undefined;
 
-  constructor(files: readonly SortedRun[]) {
+  /** `previous` is the same run before an edit of some of its files. */
+  constructor(files: readonly SortedRun[], previous?: RunOutline) {
     this.files = files;
-    this.description = outlineOf(files.map((file) => file.description));
+    this.description = outlineOf(
+      files.map((file) => file.description),
+      previous,
+    );
     this.ranges = mergeRanges(files.map((file) => file.ranges));
   }
 
@@ -57,13 +63,15 @@ export class Run {
     return this.files.slice(this.#indexFor(from), to === undefined ? undefined : this.#indexFor(to) + 1);
   }
 
-  /** Estimates the share of expired entries, from 0 to 1. */
-  async expiredShare(now: number, reader: DiskReader): Promise<number> {
-    let share = 0;
-    for (const [file, samples] of this.#spread(SAMPLED_FILES)) {
-      share += (samples / SAMPLED_FILES) * (await file.expiredShare(now, reader));
-    }
-    return share;
+  /** The result of {@link sampleByBytes}, once it has one. */
+  get byteSample(): ByteSample | undefined {
+    return this.#byteSample;
+  }
+
+  /** Reads the run only the first time. Resolves to `undefined` if it was cancelled. */
+  async sampleByBytes(reader: DiskReader, cancelled: () => boolean): Promise<ByteSample | undefined> {
+    const blocks = this.files.map((file) => file.blocks);
+    return (this.#byteSample ??= await sampleByBytes(this.description, blocks, reader, cancelled));
   }
 
   /** Draws keys from all parts of the run. Their weights add up to `count`. */

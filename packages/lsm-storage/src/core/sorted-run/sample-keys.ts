@@ -12,7 +12,7 @@ export interface SampledKey {
 }
 
 /** Multiples of the golden ratio vary the steps, so that they do not follow a pattern in the keys. */
-const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2;
+export const GOLDEN_RATIO: number = (1 + Math.sqrt(5)) / 2;
 
 /**
  * Yields the same keys in each call, in order, and may repeat one. The run must have entries. Blocks are read off the

@@ -30,9 +30,6 @@ import { type SampledKey, sampleKeys } from './sample-keys.ts';
 /** After this many consecutive positive answers, the filter counts as useless for now and is skipped. */
 const PASSES_BEFORE_SKIPPING = 1024;
 
-const SAMPLED_BLOCKS = 16;
-const SAMPLED_ENTRIES = 4;
-
 export interface RunDependencies extends Pick<StoragePorts, 'fileSystem' | 'manifest' | 'codec'> {
   readonly cache: BlockCache;
 }
@@ -136,23 +133,9 @@ export class SortedRun {
     return FILE_HEADER_BYTES + (await this.#blocks.bytesBefore(key, false, reader));
   }
 
-  /** Estimates the share of expired entries, from 0 to 1, from the first entries of a few blocks. */
-  async expiredShare(now: number, reader: DiskReader): Promise<number> {
-    let seen = 0;
-    let expired = 0;
-    for (let sample = 0; sample < SAMPLED_BLOCKS; sample++) {
-      const at = ((sample + 0.5) / SAMPLED_BLOCKS) * this.#blocks.pages;
-      const { index } = await this.#blocks.pageForScan(Math.floor(at), reader);
-      const key = index.separator(Math.floor((at % 1) * index.blocks));
-      const cursor = this.cursor({ key, inclusive: true, reverse: false });
-      if (cursor.needsData) await cursor.supply(reader);
-      for (let entry = 0; entry < SAMPLED_ENTRIES && cursor.current !== undefined; entry++, seen++) {
-        const { deadline, value } = cursor.current;
-        if (value !== undefined && deadline !== 0 && deadline <= now) expired++;
-        cursor.advance();
-      }
-    }
-    return seen === 0 ? 0 : expired / seen;
+  /** For `sampleByBytes`, which reads across the files of a run. */
+  get blocks(): RunBlocks {
+    return this.#blocks;
   }
 
   /** The run must have entries. */
