@@ -167,14 +167,15 @@ export function describeSlowest(times, count) {
 }
 
 /**
- * @param {Record<string, number>} longTests by file
+ * @param {number} longFiles how many files were left out whole
+ * @param {Record<string, number>} longTests of the other files
  * @returns {string[]}
  */
-export function describeLeftOut(longTests) {
+export function describeLeftOut(longFiles, longTests) {
   const count = Object.values(longTests).reduce((sum, each) => sum + each, 0);
   return [
-    `left out ${count} long tests: most that start processes, browsers, packaging, upgrades, long simulations and planted bugs`,
-    'to run them, as CI does: npm test -- --long',
+    `left out ${longFiles} slow test files and ${count} further tests: most real processes, browsers, packaging, upgrades and planted bugs`,
+    'CI runs them, except those of the soak, with: npm test -- --long',
   ];
 }
 

@@ -9,7 +9,19 @@ import { root } from './places.mjs';
  * @returns {string[]} the files that give the tag to a test, relative to the folder
  */
 export function listTaggedFiles(folder, tag) {
-  const pattern = new RegExp(`tags: .*'${tag}'|@module-tag\\s${tag}`);
+  return listMatching(folder, new RegExp(`tags: .*'${tag}'|@module-tag\\s${tag}`));
+}
+
+/**
+ * @param {string} folder of a project
+ * @returns {string[]} the files whose module tag leaves all their tests out of the quick run, relative to the folder
+ */
+export function listLongFiles(folder) {
+  return listMatching(folder, /^\/\/ @module-tag (thorough|soak)$/m);
+}
+
+/** @param {string} folder @param {RegExp} pattern */
+function listMatching(folder, pattern) {
   return readdirSync(join(root, folder, 'src'), { recursive: true, encoding: 'utf8' })
     .map((file) => `src/${file}`)
     .filter((file) => /\.test\.tsx?$/.test(file) && pattern.test(readFileSync(join(root, folder, file), 'utf8')));

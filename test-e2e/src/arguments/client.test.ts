@@ -30,7 +30,9 @@ function throwFailure(outcomes: sdk.Outcome<unknown>[]): void {
   for (const outcome of outcomes) if (outcome?.ok === false) throw outcome.error;
 }
 
-it('each call of the client accepts an argument of another type, or throws a KvError', async () => {
+it('each call of the client accepts an argument of another type, or throws a KvError', {
+  tags: 'thorough',
+}, async () => {
   await using kv = await openKv({ nodes: 2, timeoutMs: 60_000 });
   await kv.keyspaces.create('strong', { mode: 'strong', changesKeptMs: 3_600_000 });
   await kv.keyspaces.create('siblings', { conflict: 'siblings' });

@@ -26,7 +26,9 @@ const shared = {
   mail: { enqueue: ['job', { id: 'a', delayMs: 0, replace: false }], get: ['a'], cancel: ['a'] },
 };
 
-it('each call of a database accepts an argument of another type, or throws an error with a code', async () => {
+it('each call of a database accepts an argument of another type, or throws an error with a code', {
+  tags: 'thorough',
+}, async () => {
   await using kv = await openKv({ timeoutMs: 60_000 });
   await using db = await openDatabase(kv, 'app', {
     users: collection(User, { unique: { byName: 'name' } }),

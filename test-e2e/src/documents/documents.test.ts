@@ -20,11 +20,11 @@ const guides = readdirSync(join(workspace, 'docs/guides'))
   .filter(hasPrograms);
 
 for (const document of ['README.md', 'packages/client-sdk/README.md', ...guides]) {
-  describe(document, async () => {
+  describe(document, document === 'README.md' ? {} : { tags: 'thorough' }, async () => {
     await import(join(workspace, document));
     testShellExamples(document);
   });
 }
 
 // This guide has no programs.
-describe('docs/guides/command-line.md', () => testShellExamples('docs/guides/command-line.md'));
+describe('docs/guides/command-line.md', { tags: 'thorough' }, () => testShellExamples('docs/guides/command-line.md'));

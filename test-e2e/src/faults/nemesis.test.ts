@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { SeededRandom } from '@kv/simulation';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { FaultyCluster } from './cluster/faulty-cluster.ts';

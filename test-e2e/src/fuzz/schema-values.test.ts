@@ -32,7 +32,7 @@ it.each<[string, Schema]>([
   ['an array of some', { type: 'array', minItems: 1, maxItems: 3, items: { $ref: '#/components/schemas/Named' } }],
   ['a nullable one', { type: ['null', 'string'] }],
   ['anything', {}],
-])('values of %s fit its schema', (_what, schema) => {
+])('values of %s fit its schema', { tags: 'thorough' }, (_what, schema) => {
   const pointed = JSON.parse(JSON.stringify(schema).replaceAll('"#/', '"here#/')) as object;
   const validate = ajv.compile(pointed);
   fc.assert(

@@ -1,4 +1,5 @@
 /** Data folders that earlier releases wrote open whole: `testdata/stored-data/<commit>`. */
+// @module-tag thorough
 import { cp, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -14,21 +15,14 @@ const commits = (await readdir(samples, { withFileTypes: true })).flatMap((entry
   entry.isDirectory() ? [entry.name] : [],
 );
 
-/** The sample of release 0.1.0. */
-const oldestRelease = '527d3e9';
 /** These samples are of commits between two releases. */
 const unreleased = ['2403dd3', '4e3c795', 'c5f790e'];
 
 const title = 'opens what a cluster of %s stored';
-it.each([oldestRelease])(title, expectSampleOpens);
-it.each(commits.filter((commit) => ![oldestRelease, ...unreleased].includes(commit)))(
-  title,
-  { tags: 'thorough' },
-  expectSampleOpens,
-);
+it.each(commits.filter((commit) => !unreleased.includes(commit)))(title, expectSampleOpens);
 it.each(unreleased)(title, { tags: 'soak' }, expectSampleOpens);
 
-it('release 0.6.0 opens what a cluster of this release stored', { tags: 'thorough' }, async () => {
+it('release 0.6.0 opens what a cluster of this release stored', async () => {
   await using folder = await makeTemporaryFolder();
   const data = join(folder.path, 'data');
   await writeSample(presentProgram, data);

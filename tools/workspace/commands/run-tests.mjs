@@ -22,7 +22,7 @@ import {
 } from '../results.mjs';
 import { saveResults } from '../saved-results.mjs';
 import { planParts, runParts } from '../schedule.mjs';
-import { listTaggedFiles } from '../tagged-files.mjs';
+import { listLongFiles, listTaggedFiles } from '../tagged-files.mjs';
 import { runTool } from '../tools.mjs';
 import { bundlePackages } from './bundle-packages.mjs';
 
@@ -63,7 +63,7 @@ export async function main(argv) {
   const tests = await runParts(parts, async (part) => {
     // These tests write Nx's graph of projects, which lint reads.
     if (part.name === 'workspace') await rules;
-    return show(`tests of ${part.name}`, () => runTests(part, isBuilt, isLongOnly));
+    return show(`tests of ${part.name}`, () => runTests(part, isBuilt, selection));
   });
   // The quick run has counted the build.
   const builds = isLongOnly ? { ...built, passed: 0 } : built;
@@ -125,16 +125,19 @@ async function checkWith(name, tool, argv, options) {
 /**
  * @param {import('../schedule.mjs').Part} part
  * @param {boolean} isBuilt true if the tests can use the built files and the bundles
- * @param {boolean} isLongOnly
+ * @param {Selection} selection
  * @returns {Promise<TestResults>}
  */
-async function runTests({ name, folder, filter, isBackground }, isBuilt, isLongOnly) {
+async function runTests({ name, folder, filter, isBackground }, isBuilt, selection) {
+  const isLongOnly = selection === 'long';
   const label = isLongOnly ? `long-${name}` : name;
   const [reportFile, timesFile] = [join(scratch, `test-${label}.json`), join(scratch, `times-${label}.json`)];
   for (const file of [reportFile, timesFile]) rmSync(file, { force: true });
   const options = ['run', '--allowOnly=false', '--passWithNoTests=false', '--maxWorkers=1'];
   if (isBuilt) options.push('--mode=built');
   if (isLongOnly) options.push('--tagsFilter=thorough');
+  // Vitest would import these files only to skip them.
+  if (selection === 'quick') options.push(...listLongFiles(folder).map((file) => `--exclude=${file}`));
   if (isBackground) options.push(`--testTimeout=${backgroundTestMs}`, `--hookTimeout=${backgroundTestMs}`);
   const reporters = ['default', 'json', join(root, 'tools/workspace/file-times.mjs')].map(
     (each) => `--reporter=${each}`,
@@ -170,8 +173,11 @@ function report(selection, total, tests) {
   const longTests = Object.fromEntries(tests.flatMap((results) => Object.entries(results.longTests)));
   saveResults(selection, { ...total, longTests });
   const times = tests.flatMap((results) => results.times);
+  const longFiles = listProjects().flatMap(({ folder }) => listLongFiles(folder)).length;
   const remarks =
-    selection === 'quick' ? [...describeSlowest(times, 5), ...describeLeftOut(longTests)] : describeSlowest(times, 20);
+    selection === 'quick'
+      ? [...describeSlowest(times, 5), ...describeLeftOut(longFiles, longTests)]
+      : describeSlowest(times, 20);
   const warnings = tests.flatMap((results) => results.warnings);
   for (const line of [...remarks, ...warnings, ...describeResults(total)]) progress.line(line);
   return total.failures.length === 0 ? 0 : 1;

@@ -71,7 +71,7 @@ function tally(outcomes: Iterable<string>): Map<string, number> {
 }
 
 describe('hostile bytes', () => {
-  it('damaged frames of every type: 600 cases each', () => {
+  it('damaged frames of every type: 600 cases each', { tags: 'thorough' }, () => {
     const random = seeded(1);
     const outcomes: string[] = [];
     for (const arbitrary of Object.values(messages) as Arbitrary<Message>[]) {
@@ -91,7 +91,7 @@ describe('hostile bytes', () => {
     expect(counts.get('FRAME_TOO_LARGE')).toBeGreaterThan(10);
   });
 
-  it('random bytes behind a fitting length and any type: 20,000 cases', () => {
+  it('random bytes behind a fitting length and any type: 20,000 cases', { tags: 'thorough' }, () => {
     const random = seeded(2);
     const outcomes: string[] = [];
     const sound = encodeFrame(plain, { type: 'topology-request' });

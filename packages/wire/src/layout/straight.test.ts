@@ -103,7 +103,7 @@ describe.each(cases)('%s', (_, { specification, codec }, values) => {
     fc.assert(fc.property(values, check), options);
   });
 
-  it('is refused alike where a part of it is odd', () => {
+  it('is refused alike where a part of it is odd', { tags: 'thorough' }, () => {
     const check = (value: unknown, picks: readonly number[], oddity: unknown): void => {
       const odd = spoilt(value, picks, oddity);
       deepStrictEqual(bytesBy(codec, odd), bytesBy(specification, odd));
@@ -112,7 +112,7 @@ describe.each(cases)('%s', (_, { specification, codec }, values) => {
     fc.assert(fc.property(values, picks, fc.constantFrom(...oddities), check), { ...options, numRuns: 200 });
   });
 
-  it('is read or refused alike where its bytes are cut or changed', () => {
+  it('is read or refused alike where its bytes are cut or changed', { tags: 'thorough' }, () => {
     const check = (value: unknown, place: number, byte: number): void => {
       const bytes = bytesBy(specification, value) as Uint8Array;
       const at = place % bytes.length;

@@ -54,7 +54,9 @@ const sets = fc.array(step, { minLength: 2, maxLength: 20 }).map((steps) => {
 });
 
 describe('a record of siblings', () => {
-  it('comes back as it was stored; equal sets are equal bytes, and different ones never look equal', () => {
+  it('comes back as it was stored; equal sets are equal bytes, and different ones never look equal', {
+    tags: 'thorough',
+  }, () => {
     fc.assert(
       fc.property(sets, ([a, b]) => {
         const records = [a, b].map(encodeSiblings);

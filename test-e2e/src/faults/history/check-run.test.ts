@@ -2,6 +2,7 @@
  * The whole way from the SDK's calls to the verdict: a keyspace that behaves is found to, and one that breaks a promise
  * is found out by the check of that promise.
  */
+// @module-tag thorough
 import { type Entry, KvError, type Receipt, type SetOptions, type WriteResult } from '@kv/client-sdk';
 import { formatVersion, parseVersion } from '@kv/quorum';
 import fc from 'fast-check';

@@ -127,7 +127,9 @@ describe('a front', () => {
     await inside.until(upgrade.length + hello('node').length);
   });
 
-  it('lets bytes arrive late and in order, and stops a sender that sends far too much into a cut', async () => {
+  it('lets bytes arrive late and in order, and stops a sender that sends far too much into a cut', {
+    tags: 'thorough',
+  }, async () => {
     const { outside, inside } = await connectAs(plain);
     links.set([[clients, 'node-1']], { type: 'delay', ms: 40 });
     const began = performance.now();
