@@ -40,9 +40,11 @@ const bundle = await rolldown({
     client: 'packages/client-sdk/src/node/index.ts',
     ...Object.fromEntries(present.map(([name, entry]) => [name, entry])),
   },
-  external: (id) => !/^(@kv\/|[./])/.test(id),
+  external: (id) => !/^(@kv\/|@oxc-project\/runtime\/|[./])/.test(id),
   resolve: { conditionNames: ['@kv/source', 'node', 'import', 'default'] },
   platform: 'node',
+  // Node 20 does not know `using`.
+  transform: { target: 'node20' },
   cwd: source,
   tsconfig: false,
 });
