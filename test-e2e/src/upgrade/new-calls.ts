@@ -26,7 +26,13 @@ export async function expectNewCallsWork(client: KvClient): Promise<void> {
 /** For a keyspace that was just restored, which delays its locks. */
 export async function expectCallsWithoutLocksWork(client: KvClient): Promise<void> {
   const strong = client.keyspace('strong');
-  expect((await strong.scanPage({ order: 'descending', limit: 1 })).entries).toHaveLength(1);
+  const last = { order: 'descending', limit: 1 } as const;
+  let page = await strong.scanPage(last);
+  // A busy node ends a page when its time is over, even without entries.
+  while (page.entries.length === 0 && page.cursor !== undefined) {
+    page = await strong.scanPage({ ...last, cursor: page.cursor });
+  }
+  expect(page.entries).toHaveLength(1);
   for await (const entry of client.keyspace().watch('a')) {
     expect(entry.found).toBe(false);
     break;
