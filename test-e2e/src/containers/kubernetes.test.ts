@@ -70,6 +70,9 @@ describe.skipIf(whyNot !== undefined)(`deploy/kubernetes${whyNot ? ` (${whyNot})
     );
     const namespace = () => ask('/api/v1/namespaces/default');
     await vi.waitFor(async () => expect(await namespace()).toMatchObject({ kind: 'Namespace' }), { interval: 250 });
+    // The controller manager exits if the API server is not ready within ten seconds.
+    const readiness = () => ask('/readyz', '--output', '/dev/null', '--write-out', '%{http_code}');
+    await vi.waitFor(async () => expect(await readiness()).toBe(200), { interval: 250 });
   });
 
   afterAll(async () => {
@@ -296,7 +299,7 @@ describe.skipIf(whyNot !== undefined)(`deploy/kubernetes${whyNot ? ` (${whyNot})
   );
 
   const lacking = ['kubectl', 'kube-controller-manager'].filter(isMissing);
-  const title = `a change of the pods waits for one that is not ready${lacking.map((name) => ` (needs ${name})`).join('')}`;
+  const title = `a change of the pods waits for one that is not ready, and evicts no new one${lacking.map((name) => ` (needs ${name})`).join('')}`;
   it.skipIf(lacking.length > 0)(title, async () => {
     const configuration = await writeKubeconfig('rolled');
     const type = await operatorIn('rolled');
@@ -343,5 +346,27 @@ describe.skipIf(whyNot !== undefined)(`deploy/kubernetes${whyNot ? ` (${whyNot})
       for (const pod of await changed()) await report(pod, 'True');
     }
     expect((await rolling).stdout).toContain('all pods are up to date and ready');
+
+    // This kubectl lets a new pod replace kv-0 between the script's list and its first eviction.
+    const replaceFirst = `#!/bin/sh
+PATH=\${PATH#*:}
+if [ "$1" = create ] && [ ! -e "$0.uid" ]; then
+  kubectl delete pod kv-0 < /dev/null
+  until kubectl get pod kv-0 --output 'jsonpath={.metadata.uid}' > "$0.uid"; do sleep 0.1; done
+fi > /dev/null 2>&1
+exec kubectl "$@"`;
+    const late = join(folder.path, 'late');
+    await mkdir(late);
+    await writeFile(join(late, 'kubectl'), replaceFirst, { mode: 0o755 });
+    await type('kubectl', 'set', 'env', 'statefulset/kv', 'KV_DRAIN=12s');
+    const again = type('sh', '-c', `PATH=${late}:$PATH exec sh deploy/kubernetes/roll.sh`);
+    said = '';
+    again.child.stdout?.on('data', (part) => (said += String(part)));
+    servers.push(again.child);
+    again.catch(() => undefined);
+    await vi.waitFor(() => expect(said).toContain('kv-0 (not ready)'), patiently);
+    expect(await ask(`${path}/kv-0`)).toMatchObject({
+      metadata: { uid: await readFile(join(late, 'kubectl.uid'), 'utf8') },
+    });
   });
 });
