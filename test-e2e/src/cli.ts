@@ -1,10 +1,11 @@
-/** `npm run e2e -- kill`, `faults`, `fuzz`, `slow`, `elastic`, `centres`, `autoscaling` or `unattended`: the long form of the end-to-end tests, with their figures; `sample`: data for one. */
+/** `npm run e2e -- kill`, `faults`, `fuzz`, `slow`, `elastic`, `centres`, `autoscaling`, `unattended` or `kubernetes`: the long form of the end-to-end tests, with their figures; `sample`: data for one. */
 import { autoscalingCommand } from './autoscaling/command.ts';
 import { centresCommand } from './centres/command.ts';
 import { elasticCommand } from './elastic/command.ts';
 import { faultsCommand } from './faults/command.ts';
 import { fuzzCommand } from './fuzz/command.ts';
 import { killCommand } from './kill/command.ts';
+import { kubernetesCommand } from './kubernetes/command.ts';
 import { mirrorCommand } from './mirror/command.ts';
 import { slowCommand } from './slow-clients/command.ts';
 import { sampleCommand } from './stored-data/command.ts';
@@ -20,6 +21,7 @@ const commands: Readonly<Record<string, (args: readonly string[]) => Promise<num
   centres: centresCommand,
   autoscaling: autoscalingCommand,
   unattended: unattendedCommand,
+  kubernetes: kubernetesCommand,
   sample: sampleCommand,
 };
 const usage = [
@@ -32,6 +34,7 @@ const usage = [
   '       npm run e2e -- centres [--quick]',
   '       npm run e2e -- autoscaling [--quick]',
   '       npm run e2e -- unattended [--port N]',
+  '       npm run e2e -- kubernetes [--programs <folder for downloads>]',
   '       npm run e2e -- sample --program <main.js of a release> [--backup <its kv.js>] --to <folder>',
   '       npm run e2e -- sample --application <version of a release> --to <folder>',
 ].join('\n');

@@ -11,8 +11,8 @@ export interface Image {
   /** `UID:GID` */
   readonly user: string;
   readonly folder: string;
-  /** `NAME=VALUE` */
-  readonly variable: string;
+  /** Each is `NAME=VALUE`. */
+  readonly variables: readonly string[];
   readonly entrypoint: readonly string[];
   readonly command: readonly string[];
 }
@@ -35,7 +35,7 @@ export function readImage(dockerfile: string): Image {
   return {
     user: argumentOf('USER'),
     folder: argumentOf('WORKDIR'),
-    variable: argumentOf('ENV'),
+    variables: stage.match(/(?<=^ENV ).*/gm) ?? [],
     entrypoint: wordsOf('ENTRYPOINT'),
     command: wordsOf('CMD'),
   };
@@ -55,7 +55,7 @@ export interface ContainerOptions {
 
 /** Starts the command in a container, to be put behind what enters its network. Needs root. */
 export function inContainer(
-  { user, folder, variable }: Image,
+  { user, folder, variables }: Image,
   { mounts, hostname = 'container' }: ContainerOptions,
   command: readonly string[],
 ): string[] {
@@ -73,7 +73,7 @@ export function inContainer(
     ]),
     'ln -s ../kv/dist/cli/kv.cjs opt/bin/kv',
     'mount -o remount,ro .',
-    `exec chroot --userspec=${user} . env --chdir=${folder} ${variable} PATH=/opt/bin:/opt/node:/usr/bin "$@"`,
+    `exec chroot --userspec=${user} . env --chdir=${folder} ${variables.join(' ')} PATH=/opt/bin:/opt/node:/usr/bin "$@"`,
   ];
   return ['unshare', '--mount', '--uts', 'sh', '-c', script.join('\n'), 'sh', ...command];
 }

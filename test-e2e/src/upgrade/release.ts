@@ -25,7 +25,7 @@ export interface Release {
 
 function commandScript(version: string): string {
   const words = version === '0.2.0' ? 'process.argv[2], process.argv.slice(3)' : 'process.argv.slice(2)';
-  return `import { main } from './setup.js';\nprocess.exitCode = await main(${words}, 'kv');\n`;
+  return `#!/usr/bin/env node\nimport { main } from './setup.js';\nprocess.exitCode = await main(${words}, 'kv');\n`;
 }
 
 /** The archive is in `src`, also if this module runs from `dist`. */

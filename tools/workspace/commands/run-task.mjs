@@ -198,6 +198,7 @@ const longTests = [
   'test-e2e centres',
   'test-e2e autoscaling',
   'test-e2e unattended',
+  'test-e2e kubernetes',
 ];
 
 /**
