@@ -19,6 +19,9 @@ export const caughtUpForEver: PlantedBug = {
   wrong: 'stays caught up through a pause or a partition',
   strategies: (defaults) => ({
     ...defaults,
-    caughtUp: (parts) => defaultStrategies.caughtUp({ ...parts, membership: { contact: { isLost: false } } }),
+    caughtUp: (parts) => {
+      Object.defineProperty(parts.membership.contact, 'isLost', { value: false });
+      return defaultStrategies.caughtUp(parts);
+    },
   }),
 };

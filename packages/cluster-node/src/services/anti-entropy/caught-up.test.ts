@@ -169,6 +169,7 @@ it('a founder does not wait for the others to start, and a late one fetches what
     expect(await msUntilCaughtUp(member)).toBeLessThan(4000);
   }
   await writeKeys(a);
+  await cluster.elapse(5000);
   (await cluster.open(c, { create: true })).start();
   await msUntilCaughtUp(c);
   await expectOwnKeys(c);

@@ -5,6 +5,7 @@
  * has caught up once each of its ranges has been compared with every live owner after that time. Later writes do not
  * count, so the result then stays true. A member that replaces another must first receive the lost replicas.
  */
+import type { MemberView } from '@kv/gossip';
 import { type MovingRange, vacant } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import type { StateOf } from '../../base/member-state.ts';
@@ -25,7 +26,10 @@ interface Comparisons {
 
 interface CaughtUpParts extends Uses<'clock' | 'identity' | 'ready' | 'self'> {
   readonly health: { readonly hasSteppedBack: boolean };
-  readonly membership: { readonly contact: { readonly isLost: boolean } };
+  readonly membership: {
+    readonly contact: { readonly isLost: boolean };
+    viewOf(member: string): MemberView | undefined;
+  };
   readonly repairer: Comparisons;
   readonly stateOf: StateOf;
   readonly topology: () => PlacedTopology;
@@ -38,6 +42,8 @@ type Phase = 'not-serving' | 'cut-off' | 'restoring' | 'serving';
 const aloneMs = 60_000;
 /** After a partition, gossip needs a few rounds to show which of the members that seemed down are alive. */
 const rediscoveryMs = 3000;
+/** A founder is late if another one has been running for more heartbeats than this. One takes a second. */
+const maxFoundingHeartbeats = 5;
 
 export class CaughtUp {
   readonly #parts: CaughtUpParts;
@@ -60,12 +66,14 @@ export class CaughtUp {
     const { clock, repairer } = this.#parts;
     const phase = this.#phaseNow();
     if (phase !== this.#phase) {
-      this.#since = clock.monotonicMs();
+      if (phase !== 'serving' || !this.#foundsWithPeers()) {
+        this.#since = clock.monotonicMs();
+        repairer.compareAgain();
+      }
       if (this.#phase === 'cut-off' && this.#hasHadContact) this.#rediscoveredAt = this.#since + rediscoveryMs;
       this.#phase = phase;
       this.#hasCaughtUp = false;
       this.#hasHadContact ||= phase === 'serving' || phase === 'restoring';
-      repairer.compareAgain();
     }
     // In the other phases, an owner that returns must make the result false again.
     if (phase === 'serving') this.#hasCaughtUp ||= this.isTrue;
@@ -106,6 +114,17 @@ export class CaughtUp {
     if (!ready() || health.hasSteppedBack) return 'not-serving';
     if (membership.contact.isLost) return 'cut-off';
     return this.isRestoring ? 'restoring' : 'serving';
+  }
+
+  /** True if this member and its peers have just started for the first time, so that it has not been away. */
+  #foundsWithPeers(): boolean {
+    const { identity, membership, repairer } = this.#parts;
+    const hasJustStarted = (peer: string): boolean => {
+      const view = membership.viewOf(peer);
+      return view?.generation === 1 && view.heartbeat <= maxFoundingHeartbeats;
+    };
+    const isFirstContact = identity.generation === 1 && this.#phase === 'not-serving' && !this.#hasHadContact;
+    return isFirstContact && [...repairer.peers].every(hasJustStarted);
   }
 
   #holdsNothingShared(): boolean {
