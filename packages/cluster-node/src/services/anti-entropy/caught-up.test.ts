@@ -1,4 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
+import { StorageError } from '@kv/lsm-storage/core';
 import { decodeFrame } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
 import { TestCluster, type TestClusterSettings } from '../../testing/test-cluster.ts';
@@ -122,6 +123,23 @@ describe('a member that was out of contact', () => {
     await cluster.elapseUntil(() => isDownAt(a, c));
     for (const other of othersOf(c)) cluster.join(c, other);
     expect(await msUntilCaughtUp(c, [a, b])).toBeLessThan(7000);
+  });
+
+  it('does not wait for an owner whose full disk refuses its writes, but that owner stays behind', async () => {
+    const [a, b, full] = await start();
+    full.disk.observe(({ operation }) => {
+      if (operation === 'write' || operation === 'create') throw new StorageError('DISK_FULL', 'no space');
+      return undefined;
+    });
+    await writeKeys(a);
+    for (const member of [a, b]) isolate(member);
+    await cluster.elapse(7000);
+    expect([a, b].map(isCaughtUp)).toEqual([false, false]);
+    cluster.heal();
+    await cluster.elapse(10_000);
+    expect([a, b, full].map(isCaughtUp)).toEqual([true, true, false]);
+    full.disk.observe(undefined);
+    await msUntilCaughtUp(full, [a, b]);
   });
 
   it('does not wait for later writes', async () => {

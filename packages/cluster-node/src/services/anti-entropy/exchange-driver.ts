@@ -115,9 +115,11 @@ export async function compareRange(
   }
 }
 
+/** Which owners now have every write that the other had before the exchange. `here`: the peer did not take all of ours. */
+export type Repaired = 'both' | 'here' | 'unknown';
+
 /**
- * Compares the range with another owner, and repairs the differences. Returns true if both now have every write made
- * before the call.
+ * Compares the range with another owner, and repairs the differences.
  * @param background false if requests wait for the result. Otherwise both nodes schedule their steps as background work
  * @throws StorageError if the local keys that it must list are damaged
  */
@@ -126,35 +128,36 @@ export async function repairWith(
   range: Range,
   peer: string,
   background = true,
-): Promise<boolean> {
+): Promise<Repaired> {
   const { counters, handshake, peers, records, scheduler, self, strategies, topology, trees, watermarks } = parts;
   const { partitions } = topology().state;
-  let isRepaired = true;
+  const failed = { send: false, take: false };
   const recordKeyOf = (key: Uint8Array): PlannedKey => ({ ...range, key, epoch: topology().epoch });
-  const send = (key: Uint8Array): Promise<boolean> => {
+  const send = async (key: Uint8Array): Promise<void> => {
     counters.exchangeRepairsSent += 1;
     const recordKey = recordKeyOf(key);
-    return records.copy(recordKey, self, peer, watermarks.of(recordKey).watermark, background);
+    if (!(await records.copy(recordKey, self, peer, watermarks.of(recordKey).watermark, background)))
+      failed.send = true;
   };
-  const take = (key: Uint8Array, theirWatermark: Stamp): Promise<boolean> => {
+  const take = async (key: Uint8Array, theirWatermark: Stamp): Promise<boolean> => {
     counters.exchangeRepairsFetched += 1;
-    return records.copy(recordKeyOf(key), peer, self, theirWatermark, background);
+    const isTaken = await records.copy(recordKeyOf(key), peer, self, theirWatermark, background);
+    failed.take ||= !isTaken;
+    return isTaken;
   };
-  const repair = async ({ key, ours, theirs }: Difference, theirWatermark: Stamp): Promise<boolean> => {
+  const repair = async ({ key, ours, theirs }: Difference, theirWatermark: Stamp): Promise<unknown> => {
     if (ours === undefined || theirs === undefined || kindIn(topology(), range) !== 'siblings') {
-      if (ours !== undefined && theirs !== undefined && differInCountingDeadlines(ours, theirs)) return true;
+      if (ours !== undefined && theirs !== undefined && differInCountingDeadlines(ours, theirs)) return;
       return strategies.isNewer(ours, theirs) ? send(key) : take(key, theirWatermark);
     }
     // After the merge the peer needs the result, unless it equals the peer's own set.
-    if (!(await take(key, theirWatermark))) return false;
+    if (!(await take(key, theirWatermark))) return;
     return (await records.holds(self, recordKeyOf(key), theirs, background)) || send(key);
   };
   const repairAll = async (differences: readonly Difference[], theirWatermark: Stamp): Promise<void> => {
     const left = differences.values();
     const repairWorker = async (): Promise<void> => {
-      for (const difference of left) {
-        if (!(await repair(difference, theirWatermark))) isRepaired = false;
-      }
+      for (const difference of left) await repair(difference, theirWatermark);
     };
     await Promise.all(Array.from({ length: repairsAtOnce }, repairWorker));
   };
@@ -173,7 +176,9 @@ export async function repairWith(
   const list: RangeTrees['list'] = (...given) =>
     background ? scheduler.run('recovery', () => trees.list(...given)) : trees.list(...given);
   const scheduled = { trees: { peek: trees.peek.bind(trees), list }, watermarks };
-  return (await compareRange(scheduled, range, ask, repairAll, locate)) && isRepaired && !hasSplit();
+  const isCompared = await compareRange(scheduled, range, ask, repairAll, locate);
+  if (!isCompared || failed.take || hasSplit()) return 'unknown';
+  return failed.send ? 'here' : 'both';
 }
 
 export interface AnswerParts extends Uses<'hlc'> {

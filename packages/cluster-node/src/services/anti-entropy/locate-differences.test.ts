@@ -71,7 +71,7 @@ async function readsToRepair(ours: readonly number[], theirs: readonly number[])
   const call = ({ message }: { message: ExchangeQuestion }) => answerTree(there as never, range, message);
   const copy = ({ key }: RecordKey, from: string) => (from === 'here' ? there : here).update(key);
   const more = { self: 'here', handshake: { knowsFeature: () => true }, peers: { call }, records: { copy } };
-  expect(await repairWith({ ...here, ...more } as never, range, 'there')).toBe(true);
+  expect(await repairWith({ ...here, ...more } as never, range, 'there')).toBe('both');
   expect(here.trees.of(range)!.tree.root).toEqual(there.trees.of(range)!.tree.root);
   expect(here.counters).toMatchObject({ exchangeRepairsSent: ours.length, exchangeRepairsFetched: theirs.length });
   return [here.read.entries, there.read.entries];

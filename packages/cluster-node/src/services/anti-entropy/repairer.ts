@@ -13,7 +13,7 @@ import type { Membership } from '../../cluster/membership/membership.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { HintTraffic } from './hint-traffic.ts';
-import { type ExchangeParts, repairWith } from './exchange-driver.ts';
+import { type ExchangeParts, type Repaired, repairWith } from './exchange-driver.ts';
 import { RepairPlan, type Survey } from './repair-plan.ts';
 import { rangesWith, survey, type SurveyParts } from './survey.ts';
 
@@ -59,6 +59,11 @@ export class Repairer {
   readonly #plan: RepairPlan;
   /** The epoch that the plan is for. */
   #followed: PlacedTopology;
+  /**
+   * By peer and range number: when the last exchange began in which this member got all writes, but the peer did not. A
+   * peer with a full disk never confirms a range, and must not keep this member from catching up.
+   */
+  readonly #receivedAt = new Map<string, Map<number, number>>();
   #surveys = 0;
   #rereadAt = 0;
   #noteAt = 0;
@@ -98,6 +103,8 @@ export class Repairer {
     const mustRequestAgain = isRenumbered && this.#plan.requested(() => true).size > 0;
     this.#followed = topology;
     if (isRenumbered) this.#plan.forgetRanges(now);
+    for (const peer of this.#receivedAt.keys())
+      if (isRenumbered || !topology.member(peer)) this.#receivedAt.delete(peer);
     this.#plan.setPeers(sharedRanges.peersIn(topology), now, now - debtMs);
     this.#plan.retain((number, peer) => !changed.has(number) || this.#isShared(rangeNumbered(number), peer));
     if (mustRequestAgain) this.request();
@@ -180,19 +187,25 @@ export class Repairer {
 
   /** Compares all ranges with all other owners as soon as possible. Equal ranges cost only a survey. */
   compareAgain(): void {
+    this.#receivedAt.clear();
     this.#plan.compareAgain(this.#parts.clock.monotonicMs());
   }
 
   /** True if this member has all writes that these owners had at the monotonic `time`. */
   isConfirmedSince(time: number, isMeant: (peer: string) => boolean): boolean {
     const now = this.#parts.clock.monotonicMs();
-    return (this.#plan.debt(now, isMeant)?.ageMs ?? 0) <= now - time;
+    const takesWrites = (peer: string): boolean => isMeant(peer) && !this.#receivedAt.has(peer);
+    if ((this.#plan.debt(now, takesWrites)?.ageMs ?? 0) > now - time) return false;
+    return [...this.#receivedAt.keys()].every(
+      (peer) => !isMeant(peer) || this.unconfirmedSince(time, peer).length === 0,
+    );
   }
 
   /** Returns the numbers of the ranges in which this member may lack writes that the owner had at the monotonic `time`. */
   unconfirmedSince(time: number, peer: string): readonly number[] {
     const ranges = this.#plan.confirmedBefore(time, peer);
-    return ranges === 'all' ? Array.from(this.#rangesWith(peer), numberOfRange) : ranges;
+    const unconfirmed = ranges === 'all' ? Array.from(this.#rangesWith(peer), numberOfRange) : ranges;
+    return unconfirmed.filter((range) => (this.#receivedAt.get(peer)?.get(range) ?? -Infinity) < time);
   }
 
   readonly #isAlive = (peer: string): boolean => this.#parts.membership.stateOf(peer) === 'alive';
@@ -267,16 +280,22 @@ export class Repairer {
    * @param background false if requests wait for the result, as they do for corrupted data
    */
   compare(range: Range, peer: string, done: (confirmed: boolean) => void, background = true): void {
-    const { self, counters, failures, ready, topology, ownership } = this.#parts;
+    const { clock, self, counters, failures, ready, topology, ownership } = this.#parts;
     const isOwner = ownersIn(topology(), range).includes(self) && ownership.mayCompare(range);
     // The sender and the receiver of a move have a tree of the range too, so a tree alone does not prove ownership.
     if (!ready() || !isOwner || !this.isCounted(range)) return done(false);
+    const beganAt = clock.monotonicMs();
     void repairWith(this.#parts, range, peer, background)
-      .catch((error: unknown) => {
+      .catch((error: unknown): Repaired => {
         if (ready()) failures.readFailed(error);
-        return false;
+        return 'unknown';
       })
-      .then((confirmed) => {
+      .then((repaired) => {
+        const confirmed = repaired === 'both';
+        if (repaired === 'here') {
+          const byRange = this.#receivedAt.get(peer) ?? new Map<number, number>();
+          this.#receivedAt.set(peer, byRange.set(numberOfRange(range), beganAt));
+        }
         counters[confirmed ? 'exchangesConfirmed' : 'exchangesFailed'] += 1;
         done(confirmed);
       });
