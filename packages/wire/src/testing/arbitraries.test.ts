@@ -19,6 +19,7 @@ import {
   vacant,
 } from '../index.ts';
 import { activityMessages } from './activity-arbitraries.test.ts';
+import { changeMessages } from './change-arbitraries.test.ts';
 import { healingMessages } from './healing-arbitraries.test.ts';
 import { roomMessages } from './room-arbitraries.test.ts';
 import { atomicMessages, atomicState } from './atomic-arbitraries.test.ts';
@@ -264,34 +265,6 @@ export const anyRegisterValue: Arbitrary<RegisterValue> = fc.oneof(
 const offered = fc.oneof(registerValue, anyRegisterValue.map(encodeRegisterValue));
 const register = { partition: u16, key };
 const confirmReply = { type: fc.constant('register-confirm-reply' as const), receipt };
-const changeTerms = {
-  condition: fc.oneof(
-    record({ type: fc.constant('none' as const) }),
-    record({ type: fc.constant('absent' as const) }),
-    record({ type: fc.constantFrom('version' as const, 'absent-since' as const), version }),
-  ),
-  to: fc.oneof(
-    record(
-      { type: fc.constant('put' as const), contentType: printable, codec: u8, rawLength: u32, value },
-      { ttlMs: u48 },
-    ),
-    record({ type: fc.constant('delete' as const) }),
-    record({ type: fc.constant('add' as const), by: finite }, { ttlMs: u48, min: finite, max: finite }),
-    record({ type: fc.constant('add' as const), by: finite, integer: fc.constant(true as const) }),
-  ),
-};
-const decision = fc.oneof(
-  fc.constant(undefined),
-  record({ outcome: fc.constant('applied' as const), version }, { count: finite }),
-  record({ outcome: fc.constant('conflict' as const) }, { version }),
-);
-const orderedReply = {
-  type: fc.constant('ordered-changes-reply' as const),
-  decisions: fc.array(decision, { maxLength: 3 }),
-  receipt,
-};
-const changeReply = { type: fc.constant('change-reply' as const), receipt };
-const changeFailure = fc.constantFrom('too-few-replicas', 'deadline', 'busy', 'outbid', 'forgotten' as const);
 const contextBytes = bytes(1, 60, maxContextBytes);
 const contentFields = { contentType: printable, codec: u8, rawLength: u32, value };
 const content = record(contentFields);
@@ -436,34 +409,7 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
     outcome: fc.constantFrom('unavailable', 'repair-incomplete', 'timed-out'),
     receipt,
   }),
-  change: record(
-    {
-      type: fc.constant('change'),
-      key,
-      ...changeTerms,
-      wantCurrent: fc.boolean(),
-    },
-    { operation: version, deadline: u48, wantsTurn: fc.constant(true as const) },
-  ).filter(({ wantCurrent, wantsTurn }) => wantCurrent || !wantsTurn),
-  'change-reply': fc.oneof(
-    record({ ...changeReply, outcome: fc.constant('applied' as const), version }, { count: finite }),
-    record(
-      { ...changeReply, outcome: fc.constant('conflict' as const) },
-      { version, current: record({ meta, value }) },
-    ),
-    record({ ...changeReply, outcome: fc.constant('unavailable' as const), reason: changeFailure }),
-    record({ ...changeReply, outcome: fc.constant('unknown' as const), reason: changeFailure }),
-  ),
-  'ordered-changes': record({
-    type: fc.constant('ordered-changes'),
-    key,
-    changes: fc.array(record({ operation: version, ...changeTerms }, { deadline: u48 }), { maxLength: 3 }),
-  }),
-  'ordered-changes-reply': fc.oneof(
-    record({ ...orderedReply, outcome: fc.constant('decided' as const) }),
-    record({ ...orderedReply, outcome: fc.constant('unavailable' as const), reason: changeFailure }),
-    record({ ...orderedReply, outcome: fc.constant('unknown' as const), reason: changeFailure }),
-  ),
+  ...changeMessages,
   prepare: record({ type: fc.constant('prepare'), ...register, ballot }),
   'prepare-reply': fc.oneof(
     record(
