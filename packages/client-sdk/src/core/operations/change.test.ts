@@ -192,8 +192,11 @@ describe('a write in a strong keyspace', () => {
     });
     const receipt = { ...cluster.receipt(2, 0), replicas };
     cluster.everywhere(reply({ outcome: 'unavailable', reason: 'too-few-replicas', receipt }));
-    const error = await cluster.failure(locks.set('a', 'x', { timeoutMs: 1000 }));
-    expect(error).toMatchObject({ code: 'DISK_FULL', outcome: 'rejected', retryable: true });
+    for (const node of cluster.nodes) node.worksForMs = 60;
+    for (let timeoutMs = 100; timeoutMs <= 1000; timeoutMs += 50) {
+      const error = await cluster.failure(locks.set('a', 'x', { timeoutMs }));
+      expect(error).toMatchObject({ code: 'DISK_FULL', outcome: 'rejected', retryable: true });
+    }
   });
 
   it('and a read ask for no number of replicas, and are refused with one', async () => {

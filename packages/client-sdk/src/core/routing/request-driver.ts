@@ -347,6 +347,9 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     const next = isBusy && this.request.kind === 'write' && this.#attempts.best();
     if (next && sessions.isUnfit(next)) this.#attempts.startOver();
     const backoffMs = this.#attempts.ended(pending.session.address, isBusy);
+    // Full disks will most likely refuse again, and an attempt that is in flight at the deadline would end as unknown.
+    const retryMs = backoffMs + Math.max(maxHeadStartMs, 2 * (this.#now() - pending.sentAt));
+    if (code === 'DISK_FULL' && this.#uncertain === 0 && this.#remainingMs < retryMs) return this.#fail(error);
     const mayWait = isBusy && this.#uncertain === 0 && !this.#attempts.isAnyInFlight && !this.#settled;
     if (!mayWait || !queue.takesBack(this, pending.sentAt, () => this.#suspend())) this.#backOff(backoffMs, isBusy);
   }
