@@ -1,5 +1,5 @@
 /** One HTTP request. It does not use `fetch`, which takes no certificates and refuses ports such as 6000. */
-import { type IncomingHttpHeaders, request as requestPlain } from 'node:http';
+import { type Agent, type IncomingHttpHeaders, request as requestPlain } from 'node:http';
 import { request as requestTls } from 'node:https';
 import { addAbortSignal } from 'node:stream';
 import { text } from 'node:stream/consumers';
@@ -18,6 +18,8 @@ export interface JsonRequest {
   readonly timeoutMs?: number | undefined;
   /** Ends the request early. */
   readonly signal?: AbortSignal | undefined;
+  /** Keeps connections for later requests. With `tls` it is an agent of `node:https`. Default: a new connection. */
+  readonly agent?: Agent | undefined;
 }
 
 export interface JsonAnswer<Body = unknown> {
@@ -36,13 +38,15 @@ export async function requestJson(address: string, request: JsonRequest): Promis
 /** Like {@link requestJson}, but leaves the body of the answer as text. */
 export async function requestText(
   address: string,
-  { method, path, headers, body, tls, timeoutMs = 10_000, signal }: JsonRequest,
+  { method, path, headers, body, tls, timeoutMs = 10_000, signal, agent }: JsonRequest,
 ): Promise<JsonAnswer<string>> {
   const { hostname, port } = urlToHttpOptions(new URL(`${tls === undefined ? 'http' : 'https'}://${address}`));
-  const addresses = await unlessAborted(dnsCache.resolve(hostname ?? ''), signal);
-  const lookup = lookupWith(() => Promise.resolve(addresses));
+  // A request on a kept connection does not wait for DNS.
+  const isConnected = Object.keys(agent?.freeSockets ?? {}).some((name) => name.startsWith(`${hostname}:${port}:`));
+  const addresses = isConnected ? undefined : await unlessAborted(dnsCache.resolve(hostname ?? ''), signal);
+  const lookup = lookupWith(async (host) => addresses ?? dnsCache.resolve(host));
   const options = {
-    ...{ hostname, port, lookup, method, path, agent: false, ...tls, rejectUnauthorized: true },
+    ...{ hostname, port, lookup, method, path, agent: agent ?? false, ...tls, rejectUnauthorized: true },
     ...{ headers: { 'content-type': 'application/json', ...headers }, signal: AbortSignal.timeout(timeoutMs) },
   };
   return new Promise((resolve, reject) => {

@@ -9,7 +9,7 @@ export async function askMember(
   address: string,
   given: Pick<JsonRequest, 'method' | 'path' | 'body' | 'timeoutMs'>,
 ): Promise<unknown> {
-  const request = { ...given, ...authOf(endpoint) };
+  const request = { ...given, ...authOf(endpoint), agent: endpoint.agent };
   const answer = await requestJson(address, request).catch(({ message }: Error) => {
     throw new CommandError(`${address} does not answer: ${message}`, 'UNREACHABLE');
   });
@@ -20,7 +20,7 @@ export async function askMember(
 export async function askAny(endpoint: Endpoint, method: string, path: string, body?: object): Promise<unknown> {
   const failures: string[] = [];
   for (const address of endpoint.addresses) {
-    const answer = await requestJson(address, { method, path, body, ...authOf(endpoint) }).catch(
+    const answer = await requestJson(address, { method, path, body, ...authOf(endpoint), agent: endpoint.agent }).catch(
       (error: Error) => error,
     );
     if (!(answer instanceof Error)) return answerOf(address, answer);

@@ -3,6 +3,7 @@
  * else in the working directory.
  */
 import { existsSync, readFileSync } from 'node:fs';
+import type { Agent } from 'node:http';
 import { join, resolve } from 'node:path';
 import { type Auth, authOptions, type Credentials } from '@kv/admin-client';
 import { fromEnv, type TlsOptions } from '@kv/client-sdk';
@@ -17,6 +18,8 @@ export interface Endpoint {
   /** Undefined: the nodes do not speak TLS. */
   readonly tls?: TlsOptions | undefined;
   readonly token?: string | undefined;
+  /** Keeps the connections of the admin API for later requests. Default: each request makes its own. */
+  readonly agent?: Agent | undefined;
   /** The environment variables that point other programs to this cluster. */
   readonly variables: Readonly<Record<string, string>>;
 }

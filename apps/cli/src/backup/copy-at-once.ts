@@ -1,10 +1,21 @@
 /** Makes all members copy their storage at the same moment. */
 import { randomUUID } from 'node:crypto';
+import { Agent } from 'node:http';
+import { Agent as TlsAgent } from 'node:https';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Endpoint } from '../admin/endpoint.ts';
 import { CommandError } from '../terminal/command-error.ts';
 import type { BackupDocument } from './backup-document.ts';
-import { askEach, checkHandovers, discardCopies, type Members, readMembers, readStatus, unsettled } from './members.ts';
+import {
+  askEach,
+  checkHandovers,
+  discardCopies,
+  type Member,
+  type Members,
+  readMembers,
+  readStatus,
+  unsettled,
+} from './members.ts';
 
 interface Moment extends Pick<BackupDocument, 'partitions'> {
   readonly epoch: number;
@@ -43,8 +54,10 @@ export async function copyAtOnce(endpoint: Endpoint, options: CopyAtOnceOptions)
   let busyTries = 0;
   for (let pauseMs = firstPauseMs; ; pauseMs *= 2) {
     stopped?.throwIfAborted();
+    // On a busy node a TLS handshake takes longer than the request, so none may be needed while writes wait.
+    const agent = new (endpoint.tls === undefined ? Agent : TlsAgent)({ keepAlive: true });
     try {
-      return await tryOnce(endpoint, options);
+      return await tryOnce({ ...endpoint, agent }, options);
     } catch (error) {
       const { code, message } = error as CommandError;
       if (code === busy) busyTries += 1;
@@ -52,12 +65,17 @@ export async function copyAtOnce(endpoint: Endpoint, options: CopyAtOnceOptions)
       if (busyTries >= maxBusyTries || performance.now() >= deadline)
         throw new CommandError(`${message}. Try again later`, code);
       if (pauseMs === longestPauseMs) waiting?.(message);
+    } finally {
+      agent.destroy();
     }
     await pause(Math.min(pauseMs, longestPauseMs), undefined, { signal: stopped }).catch(() => undefined);
   }
 }
 
-/** Writes wait from before the first copy until after the last one: so the copies are of one moment. */
+/**
+ * Writes wait from before the first copy until after the last one: so the copies are of one moment. They wait for three
+ * requests that each member answers from memory. Whatever needs the disk comes before or after those.
+ */
 async function tryOnce(endpoint: Endpoint, { follows = false, beside = '' }: CopyAtOnceOptions): Promise<Copies> {
   const { present, epoch: firstEpoch } = await readMembers(endpoint);
   const path = `/v1/backups/${randomUUID()}`;
@@ -65,11 +83,12 @@ async function tryOnce(endpoint: Endpoint, { follows = false, beside = '' }: Cop
   const notAtOnce = 'the nodes could not be copied in the same moment';
   const moved = new CommandError(`${notAtOnce}: ranges are being handed over`, unsettled);
   try {
-    await askAll('PUT');
+    const notHolding = await prepare(endpoint, present, path);
     if (follows) await askAll('POST', `/log?beside=${beside}`);
     // The steps above take longest, and a move begins a new epoch at least once a second. So the epoch counts only from here.
     const members = await readMembers(endpoint);
     if (idsOf(members.present) !== idsOf(present)) throw moved;
+    await askEach(endpoint, notHolding, 'PUT', path);
     const moments = (await askAll('POST', '/files')) as Moment[];
     const released = (await askAll('POST', '/release')) as { readonly held: boolean }[];
     if (!released.every(({ held }) => held)) throw new CommandError(`${notAtOnce}: they are very busy`, busy);
@@ -87,6 +106,24 @@ async function tryOnce(endpoint: Endpoint, { follows = false, beside = '' }: Cop
     const isPassing = code === 'NOT_READY' || (await readStatus(endpoint)).epoch !== firstEpoch;
     throw isPassing && code !== 'BACKUP_UNDER_WAY' ? new CommandError(message, unsettled) : error;
   }
+}
+
+/** Returns the members that do not hold writes yet. A node before release 0.7.0 can only prepare and hold in one step. */
+async function prepare(endpoint: Endpoint, members: readonly Member[], path: string): Promise<Member[]> {
+  const answers = members.map(async (member) => {
+    try {
+      await askEach(endpoint, [member], 'POST', `${path}/prepare`);
+      return true;
+    } catch (error) {
+      if ((error as CommandError).code !== 'NOT_FOUND') throw error;
+      return false;
+    }
+  });
+  await Promise.allSettled(answers);
+  const isPrepared = await Promise.all(answers);
+  const older = members.filter((_, index) => isPrepared[index] === false);
+  await askEach(endpoint, older, 'PUT', path);
+  return members.filter((member) => !older.includes(member));
 }
 
 function idsOf(members: Members['present']): string {

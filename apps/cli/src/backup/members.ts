@@ -17,7 +17,7 @@ export interface Members extends Pick<StatusView, 'clusterId' | 'founding' | 'ep
 /** The code of a CommandError whose cause ends by itself. */
 export const unsettled = 'CLUSTER_UNSETTLED';
 
-/** A member flushes its memtables before it answers. */
+/** A member may have to flush its memtables before it answers. */
 const answerTimeoutMs = 120_000;
 
 /** Nodes of release 0.2.0 name no founding. */

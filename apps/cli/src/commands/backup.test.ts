@@ -2,17 +2,20 @@
 // @module-tag thorough
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { Agent } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, type KvClient } from '@kv/client-sdk';
 import { openBucketReader } from '@kv/cluster-node/internal';
-import { noCodec, openStorage } from '@kv/lsm-storage';
+import { noCodec, openStorage, WorkerJobs } from '@kv/lsm-storage';
 import { eventually, memberId, TestCluster } from '@kv/node/testing';
 import { noSiblings, type SiblingSet, writeSibling } from '@kv/quorum';
 import { encodeDataKey, encodeSiblings, type SiblingValue } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { findEndpoint } from '../admin/endpoint.ts';
+import { copyAtOnce } from '../backup/copy-at-once.ts';
 import { FolderTarget } from '../backup/folder-target.ts';
+import { askEach } from '../backup/members.ts';
 import { restoreKeyspace } from '../backup/restore-keyspace.ts';
 import { RestoreState } from '../backup/restore-state.ts';
 import { backup, restore } from '../testing/commands.ts';
@@ -242,6 +245,48 @@ it('copies all members as of one moment, even if one is copied late', { tags: 't
     const [first = 0, second = 0] = await values.getMany([`first ${writer}`, `second ${writer}`], { values: true });
     expect([first, first - 1], `writer ${writer}`).toContain(second);
   }
+});
+
+it('holds writes while no member needs a connection, its disk or a flush', async () => {
+  await kv.keyspace('default').set('key', 'value');
+  const barriers = [0, 1, 2].map((index) => cluster.node(index).member.copies);
+  const duringHold: string[] = [];
+  const note = (work: string): void => {
+    if (barriers.some(({ areHeld }) => areHeld)) duringHold.push(work);
+  };
+  const connected = Object.getOwnPropertyDescriptor(Agent.prototype, 'createSocket')?.value as () => void;
+  vi.spyOn(Agent.prototype as Agent & { createSocket(): void }, 'createSocket').mockImplementation(function (
+    this: Agent,
+    ...asked
+  ) {
+    note('connection');
+    connected.apply(this, asked);
+  });
+  let released = (): void => undefined;
+  const isReleased = new Promise<void>((resolve) => (released = resolve));
+  for (const barrier of barriers) {
+    const [begin, release] = [barrier.log.begin.bind(barrier.log), barrier.release.bind(barrier)];
+    vi.spyOn(barrier.log, 'begin').mockImplementation((name) => {
+      note('kept log');
+      return begin(name);
+    });
+    vi.spyOn(barrier, 'release').mockImplementation(() => {
+      if (barrier.areHeld) released();
+      return release();
+    });
+  }
+  // No flush ends before the writes are released.
+  const jobs = vi.spyOn(WorkerJobs.prototype, 'run').mockImplementation(async (_job, _control, here) => {
+    await isReleased;
+    return here!();
+  });
+  const holds = barriers.map((barrier) => vi.spyOn(barrier, 'hold'));
+  const endpoint = findEndpoint(undefined);
+  const { present, path } = await copyAtOnce(endpoint, { follows: true });
+  expect(duringHold).toEqual([]);
+  for (const hold of holds) expect(hold).toHaveBeenCalledOnce();
+  await askEach(endpoint, present, 'GET', `${path}/files`);
+  expect(jobs).toHaveBeenCalled();
 });
 
 it('an interrupted backup cannot be restored, and the next one continues it', { tags: 'thorough' }, async () => {

@@ -46,7 +46,7 @@ it('makes one copy for a backup, however often it is asked', async () => {
   await expect(copy.list('one')).rejects.toThrow('no copy for backup one');
 });
 
-it('removes a copy that is still being made when it is complete, and leaves the next one alone', async () => {
+it('removes a copy that is still being made when it is complete, and lets the next one wait for that before it holds writes', async () => {
   const folders = () => readdir(join(data, 'checkpoints'));
   let flush = () => {};
   flushed = new Promise<void>((resolve) => (flush = resolve));
@@ -55,11 +55,24 @@ it('removes a copy that is still being made when it is complete, and leaves the 
   await vi.waitFor(async () => expect(await folders()).toEqual(['kv-backup-one']));
   await copy.remove();
   expect(await folders()).toEqual(['kv-backup-one']);
+  const prepared = vi.fn();
+  const preparing = copy.prepare('two').then(prepared);
+  expect(await folders()).toEqual(['kv-backup-one']);
+  expect(prepared).not.toHaveBeenCalled();
+  flush();
+  await preparing;
   await copy.hold('two');
   await copy.make('two');
-  flush();
   await vi.waitFor(async () => expect(await folders()).toEqual(['kv-backup-two']));
   expect(await copy.list('two')).toMatchObject({ files: [{ name: 'run' }] });
+});
+
+it('holds writes only once for a backup, and not for another than the prepared one', async () => {
+  await copy.prepare('one');
+  await expect(copy.hold('two')).rejects.toMatchObject({ code: 'BACKUP_UNDER_WAY' });
+  await copy.hold('one');
+  await expect(copy.hold('one')).rejects.toMatchObject({ code: 'BACKUP_UNDER_WAY' });
+  await copy.remove();
 });
 
 it('does not disturb a copy that the storage begins during a removal', async () => {

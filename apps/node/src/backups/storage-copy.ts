@@ -33,6 +33,8 @@ export interface CopiedStorage {
 interface Copy {
   readonly id: string;
   readonly expiry: NodeJS.Timeout;
+  /** True once writes were held for it. A second hold would hide that the first one had ended. */
+  wasHeld: boolean;
   made: CopyUnderWay | undefined;
   /** Undefined until it is complete. */
   files: readonly CopiedFile[] | undefined;
@@ -52,8 +54,8 @@ export class StorageCopy {
   readonly #folder: string;
   readonly #copies: () => BackupBarrier;
   #current: Copy | undefined;
-  /** The folders that the storage still writes to. */
-  readonly #unfinished = new Set<string>();
+  /** The folders that the storage still writes to, each with the promise of its end. */
+  readonly #unfinished = new Map<string, Promise<void>>();
 
   /** @param data folder of the storage @param copies throws a RequestError while there is no member */
   constructor(data: string, copies: () => BackupBarrier) {
@@ -62,11 +64,12 @@ export class StorageCopy {
   }
 
   /**
-   * Delays the writes of clients until `release`, so that all members can be copied at the same moment.
+   * Reserves this node for a backup, and waits until `make` will have nothing to wait for.
    * @throws Problem BACKUP_UNDER_WAY
    */
-  async hold(id: string): Promise<void> {
-    const copies = this.#copies();
+  async prepare(id: string): Promise<void> {
+    // A node without a member refuses before it is reserved.
+    this.#copies();
     if (this.#current !== undefined) {
       throw new Problem(
         'BACKUP_UNDER_WAY',
@@ -75,8 +78,20 @@ export class StorageCopy {
     }
     // If this fails, the next copy removes the files, or the next start of the node.
     const expiry = setTimeout(() => void this.remove().catch(() => undefined), keptForMs).unref();
-    this.#current = { id, expiry, made: undefined, files: undefined };
-    await copies.hold(heldForMs);
+    this.#current = { id, expiry, wasHeld: false, made: undefined, files: undefined };
+    // The storage makes one checkpoint at a time, and that of a failed try may be unfinished.
+    await Promise.all(this.#unfinished.values());
+  }
+
+  /**
+   * Delays the writes of clients until `release`, so that all members can be copied at the same moment. It prepares the
+   * backup first, unless that is done.
+   * @throws Problem BACKUP_UNDER_WAY, UNKNOWN_BACKUP
+   */
+  async hold(id: string): Promise<void> {
+    if (this.#current?.id !== id || this.#current.wasHeld) await this.prepare(id);
+    this.#copyOf(id).wasHeld = true;
+    await this.#copies().hold(heldForMs);
   }
 
   /**
@@ -93,13 +108,12 @@ export class StorageCopy {
   #begin(copy: Copy): CopyUnderWay {
     const name = prefix + copy.id;
     const made = this.#copies().make(name);
-    this.#unfinished.add(name);
     const ended = (): void => {
       this.#unfinished.delete(name);
       // If this fails, the next removal finds the files, or the next start of the node.
       if (this.#current !== copy) this.#removeFolders().catch(() => undefined);
     };
-    made.complete.then(ended, ended);
+    this.#unfinished.set(name, made.complete.then(ended, ended));
     return made;
   }
 
@@ -147,7 +161,7 @@ export class StorageCopy {
   /** Leaves `checkpoints/` itself, even if it is empty: the storage may be about to make a checkpoint in it. */
   async #removeFolders(): Promise<void> {
     const isInUse = (name: string): boolean =>
-      [...this.#unfinished].some((each) => name.startsWith(each)) || name === prefix + this.#current?.id;
+      [...this.#unfinished.keys()].some((each) => name.startsWith(each)) || name === prefix + this.#current?.id;
     const names = await readdir(this.#folder).catch(() => []);
     for (const name of names) {
       if (name.startsWith(prefix) && !isInUse(name))

@@ -92,7 +92,11 @@ export class StorageEngine extends StoreReads {
     this.#checkpoints = new Checkpoints({
       ...ports,
       store,
-      flush: () => this.flush(),
+      waitingWrites: () => this.#writer.waiting(),
+      flushThen: async (work) => {
+        this.#assertWritable();
+        return this.#maintenance.flushThen(work);
+      },
       openForReading: (fileSystem, manifest) => {
         const reading = { ...ports, fileSystem, manifest, jobs: inlineJobs };
         return StorageEngine.open(reading, { readOnly: true, cacheBytes: 0 });

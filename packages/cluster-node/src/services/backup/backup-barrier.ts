@@ -47,15 +47,18 @@ export class BackupBarrier {
     return this.#waiting !== undefined;
   }
 
-  /** Holds writes for at most `forMs`. It flushes the memtable first, so that the checkpoint is quick. */
-  async hold(forMs: number): Promise<void> {
-    await this.#parts.engine.flush();
+  /** Holds writes for at most `forMs`. */
+  hold(forMs: number): Promise<void> {
     this.release();
     this.#waiting = [];
     this.#limit = this.#parts.timers.set(forMs, () => this.release());
+    return Promise.resolve();
   }
 
-  /** Creates the folder `checkpoints/<name>` with all writes so far. It shares its files with the storage. */
+  /**
+   * Creates the folder `checkpoints/<name>` with all writes so far. It shares its files with the storage. Unless another
+   * checkpoint is unfinished, its content is fixed at once: held writes wait for no flush and no disk.
+   */
   make(name: string): CopyUnderWay {
     let decide = (): void => undefined;
     const isDecided = new Promise<void>((resolve) => (decide = resolve));

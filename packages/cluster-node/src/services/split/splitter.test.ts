@@ -230,10 +230,15 @@ describe('partitions split by themselves', () => {
     ['when the median range is too large', (n: number) => `large-${n}`, 16],
     ['but not for one large range', (n: number) => `{large}${n}`, 8],
   ])('%s', async (_, keyOf, partitions) => {
-    await start({ options: { splitAboveBytes: 20_000 } });
+    const engines: StorageEngine[] = [];
+    const engine = (opened: StorageEngine) => {
+      engines.push(opened);
+      return opened;
+    };
+    await start({ strategies: { ...defaultStrategies, engine }, options: { splitAboveBytes: 20_000 } });
     for (let n = 0; n < 200; n += 1)
       await cluster.put(first, keyOf(n), crypto.getRandomValues(new Uint8Array(280)).join());
-    await first.node!.copies.hold(1);
+    await Promise.all(engines.map((each) => each.flush()));
     await cluster.elapse(190_000);
     expect(state().partitions).toBe(partitions);
   });

@@ -129,6 +129,36 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
     await copy.close();
   });
 
+  it('fixes its contents without waiting for the disk, and leaves out later writes that are flushed meanwhile', async () => {
+    const { disk, engine: closed, contents } = await filledStore();
+    await closed.close();
+    let resume = (): void => undefined;
+    const resumed = new Promise<void>((resolve) => (resume = resolve));
+    const engine = await openOn(disk, FILLED_OPTIONS, {
+      wrapFileSystem: (fileSystem) =>
+        wrapFileSystem(fileSystem, () => ({}), {
+          open: async (path, mode) => {
+            if (path.endsWith('.run') && mode === 'create') await resumed;
+            return fileSystem.open(path, mode);
+          },
+        }),
+    });
+    await engine.put(bytes('earlier'), bytes('write'));
+    let decided = (): void => undefined;
+    const isDecided = new Promise<void>((resolve) => (decided = resolve));
+    const making = engine.checkpoint('first', { decided });
+    expect(await isSettled(isDecided)).toBe(true);
+    await engine.put(bytes('later'), bytes('write'));
+    await engine.deleteRange(bytes('a'), bytes('l'));
+    const compacting = engine.compact();
+    resume();
+    await Promise.all([making, compacting]);
+    await engine.close();
+    const copy = await openCheckpoint(disk, 'first');
+    expect(contentsOf(copy)).toEqual(new Map([...contents, ['earlier', 'write']]));
+    await copy.close();
+  });
+
   it('refuses a name that is taken or invalid', async () => {
     const { disk, engine } = await filledStore();
     const [first, second] = [engine.checkpoint('same'), engine.checkpoint('same')];

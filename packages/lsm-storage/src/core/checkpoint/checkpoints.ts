@@ -34,7 +34,10 @@ export interface CheckpointOptions {
   readonly verify?: boolean;
   /** The read rate of the check; see {@link VerifyOptions}. */
   readonly bytesPerSecond?: number;
-  /** Called once the contents are fixed. No later write is in the checkpoint, however long the rest takes. */
+  /**
+   * Called once the contents are fixed. No later write is in the checkpoint, however long the rest takes. It waits only
+   * for earlier checkpoints, and never for the disk. The checkpoint may still fail afterwards.
+   */
   readonly decided?: () => void;
 }
 
@@ -59,8 +62,10 @@ export interface CheckpointsDependencies {
   readonly fileSystem: FileSystem;
   readonly manifest: Manifest;
   readonly store: Store;
-  /** Flushes all acknowledged writes to runs. */
-  readonly flush: () => Promise<void>;
+  /** Resolves when the writes that wait for a read are in the memtable. */
+  readonly waitingWrites: () => Promise<unknown> | undefined;
+  /** Flushes the writes that are in memtables now, and calls `work` before any later write is flushed. */
+  readonly flushThen: <T>(work: () => Promise<T>) => Promise<T>;
   /** Takes ownership of the manifest. */
   readonly openForReading: (fileSystem: FileSystem, manifest: Manifest) => Promise<OpenedForReading>;
 }
@@ -111,27 +116,39 @@ export class Checkpoints {
   }
 
   async #make(name: string, options: CheckpointOptions): Promise<Checkpoint> {
-    const { store, flush } = this.#use;
-    if (!isUnfinished((await this.#filesOf(name)) ?? [])) {
-      throw new StorageError('ALREADY_EXISTS', `${pathOf(name)} exists already`);
-    }
+    const { fileSystem, store, waitingWrites, flushThen } = this.#use;
+    if (options.decided === undefined) await waitingWrites();
     this.#assertNotStopped();
-    await flush();
-    await store.recordOpening();
-    try {
+    const opened = store.recordOpening();
+    // `create` reports its failure, after the flush.
+    opened.catch(() => undefined);
+    let hasBegun = false;
+    const create = async (version: StoreVersion, position: ManifestPosition): Promise<Checkpoint> => {
+      await opened;
+      if (!isUnfinished((await this.#filesOf(name)) ?? [])) {
+        throw new StorageError('ALREADY_EXISTS', `${pathOf(name)} exists already`);
+      }
+      hasBegun = true;
       await this.#clear(name);
       const home = await this.#makeDirectory(name);
       this.#assertNotStopped();
-      const made = await store.frozen((version, position) => {
+      return this.#fill(home, name, version, position);
+    };
+    // The contents are fixed here, before anything waits for the disk or for a flush.
+    const filled = flushThen(() => store.frozen(create));
+    try {
+      try {
         options.decided?.();
-        return this.#fill(home, name, version, position);
-      });
+      } finally {
+        await filled;
+      }
+      const home = subdirectory(fileSystem, pathOf(name));
       await this.#check(home, name, options);
       await home.rename(NEW_MANIFEST_FILE, MANIFEST_FILE);
       await home.syncDirectory('');
-      return made;
+      return await filled;
     } catch (error) {
-      await this.#clear(name).catch(() => undefined);
+      if (hasBegun) await this.#clear(name).catch(() => undefined);
       throw withStorePath(error, name);
     }
   }

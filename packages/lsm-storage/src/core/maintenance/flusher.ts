@@ -50,6 +50,8 @@ export class Flusher {
   #stopped = false;
   /** The last segment that was created to replace the newest one, or 0. */
   #newestSegment = 0;
+  /** See {@link Flusher.whenFlushed}. */
+  #watched: { readonly memtable: Memtable; readonly flushed: () => void } | undefined;
 
   constructor(dependencies: FlusherDependencies) {
     this.#use = dependencies;
@@ -102,12 +104,21 @@ export class Flusher {
     this.#wake?.();
   }
 
-  /** Flushes all immutable memtables, or throws the error that prevents it. */
-  async finish(): Promise<void> {
+  /**
+   * Calls `flushed` when the runs have this memtable and no later one. That never happens if a full disk makes it flush
+   * a later one in the same run. Each call replaces the last.
+   */
+  whenFlushed(memtable: Memtable, flushed: () => void): void {
+    this.#watched = { memtable, flushed };
+  }
+
+  /** Flushes all immutable memtables, or only until `isEnough` returns true. Throws the error that prevents it. */
+  async finish(isEnough: () => boolean = () => false): Promise<void> {
     this.#wake?.();
     for (this.keepUp(); this.#running !== undefined; ) {
       const before = this.#diskFull;
       await this.running();
+      if (isEnough()) return;
       // An error from before the call may be out of date. Throw only a new one.
       if (this.#diskFull !== undefined && this.#diskFull !== before) throw this.#diskFull;
     }
@@ -182,6 +193,10 @@ export class Flusher {
       if (isSecond || store.isBroken || isShortage(error)) throw error;
       // That run was removed and nothing else changed. Retry once: a second unreadable run means a failing disk.
       return this.#flush(memtables, true);
+    }
+    if (this.#watched !== undefined && memtables.includes(this.#watched.memtable)) {
+      if (this.#watched.memtable === memtables[0]) this.#watched.flushed();
+      this.#watched = undefined;
     }
     await log.removeBelow(oldestSegment);
   }

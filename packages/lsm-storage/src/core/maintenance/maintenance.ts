@@ -123,6 +123,33 @@ export class Maintenance {
   }
 
   /**
+   * Switches the memtable at once, and flushes the writes before the switch. Calls `work` when the runs have exactly
+   * these writes: an edit that it queues comes before the next flush. Calls must not overlap.
+   */
+  async flushThen<T>(work: () => Promise<T>): Promise<T> {
+    this.switchMemtable();
+    const newest = this.#use.store.current.memtables[1];
+    if (newest === undefined) return work();
+    let result: Promise<T> | undefined;
+    let isAbandoned = false;
+    this.flusher.whenFlushed(newest, () => {
+      if (isAbandoned) return;
+      result = work();
+      // The flush may go on for a while before the result is returned.
+      result.catch(() => undefined);
+    });
+    try {
+      await this.#use.commits().barrier();
+      if (result === undefined) await this.flusher.finish(() => result !== undefined);
+    } catch (error) {
+      isAbandoned = true;
+      if (result === undefined) throw error;
+    }
+    if (result === undefined) throw new StorageError('DISK_FULL', 'the disk had no room to flush these writes alone');
+    return result;
+  }
+
+  /**
    * Frees space on a full disk. It tries the kept logs, then obsolete segments whose removal failed earlier, then the
    * reserve if that has at least `bytes`.
    */

@@ -104,6 +104,14 @@ export function addBackupRoutes(
   { member, copy, lastBackup }: BackupRoutesDependencies,
 ): void {
   const path = '/v1/backups/:id';
+  const describePrepare = describeBackup('prepareCopy', 'Reserves this node for a backup, before writes wait', {
+    204: { description: 'The node can fix the content of its copy at once.' },
+  });
+  app.post(`${path}/prepare`, describeRoute(describePrepare), async (context) => {
+    await copy.prepare(idOf(context.req.param('id')));
+    return context.body(null, 204);
+  });
+
   const describeHold = describeBackup('holdWrites', 'Makes writes wait for up to two seconds', {
     204: { description: 'Writes wait.' },
   });
