@@ -178,7 +178,7 @@ export default tseslint.config(
             '{projectRoot}/**/*.test.ts',
             '{projectRoot}/vite*.config.mts',
             'apps/dashboard/src/testing/**',
-            'apps/node/src/testing/lua-scripts.ts',
+            'apps/node/src/testing/{fake-dns,lua-scripts}.ts',
           ],
           checkVersionMismatches: false,
           ignoredDependencies: [
