@@ -147,6 +147,7 @@ describe('runSeed', () => {
     ...inSoak({ seed: 610_003, cause: 'slow-processor' }),
     ...inSoak({ seed: 742_040, cause: 'slow-processor' }),
     ...inSoak({ seed: 742_043, cause: 'slow-processor' }),
+    ...inSoak({ seed: 801_001, cause: 'slow-processor' }),
   ])('finds no violation under overload by $cause, seed $seed', { tags: 'thorough' }, async ({ seed, cause }) => {
     const { violations, load } = await runClean('overload', seed);
     expect([load?.cause.kind, violations]).toEqual([cause, []]);

@@ -53,7 +53,7 @@ function forwarded(timeoutMs = 5000, owners = new OwnerRecords()) {
   };
   expect(forward(dependencies, owners, stamped, here)).toBe(true);
   expect(asked).toMatchObject([{ to: 'first', message: { operation: stamp } }]);
-  return { time, stamped, made, anew, results, own, responsiveness, hedges, question: asked[0]! };
+  return { time, stamped, made, anew, results, own, lag, responsiveness, hedges, question: asked[0]! };
 }
 
 describe('a change that the first owner of its key does not make', () => {
@@ -92,7 +92,8 @@ describe('a change that the first owner of its key does not make', () => {
 
   it('is taken over without budget from an owner that only answers pings, however busy it is', () => {
     for (const delayMs of [0, 10, 1000]) {
-      const { time, made, responsiveness, hedges } = forwarded();
+      const { time, made, lag, responsiveness, hedges } = forwarded();
+      lag.peakDelayMs = delayMs;
       while (hedges.take());
       while (made.length === 0 && time.monotonicMs() < 5000) {
         responsiveness.replied('first', delayMs);
@@ -104,9 +105,17 @@ describe('a change that the first owner of its key does not make', () => {
     }
   });
 
-  it('stays with a starved owner that makes other changes, also after half of its time', () => {
+  it('is taken over from an owner that alone is starved, while there is time for its rounds', () => {
+    const { time, made, responsiveness } = forwarded();
+    responsiveness.replied('first', 200);
+    time.advance(400);
+    expect(made).toMatchObject([{ mayBeMade: true }]);
+  });
+
+  it('stays with a starved owner that makes other changes if this node is starved too, also after half of its time', () => {
     const owners = new OwnerRecords();
-    const { time, made, responsiveness } = forwarded(5000, owners);
+    const { time, made, lag, responsiveness } = forwarded(5000, owners);
+    lag.peakDelayMs = 200;
     for (let waited = 0; waited < 4500; waited += 500) {
       responsiveness.replied('first', 200);
       responsiveness.answered('first', 1);

@@ -231,6 +231,8 @@ class Forwarding implements Sleeper {
     const { responsiveness } = this.#dependencies;
     const { id } = this.#owner;
     if (responsiveness.isSilent(id, this.#timeoutMs)) return true;
+    // Such an owner gets no new changes either. Its rounds are too rare to outbid those of this node for long.
+    if (responsiveness.isStarved(id)) return true;
     const isLastChance = now + lookAgainMs > this.#sentAt + this.#totalMs / 2;
     // While CPU time is short, this node and an owner that still works would outbid each other until the deadline.
     const isOnlySlow = responsiveness.loadWith(id) !== 'calm' && now - this.#progressAt < this.#totalMs / 4;
