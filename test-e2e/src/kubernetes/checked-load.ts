@@ -6,14 +6,18 @@ import { MixedLoad } from '../load/mixed-load.ts';
 import type { Release } from '../upgrade/release.ts';
 import { anyNode, founderNames, type Operator } from './operator.ts';
 
-/** Operations a second on documents. The mixed load adds about 120. */
-const rates = { low: 30, high: 240 } as const;
+/**
+ * Operations a second on documents. The mixed load adds about 35. The load is light because all pods share this machine's CPUs, and
+ * the autoscaler removes no node while their event loops are busy.
+ */
+const rates = { low: 20, high: 130 } as const;
 /** The target of the autoscaler for each node. The low load fits three nodes, and the high one does not. */
-export const operationsPerNode = 80;
+export const operationsPerNode = 40;
 
 /** Most documents are written only once, so later writes cannot hide a replica that lacks its data. */
 const documents = { values: 10_000, valueBytes: 1000, perSecond: rates.low };
-const connectEveryMs = 200;
+const mixedPauseMs = 1000;
+const connectEveryMs = 500;
 
 type Report = (problem: string) => void;
 
@@ -30,10 +34,8 @@ export class CheckedLoad {
   #reportedComplaints: readonly string[] = [];
 
   private constructor(earlier: KvClient, present: KvClient, report: Report) {
-    this.#mixed = new MixedLoad([
-      { name: 'earlier', client: earlier },
-      { name: 'present', client: present },
-    ]);
+    const clients = Object.entries({ earlier, present }).map(([name, client]) => ({ name, client }));
+    this.#mixed = new MixedLoad(clients, mixedPauseMs);
     this.#documents = new DocumentLoad(present.keyspace<Uint8Array>('default'), documents);
     this.#report = (problem) => {
       this.#problems += 1;

@@ -15,8 +15,8 @@ const forSiblings: readonly Step[] = ['set', 'set', 'delete'];
 /** For each client in each kind of keyspace. */
 const writers = isSoak ? 4 : 2;
 const keysOfEach = 5;
-/** The mean pause between two turns of a worker. Without it, the load takes all the processor time that it can get. */
-const pauseMs = isSoak ? 0 : 300;
+/** Without a pause, the load takes all the CPU time that it can get. */
+const defaultPauseMs = isSoak ? 0 : 300;
 const momentMs = 300;
 const hourMs = 3_600_000;
 /** Keys that are written once, before all: each scan must find them all. */
@@ -38,6 +38,7 @@ interface Written {
 export class MixedLoad extends Load {
   readonly #complaints: string[] = [];
   readonly #clients: readonly LoadClient[];
+  readonly #pauseMs: number;
   readonly #ledgers = {
     plain: new Ledger(forPlainValues),
     strong: new Ledger(forPlainValues),
@@ -47,9 +48,11 @@ export class MixedLoad extends Load {
   #counted = 0;
   readonly #added: string[] = [];
 
-  constructor(clients: readonly LoadClient[]) {
+  /** @param pauseMs the mean pause between two turns of a worker */
+  constructor(clients: readonly LoadClient[], pauseMs: number = defaultPauseMs) {
     super();
     this.#clients = clients;
+    this.#pauseMs = pauseMs;
   }
 
   /** Describes each failed call and each wrong answer. */
@@ -125,12 +128,12 @@ export class MixedLoad extends Load {
         this.#complain(name, 'plain', `a scan found ${found.length} keys, ${distinct} distinct, of ${lasting.length}`);
       }
       // In the earlier releases a scan costs as much as hundreds of writes.
-      await sleep(4 * pauseMs);
+      await sleep(4 * this.#pauseMs);
     });
   }
 
   #repeat(name: string, what: string, work: (turn: number) => Promise<void>): void {
-    this.addCaller(pauseMs, (turn) =>
+    this.addCaller(this.#pauseMs, (turn) =>
       work(turn).catch((error: unknown) => {
         this.#complain(name, what, String(error));
         throw error;
