@@ -6,8 +6,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 export const cgroupRoot = '/sys/fs/cgroup';
 const controllers = ['cpu', 'cpuacct', 'cpuset', 'memory', 'devices', 'freezer', 'blkio', 'pids'];
-/** By default, all of Kubernetes would get as much CPU time as one thread outside. This is the share of six. */
-const cpuShares = 6 * 1024;
+/** By default, all of Kubernetes would get as much CPU time as one thread outside. On a busy machine, calls would then time out. */
+const cpuShares = 32 * 1024;
 const removeWithinMs = 60_000;
 
 export interface Hierarchy {
