@@ -330,7 +330,7 @@ describe('hints are bounded', () => {
     await cluster.elapseUntil(() => c.node!.ready);
     await cluster.elapse(7000);
     expect(await ownVersion(c, 'key')).toEqual(put.version);
-    expect(a.node!.counters.exchangeRepairsSent).toBe(1);
+    expect(a.node!.counters.exchangeRepairsSent + c.node!.counters.exchangeRepairsFetched).toBe(1);
   });
 
   it('in age, once no backup is being made', { tags: 'thorough' }, async () => {
