@@ -178,7 +178,8 @@ describe('the garbage of a few overwrites', () => {
     await scene.put(keys, (n) => (n % 10 === 0 ? sizeOf(n) : 0));
     await scene.pass(60);
     expect(scene.bytes).toBeGreaterThan(1.1 * 8.4 * MB);
-    scene.leaveFree(0.6 * MB);
+    // Value files are collected only while space is short. Small values need room for the output of a compaction.
+    scene.leaveFree(sizeOf(0) === 10_000 ? 0.6 * MB : MB);
     await scene.pass(20);
     expect(scene.bytes).toBeLessThan(1.04 * 8.4 * MB);
   });
