@@ -1,4 +1,4 @@
-/** What the operator has on their own machine: the folder of `kv init`, and the commands of docs/operations/kubernetes.md. */
+/** Acts as an operator: uses the folder of `kv init`, and runs the commands of docs/operations/kubernetes.md. */
 import { readFileSync } from 'node:fs';
 import { askNode } from '@kv/local-cluster';
 import { kubectl, listPods, type Pod } from './cluster/cluster.ts';

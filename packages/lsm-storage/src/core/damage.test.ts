@@ -152,7 +152,7 @@ describe('damage', { timeout: soak.timeout }, () => {
       const paths = (await store.disk.list('')).filter((name) => name.endsWith(suffix));
       expect(paths.length).toBeGreaterThan(0);
       for (const path of paths) {
-        // Of the sealed last segment a cut is like a crash before the seal: the state of an earlier moment.
+        // A truncated last segment looks like a crash before the seal, so the store may open with an earlier state.
         const newest = path === paths.at(-1) && suffix === '.log';
         const refused = await harmFile(
           store,

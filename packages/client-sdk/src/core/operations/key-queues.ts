@@ -4,7 +4,7 @@
  *
  * - Consecutive writes of one group commute, and run together.
  * - Other waiting writes of one strong key share a request (shared-request.ts).
- * - Of a backlog of blind writes, which replace whatever the key has, only the last is sent. It settles the others.
+ * - Blind writes replace whatever the key has. The client sends only the last of a backlog, which settles the others.
  * - A conflict also settles the writes with the same condition that were waiting right behind it.
  *
  * A call joins the queues of all its keys at once. So it waits only for earlier calls, and no deadlock is possible.
@@ -22,7 +22,7 @@ import type { ChangeAnswer } from './change.ts';
 import { type RunRequest, sendTogether, SharedChange } from './shared-request.ts';
 import { supersededBy, versionBelow } from './write-order.ts';
 
-/** Of a shorter backlog every write is sent, so that its outcome depends on no other write. */
+/** The client skips no write in a shorter backlog, so that each write has its own outcome. */
 const minSkipped = 8;
 /** Bounds the search for the write to send, and the number of writes that depend on its outcome. */
 const maxSkipped = 1024;
@@ -305,7 +305,7 @@ export class Ticket {
     return backlogs;
   }
 
-  /** Returns the blind writes that wait from this place on, of which only the last is sent. If they are few, it returns the first. */
+  /** Returns the backlog of blind writes from this place on, or only the first place if the backlog is too short to skip. */
   #backlogAt(first: Place): Place[] {
     const backlog: Place[] = [];
     const keyspaceId = first.ticket.#terms.change?.to.keyspaceId;

@@ -14,7 +14,7 @@ import { canFill } from '../../cluster/topology/places.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { hearsMajority } from '../../cluster/topology/voters.ts';
 
-/** What this class needs from the repairer. Times are monotonic milliseconds, and ranges are given by their numbers. */
+/** The repairer's record of range comparisons. Times are monotonic milliseconds, and a number identifies a range. */
 interface Comparisons {
   readonly peers: Iterable<string>;
   /** False until this folder has held complete replicas. It survives restarts. */
