@@ -7,6 +7,7 @@ import { type RunningNode, startNode } from '../compose.ts';
 import type { Config } from '../config/config.ts';
 import { TestCertificates } from '../testing/test-certificates.ts';
 import { eventually, freePorts, TestCluster } from '../testing/test-cluster.ts';
+import { joinCluster } from './join.ts';
 
 let cluster: TestCluster;
 const joined: RunningNode[] = [];
@@ -92,10 +93,13 @@ describe('a node that joins', () => {
     expect(await remove('?accept-data-loss=perhaps')).toBe('INVALID_PARAMETER');
     expect(await remove('?force=true')).toBe('UNKNOWN_PARAMETER');
     const heir = configOf('heir', { replace: 'node-2' });
-    await expect(startNode(heir, {} as never)).rejects.toThrow('node-2 answers');
+    // Each reading of the clock uses up the time to join.
+    let nowMs = 0;
+    const hurried = { now: () => (nowMs += 60_000) };
+    await expect(joinCluster(heir.join!, heir, undefined, hurried)).rejects.toThrow('node-2 answers');
     await cluster.stopNode(1);
     const { member } = cluster.node(0);
-    await eventually(() => member.status().members.some(({ state }) => state === 'down'));
+    expect(member.status().members.map(({ state }) => state)).not.toContain('down');
     const second = await started(heir);
     expect(second.member.status()).toMatchObject({ name: 'node-2' });
     await eventually(() => member.topology.state.elastic?.moving.length === 0);

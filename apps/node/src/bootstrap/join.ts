@@ -45,10 +45,12 @@ export interface Joined {
   readonly started: () => Promise<void>;
 }
 
+type Clock = Pick<typeof performance, 'now'>;
+
 const answerSchema = z.object({ topology: z.string(), founding: z.guid().optional() });
 type Answer = z.output<typeof answerSchema>;
-const problemSchema = z.object({ detail: z.string() });
-/** How long a cluster may take to agree, or to have a majority again. */
+const problemSchema = z.object({ detail: z.string(), code: z.string().optional() });
+/** How long a cluster may take to agree, to have a majority again, or to declare a stopped member down. */
 const timeoutMs = 30_000;
 const pauseMs = 500;
 /** By this header the cluster tells the server from those of releases that are too old to join. */
@@ -61,7 +63,12 @@ const maxPorts = 100;
  * @param formerly the id that this server had before healing removed it
  * @throws StartError CANNOT_JOIN, FOLDER_UNAVAILABLE, ADDRESS_UNAVAILABLE, TLS_INCOMPLETE
  */
-export async function joinCluster(at: string, config: Config, formerly?: string): Promise<Joined> {
+export async function joinCluster(
+  at: string,
+  config: Config,
+  formerly?: string,
+  clock: Clock = performance,
+): Promise<Joined> {
   const { data, node, rack, dataCentre, replace, acceptDataLoss, listen, address: given = listen } = config;
   const members = at.split(',');
   const files = filesOf(config);
@@ -90,7 +97,7 @@ export async function joinCluster(at: string, config: Config, formerly?: string)
     const weight = weightIn(config);
     const size = weight !== undefined && { weight };
     const asked = { address, ...(node !== undefined && { name: node }), ...place, ...size, ...instead, formerly };
-    const { topology, founding } = await askToJoin(members, { id, files, asked });
+    const { topology, founding } = await askToJoin(members, { id, files, asked }, clock);
     if (founding !== undefined) await writeFounding(data, { founding });
     kept = { ...kept, topology };
     await keep(kept);
@@ -144,8 +151,8 @@ interface JoinRequest {
 }
 
 /** Sends the same request to each member in turn until one accepts it. Under one id the node joins only once. */
-async function askToJoin(members: readonly string[], { id, files, asked }: JoinRequest): Promise<Answer> {
-  const deadline = performance.now() + timeoutMs;
+async function askToJoin(members: readonly string[], { id, files, asked }: JoinRequest, clock: Clock): Promise<Answer> {
+  const deadline = clock.now() + timeoutMs;
   const silence = `${members.join(', ')} do not answer: is a node of the cluster running there?`;
   let why = silence;
   for (let tries = 0; ; tries += 1) {
@@ -159,15 +166,17 @@ async function askToJoin(members: readonly string[], { id, files, asked }: JoinR
       const request = { method: 'PUT', path: `/v1/cluster/members/${id}`, headers, body: asked, tls };
       const { status, body } = await requestJson(at, request);
       if (status === 200) return answerSchema.parse(body);
-      why = problemSchema.safeParse(body).data?.detail ?? `${at} answers ${status}`;
-      if (status < 500) throw new StartError('CANNOT_JOIN', why, { cause: body });
+      const problem = problemSchema.safeParse(body).data;
+      why = problem?.detail ?? `${at} answers ${status}`;
+      // A replacement may start before the cluster has noticed that its predecessor stopped.
+      if (status < 500 && problem?.code !== 'MEMBER_ALIVE') throw new StartError('CANNOT_JOIN', why, { cause: body });
     } catch (error) {
       if (error instanceof StartError) throw error;
       // The answer of another member explains more than a failed connection, so it stays.
       if (files !== undefined && why.startsWith(silence)) why = `${silence} (${(error as Error).message})`;
     }
     // Each member is asked at least once: a request to a machine that is switched off takes ten seconds.
-    if (performance.now() > deadline && tries >= members.length - 1) throw new StartError('CANNOT_JOIN', why);
+    if (clock.now() > deadline && tries >= members.length - 1) throw new StartError('CANNOT_JOIN', why);
     await new Promise((resolve) => setTimeout(resolve, pauseMs));
   }
 }
