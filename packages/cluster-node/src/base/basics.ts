@@ -1,9 +1,10 @@
 /** The parts of a member that every layer may use: its ports, its identity, its storage engine and its counters. */
 import type { Codec, StorageEngine } from '@kv/lsm-storage/core';
-import type { HedgeBudget, HybridLogicalClock, LatencyTracker } from '@kv/quorum';
+import type { HedgeBudget, HybridLogicalClock } from '@kv/quorum';
 import type { Alarm, Identity } from '@kv/wire';
 import type { Durations, RequestRecorder } from './count-requests.ts';
 import type { Counters } from './counters.ts';
+import type { MemberSpeeds } from './member-speeds.ts';
 import type { ClusterNodeOptions } from './options.ts';
 import type { Clock, ClusterNodePorts, Log, Random, Timers, Transport } from './ports.ts';
 import type { LagMonitor } from './lag-monitor.ts';
@@ -49,7 +50,7 @@ export interface Basics {
   readonly durations: Durations;
   readonly traffic: RequestRecorder;
   /** The read latency of each member. */
-  readonly latencies: LatencyTracker;
+  readonly latencies: MemberSpeeds;
   /** The one budget for requests that are repeated although their member is only slow: hedges of reads, and takeovers of changes. */
   readonly hedges: HedgeBudget;
 }

@@ -11,11 +11,14 @@ export class ClusterNodeOptions {
   /** The default timeout of a request. Longer: fewer `unknown` outcomes, slower failures. */
   readonly requestTimeoutMs: number = 5000;
   /**
-   * A read that is still open after the 99th percentile of latency asks one more owner (a hedge). This option caps that
+   * A read that takes longer than the recent ones of healthy owners asks one more owner (a hedge). This option caps that
    * delay. Shorter: lower tail latency, more load.
    */
   readonly hedgeAfterMs: number = 200;
-  /** The share of all reads that may hedge, 0 to 1. Higher: lower tail latency. Lower: less load on slow owners. */
+  /**
+   * The share of all reads that may hedge, 0 to 1. Higher: lower tail latency. Lower: less load on slow owners. Unless it is 0, a
+   * read may exceed it if its owner alone is stalled.
+   */
   readonly hedgeShare: number = 0.05;
   /**
    * An owner that has not answered within this time is late, and a sloppy request that needs its answer counts a

@@ -229,9 +229,10 @@ export class ClusterNode {
   linkLost(member: string): void {
     if (!this.#takesFrames()) return;
     this.counters.linksLost += 1;
-    const { handshake, membership, peers, strong } = this.#parts;
+    const { handshake, latencies, membership, peers, strong } = this.#parts;
     const wasUp = handshake.hasGreeted(member) && membership.stateOf(member) === 'alive';
     membership.unreachable(member);
+    latencies.forget(member);
     peers.linkLost(member);
     strong.linkLost(member, wasUp);
   }

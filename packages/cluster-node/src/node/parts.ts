@@ -4,12 +4,13 @@
  * The parts are made from top to bottom. So a constructor may read only the parts above it, but methods may read all of them.
  */
 import type { BatchOperation, Codec, FileSystem, StorageEngine } from '@kv/lsm-storage/core';
-import { HedgeBudget, type HybridLogicalClock, LatencyTracker } from '@kv/quorum';
+import { HedgeBudget, type HybridLogicalClock } from '@kv/quorum';
 import { Alarm, type Identity } from '@kv/wire';
 import type { Basics } from '../base/basics.ts';
 import { createDurations, type Durations } from '../base/count-requests.ts';
 import { type Counters, createCounters } from '../base/counters.ts';
 import type { DiskWatch } from '../base/disk-watch.ts';
+import { MemberSpeeds } from '../base/member-speeds.ts';
 import type { MemberState } from '../base/member-state.ts';
 import { namedLog } from '../base/named-log.ts';
 import type { ClusterNodeOptions } from '../base/options.ts';
@@ -154,7 +155,7 @@ export class Parts extends PartsBase implements Basics {
   readonly handshake: Handshake = new Handshake(this.identity, this.codec, this.inputs.opened.founding);
   readonly upgrade: FormatUpgrade = new FormatUpgrade(this);
   readonly alarm: Alarm = new Alarm(this);
-  readonly latencies: LatencyTracker = new LatencyTracker();
+  readonly latencies: MemberSpeeds = new MemberSpeeds(() => this.strategies.replicaSpeed());
   readonly hedges: HedgeBudget = new HedgeBudget(this.options.hedgeShare);
   readonly backupBarrier: BackupBarrier = new BackupBarrier(this);
   readonly failures: StorageFailures = new StorageFailures(this);

@@ -13,6 +13,7 @@ import {
   WriteOperation,
   writeSibling,
 } from '@kv/quorum';
+import { ReplicaSpeed } from '@kv/quorum/internal';
 import { compareMetas } from '@kv/wire';
 import type { Factory } from '../base/basics.ts';
 import { Scheduler } from '../base/scheduler.ts';
@@ -56,6 +57,8 @@ export class AllStrategies {
     new ReadOperation(plan, startedAt);
   readonly writeOperation: Factory<typeof WriteOperation> = (plan, version, startedAt) =>
     new WriteOperation(plan, version, startedAt);
+  /** The rule by which gets choose their replicas, and hedge. */
+  readonly replicaSpeed = (): ReplicaSpeed => new ReplicaSpeed();
   readonly purgeRound: Factory<typeof PurgeRound> = (...given) => new PurgeRound(...given);
   readonly watermarks: Factory<typeof Watermarks> = (...given) => new Watermarks(...given);
   readonly losses: Factory<typeof Losses> = (...given) => new Losses(...given);

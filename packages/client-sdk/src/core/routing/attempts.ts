@@ -69,6 +69,10 @@ export class Attempts {
     return this.#triedAt(candidate)?.isInFlight === true;
   }
 
+  isUntried(candidate: string): boolean {
+    return this.#triedAt(candidate) === undefined;
+  }
+
   /** Restricts later attempts to this node. `undefined` lifts the restriction. */
   pinTo(candidate: string | undefined): void {
     this.#only = candidate;
@@ -86,9 +90,8 @@ export class Attempts {
     return this.#candidates.some((each) => this.#triedAt(each)?.times !== Number.POSITIVE_INFINITY);
   }
 
-  /** Returns the node to send to now, or undefined while every node has an attempt in flight. */
-  next(): string | undefined {
-    const to = this.best();
+  /** Begins an attempt, and returns its node. By default that is the best one, or undefined while every node has an attempt in flight. */
+  next(to: string | undefined = this.best()): string | undefined {
     if (to === undefined) return undefined;
     const tried = this.#triedAt(to);
     if (tried !== undefined) {

@@ -1,6 +1,5 @@
 /** Decides at which addresses the client asks for a key. */
 import type { TopologyState } from '@kv/wire';
-import type { NodeLoad } from '../transport/session.ts';
 
 export interface Owners {
   /**
@@ -9,8 +8,8 @@ export interface Owners {
   readonly addresses: readonly string[];
   /** The addresses that are known to lead to replicas of the key, in the same order. */
   readonly replicas: readonly string[];
-  /** Like `addresses`, for a request that any replica can coordinate. Absent if the replicas are unknown. */
-  readonly byLoad?: ((loadOf: (address: string) => NodeLoad | undefined) => readonly string[]) | undefined;
+  /** The replicas in the data centre of the first address. Each can take its place, if the request needs no fixed coordinator. */
+  readonly alternatives?: readonly string[] | undefined;
 }
 
 /** It belongs to one version of the topology. */

@@ -4,10 +4,18 @@
  * refused it.
  */
 import type { HedgeBudget } from '@kv/quorum';
+import { chooseReplica, type Weight } from '@kv/quorum/internal';
 import type { Alarm, Frame, Message, Sleeper } from '@kv/wire';
 import { waitShare } from '@kv/wire/internal';
 import type { ClientPorts, Timer } from '../transport/ports.ts';
-import type { LossCause, PendingRequest, RequestHeader, Session, Waiter } from '../transport/session.ts';
+import {
+  type LossCause,
+  type PendingRequest,
+  type RequestHeader,
+  type Session,
+  type Waiter,
+  weightOf,
+} from '../transport/session.ts';
 import { isOverloaded, type Sessions } from '../transport/sessions.ts';
 import { closedError, KvError, messageOf, shedError } from '../values/errors.ts';
 import { Attempts, type Candidates, hasLeft, maxHedgeDelayMs } from './attempts.ts';
@@ -85,6 +93,8 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   /** The backoff before the next attempt. */
   #pause: Timer | undefined;
   readonly #silence = new SilenceWatch();
+  /** When to check whether the latest attempt is late, and a quicker replica should get one too. */
+  #lateAt = never;
   /** A write fails if it is still unsent at this moment. */
   #sendBy = never;
   /** Shared by all attempts. Replaced only while no node can have applied it, so that a write never has two versions. */
@@ -154,21 +164,23 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   }
 
   get wakesAt(): number {
-    return Math.min(this.call.deadline, this.#silence.checkAt, this.#sendBy);
+    return Math.min(this.call.deadline, this.#silence.checkAt, this.#lateAt, this.#sendBy);
   }
 
   wake(now: number): void {
     if (this.call.deadline <= now) this.#countBusyTime(false);
     if (this.call.deadline <= now) this.#fail(this.#finalError ?? timeoutError(this.call.timeoutMs, this.history));
-    else if (this.#sendBy > now) this.#hedgeIfSilent(now);
-    else {
+    else if (this.#sendBy > now) {
+      this.#hedgeIfSilent(now);
+      if (this.#lateAt <= now) this.#hedgeIfLate(now);
+    } else {
       this.#sendBy = never;
       if (this.#isWaitingToSend) this.#fail(this.#dependencies.sessions.outage() ?? shedError);
     }
   }
 
-  #tryNext(): void {
-    const to = this.#settled ? undefined : this.#attempts.next();
+  #tryNext(at?: string): void {
+    const to = this.#settled ? undefined : this.#attempts.next(at);
     if (to !== undefined) this.#send(to);
   }
 
@@ -178,7 +190,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
    */
   #backOff(forMs: number, isBusy: boolean): void {
     if (this.#settled) return;
-    this.#silence.stop();
+    this.#stopHedging();
     this.#pause?.cancel();
     this.#pause = this.#dependencies.ports.timers.set(forMs, () => {
       if (isBusy && this.#sent?.some((pending) => this.#mayAnswer(pending)) === true) this.#backOff(forMs, true);
@@ -192,6 +204,39 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     );
   }
 
+  #stopHedging(): void {
+    this.#silence.stop();
+    this.#lateAt = never;
+  }
+
+  /** The replica for an early hedge. There is none once a node has refused or failed: then the backoff sets the pace. */
+  #spare(weight: Weight, now: number): string | undefined {
+    const { queue, sessions, topology } = this.#dependencies;
+    if (this.#lastError !== undefined) return undefined;
+    // Under overload, a write with two attempts in flight would more often end as unknown.
+    if (this.request.kind === 'write' && isOverloaded(queue, now)) return undefined;
+    const { alternatives = [] } = topology().ownersNow(this.request.to);
+    const spares = alternatives.filter((address) => this.#attempts.isUntried(address) && !sessions.isUnfit(address));
+    return chooseReplica(spares, sessions.speedOf, weight, now);
+  }
+
+  /** Applies the rule of `ReplicaSpeed`. Unlike {@link #hedgeIfSilent}, this finds no node unresponsive. */
+  #hedgeIfLate(now: number): void {
+    const { hedges, sessions } = this.#dependencies;
+    const session = (this.#unsent ?? this.#sent?.at(-1))?.session;
+    const weight = weightOf(this.#message);
+    this.#lateAt = never;
+    if (session === undefined || weight === undefined) return;
+    const to = this.#spare(weight, now);
+    const spare = to === undefined ? undefined : sessions.with(to)?.speed;
+    if (spare === undefined) return;
+    const { askedAt } = this.#silence;
+    const lateMs = session.speed.lateMs(spare, weight, now);
+    if (now < askedAt + lateMs) this.#lateAt = askedAt + lateMs;
+    else if (session.speed.isStalled(spare, weight, askedAt, now) || hedges.take()) this.#tryNext(to);
+    else this.#lateAt = now + lateMs;
+  }
+
   #hedgeIfSilent(now: number): void {
     const session = (this.#unsent ?? this.#sent?.at(-1))?.session;
     if (session === undefined || this.#silence.checkAt > now) return;
@@ -199,7 +244,14 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     // Two tries of an atomic change compete for all its keys.
     const hedges = this.#message?.type === 'atomic-change' ? undefined : this.#dependencies.hedges;
     const next = (to = this.#attempts.best()): Session | undefined => (to === undefined ? to : sessions.with(to));
-    const context = { anyHeardAt: sessions.heardAt, isOverloaded: isOverloaded(queue, now), hedges, next };
+    const hedgesWhenLate = this.#lateAt !== never;
+    const context = {
+      anyHeardAt: sessions.heardAt,
+      isOverloaded: isOverloaded(queue, now),
+      hedgesWhenLate,
+      hedges,
+      next,
+    };
     const found = this.#silence.check(session, now, context);
     if (found === 'suspect') sessions.checkLink(session.address);
     if (found !== 'silent') return;
@@ -221,7 +273,19 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     }
     this.#pause?.cancel();
     this.#silence.asked(session, now);
+    this.#lateAt = now + this.#lateMs(session, now);
     this.#dependencies.alarm.heed(this);
+  }
+
+  /** The earliest time after which an attempt can be late, whichever replica is the spare by then. */
+  #lateMs({ speed }: Session, now: number): number {
+    const weight = weightOf(this.#message);
+    const { alternatives } = this.request.to;
+    if (weight === undefined || alternatives === undefined || alternatives.length < 2) return never;
+    let lateMs = never;
+    for (const address of alternatives)
+      lateMs = Math.min(lateMs, speed.lateMs(this.#dependencies.sessions.speedOf(address), weight, now));
+    return lateMs;
   }
 
   /**
@@ -289,10 +353,18 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
       queue.settledAt = this.#now();
       if (this.request.kind === 'write') queue.lastWriteMs = queue.settledAt - pending.sentAt;
       this.#finish(() => this.#resolve(verdict.result));
+      if (this.#sent?.[0] !== pending) this.#checkSilentLinks();
     } else if (verdict.type === 'try-again') this.#ended(verdict.error, pending, verdict.harmless);
     else {
       this.#uncertain -= 1;
       this.#giveUp(verdict.error, pending);
+    }
+  }
+
+  /** Requests now avoid a node that a hedge has overtaken, so they would not find out that its link is dead. */
+  #checkSilentLinks(): void {
+    for (const { session, sentAt } of this.#sent ?? []) {
+      if (session.heardAt <= sentAt && session.isOpen) this.#dependencies.sessions.checkLink(session.address, true);
     }
   }
 
@@ -375,7 +447,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   /** Makes no further attempt. A write waits for those in flight: only their answers can make its outcome certain. */
   #giveUp(error: KvError, ended: PendingRequest): void {
     this.#finalError ??= error;
-    this.#silence.stop();
+    this.#stopHedging();
     this.#pause?.cancel();
     this.#dropUnsent();
     this.#attempts.dropped(ended.session.address);
@@ -406,7 +478,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     this.#isRunning = false;
     this.#pause?.cancel();
     this.#forgetSignal?.();
-    this.#silence.stop();
+    this.#stopHedging();
     this.#sendBy = never;
     this.#dependencies.alarm.delete(this);
   }

@@ -1,6 +1,5 @@
 /** Sends each key to its owners, with the same ring that the nodes use. A bundle for browsers leaves this out. */
 import { ringOf, tokenOf } from '@kv/hash-ring';
-import { leastLoadedFirst } from './least-loaded.ts';
 import type { Owners, Place } from './placement.ts';
 
 /** Any node can coordinate any request, but no request is tried at more of them than this. */
@@ -30,11 +29,7 @@ export const onRing: Place = ({ members, owners: firstOwners, keyspaces }, seeds
     // A level such as `local-quorum` means the data centre of the coordinator, so that must not change.
     const centre = centreById.get(ordered[0]?.id ?? '');
     const alternatives = orderedOwners.filter(({ id }) => centreById.get(id) === centre).map(addressOf);
-    return {
-      addresses,
-      replicas: orderedOwners.map(addressOf),
-      byLoad: (loadOf) => leastLoadedFirst(addresses, alternatives, loadOf),
-    };
+    return { addresses, replicas: orderedOwners.map(addressOf), alternatives };
   };
 
   return {

@@ -1,7 +1,8 @@
 /**
- * Decides when a request hedges: once its latest node is silent. A node that answers other requests is busy, not silent, and a
- * hedge would add load. A node may also be silent because all requests of this client wait there. So a budget limits early
- * hedges. Without it, the request pings its node and the next one, and hedges early only if the next one answers far sooner.
+ * Decides when a node is unresponsive, so that any request leaves it: also one that is expensive to repeat, or has no spare replica.
+ * A node that answers other requests is busy, not silent. A node may also be silent because all requests of this client wait there. So
+ * a budget limits early verdicts. Without it, the request pings its node and the next one, and leaves early only if the next one
+ * answers far sooner.
  */
 import type { HedgeBudget } from '@kv/quorum';
 import type { Session } from '../transport/session.ts';
@@ -12,6 +13,8 @@ export interface SilenceContext {
   readonly anyHeardAt: number;
   /** True if a node has lately refused a request as busy. */
   readonly isOverloaded: boolean;
+  /** True if the request will hedge by itself once it is late. */
+  readonly hedgesWhenLate: boolean;
   /** Undefined if the request is too expensive to repeat on suspicion. */
   readonly hedges: HedgeBudget | undefined;
   /** Returns the session that a hedge would use. */
@@ -32,7 +35,8 @@ const never = Number.POSITIVE_INFINITY;
 export class SilenceWatch {
   /** When to call {@link check} next. */
   checkAt: number = never;
-  #askedAt = 0;
+  /** When the latest attempt began. */
+  askedAt = 0;
   #delayMs = 0;
   #pingedAt = never;
   /** The other session that was pinged. */
@@ -40,7 +44,7 @@ export class SilenceWatch {
   #silentNodes = 0;
 
   asked(session: Session, now: number): void {
-    this.#askedAt = now;
+    this.askedAt = now;
     this.#pingedAt = never;
     this.#witness = undefined;
     this.#delayMs = hedgeDelayMs(session.quickestMs, this.#silentNodes);
@@ -55,14 +59,14 @@ export class SilenceWatch {
   check(session: Session, now: number, context: SilenceContext): 'suspect' | 'silent' | undefined {
     const isEarly = this.#pingedAt === never && this.#delayMs < maxHedgeDelayMs;
     const limitMs = isEarly ? this.#delayMs : this.#limitMs(session, context);
-    const leftMs = Math.max(this.#askedAt, session.heardAt) + limitMs - now;
+    const leftMs = Math.max(this.askedAt, session.heardAt) + limitMs - now;
     if (leftMs > 0) {
       // The answer of another node may lower the limit.
       this.checkAt = now + Math.max(1, this.#ignoresPing(session) ? Math.min(leftMs, this.#delayMs) : leftMs);
       return undefined;
     }
     const isKnownSlow = context.isOverloaded || session.delayMs > this.#delayMs;
-    if (isEarly && (isKnownSlow || context.hedges?.take() !== true)) {
+    if (isEarly && (context.hedgesWhenLate || isKnownSlow || context.hedges?.take() !== true)) {
       this.#witness = context.next();
       this.#witness?.ping();
       session.ping();

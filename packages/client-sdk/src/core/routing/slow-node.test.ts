@@ -1,7 +1,6 @@
-import { expect, it } from 'vitest';
-import { writeReply } from '../../testing/fake-answers.ts';
+import { describe, expect, it } from 'vitest';
+import { found, putVersions, refuse, writeReply } from '../../testing/fake-answers.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
-import { leastLoadedFirst } from './least-loaded.ts';
 
 /** Returns the share of the puts that the first node gets from 16 callers. */
 async function shareOfFirst(worksForMs: number, centres: readonly string[] = []) {
@@ -10,7 +9,7 @@ async function shareOfFirst(worksForMs: number, centres: readonly string[] = [])
   const values = (await cluster.connect()).keyspace();
   cluster.everywhere(writeReply(cluster, 'applied'));
   cluster.node(0).worksForMs = worksForMs;
-  const count = 2000;
+  const count = 900;
   let next = 0;
   const keepWriting = async () => {
     while (next < count) await values.set(`key-${next++}`, 1);
@@ -21,11 +20,11 @@ async function shareOfFirst(worksForMs: number, centres: readonly string[] = [])
 }
 
 it('a node that answers slowly gets few of its keys', async () => {
-  expect(await shareOfFirst(90)).toBeLessThan(0.1);
+  expect(await shareOfFirst(20)).toBeLessThan(0.1);
 });
 
-it('a node that answers in time keeps its keys, although the others are quicker', async () => {
-  expect(await shareOfFirst(40)).toBeGreaterThan(0.3);
+it('a node that is only a little slower keeps its keys', async () => {
+  expect(await shareOfFirst(4)).toBeGreaterThan(0.3);
 });
 
 it('a slow node keeps its keys if the other replicas are in another data centre', async () => {
@@ -50,23 +49,64 @@ it('one quick answer does not bring a slow node a burst of requests', async () =
   expect(slow.got('put').length - before).toBeLessThan(15);
 });
 
-it('a node that has answered nothing yet does not get the requests of all slow nodes', () => {
-  const loads = new Map([
-    ['busy', { plainInFlight: 10, peakPlainMs: 200, quickestMs: 1 }],
-    ['new', { plainInFlight: 30, peakPlainMs: 0, quickestMs: Infinity }],
-  ]);
-  const addresses = [...loads.keys()];
-  expect(leastLoadedFirst(addresses, addresses, (address) => loads.get(address))[0]).toBe('busy');
-});
+describe('beside a frozen node', () => {
+  /** The client has used all nodes. `first` is the node that the key `a` goes to. */
+  async function warmUp(centres: readonly string[] = []) {
+    const cluster = new FakeCluster();
+    for (const [index, node] of cluster.nodes.entries()) node.dataCentre = centres[index];
+    const values = (await cluster.connect()).keyspace();
+    for (let key = 0; key < 60; key++)
+      await cluster.settle(Promise.all([values.set(`${key}`, 1), values.get(`${key}`)]));
+    for (const node of cluster.nodes) node.received.length = 0;
+    await cluster.settle(values.get('a'));
+    const first = cluster.nodes.find((node) => node.got('get').length > 0)!;
+    const tookMs = async (call: Promise<unknown>) => {
+      const startedAt = cluster.time.now;
+      await cluster.settle(call);
+      return cluster.time.now - startedAt;
+    };
+    return { cluster, values, first, tookMs };
+  }
 
-it.each([
-  [2, 'busy'],
-  [0, 'starved'],
-])('with %i requests at a starved node and 20 at a busy one, the next goes to the %s node', (inFlight, expected) => {
-  const loads = new Map([
-    ['busy', { plainInFlight: 20, peakPlainMs: 200, quickestMs: 1 }],
-    ['starved', { plainInFlight: inFlight, peakPlainMs: 3000, quickestMs: 1 }],
-  ]);
-  const addresses = [...loads.keys()];
-  expect(leastLoadedFirst(addresses, addresses, (address) => loads.get(address))[0]).toBe(expected);
+  it('a burst of gets takes a few round trips, although it exceeds the budget for hedges', async () => {
+    const { values, first, tookMs } = await warmUp();
+    first.isDumb = true;
+    expect(await tookMs(Promise.all(Array.from({ length: 90 }, (_, key) => values.get(`${key}`))))).toBeLessThan(40);
+  });
+
+  it('a put is hedged with the same version, and the next one avoids the node', async () => {
+    const { cluster, values, first, tookMs } = await warmUp();
+    first.behaviour = () => 'silence';
+    expect(await tookMs(values.set('a', 1))).toBeLessThan(20);
+    const [version, ...others] = putVersions(cluster);
+    expect(others).toEqual([version]);
+    expect(await tookMs(values.set('a', 2))).toBe(2);
+  });
+
+  it('a put whose hedge is refused is not rejected', async () => {
+    const { cluster, values, first } = await warmUp();
+    cluster.everywhere(refuse('BUSY'));
+    first.behaviour = () => 'silence';
+    expect(await cluster.failure(values.set('a', 1, { timeoutMs: 500 }))).toMatchObject({ outcome: 'unknown' });
+  });
+
+  it('no put hedges early after BUSY, but a get does', async () => {
+    const { cluster, values, first, tookMs } = await warmUp();
+    const serve = first.behaviour;
+    let refusals = 1;
+    first.behaviour = (message, node) => (refusals-- > 0 ? refuse('BUSY')(message, node) : serve(message, node));
+    await cluster.settle(values.get('a'));
+    first.worksForMs = 60;
+    const [put, get] = [values.set('a', 1), values.get('a')];
+    expect(await tookMs(get)).toBeLessThan(20);
+    await cluster.settle(put);
+    expect(putVersions(cluster)).toHaveLength(1);
+  });
+
+  it('no get hedges early to another data centre', async () => {
+    const { cluster, values, first, tookMs } = await warmUp(['east', 'west', 'south']);
+    cluster.everywhere(found(cluster, 'application/json', Uint8Array.of(49)));
+    first.worksForMs = 60;
+    expect(await tookMs(values.get('a'))).toBe(62);
+  });
 });

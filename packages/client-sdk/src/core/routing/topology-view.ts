@@ -105,12 +105,21 @@ export class TopologyView {
     const keyspace = this.keyspace(name);
     const needed = checkQuorum(quorum, keyspace, this.#fitQuorum);
     const { id, mode, conflict, ttlMs = 0 } = keyspace;
-    const owners = this.#placement.ownersOf(keyspace.replicas, partition);
-    const { addresses, replicas } = owners;
-    // Strong keys have a preferred coordinator.
-    const byLoad = mode === 'strong' ? undefined : owners.byLoad;
+    const { addresses, replicas, alternatives } = this.#placement.ownersOf(keyspace.replicas, partition);
     const { epoch, nameOf } = this;
-    return { keyspaceId: id, mode, epoch, partition, needed, ttlMs, addresses, replicas, byLoad, conflict, nameOf };
+    return {
+      keyspaceId: id,
+      mode,
+      epoch,
+      partition,
+      needed,
+      ttlMs,
+      addresses,
+      replicas,
+      alternatives,
+      conflict,
+      nameOf,
+    };
   }
 
   /** The destination of a request that concerns no keyspace: any node can serve it. */

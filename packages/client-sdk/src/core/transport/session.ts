@@ -3,6 +3,7 @@
  * window of bytes is unanswered, further requests wait here; the last frame may exceed the window. A request that waits
  * here has certainly not been applied, unlike one that waits in a socket.
  */
+import { ReplicaSpeed, type Weight } from '@kv/quorum/internal';
 import {
   clockIn,
   encodeFrame,
@@ -89,8 +90,6 @@ export interface Waiter {
 const windowBytes = 7 * 1024 * 1024;
 /** The bytes that a request is charged in the window, beside its frame. */
 const overheadBytes = 512;
-/** Each answer lowers the peak latency by at most this factor, because a slow node gives a quick answer now and then. */
-const peakDecay = 0.9;
 
 /** How long a node may take to accept a link and to say hello, unless `connect` has more time. */
 export const defaultGreetingMs = 2000;
@@ -101,18 +100,25 @@ export function greetingMsAt(address: string): number {
   return isWebSocketUrl(address) ? webSocketGreetingMs : defaultGreetingMs;
 }
 
-export type NodeLoad = Pick<Session, 'peakPlainMs' | 'plainInFlight' | 'quickestMs'>;
+const weights: Partial<Record<Message['type'], Weight>> = {
+  get: 'light',
+  'get-siblings': 'light',
+  put: 'heavy',
+  delete: 'heavy',
+};
 
-/** True for a get, put or delete of one key. Unlike a watch or a scan, it takes long only if its node is slow. */
-export function isPlain(message: Message | undefined): boolean {
-  return message?.type === 'get' || message?.type === 'put' || message?.type === 'delete';
+/**
+ * Gets and last-write-wins writes have a weight. Any replica can coordinate them, also two at once. And unlike a watch or a scan,
+ * they take long only if their node is slow.
+ */
+export function weightOf(message: Message | undefined): Weight | undefined {
+  return message && weights[message.type];
 }
 
 export class Session {
   readonly address: string;
-  /** The unanswered {@link isPlain} requests, and the highest latency of the recent ones. */
-  plainInFlight = 0;
-  peakPlainMs = 0;
+  /** How fast the node answers the requests that have a {@link weightOf weight}. */
+  readonly speed: ReplicaSpeed = new ReplicaSpeed();
   /** When the node last refused a request as busy, in monotonic milliseconds. */
   busyAt: number = Number.NEGATIVE_INFINITY;
   readonly #handlers: SessionHandlers;
@@ -213,7 +219,7 @@ export class Session {
       bytes: 0,
       deadline: undefined,
       sentAt: 0,
-      isPlain: false,
+      weight: undefined,
     };
     if (this.#state === 'open' && !this.#isFull) this.#send(pending, waiter);
     else this.#unsent.add(pending);
@@ -268,7 +274,7 @@ export class Session {
       const given = withoutRelease4(this.#features, withoutRelease5(this.#features, built));
       const message = this.#handlers.understoodWith?.(this.#features, given) ?? given;
       isScan = message.type === 'scan';
-      pending.isPlain = isPlain(message);
+      pending.weight = weightOf(message);
       const header = waiter.header(pending.operationId);
       const trace = header.traceparent && traceWith(this.#features, header.traceparent);
       frame = encodeTraced(header, message, trace, this.#link.framePool);
@@ -280,7 +286,7 @@ export class Session {
     pending.bytes = frame.length + overheadBytes;
     this.#sent.add(pending);
     this.#sentBytes += pending.bytes;
-    if (pending.isPlain) this.plainInFlight += 1;
+    if (pending.weight !== undefined) this.speed.asked(pending.weight, pending.sentAt);
     // Decoding a page of a scan blocks the event loop, so the request for the next page must leave first.
     this.#link.send(frame, isScan);
   }
@@ -330,10 +336,7 @@ export class Session {
     if (pending === undefined) return;
     this.#sent.delete(pending);
     this.#sentBytes -= pending.bytes;
-    if (pending.isPlain) {
-      this.plainInFlight -= 1;
-      this.peakPlainMs = Math.max(ageMs, peakDecay * this.peakPlainMs);
-    }
+    if (pending.weight !== undefined) this.speed.answered(pending.weight, pending.sentAt, this.#heardAt);
     this.#quickestMs = Math.min(this.#quickestMs, ageMs);
     this.#lagMs = Math.min(this.#lagMs, ageMs);
     if (pending.waiter === undefined) this.#owed.answered(pending.operationId);
@@ -384,7 +387,7 @@ export interface PendingRequest {
   /** The deadline that the node got, in monotonic milliseconds. */
   deadline: number | undefined;
   sentAt: number;
-  isPlain: boolean;
+  weight: Weight | undefined;
 }
 
 const refusals: ReadonlyMap<string, LossCause> = new Map([

@@ -1,9 +1,10 @@
 /** Keeps one session to each node that the client uses. It ranks the nodes, and replaces links that died silently. */
+import type { ReplicaSpeed } from '@kv/quorum/internal';
 import type { Hello } from '@kv/wire';
 import { KvError } from '../values/errors.ts';
 import type { ClientPorts, Timer } from './ports.ts';
 import { Reachability } from './reachability.ts';
-import { type LossCause, type NodeLoad, Session, type SessionHandlers } from './session.ts';
+import { type LossCause, Session, type SessionHandlers } from './session.ts';
 
 /** A node counts as overloaded for this long after it has refused a request as busy. */
 const overloadedForMs = 3000;
@@ -104,8 +105,8 @@ export class Sessions {
   }
 
   /** Undefined for a node that has failed, or has no session. */
-  readonly loadOf = (address: string): NodeLoad | undefined =>
-    this.#reachability.hasFailed(address) ? undefined : this.#sessions.get(address);
+  readonly speedOf = (address: string): ReplicaSpeed | undefined =>
+    this.#reachability.hasFailed(address) ? undefined : this.#sessions.get(address)?.speed;
 
   /** As {@link Reachability.isUnreached}. */
   isUnreached(address: string): boolean {
@@ -166,8 +167,9 @@ export class Sessions {
    * Finds out whether a silent link is dead, as after a NAT has dropped it. A node with a slow request still answers a
    * ping, and a paused node does not greet a new link either. So the link is dead if the ping gets no answer but a new
    * link gets its hello.
+   * @param isAlone true if another node has answered in its place. It then counts as unresponsive if it ignores the ping
    */
-  checkLink(address: string): void {
+  checkLink(address: string, isAlone = false): void {
     const suspect = this.#sessions.get(address);
     if (suspect?.isOpen !== true || this.#checks.has(address)) return;
     const { heardAt, quickestMs, sentBytes } = suspect;
@@ -176,8 +178,9 @@ export class Sessions {
     suspect.ping();
     const waitMs = pingWithinMs + (hasAnswered ? 2 * quickestMs : 0) + sentBytes / bytesPerMs;
     const timer = this.#ports.timers.set(waitMs, () => {
-      if (this.#isStillSilent(check)) check.spare = this.#dial(address);
-      else this.#checks.delete(address);
+      if (!this.#isStillSilent(check)) return void this.#checks.delete(address);
+      if (isAlone) this.#reachability.silent(address);
+      check.spare = this.#dial(address);
     });
     const check: LinkCheck = { suspect, heardAt, timer };
     this.#checks.set(address, check);

@@ -76,12 +76,15 @@ export class BatchedGets {
     const asked = [...withRecord, ...reads.filter(({ owners }) => owners.indexOf(to) > 0)];
     const { keyspaceId, plan, deadline, origin } = (asked[0] as KeyRead).request;
     const keys = asked.map(({ request }) => request.plan.recordKey.key);
-    const waitMs = Math.max(0, patienceMs(this.#parts, deadline - clock.monotonicMs()));
+    const askedAt = clock.monotonicMs();
+    const waitMs = Math.max(0, patienceMs(this.#parts, deadline - askedAt));
     return new Promise((done) => {
       const timer = timers.set(waitMs, () => {
         this.#hasWaitedInVain = true;
         // So the gets prefer other owners.
-        latencies.record(to, waitMs, clock.monotonicMs());
+        const speed = latencies.of(to);
+        speed.asked('light', askedAt);
+        speed.answered('light', askedAt, clock.monotonicMs());
         done();
       });
       const end = (): void => {

@@ -24,10 +24,11 @@ export class OwnRead implements PeerRequest<ReplicaRead> {
 
   /** Starts the local read. Returns undefined if this member's answer would not be enough, or its disk is slow. */
   static begin(
-    { self, health, peers }: CoordinatorDependencies,
-    { plan, deadline, origin }: RequestContext<RequestPlan>,
+    { self, health, latencies, peers }: CoordinatorDependencies,
+    { plan, startedAt, deadline, origin }: RequestContext<RequestPlan>,
   ): OwnRead | undefined {
     if (plan.needed !== 1 || !plan.replicas.includes(self) || health.own.slow) return undefined;
+    if (latencies.of(self).mayYield('heavy', startedAt)) return undefined;
     const read = new OwnRead(self, plan, deadline, origin);
     peers.ask(read);
     return read;
@@ -74,11 +75,15 @@ export class OwnRead implements PeerRequest<ReplicaRead> {
     const held = heldIn(this.#reply);
     // This member dropped the value's bytes too early. Other owners may still have them.
     if (isLiveWithoutBytes(held, nowMs)) return undefined;
-    const { self, clock, hedges } = dependencies;
+    const { self, clock, hedges, latencies } = dependencies;
     const { replicas, epoch, needed, down = [] } = plan;
     const { version, value } = held;
     hedges.earn();
-    const latencyMs = Math.max(0, clock.monotonicMs() - startedAt);
+    const now = clock.monotonicMs();
+    const speed = latencies.of(self);
+    speed.asked('heavy', now);
+    speed.answered('heavy', now, now);
+    const latencyMs = Math.max(0, now - startedAt);
     const answer = version === undefined ? ({ answer: 'absent' } as const) : ({ answer: 'held', version } as const);
     const answers: ReplicaAnswer[] = [{ replica: self, role: 'primary', ...answer, latencyMs }];
     for (const replica of down) answers.push({ replica, role: 'primary', answer: 'down' });

@@ -24,8 +24,6 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
   protected machine!: ReadOperation<StoredRecord>;
   /** Set once an owner has returned a live value without its bytes. */
   #others: Promise<OtherCopies> | undefined;
-  /** The owners that have not acknowledged their repair yet. */
-  #repairing: Set<string> | undefined;
   /** Set only during `startWith`, if the local read is still pending. */
   #own: OwnRead | undefined;
 
@@ -50,8 +48,8 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
   }
 
   protected override onLate(now: number): readonly Effect[] {
-    const asked = new Set([...this.awaited, ...(this.#repairing ?? [])]);
-    const silent = replaceableOwners(this.dependencies, this.requestContext, [...asked], now);
+    const asked = this.plan.replicas.filter((owner) => this.isAwaited(owner));
+    const silent = replaceableOwners(this.dependencies, this.requestContext, asked, now);
     if (this.plan.sloppy === true) this.lateAt = now + lookAgainMs;
     return silent.length === 0 ? [] : this.machine.late(silent.length);
   }
@@ -64,7 +62,6 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
       case 'fetch-hint':
         return this.ask(effect.from, { type: 'hint-read', partition, key });
       case 'repair':
-        (this.#repairing ??= new Set()).add(effect.to);
         return this.repair(effect.to, { type: 'replica-write', partition, key, ...effect.value });
       case 'answer': {
         const read = { plan: this.plan, nowMs: this.requestContext.nowMs };
@@ -77,7 +74,6 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
   protected onReply({ to, message }: ReplicaCall, answer: Answer, now: number): readonly Effect[] {
     if (answer.type === 'replica-write-reply') {
       this.dependencies.counters.repairsAcknowledged += 1;
-      this.#repairing?.delete(to);
       return this.machine.repaired(to, answer.version);
     }
     if (answer.type !== 'replica-read-reply') return [];

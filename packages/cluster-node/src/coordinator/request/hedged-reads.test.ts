@@ -1,8 +1,9 @@
 import { setImmediate } from 'node:timers/promises';
-import { HedgeBudget, LatencyTracker, type ReplicaPlan } from '@kv/quorum';
+import { HedgeBudget, type ReplicaPlan } from '@kv/quorum';
 import { Alarm, decodeFrame, type Message } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
 import { createCounters } from '../../base/counters.ts';
+import { MemberSpeeds } from '../../base/member-speeds.ts';
 import { defaultOptions } from '../../base/options.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
@@ -51,7 +52,7 @@ describe('a hedged read', () => {
   }
 
   function make(share: number, burst: number, replicas: readonly string[] = ['a']) {
-    const [latencies, counters, hedges] = [new LatencyTracker(), createCounters(), new HedgeBudget(share, burst)];
+    const [latencies, counters, hedges] = [new MemberSpeeds(), createCounters(), new HedgeBudget(share, burst)];
     const asked: [ReplicaCall, number][] = [];
     const peers = { ask: (call: ReplicaCall) => asked.push([call, time.monotonicMs()]) };
     const ports = { clock: time, alarm: new Alarm({ clock: time, timers: time }), peers, follower: {} };
@@ -74,10 +75,9 @@ describe('a hedged read', () => {
   it('asks one more replica when the awaited one takes longer than usual, at the latest after hedgeAfterMs', () => {
     const startedAt = time.monotonicMs();
     const { latencies, asked, read } = make(1, 10);
-    for (let i = 0; i < 100; i += 1) latencies.record('a', 40 + (i % 3), startedAt);
-    const unusualMs = latencies.percentileMs('a')!;
-    expect(unusualMs).toBeGreaterThan(42);
-    expect(unusualMs).toBeLessThan(190);
+    latencies.of('a').asked('light', startedAt - 40);
+    latencies.of('a').answered('light', startedAt - 40, startedAt);
+    const unusualMs = 44;
     read.others = () => ['not heard of yet'];
     read.start();
     time.advance(unusualMs - 1);
@@ -137,9 +137,9 @@ describe('a hedged read', () => {
     asked[2]![0].failed('unreachable', 'LINK_LOST');
     time.advance(170);
     const usual = (replica: string) => latencies.usualMs(replica, time.monotonicMs());
-    expect(usual('answers')).toBeCloseTo(30, 0);
+    expect(latencies.peakMs('answers')).toBe(30);
     expect(usual('silent')).toBeCloseTo(200, 0);
-    expect(latencies.percentileMs('fails')).toBeUndefined();
+    expect(latencies.peakMs('fails')).toBeUndefined();
     read.stop();
   });
 });

@@ -1,24 +1,19 @@
 /**
- * The base class of all reads. It adds hedged requests (Dean and Barroso, "The Tail at Scale", 2013): if a replica
- * takes longer than usual, the read asks one more. All reads of a member share one budget for hedges. The measured
- * latencies decide which replicas later reads ask first, and how long they wait.
+ * The base class of all reads. It measures how fast the replicas answer, and asks one more if a reply is late. The rule for both is
+ * {@link ReplicaSpeed}. All reads of a member share one budget for hedges.
  */
 import type { ReadResult, ReplicaPlan } from '@kv/quorum';
+import type { ReplicaSpeed, Weight } from '@kv/quorum/internal';
 import type { ReplicaWrite } from '@kv/wire';
 import type { StoredRecord } from '../../base/record.ts';
+import { deadlinePassed } from '../../base/refusals.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import type { CoordinatorDependencies, ReadDriverDependencies } from './dependencies.ts';
 import { type Answer, type Machine, ReplicaCall, RequestDriver } from './request-driver.ts';
-import { nearestFirst, type RequestPlan } from './request-plan.ts';
+import { quickestFirst, type RequestPlan } from './request-plan.ts';
 
 /** The result of a read, with the record as replicas store it. */
 export type StoredReadResult = ReadResult<StoredRecord>;
-
-/** A shorter delay is as likely a pause of this process as a slow replica. */
-const minHedgeDelayMs = 10;
-
-/** The reads whose message has no `want`. */
-const otherReads: ReadonlySet<string> = new Set(['tree-compare', 'group-compare', 'scan-values']);
 
 interface ReadMachine<Effect> extends Machine<Effect> {
   /** Hedges: asks one more replica, if there is one. */
@@ -32,42 +27,46 @@ export abstract class ReadDriver<
   Plan extends ReplicaPlan = RequestPlan,
 > extends RequestDriver<Effect, Result, Dependencies, Plan> {
   protected abstract override readonly machine: ReadMachine<Effect>;
-  /** The read calls that have no reply yet. */
+  /** The calls of this attempt that have no reply yet. */
   #awaited: ReplicaCall[] = [];
-  /**
-   * When to hedge, in monotonic milliseconds. Undefined until it is computed from the latencies of the awaited
-   * replicas.
-   */
+  /** The replicas that this attempt has asked. */
+  #asked: string[] = [];
+  /** When to consider a hedge, in monotonic milliseconds. Undefined until it is computed from the awaited calls. */
   #hedgeAt: number | undefined;
   /** A read may exceed the hedge budget once, after half of its time. */
   #exceededBudget = false;
 
   override start(): void {
     this.#awaited = [];
+    this.#asked = [];
     this.#hedgeAt = undefined;
     this.dependencies.hedges.earn();
-    nearestFirst(this.plan, this.dependencies);
+    this.sortReplicas();
     super.start();
   }
 
-  /** Records the latency, even if the read no longer needs the reply. */
+  protected sortReplicas(): void {
+    quickestFirst(this.plan, this.dependencies);
+  }
+
   override answered(call: ReplicaCall, answer: Answer): void {
-    const now = this.now();
-    if (this.#endWait(call)) this.dependencies.latencies.record(call.to, now - call.askedAt, now);
+    this.#endWait(call)?.answered(weightOf(call), call.askedAt, this.now());
     super.answered(call, answer);
   }
 
-  /** A failure says nothing about the replica's speed, so no latency is recorded. */
   override failed(call: ReplicaCall, failure: PeerFailure, reason: string): void {
-    this.#endWait(call);
+    const speed = this.#endWait(call);
+    if (reason === deadlinePassed) speed?.answered(weightOf(call), call.askedAt, this.now());
+    else speed?.failed();
     super.failed(call, failure, reason);
   }
 
   protected override send(call: ReplicaCall): void {
-    if ('want' in call.message || otherReads.has(call.message.type)) {
-      call.askedAt = this.now();
-      this.#awaited.push(call);
-    }
+    call.askedAt = this.now();
+    call.speed = this.dependencies.latencies.of(call.to);
+    call.speed.asked(weightOf(call), call.askedAt);
+    this.#awaited.push(call);
+    this.#asked.push(call.to);
     this.deliver(call);
   }
 
@@ -92,53 +91,75 @@ export abstract class ReadDriver<
   }
 
   protected override nextWakeAt(): number {
-    this.#hedgeAt ??= this.now() + this.#hedgeDelayMs();
+    const now = this.now();
+    this.#hedgeAt ??= now + this.#hedgeDelayMs(now);
     return Math.min(this.#hedgeAt, super.nextWakeAt());
   }
 
-  /** The replicas whose reply the read still waits for. */
-  protected get awaited(): string[] {
-    return this.#awaited.map(({ to }) => to);
+  protected isAwaited(replica: string): boolean {
+    return this.#awaited.some(({ to }) => to === replica);
   }
 
-  #endWait(call: ReplicaCall): boolean {
+  #endWait(call: ReplicaCall): ReplicaSpeed | undefined {
     const index = this.#awaited.indexOf(call);
     if (index >= 0) this.#awaited.splice(index, 1);
-    return index >= 0;
+    return call.speed;
   }
 
   #hedge(now: number): void {
-    const { hedges, counters, latencies, options } = this.dependencies;
-    // A replica that has not answered yet takes at least this long. Recording that makes later reads prefer others.
-    for (const { to, askedAt } of this.#awaited) latencies.record(to, now - askedAt, now);
-    this.#hedgeAt = undefined;
-    const isInBudget = hedges.take();
-    // Without the one hedge beyond the budget, a single silently dead owner could time out a read that the others can
-    // serve.
+    const { hedges, counters, options } = this.dependencies;
+    const delayMs = this.#hedgeDelayMs(now);
+    this.#hedgeAt = (this.#awaited.at(-1)?.askedAt ?? 0) + delayMs;
+    if (now < this.#hedgeAt) return;
+    const isFree = options.hedgeShare > 0 && this.#isStalled(now);
+    const isInBudget = !isFree && hedges.take();
+    // Without this hedge, a lost message could time out a read that the other owners can serve.
     const halfTime = (this.requestContext.startedAt + this.requestContext.deadline) / 2;
-    if (!isInBudget && (now < halfTime || this.#exceededBudget)) {
+    const exceedsBudget = !isFree && !isInBudget;
+    if (exceedsBudget && (now < halfTime || this.#exceededBudget)) {
       counters.standInsRefused += 1;
-      if (now < halfTime) this.#hedgeAt = Math.min(now + this.#hedgeDelayMs(), halfTime);
+      this.#hedgeAt = now < halfTime ? Math.min(now + delayMs, halfTime) : now + delayMs;
       return;
     }
-    const awaited = this.#awaited.length;
+    const asked = this.#asked.length;
+    this.#hedgeAt = undefined;
     this.run(this.machine.hedge());
-    if (this.#awaited.length > awaited) {
+    if (this.#asked.length > asked) {
       counters.standIns += 1;
-      this.#exceededBudget ||= !isInBudget;
+      this.#exceededBudget ||= exceedsBudget;
       return;
     }
     if (isInBudget) hedges.giveBack();
     this.#hedgeAt = now + options.hedgeAfterMs;
   }
 
-  /** The 99th percentile latency of the slowest awaited replica, between `minHedgeDelayMs` and `hedgeAfterMs`. */
-  #hedgeDelayMs(): number {
-    const { latencies, options } = this.dependencies;
-    let delayMs = minHedgeDelayMs;
-    for (const { to } of this.#awaited) {
-      delayMs = Math.max(delayMs, latencies.percentileMs(to) ?? options.hedgeAfterMs);
-    }
-    return Math.min(delayMs, options.hedgeAfterMs);
+  /** The replica that a hedge would most likely ask: the next one, or else one that has answered. */
+  #spare(): ReplicaSpeed | undefined {
+    const { replicas } = this.plan;
+    const spare =
+      replicas.find((replica) => !this.#asked.includes(replica)) ??
+      replicas.find((replica) => !this.isAwaited(replica));
+    return spare === undefined ? undefined : this.dependencies.latencies.of(spare);
   }
+
+  #isStalled(now: number): boolean {
+    const spare = this.#spare();
+    return (
+      spare !== undefined &&
+      this.#awaited.some((call) => call.speed?.isStalled(spare, weightOf(call), call.askedAt, now))
+    );
+  }
+
+  /** The time after which the first of the awaited calls is late, but at most `hedgeAfterMs`. */
+  #hedgeDelayMs(now: number): number {
+    const spare = this.#spare();
+    let delayMs = this.dependencies.options.hedgeAfterMs;
+    for (const call of this.#awaited)
+      delayMs = Math.min(delayMs, call.speed?.lateMs(spare, weightOf(call), now) ?? delayMs);
+    return delayMs;
+  }
+}
+
+function weightOf({ message }: ReplicaCall): Weight {
+  return ('want' in message && message.want !== 'value') || message.type.endsWith('-compare') ? 'light' : 'heavy';
 }

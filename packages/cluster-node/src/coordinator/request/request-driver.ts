@@ -10,6 +10,7 @@
  * machine with the same deadline.
  */
 import type { ReplicaPlan } from '@kv/quorum';
+import type { ReplicaSpeed } from '@kv/quorum/internal';
 import type { AnswerTo, Question, Sleeper } from '@kv/wire';
 import type { RequestError } from '../../base/errors.ts';
 import { deadlinePassed } from '../../base/refusals.ts';
@@ -222,8 +223,9 @@ export class ReplicaCall implements PeerRequest {
   readonly deadline: number;
   readonly origin: Origin | undefined;
   readonly attempt: number;
-  /** When the call was sent, in monotonic milliseconds. Only reads set it. */
+  /** When the call was sent, in monotonic milliseconds, and the record of its replica's speed. Only reads set them. */
   askedAt = 0;
+  speed: ReplicaSpeed | undefined;
   readonly #driver: CallingDriver;
 
   constructor(driver: CallingDriver, to: string, message: Question, deadline: number = driver.requestContext.deadline) {

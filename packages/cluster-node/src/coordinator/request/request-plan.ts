@@ -4,11 +4,13 @@
  * it.
  */
 import { majority, reachableServers, type ReplicaPlan, type RequestedQuorum } from '@kv/quorum';
+import { chooseReplica, type ReplicaSpeed, type Weight } from '@kv/quorum/internal';
 import { isCentreLevel, type KeyspaceMode, type TopologyKeyspace } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
-import { lagsPerIteration } from '../../base/lag-monitor.ts';
+import { lagsPerIteration, loadAt } from '../../base/lag-monitor.ts';
 import { kindOf } from '../../base/keyspace-kind.ts';
+import type { MemberSpeeds } from '../../base/member-speeds.ts';
 import type { RecordKey } from '../../base/range.ts';
 import type { RequestOptions } from '../../base/requests.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
@@ -257,7 +259,8 @@ function neededAnswers(quorum: RequestedQuorum, { replicas }: TopologyKeyspace, 
     : Math.max(majority(copies), needed + copies - replicas);
 }
 
-interface NearnessParts extends Uses<'clock' | 'latencies' | 'self'> {
+interface NearnessParts extends Uses<'clock' | 'self'> {
+  readonly latencies: Pick<MemberSpeeds, 'usualMs'>;
   readonly membership: Membership;
   /** Knows each owner's lag. Every reply reports it, so no read has to find out that an owner is overloaded. */
   readonly responsiveness?: Pick<Responsiveness, 'lagOf'>;
@@ -293,6 +296,33 @@ export function nearestFirst(
     replicas[index] = replica;
   }
   plan.replicas = replicas;
+}
+
+/**
+ * Sorts the owners for a get: as {@link nearestFirst}, but one that is far slower than another yields to it, even this member. The first
+ * one is asked for the value.
+ */
+export function quickestFirst(
+  plan: Pick<RequestPlan, 'replicas' | 'receiver' | 'askFirst'>,
+  parts: NearnessParts & Uses<'latencies'>,
+): void {
+  const { clock, latencies, membership, responsiveness } = parts;
+  nearestFirst(plan, parts);
+  const now = clock.monotonicMs();
+  const weightAt = (index: number): Weight => (index === 0 ? 'heavy' : 'light');
+  if (!plan.replicas.some((replica, index) => latencies.of(replica).mayYield(weightAt(index), now))) return;
+  const isFit = (replica: string): boolean =>
+    replica !== plan.receiver &&
+    membership.suspicionOf(replica) === 0 &&
+    loadAt(responsiveness?.lagOf(replica) ?? 0) === 'calm';
+  let rest = plan.replicas;
+  const speedOf = (replica: string): ReplicaSpeed | undefined =>
+    replica !== plan.askFirst && (replica === rest[0] || isFit(replica)) ? latencies.of(replica) : undefined;
+  plan.replicas = plan.replicas.map((_, index) => {
+    const chosen = chooseReplica(rest, speedOf, weightAt(index), now) as string;
+    rest = rest.filter((replica) => replica !== chosen);
+    return chosen;
+  });
 }
 
 /** The penalty for a member that may be down. It exceeds any real latency. */

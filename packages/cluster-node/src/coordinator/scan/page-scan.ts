@@ -3,12 +3,12 @@
  * entries, bytes or time. If it fails after it has made progress, it ends there, and the next page continues from that
  * point.
  */
-import { LatencyTracker } from '@kv/quorum';
 import { crc32, defaultFounding, type FramePool } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { countPage } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
 import { kindOf } from '../../base/keyspace-kind.ts';
+import { MemberSpeeds } from '../../base/member-speeds.ts';
 import { maxTimeoutMs } from '../../base/options.ts';
 import { partitioningOf } from '../../base/partitioning.ts';
 import { originOf } from '../../base/tenants.ts';
@@ -43,7 +43,7 @@ export class Scanner {
     this.#readerParts = {
       ...{ alarm, clock, counters, follower, hedges, membership, options, peers, self, slices, topology },
       // Scans share the hedge budget with other reads, but not the latencies: many keys take longer than one.
-      latencies: new LatencyTracker(),
+      latencies: new MemberSpeeds(),
       plans: new PartitionPlans(parts),
       treeShortcut: new TreeShortcut(parts),
     };

@@ -7,6 +7,7 @@ import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import { type RangeRecords, recordsIn } from '../../replica/ranges/range-records.ts';
 import { isWithin } from '../../replica/scan/scan-range.ts';
 import type { ReadDriverDependencies } from '../request/dependencies.ts';
+import { nearestFirst } from '../request/request-plan.ts';
 import { ReadDriver } from '../request/read-driver.ts';
 import type { Answer, ReplicaCall, RequestContext } from '../request/request-driver.ts';
 import {
@@ -52,6 +53,11 @@ export class PartitionScan extends ReadDriver<Effect, PartitionScanResult, Parti
     this.#message = message;
     this.#records = recordsIn(keyspace);
     this.#kind = kindOf(keyspace);
+  }
+
+  /** Scans differ too much in size for this member to yield by latency, and only as the first owner can it compare trees. */
+  protected override sortReplicas(): void {
+    nearestFirst(this.plan, this.dependencies);
   }
 
   protected begin(now: number): readonly Effect[] {

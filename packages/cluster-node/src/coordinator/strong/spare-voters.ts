@@ -22,7 +22,7 @@ export class SpareVoters {
   readonly #parts: Parts;
   readonly #rounds: { readonly roundMs: number };
   /** It has the latencies of accepts, which wait for a disk. Those of reads do not. */
-  readonly #ranking: Parameters<typeof nearestFirst>[1];
+  readonly #ranking: Parameters<typeof nearestFirst>[1] & { readonly latencies: LatencyTracker };
   #cautionLeft = 0;
 
   constructor(parts: Parts, rounds: { readonly roundMs: number }) {

@@ -63,7 +63,7 @@ export class LoadMeter {
     const ms = Math.max(1, now.at - before.at);
     const [answered, refused] = [now.answered - before.answered, now.refused - before.refused];
     const others = topology().state.members.filter(({ id }) => id !== self);
-    const known = others.flatMap(({ id }) => latencies.percentileMs(id) ?? []).sort((a, b) => a - b);
+    const known = others.flatMap(({ id }) => latencies.peakMs(id) ?? []).sort((a, b) => a - b);
     const readsInFlight = options.storage.readsInFlight ?? defaultReadsInFlight;
     const hotSpot = traffic.hotSpot();
     const freeBytes = diskSpace && diskSpace().free + handBack.deletableBytes;

@@ -1,0 +1,172 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { chooseReplica, ReplicaSpeed, type Weight } from './replica-speed.ts';
+
+/** A replica that has answered this many requests by the moment 0. */
+function replicaOf(latencyMs: number, answers = 200, weight: Weight = 'light') {
+  const speed = new ReplicaSpeed();
+  for (let count = 0; count < answers; count++) answer(speed, latencyMs, 0, weight);
+  return speed;
+}
+
+function answer(speed: ReplicaSpeed, latencyMs: number, now: number, weight: Weight = 'light') {
+  speed.asked(weight, now - latencyMs);
+  speed.answered(weight, now - latencyMs, now);
+}
+
+function ask(speed: ReplicaSpeed, requests: number, now: number) {
+  for (let count = 0; count < requests; count++) speed.asked('light', now);
+}
+
+function choose(speeds: Record<string, ReplicaSpeed | undefined>, now: number, weight: Weight = 'light') {
+  return chooseReplica(Object.keys(speeds), (name) => speeds[name], weight, now);
+}
+
+/** Sends requests that all begin at once, and counts those of the first replica. */
+function burst(speeds: { first: ReplicaSpeed; other: ReplicaSpeed }, requests: number, now: number) {
+  let atFirst = 0;
+  for (let count = 0; count < requests; count++) {
+    const isFirst = choose(speeds, now) === 'first';
+    ask(isFirst ? speeds.first : speeds.other, 1, now);
+    atFirst += Number(isFirst);
+  }
+  return atFirst;
+}
+
+describe('the choice of a replica', () => {
+  it.each([
+    [1, 0, 'usual'],
+    [60, 40, 'usual'],
+    [20, 1, 'other'],
+    [600, 200, 'other'],
+  ])('with latencies of %i and %i ms is the %s one', (usualMs, otherMs, chosen) => {
+    expect(choose({ usual: replicaOf(usualMs), other: replicaOf(otherMs) }, 0)).toBe(chosen);
+  });
+
+  it('compares only requests of the same weight', () => {
+    const usual = replicaOf(30, 200, 'heavy');
+    const other = replicaOf(30, 200, 'heavy');
+    for (let count = 0; count < 1000; count++) answer(other, 1, 0);
+    expect(choose({ usual, other }, 0, 'heavy')).toBe('usual');
+  });
+
+  it('avoids a silent replica before any of its answers is slow', () => {
+    const speeds = { usual: replicaOf(1), other: replicaOf(1) };
+    ask(speeds.usual, 1, 0);
+    expect([3, 10, 9000].map((now) => choose(speeds, now))).toEqual(['usual', 'other', 'other']);
+  });
+
+  it('tries a replica again whose only request was lost', () => {
+    const speeds = { usual: replicaOf(1), other: replicaOf(1) };
+    ask(speeds.usual, 1, 0);
+    expect(choose(speeds, 11_000)).toBe('usual');
+  });
+
+  it('does not take a refusal for silence', () => {
+    const speeds = { usual: replicaOf(1), other: replicaOf(1) };
+    ask(speeds.usual, 1, 0);
+    speeds.usual.failed();
+    expect(choose(speeds, 100)).toBe('usual');
+  });
+
+  it('tries a slow replica again after a while, with one request', () => {
+    const speeds = { first: replicaOf(60), other: replicaOf(1) };
+    expect(burst(speeds, 1, 5000)).toBe(0);
+    speeds.other.answered('light', 5000, 5001);
+    expect(burst(speeds, 5, 15_000)).toBe(1);
+  });
+
+  it('shares the load of a busy cluster in proportion to speed', () => {
+    const speeds = { first: replicaOf(600, 1000), other: replicaOf(200, 1000) };
+    expect(burst(speeds, 400, 0)).toBeCloseTo(100, -1);
+  });
+
+  it('gives a new replica more requests at once as it answers', () => {
+    const speeds = { first: new ReplicaSpeed(), other: replicaOf(1, 1000) };
+    const shares = [0, 1, 2, 3].map((now) => {
+      const share = burst(speeds, 100, now);
+      for (let count = 0; count < 100; count++)
+        (count < share ? speeds.first : speeds.other).answered('light', now, now + 1);
+      return share;
+    });
+    expect(shares).toEqual([4, 8, 16, 32]);
+  });
+
+  it('does not send a burst to a distant replica only because the near one was unused', () => {
+    expect(burst({ first: replicaOf(1, 1), other: replicaOf(80) }, 60, 0)).toBe(60);
+  });
+
+  it('leaves a replica without a speed in its place', () => {
+    expect(choose({ usual: undefined, other: replicaOf(1) }, 0)).toBe('usual');
+    expect(choose({ usual: replicaOf(60), unfit: undefined, other: replicaOf(1) }, 0)).toBe('other');
+    expect(choose({}, 0)).toBeUndefined();
+  });
+});
+
+describe('a request is late', () => {
+  it('by the latencies of the quicker of its replica and the spare', () => {
+    expect(replicaOf(500).lateMs(replicaOf(2), 'light', 0)).toBe(6);
+    expect(replicaOf(2).lateMs(replicaOf(80), 'light', 0)).toBe(6);
+    expect(new ReplicaSpeed().lateMs(replicaOf(80), 'light', 0)).toBe(84);
+    expect(new ReplicaSpeed().lateMs(new ReplicaSpeed(), 'light', 0)).toBe(Infinity);
+  });
+
+  it('not while the spare has been silent for longer', () => {
+    const spare = replicaOf(2);
+    ask(spare, 1, 0);
+    expect(replicaOf(2).lateMs(spare, 'light', 500)).toBe(504);
+  });
+
+  it('as soon as before, 128 answers after a freeze', () => {
+    const speed = replicaOf(2);
+    answer(speed, 15_000, 15_000);
+    for (let count = 0; count < 128; count++) answer(speed, 2, 15_000);
+    expect(speed.lateMs(undefined, 'light', 0)).toBe(6);
+  });
+
+  it('seldom between healthy replicas, whatever the distribution of their latencies', () => {
+    const shapes = fc.constantFrom<(draw: number) => number>(
+      (draw) => 1000 * draw,
+      (draw) => (draw < 0.9 ? 1 : 100 * draw),
+      (draw) => 1 / draw ** 2,
+    );
+    const check = fc.property(shapes, fc.integer({ min: 1, max: 2 ** 30 }), (shape, seed) => {
+      const speeds = [new ReplicaSpeed(), new ReplicaSpeed()];
+      let [state, late] = [seed, 0];
+      for (let now = 0; now < 10_000; now++) {
+        state = (state * 48_271) % 2_147_483_647;
+        const latencyMs = shape(state / 2_147_483_647);
+        const speed = speeds[now % 2]!;
+        if (latencyMs > speed.lateMs(speeds[1 - (now % 2)], 'light', now)) late += 1;
+        answer(speed, latencyMs, now);
+      }
+      expect(late).toBeLessThan(250);
+    });
+    fc.assert(check, { seed: 1, numRuns: 12 });
+  });
+});
+
+describe('a replica is stalled', () => {
+  it('if it is silent for too long while the spare is idle', () => {
+    const [speed, spare] = [replicaOf(1), replicaOf(1)];
+    ask(speed, 60, 0);
+    expect([4, 5].map((now) => speed.isStalled(spare, 'light', 0, now))).toEqual([false, true]);
+  });
+
+  it('beside a spare with requests in flight only once that has answered far sooner', () => {
+    const [speed, spare] = [replicaOf(1), replicaOf(1)];
+    ask(speed, 60, 0);
+    ask(spare, 60, 0);
+    expect(speed.isStalled(spare, 'light', 0, 100)).toBe(false);
+    spare.answered('light', 0, 100);
+    expect(speed.isStalled(spare, 'light', 0, 110)).toBe(false);
+    expect(speed.isStalled(spare, 'light', 0, 210)).toBe(true);
+  });
+
+  it('not while it answers other requests', () => {
+    const [speed, spare] = [replicaOf(1), replicaOf(1)];
+    ask(speed, 60, 0);
+    speed.answered('light', 0, 99);
+    expect(speed.isStalled(spare, 'light', 0, 100)).toBe(false);
+  });
+});
