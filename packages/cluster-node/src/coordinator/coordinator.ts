@@ -53,6 +53,7 @@ import { SiblingRead } from './siblings/sibling-read.ts';
 import { newSibling, SiblingWrite } from './siblings/sibling-write.ts';
 import { SlowOwnerRefusals } from './siblings/slow-owners.ts';
 import { changeReply, changeRequest } from './strong/change-messages.ts';
+import { checkOperations } from './strong/ordered-changes.ts';
 import { planChange } from './strong/plan-change.ts';
 import type { StrongCoordinator } from './strong/strong-coordinator.ts';
 
@@ -168,7 +169,7 @@ export class Coordinator {
   ): void {
     const { backupBarrier, clocks, strong } = this.#dependencies;
     const begin = (): void => {
-      if (given.length === 0) throw new RequestError('NOT_SUPPORTED', 'ordered-changes needs at least one change');
+      checkOperations(given);
       const requestContext = this.#writeContext(options, 'strong', refused);
       const changes = given.map((change) => {
         const request = changeRequest(change, options);

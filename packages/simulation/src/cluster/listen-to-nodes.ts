@@ -286,8 +286,10 @@ function versionsIn(message: Message): Version[] {
       const named = message.outcome === 'applied' || message.outcome === 'conflict' ? message.version : undefined;
       return [...(named === undefined ? [] : [named]), ...versionsOf(message.receipt)];
     }
-    case 'ordered-changes-reply':
-      return [...message.decisions.flatMap((each) => each?.version ?? []), ...versionsOf(message.receipt)];
+    case 'ordered-changes-reply': {
+      const decisions = message.outcome === 'decided' ? message.decisions : [];
+      return [...decisions.flatMap(({ version }) => version ?? []), ...versionsOf(message.receipt)];
+    }
     case 'atomic-change-reply':
       return message.outcome === 'applied' ? [message.version] : [];
     case 'atomic-read-reply':

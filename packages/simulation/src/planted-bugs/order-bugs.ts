@@ -27,32 +27,29 @@ export const passesSendQueue: PlantedBug = {
   },
 };
 
-export const remembersLastOrderedChange: PlantedBug = {
-  name: 'remembers-last-ordered-change',
-  wrong: 'remembers only the last of the changes in one request, so that a retry repeats the others',
+export const forgetsOrderedChanges: PlantedBug = {
+  name: 'forgets-ordered-changes',
+  wrong: 'does not remember a request of several changes, so that a retry repeats them',
   strategies: (defaults) => ({
     ...defaults,
-    applyInOrder(steps, current) {
-      const forgetful = steps.slice(0, -1).map((step): typeof step => ({
-        ...step,
-        apply(before) {
-          const { next, result } = step.apply(before);
-          return { next: next && { ...next, memory: before?.memory ?? noOperations }, result };
-        },
-      }));
-      return applyInOrder([...forgetful, ...steps.slice(-1)], current);
+    applyInOrder(changes, current) {
+      const { next, result } = applyInOrder(changes, current);
+      return { next: next && { ...next, memory: current?.memory ?? noOperations }, result };
     },
   }),
 };
+
+type Ordered = Parameters<typeof applyInOrder>[0][number];
 
 export const reversesOrderedChanges: PlantedBug = {
   name: 'reverses-ordered-changes',
   wrong: 'makes the changes of one request from the last to the first',
   strategies: (defaults) => ({
     ...defaults,
-    applyInOrder(steps, current) {
-      const { next, result } = applyInOrder(steps.toReversed(), current);
-      return { next, result: 'decisions' in result ? { ...result, decisions: result.decisions.toReversed() } : result };
+    applyInOrder(changes, current) {
+      const reversed = changes.map(({ operation }, index) => ({ ...(changes.at(-1 - index) as Ordered), operation }));
+      const { next, result } = applyInOrder(reversed, current);
+      return { next, result: 'results' in result ? { ...result, results: result.results.toReversed() } : result };
     },
   }),
 };

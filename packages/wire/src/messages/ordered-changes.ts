@@ -6,18 +6,18 @@ import { constant, finite, u48 } from '../layout/scalars.ts';
 import { type Change, changeCondition, type ChangeFailure, changeFailure, changeTo } from './change.ts';
 import { receipt } from './receipt.ts';
 
-/** A register remembers at least 16 operations, and a round holds two requests of this size. */
+/** Higher: a burst needs fewer round trips. Lower: a request that fails takes fewer writes with it. */
 export const maxOrderedChanges = 15;
 
 export interface OrderedChange extends Pick<Change, 'condition' | 'to' | 'deadline'> {
-  /** Identifies the change. It is the same in every attempt, also if the change is later sent alone. */
+  /** Identifies the change. It is the same in every attempt. The change must not be sent with it in any other request. */
   readonly operation: Version;
 }
 
 export interface OrderedChanges {
   readonly type: 'ordered-changes';
   readonly key: Uint8Array;
-  /** At least one. Their operations rise. */
+  /** At least one. Their operations rise, and have one actor. */
   readonly changes: readonly OrderedChange[];
 }
 
@@ -28,11 +28,10 @@ export type ChangeDecision =
 
 export type OrderedChangesReply = {
   readonly type: 'ordered-changes-reply';
-  /** In the order of the changes. A change without a decision has the outcome of the reply. */
-  readonly decisions: readonly (ChangeDecision | undefined)[];
   readonly receipt: Receipt;
-} & (
-  | { readonly outcome: 'decided' }
+} & /** `decisions` are those of the first changes: at least one. No attempt makes the others, so they need a new request. */
+(
+  | { readonly outcome: 'decided'; readonly decisions: readonly ChangeDecision[] }
   | { readonly outcome: 'unavailable'; readonly reason: ChangeFailure }
   | { readonly outcome: 'unknown'; readonly reason: ChangeFailure }
 );
@@ -49,11 +48,10 @@ const decision = oneOf<ChangeDecision, 'outcome'>('outcome', {
 });
 const ofReply = {
   type: constant('ordered-changes-reply'),
-  decisions: list(optional(decision), maxOrderedChanges),
   receipt,
 };
 const reply = oneOf<OrderedChangesReply, 'outcome'>('outcome', {
-  decided: [1, ofReply],
+  decided: [1, { decisions: list(decision, maxOrderedChanges), ...ofReply }],
   unavailable: [3, { reason: changeFailure, ...ofReply }],
   unknown: [4, { reason: changeFailure, ...ofReply }],
 });

@@ -20,13 +20,11 @@ const changeTerms = {
   ),
 };
 const decision = fc.oneof(
-  fc.constant(undefined),
   record({ outcome: fc.constant('applied' as const), version }, { count: finite }),
   record({ outcome: fc.constant('conflict' as const) }, { version }),
 );
 const orderedReply = {
   type: fc.constant('ordered-changes-reply' as const),
-  decisions: fc.array(decision, { maxLength: 3 }),
   receipt,
 };
 const changeReply = { type: fc.constant('change-reply' as const), receipt };
@@ -57,7 +55,11 @@ export const changeMessages = {
     changes: fc.array(record({ operation: version, ...changeTerms }, { deadline: u48 }), { maxLength: 3 }),
   }),
   'ordered-changes-reply': fc.oneof(
-    record({ ...orderedReply, outcome: fc.constant('decided' as const) }),
+    record({
+      ...orderedReply,
+      outcome: fc.constant('decided' as const),
+      decisions: fc.array(decision, { maxLength: 3 }),
+    }),
     record({ ...orderedReply, outcome: fc.constant('unavailable' as const), reason: changeFailure }),
     record({ ...orderedReply, outcome: fc.constant('unknown' as const), reason: changeFailure }),
   ),

@@ -83,16 +83,17 @@ export function writtenBy(answer: ChangeAnswer, isDeletion: boolean): WriteResul
   return { outcome, version, winner: undefined, certain: true, receipt };
 }
 
-/** Returns for each change of a request the reply that it would have got alone. */
-export function changeRepliesIn(message: Message, count: number): Message[] {
-  return Array.from({ length: count }, (_, index): Message => {
-    if (message.type !== 'ordered-changes-reply') return message;
-    const { decisions, receipt } = message;
-    const decision = decisions[index];
-    if (decision?.outcome === 'applied') return { type: 'change-reply', receipt, ...decision };
-    if (decision !== undefined) return { type: 'change-reply', receipt: conflictReceipt(receipt), ...decision };
-    return message.outcome === 'decided' ? message : { ...message, type: 'change-reply' };
-  });
+/** Returns for each decided change of a request the reply that it would have got alone. A failure is one reply. */
+export function changeRepliesIn(message: Message): Message[] {
+  if (message.type !== 'ordered-changes-reply') return [message];
+  if (message.outcome !== 'decided') return [{ ...message, type: 'change-reply' }];
+  const { decisions, receipt } = message;
+  if (decisions.length === 0) return [message];
+  return decisions.map((decision) => ({
+    type: 'change-reply',
+    receipt: decision.outcome === 'applied' ? receipt : conflictReceipt(receipt),
+    ...decision,
+  }));
 }
 
 function verdictOf(reply: ChangeReply, nameOf: NameOf): Verdict<ChangeAnswer> {

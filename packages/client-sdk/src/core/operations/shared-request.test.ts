@@ -187,7 +187,7 @@ describe('a shared request', () => {
     expect(applied).toEqual(['+1', '+2', '+3', '+4']);
   });
 
-  it('goes on one by one with the same stamps if only nodes of 0.6.0 are left', async () => {
+  it('is not divided after a lost reply if only nodes of 0.6.0 are left', async () => {
     await outcomes([charge(9)]);
     const upgraded = cluster.nodes.find((node) => node.got('change').length > 0)!;
     for (const node of cluster.nodes) if (node !== upgraded) node.features &= ~features.release7;
@@ -196,37 +196,35 @@ describe('a shared request', () => {
       node.isUp = true;
     }
     disturb('+2', (...request) => (serve(...request), cluster.stop(upgraded), 'silence'));
-    expect(await outcomes([charge(1), charge(2), charge(3)])).toEqual(['ok', 'ok', 'ok']);
-    expect([requests.slice(2), applied]).toEqual([
-      [['+2', '+3'], ['+2'], ['+3']],
-      ['+9', '+1', '+2', '+3'],
+    expect(await outcomes([charge(1), charge(2), charge(3)])).toEqual([
+      'ok',
+      ...times(2, () => 'WRITE_UNKNOWN unknown'),
     ]);
+    expect([requests.slice(2), applied]).toEqual([[['+2', '+3']], ['+9', '+1', '+2', '+3']]);
   });
 
-  /** The key answers only for the changes at these indexes. */
-  const forget =
-    (...remembered: number[]): Behaviour =>
-    (message) => ({
-      ...{ type: 'ordered-changes-reply', outcome: 'unknown', reason: 'forgotten', receipt: cluster.receipt(2, 2) },
-      decisions: changesIn(message).map((change, index) => (remembered.includes(index) ? decide(change) : undefined)),
-    });
+  const forget: Behaviour = ({ type }) => ({
+    type: type === 'change' ? 'change-reply' : 'ordered-changes-reply',
+    ...{ outcome: 'unknown', reason: 'forgotten', receipt: cluster.receipt(2, 2) },
+  });
 
-  it('ends the writes that the key has forgotten as unknown, and does not send them again', async () => {
-    disturb('+2', loseReply, forget(2));
-    const expected = ['ok', 'WRITE_UNKNOWN unknown', 'WRITE_UNKNOWN unknown', 'ok'];
-    expect(await outcomes(times(4, (n) => charge(n + 1)))).toEqual(expected);
-    expect([requests.length, applied]).toEqual([3, ['+1', '+2', '+3', '+4']]);
+  const decideFirst: Behaviour = (message) => ({
+    ...{ type: 'ordered-changes-reply', outcome: 'decided', receipt: cluster.receipt(2, 2) },
+    decisions: changesIn(message).slice(0, 1).map(decide),
   });
 
   it('gives no new stamps after a lost reply, and lets later writes go on at once', async () => {
-    disturb('+2', loseReply, forget());
+    disturb('+2', loseReply, forget);
     expect(await outcomes(times(3, (n) => charge(n + 1)))).toEqual(['ok', ...times(2, () => 'WRITE_UNKNOWN unknown')]);
     expect(applied).toEqual(['+1', '+2', '+3']);
     expect(cluster.time.now).toBeLessThan(5 * roundTripMs);
   });
 
-  it('gives new stamps to the writes that no attempt has applied', async () => {
-    disturb('+3', forget(0));
+  it.each<[string, Behaviour[]]>([
+    ['at once', [decideFirst]],
+    ['after a lost reply', [(...request) => (decideFirst(...request), 'break'), decideFirst]],
+  ])('sends the writes again that a reply leaves out %s', async (_, faults) => {
+    disturb('+3', ...faults);
     expect(await outcomes(times(4, (n) => charge(n + 1)))).toEqual(times(4, () => 'ok'));
     expect([requests.at(-1), applied]).toEqual([
       ['+3', '+4'],
@@ -237,9 +235,7 @@ describe('a shared request', () => {
   it('reaches a key that forgets every stamp that is older than the way to it', async () => {
     cluster.everywhere((message, node) => {
       const isOld = changesIn(message)[0]!.operation.ms < cluster.time.clock.wallMs();
-      if (!isOld) return serve(message, node);
-      const reply = { outcome: 'unknown', reason: 'forgotten', receipt: cluster.receipt(2, 2) } as const;
-      return message.type === 'change' ? { type: 'change-reply', ...reply } : forget()(message, node);
+      return (isOld ? forget : serve)(message, node);
     });
     expect(await outcomes(times(3, (n) => charge(n + 1)))).toEqual(['ok', 'ok', 'ok']);
   });
@@ -294,15 +290,10 @@ describe.each<[string, number, (n: number, options: object) => Promise<unknown>]
   });
 });
 
-it('a refusal after a lost reply leaves only the refused write unknown', async () => {
-  disturb('delete', () => 'break', refuse('FORBIDDEN'), refuse('FORBIDDEN'));
-  expect(await outcomes([charge(1), charge(2), strong.delete('k'), charge(3)])).toEqual([
-    'ok',
-    'ok',
-    'WRITE_UNKNOWN unknown',
-    'ok',
-  ]);
-  expect(applied).toEqual(['+1', '+2', '+3']);
+it('a refusal after a lost reply leaves the request unknown, and sends none of its writes alone', async () => {
+  disturb('delete', () => 'break', refuse('FORBIDDEN'));
+  const results = await outcomes([charge(1), charge(2), strong.delete('k')]);
+  expect([results, applied]).toEqual([['ok', 'WRITE_UNKNOWN unknown', 'WRITE_UNKNOWN unknown'], ['+1']]);
 });
 
 it('a full disk takes a deletion that shared its request with a value', async () => {
@@ -310,9 +301,7 @@ it('a full disk takes a deletion that shared its request with a value', async ()
     const receipt = cluster.receipt(2, 0);
     const replicas = receipt.replicas.map((each) => ({ ...each, answer: 'refused' as const, reason: 'DISK_FULL' }));
     const reply = { outcome: 'unavailable', reason: 'too-few-replicas', receipt: { ...receipt, replicas } } as const;
-    return message.type === 'change'
-      ? { type: 'change-reply', ...reply }
-      : { type: 'ordered-changes-reply', decisions: [], ...reply };
+    return { type: message.type === 'change' ? 'change-reply' : 'ordered-changes-reply', ...reply };
   };
   disturb('5', ...times(100, () => full));
   expect(await outcomes([charge(1), strong.delete('k'), strong.set('k', 5)])).toEqual([

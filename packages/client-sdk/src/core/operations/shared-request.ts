@@ -2,7 +2,7 @@
  * Sends the waiting writes of one strong key as one request, which the key's owners apply in order. The request belongs
  * to no caller: it runs while any of them waits, and each leaves at its own timeout or signal.
  *
- * A write keeps its stamp as long as a node may have applied it, so it applies at most once.
+ * The key remembers the request as a whole. So while a node may have applied it, only the same message is sent again.
  */
 import type { Change, Message } from '@kv/wire';
 import { CallContext } from '../routing/call-context.ts';
@@ -38,8 +38,8 @@ const unsent: RequestHistory = { isInDoubt: false, last: undefined, isWaitingToS
 export class SharedChange {
   /** The callers that still wait, in call order. */
   readonly callers: Set<Caller> = new Set();
-  /** The write in the latest message. Its caller may have left since. */
-  sent: { readonly caller: Caller; readonly message: Change } | undefined;
+  /** The caller whose write is in the latest message. It may have left since. */
+  sent: Caller | undefined;
   /** The latest request that had this change. */
   request: SharedRequest | undefined;
 
@@ -55,7 +55,7 @@ export class SharedChange {
   add(call: CallContext, request: Request<ChangeAnswer>, ports: QueuePorts): Promise<ChangeAnswer> {
     return new Promise((resolve, reject) => {
       const history = (): RequestHistory =>
-        this.sent?.caller === caller ? this.history : { ...this.history, isInDoubt: false };
+        this.sent === caller ? this.history : { ...this.history, isInDoubt: false };
       const over = (error?: KvError): void => {
         this.callers.delete(caller);
         if (error === undefined) return;
@@ -83,7 +83,7 @@ export class SharedChange {
 
   /** A skipped write counts as made just before the write that was sent. Blind writes have no conflicts. */
   resolve(answer: ChangeAnswer): void {
-    const skipped = [...this.callers].filter((caller) => caller !== this.sent?.caller);
+    const skipped = [...this.callers].filter((caller) => caller !== this.sent);
     for (const [index, caller] of [...this.callers].entries()) {
       const distance = skipped.length - index;
       caller.wait.enter();
@@ -94,7 +94,7 @@ export class SharedChange {
 
   /** The write before the refused one takes its place, unless a node may have applied the refused one. */
   refuseSent(error: unknown): void {
-    this.reject(error, this.sent === undefined || this.history.isInDoubt ? undefined : [this.sent.caller]);
+    this.reject(error, this.sent === undefined || this.history.isInDoubt ? undefined : [this.sent]);
   }
 
   /** @param callers default: all */
@@ -102,7 +102,7 @@ export class SharedChange {
     const isInDoubt = error instanceof KvError && error.outcome === 'unknown';
     for (const caller of callers) {
       caller.wait.enter();
-      caller.reject(isInDoubt && caller !== this.sent?.caller ? skippedError(error) : error);
+      caller.reject(isInDoubt && caller !== this.sent ? skippedError(error) : error);
     }
   }
 }
@@ -133,32 +133,29 @@ function mayConcernOneWrite(error: unknown): boolean {
   return cause instanceof KvError && (!cause.retryable || cause.code === 'DISK_FULL');
 }
 
-/** One request of the driver, with all its attempts. It settles each change as soon as a reply decides it. */
+/** One request of the driver, with all its attempts. A reply may leave its last changes for the next request. */
 class SharedRequest implements Request<void>, Sharing {
   readonly kind = 'write';
   readonly to: Request<void>['to'];
   readonly bytes: number;
   readonly sharing: Sharing = this;
-  readonly beginsInDoubt: boolean;
   isOutdated = false;
-  progress: RequestProgress;
+  progress: RequestProgress = { history: unsent, waitedUntil: Infinity };
   /** In the order of the latest message. */
   #changes: readonly SharedChange[];
   readonly #unwanted = new AbortController();
 
   constructor(changes: readonly SharedChange[]) {
-    const isInDoubt = changes.some(({ history }) => history.isInDoubt);
     const requests = changes.map(({ last }) => last.request);
     this.#changes = changes;
     this.to = (requests.at(-1) as Request<ChangeAnswer>).to;
     this.bytes = requests.reduce((sum, { bytes }) => sum + bytes, 0);
-    this.beginsInDoubt = isInDoubt;
-    this.progress = { history: { ...unsent, isInDoubt }, waitedUntil: Infinity };
     for (const change of changes) change.request = this;
   }
 
+  /** True if its writes may be sent one by one after a refusal. */
   get isDivisible(): boolean {
-    return this.#changes.length > 1;
+    return this.#changes.length > 1 && !this.progress.history.isInDoubt;
   }
 
   /** Returns a context that lasts as long as the most patient caller. Nodes continue the first trace. */
@@ -181,34 +178,25 @@ class SharedRequest implements Request<void>, Sharing {
     this.isOutdated = false;
     this.#changes = withCallers(this.#changes);
     const messages = this.#changes.map((change) => {
-      const { last } = change;
-      if (!this.beginsInDoubt || !change.sent)
-        change.sent = { caller: last, message: last.request.message() as Change };
-      return change.sent.message as Required<Change>;
+      change.sent = change.last;
+      return change.sent.request.message() as Required<Change>;
     });
     const [first] = messages as [Change];
-    return this.isDivisible ? { type: 'ordered-changes', key: first.key, changes: messages } : first;
+    return messages.length > 1 ? { type: 'ordered-changes', key: first.key, changes: messages } : first;
   }
 
   judge(message: Message, nameOf: NameOf): Verdict<void> {
-    const verdicts = changeRepliesIn(message, this.#changes.length).map((reply) => changes.judge(reply, nameOf));
-    const lastDecided = verdicts.findLastIndex(({ type }) => type === 'settled');
-    let open: Verdict<never> | undefined;
     let observed: ChangeAnswer['version'];
-    for (const [index, verdict] of verdicts.entries()) {
-      const change = this.#changes[index] as SharedChange;
-      if (verdict.type === 'settled') {
-        change.resolve(verdict.result);
-        observed = verdict.observed ?? observed;
-      } else if (index < lastDecided) {
-        // A later change was made, so this one was too. But the key has forgotten its outcome.
-        change.reject(writeError(verdict.error, { ...unsent, isInDoubt: true }));
-      } else if (change.callers.size > 0) open ??= verdict;
+    for (const [index, reply] of changeRepliesIn(message).entries()) {
+      const verdict = changes.judge(reply, nameOf);
+      if (verdict.type !== 'settled') {
+        const isForFullDisk = verdict.type === 'try-again' && verdict.harmless && verdict.error.code === 'DISK_FULL';
+        return isForFullDisk && this.#changes.length > 1 ? { type: 'refused', error: verdict.error } : verdict;
+      }
+      this.#changes[index]?.resolve(verdict.result);
+      observed = verdict.observed ?? observed;
     }
-    if (open === undefined) return { type: 'settled', result: undefined, observed };
-    this.isOutdated ||= lastDecided >= 0;
-    const isForFullDisk = open.type === 'try-again' && open.harmless && open.error.code === 'DISK_FULL';
-    return isForFullDisk && this.isDivisible && 'error' in open ? { type: 'refused', error: open.error } : open;
+    return { type: 'settled', result: undefined, observed };
   }
 }
 

@@ -123,9 +123,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     this.#resolve = resolve;
     this.refuse = reject;
     this.#attempts = new Attempts(this, dependencies.ports.random);
-    if (request.sharing === undefined) return;
-    this.#uncertain = Number(request.sharing.beginsInDoubt);
-    request.sharing.progress = this;
+    if (request.sharing !== undefined) request.sharing.progress = this;
   }
 
   candidates(): readonly string[] {
@@ -335,7 +333,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     this.#attempts.dropped(session.address);
     this.#attempts.exclude(session.address);
     // A node that was asked before may still answer, and the next node may understand a request that an older one does not.
-    if (this.#uncertain > 0 && !this.#isDivisible) this.#tryNext();
+    if (this.#uncertain > 0) this.#tryNext();
     else if (cause instanceof KvError && cause.code === 'MEMBERS_TOO_OLD') this.#fail(cause);
     else this.#fail(new KvError('NOT_SUPPORTED', `the request cannot be sent: ${messageOf(cause)}`, { cause }));
   }
@@ -451,12 +449,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     this.#pause?.cancel();
     this.#dropUnsent();
     this.#attempts.dropped(ended.session.address);
-    if (this.request.kind === 'read' || this.#isDivisible || !this.#attempts.isAnyInFlight)
-      this.#fail(this.#finalError);
-  }
-
-  get #isDivisible(): boolean {
-    return this.request.sharing?.isDivisible === true;
+    if (this.request.kind === 'read' || !this.#attempts.isAnyInFlight) this.#fail(this.#finalError);
   }
 
   #fail(error: KvError): void {

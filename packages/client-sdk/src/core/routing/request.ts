@@ -31,12 +31,8 @@ export interface Request<Result> {
 }
 
 export interface Sharing {
-  /** True if an earlier request may have applied its writes. They keep their stamps. */
-  readonly beginsInDoubt: boolean;
   /** True if the message has writes that must not be sent any more, unless a node may have applied them. */
   readonly isOutdated: boolean;
-  /** True if its writes are sent one by one after a refusal. The request then ends without waiting for other attempts. */
-  readonly isDivisible: boolean;
   /** The driver sets it, so that each call can watch its own timeout, and report its outcome if it ends early. */
   progress: RequestProgress;
 }

@@ -30,19 +30,19 @@ const change = (to: OrderedChange['to'], client?: string): OrderedChange => ({
   condition: { type: 'none' },
   to,
 });
-const add = (by: number, client?: string) => change({ type: 'add', by, max: 1000 }, client);
+const add = (by: number, client?: string) => change({ type: 'add', by, max: 1999 }, client);
 const adds = (client?: string) => Array.from({ length: maxOrderedChanges }, () => add(1, client));
 function put(text: string, contentType = 'application/json'): OrderedChange {
   const value = new TextEncoder().encode(text);
   return change({ type: 'put', contentType, codec: 0, rawLength: value.length, value });
 }
 
-/** Returns each sum or outcome, and then the reason or code of a failure. */
+/** Returns each sum or outcome, or the reason or code of a failure. */
 async function ask(at: TestMember, changes: readonly OrderedChange[]): Promise<unknown[]> {
   const { message } = await askAsClient(cluster, at, { type: 'ordered-changes', key, changes });
   if (message.type !== 'ordered-changes-reply') return [message.type === 'error' ? message.code : message.type];
-  const decided = message.decisions.map((each) => (each && 'count' in each ? each.count : each?.outcome));
-  return message.outcome === 'decided' ? decided : [...decided, message.reason];
+  if (message.outcome !== 'decided') return [message.reason];
+  return message.decisions.map((each) => ('count' in each ? each.count : each.outcome));
 }
 
 async function stored(): Promise<string> {
@@ -53,40 +53,59 @@ async function stored(): Promise<string> {
 const count = (type: Message['type']) => sent.filter((message) => message.type === type).length;
 
 it('the first owner makes ordered changes in one round, each with its own outcome', async () => {
-  const absent = { ...put('0'), condition: { type: 'absent' } } as const;
-  const changes = [put('5'), add(2), add(2000), { ...absent, operation: stamp() }, change({ type: 'delete' }), add(3)];
+  const create = (): OrderedChange => ({ ...put('0'), condition: { type: 'absent' } });
+  const changes = [put('5'), add(2), add(2000), create(), change({ type: 'delete' }), add(3)];
   expect(await ask(second, changes)).toEqual(['applied', 7, 'conflict', 'conflict', 'applied', 3]);
   expect([count('ordered-changes'), count('accept'), await stored()]).toEqual([1, 2, '3']);
   expect(first.node!.counters).toMatchObject({ changesApplied: 4, changesConflicting: 2 });
 });
 
-it('a retry of ordered changes gets the same outcomes and changes nothing, also change by change', async () => {
+it('a retry of ordered changes gets the same outcomes and changes nothing', async () => {
   const changes = adds();
   const sums = await ask(first, changes);
   await ask(first, [add(100, 'b')]);
   expect(await ask(second, changes)).toEqual(sums);
-  const { message } = await askAsClient(cluster, second, { type: 'change', key, wantCurrent: false, ...changes[3]! });
-  expect([message, await stored()]).toMatchObject([{ count: 4 }, '115']);
+  expect(await stored()).toBe('115');
 });
 
-it('a retry gets no outcome for the changes that the key has forgotten, and repeats none', async () => {
+/** Four other clients send this many full requests. */
+async function burst(requests: number): Promise<void> {
+  for (let left = requests; left > 0; left -= 4)
+    await Promise.all([...'bcde'].map((client) => ask(first, adds(client))));
+}
+
+it('a change of a distant client is made although 60 full requests have passed it', async () => {
+  const distant = add(1);
+  await burst(60);
+  const { message } = await askAsClient(cluster, second, { type: 'change', key, wantCurrent: false, ...distant });
+  expect(message).toMatchObject({ outcome: 'applied', count: 901 });
+});
+
+it('a retry gets all its outcomes, however many requests of a few other clients came in between', async () => {
   const changes = adds();
-  await ask(first, changes);
-  for (const client of 'bcde') await ask(first, adds(client));
-  expect(await ask(second, changes)).toEqual([...Array<undefined>(12).fill(undefined), 13, 14, 15, 'forgotten']);
-  expect(await stored()).toBe('75');
+  const sums = await ask(first, changes);
+  await burst(80);
+  expect([await ask(second, changes), await stored()]).toEqual([sums, '1215']);
 });
 
-it('no change passes one whose stamp is too old for the key', async () => {
-  const old = add(1);
-  for (const client of 'bcdef') await ask(first, adds(client));
-  expect(await ask(first, [old, add(2)])).toEqual([undefined, undefined, 'forgotten']);
-  expect(await stored()).toBe('75');
+it('a request that the key may have forgotten changes nothing', async () => {
+  const [made, late] = [adds(), adds()];
+  await ask(first, made);
+  await ask(first, adds());
+  await burst(64);
+  expect([await ask(first, made), await ask(first, late), await stored()]).toEqual([
+    ['forgotten'],
+    ['forgotten'],
+    '990',
+  ]);
 });
 
-it('a round holds no more changes than its key can remember twice', async () => {
-  await Promise.all([...'abcde'].map((client) => ask(first, adds(client))));
-  expect([count('accept') / 2, await stored()]).toEqual([3, '75']);
+it('a request that begins with a conflict ends before its first success, also in a retry', async () => {
+  const changes = [add(2000), add(3000), add(1), add(2)];
+  expect(await ask(first, changes)).toEqual(['conflict', 'conflict']);
+  await ask(first, [add(-5000, 'b')]);
+  expect([await ask(second, changes), await stored()]).toEqual([['conflict', 'conflict'], '-5000']);
+  expect(first.node!.counters).toMatchObject({ changesApplied: 1, changesConflicting: 4 });
 });
 
 it('a member takes ordered changes over from a silent owner, and makes them once', async () => {
@@ -107,6 +126,8 @@ it.each<[string, () => OrderedChange[]]>([
   ['VALUE_TOO_LARGE', () => [add(1), put('1'.repeat(2 ** 20 + 1))]],
   ['NOT_SUPPORTED', () => [add(1), { ...put('1', lockContentType), condition: { type: 'absent' } }]],
   ['NOT_SUPPORTED', () => []],
+  ['NOT_SUPPORTED', () => [add(1), add(2)].reverse()],
+  ['NOT_SUPPORTED', () => [add(1, 'a'), add(2, 'b')]],
 ])('a member refuses ordered changes whole, as %s', async (code, changes) => {
   expect([await ask(first, changes()), await stored()]).toEqual([[code], 'absent']);
 });

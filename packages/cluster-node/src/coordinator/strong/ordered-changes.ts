@@ -1,13 +1,14 @@
 /**
- * Makes several changes of one key as one proposal, so that no retry, takeover or other writer comes between them. The
- * register remembers each change by its own operation, as if it had come alone.
+ * Makes several changes of one key as one proposal, so that no retry, takeover or other writer comes between them. See
+ * apply-in-order.ts for how the register remembers them.
  */
-import type { Receipt, Version } from '@kv/quorum';
-import { features } from '@kv/wire';
-import type { OrderedChanges, OrderedChangesReply } from '@kv/wire/internal';
+import { compareStamps, type Version } from '@kv/quorum';
+import { type ChangeMemory, features } from '@kv/wire';
+import type { ChangeDecision, OrderedChange, OrderedChanges, OrderedChangesReply } from '@kv/wire/internal';
 import { changeCounters, countAnswer } from '../../base/count-requests.ts';
+import { RequestError } from '../../base/errors.ts';
 import { tombstoneRecord } from '../../base/record.ts';
-import type { Decided, Step } from './apply-in-order.ts';
+import type { Decided } from './apply-in-order.ts';
 import type { StrongDependencies, StrongRequest, Withdraw } from './dependencies.ts';
 import type { Forwardable } from './forward-change.ts';
 import type { PlannedChange } from './plan-change.ts';
@@ -23,6 +24,17 @@ export interface PlannedChanges {
 }
 
 const effects = ['applied'] as const;
+const type = 'ordered-changes-reply';
+
+/** The register can recognise a retry only if this holds. @throws RequestError NOT_SUPPORTED */
+export function checkOperations(changes: readonly OrderedChange[]): void {
+  const follows = ({ operation }: OrderedChange, index: number): boolean => {
+    const before = changes[index - 1]?.operation;
+    return before === undefined || (before.actor === operation.actor && compareStamps(before, operation) < 0);
+  };
+  if (changes.length > 0 && changes.every(follows)) return;
+  throw new RequestError('NOT_SUPPORTED', 'ordered-changes needs one or more changes, with rising stamps of one actor');
+}
 
 /** Returns the job that the first owner of the key makes, or else this member. */
 export function orderedJob(
@@ -41,7 +53,12 @@ export function orderedJob(
     }),
     make: (mayBeMade) => make(dependencies, proposer, planned, mayBeMade),
     timeOut: () =>
-      answer(dependencies, planned, failed({ outcome: 'unknown', reason: 'deadline' }, emptyReceipt(request.plan))),
+      answer(dependencies, planned, {
+        type,
+        outcome: 'unknown',
+        reason: 'deadline',
+        receipt: emptyReceipt(request.plan),
+      }),
     answered: done,
   };
 }
@@ -58,54 +75,51 @@ function make(
   const nowMs = clocks.certainMs();
   const steps = changes.map(({ operation, condition, record, sumIn }) => ({
     operation,
-    apply: strategies.changeOnce({ operation, condition, record, nowMs, sumIn }),
+    condition,
+    record,
+    nowMs,
+    sumIn,
   }));
-  const { operation } = steps[0] as Step;
-  /** For each change: true if any attempt may have applied it. */
-  const mayBeApplied = steps.map(() => mayBeMade);
+  const { operation } = changes[0] as PlannedChanges['changes'][number];
   return proposer.propose<Decided>({
     request,
     bytes: changes.reduce((sum, { bytes }) => sum + bytes, 0),
-    operations: changes.length,
     deletes: changes.every(({ record }) => record === tombstoneRecord),
     priority: { operation, attempt: operation },
     apply(current) {
       const step = strategies.applyInOrder(steps, current);
-      if (step.result.outcome === 'blocked') return step;
-      for (const [index, decision] of step.result.decisions.entries()) {
-        if (decision?.outcome !== 'applied') continue;
-        mayBeApplied[index] = true;
-        // The clock of this member must not be behind a version that the member sends.
-        hlc.merge(decision.version);
-      }
+      if (step.result.outcome !== 'applied') return step;
+      // The clock of this member must not be behind a version that the member sends.
+      for (const { outcome, version } of step.result.results) if (outcome === 'applied') hlc.merge(version);
       return step;
     },
     effects,
     mayBeMade,
-    done({ decisions, forgotten }, receipt) {
-      const reply = { type: 'ordered-changes-reply', decisions, receipt } as const;
-      if (forgotten === undefined) return answer(dependencies, planned, { outcome: 'decided', ...reply });
+    done(result, receipt, isInDoubt) {
+      if (result.outcome !== 'forgotten') {
+        const decisions = result.results.map(decisionOf);
+        return answer(dependencies, planned, { type, outcome: 'decided', decisions, receipt });
+      }
       // The client takes its next stamps from the clock of this member.
-      hlc.merge(forgotten);
-      const isInDoubt = decisions.some((decision, index) => decision === undefined && mayBeApplied[index]);
-      answer(dependencies, planned, { outcome: 'unknown', reason: isInDoubt ? 'outbid' : 'forgotten', ...reply });
+      hlc.merge(result.forgotten);
+      answer(dependencies, planned, { type, outcome: 'unknown', reason: isInDoubt ? 'outbid' : 'forgotten', receipt });
     },
-    failed: (failure) => answer(dependencies, planned, failed(failure, failure.receipt)),
+    failed: (failure) => answer(dependencies, planned, { type, ...failure }),
   });
 }
 
-type Failure = Pick<Extract<OrderedChangesReply, { reason: unknown }>, 'outcome' | 'reason'>;
-
-function failed({ outcome, reason }: Failure, receipt: Receipt): OrderedChangesReply {
-  return { type: 'ordered-changes-reply', outcome, reason, decisions: [], receipt };
+function decisionOf(result: ChangeMemory): ChangeDecision {
+  if (result.outcome === 'conflict' || result.sum === undefined) return result;
+  return { outcome: 'applied', version: result.version, count: result.sum };
 }
 
-/** The metrics count each change as a request. */
+/** The metrics count each change as a request. One that the client must send again counts then. */
 function answer(dependencies: StrongDependencies, planned: PlannedChanges, reply: OrderedChangesReply): void {
   const { request, changes, done } = planned;
   const tookMs = dependencies.clock.monotonicMs() - request.startedAt;
   for (const [index, { bytes }] of changes.entries()) {
-    const outcome = reply.decisions[index]?.outcome ?? (reply.outcome === 'unavailable' ? 'unavailable' : 'unknown');
+    const outcome = reply.outcome === 'decided' ? reply.decisions[index]?.outcome : reply.outcome;
+    if (outcome === undefined) break;
     const answered = { recordKey: request.plan.recordKey, valueBytes: bytes, receipt: reply.receipt };
     countAnswer(dependencies, changeCounters[outcome], tookMs, answered);
   }

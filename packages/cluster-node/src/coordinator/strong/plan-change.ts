@@ -97,9 +97,13 @@ function sumsOf(
       : Number.isFinite(sum);
     if (!isExact || sum < min || sum > max) return undefined;
     const isNew = current === undefined || isTombstoneMeta(current.meta);
-    const written = { contentType: 'application/json', value: encoder.encode(JSON.stringify(sum)) };
-    return valueRecords({ deadline: isNew ? deadline : deadlineOfMeta(current.meta), ...written }, noCodec)(version);
+    return numberRecord(sum, version, isNew ? deadline : deadlineOfMeta(current.meta));
   };
+}
+
+export function numberRecord(sum: number, version: Version, deadline?: number): StoredRecord {
+  const value = encoder.encode(JSON.stringify(sum));
+  return valueRecords({ contentType: 'application/json', value, deadline }, noCodec)(version);
 }
 
 /** `JSON.stringify` writes a number with at most 25 characters. */

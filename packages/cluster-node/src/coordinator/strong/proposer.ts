@@ -29,7 +29,7 @@ interface Unconfirmed {
 
 /** Exactly one of `done`, `failed` and the request's `refused` is called, unless the operation is withdrawn. */
 export interface Operation<Result extends Outcome>
-  extends Pick<Proposal, 'request' | 'bytes' | 'operations' | 'deletes' | 'forMajority'> {
+  extends Pick<Proposal, 'request' | 'bytes' | 'deletes' | 'forMajority'> {
   readonly priority: Priority;
   /** A step that ends an atomic change passes all turns, and a claim begins one. Default: it waits for the present turn. */
   readonly turn?: 'passes' | 'claims' | undefined;
@@ -62,7 +62,7 @@ export class Proposer {
 
   propose<Result extends Outcome>(operation: Operation<Result>): Withdraw {
     const { atomic, clock } = this.#dependencies;
-    const { request, bytes, operations, deletes, priority, turn, placed, forMajority = 'prepare' } = operation;
+    const { request, bytes, deletes, priority, turn, placed, forMajority = 'prepare' } = operation;
     let { mayBeMade } = operation;
     /** The latest result in the present round. */
     let latest: Result | Blocked | undefined;
@@ -102,7 +102,7 @@ export class Proposer {
     };
     const timeOut = (): void => done('deadline', emptyReceipt(request.plan));
     const begin = (): void =>
-      isEnded ? timeOut() : this.#queue.run({ request, change, bytes, operations, deletes, forMajority, done }, placed);
+      isEnded ? timeOut() : this.#queue.run({ request, change, bytes, deletes, forMajority, done }, placed);
     const run = (): void => {
       if (turn === 'passes') begin();
       else this.turns.enter({ request, operation: priority.operation, isClaim: turn === 'claims', begin, timeOut });

@@ -17,8 +17,6 @@ export interface Proposal {
   readonly change: (current: RegisterValue | undefined) => RegisterValue | undefined;
   /** The memory that the proposal holds while it is queued. */
   readonly bytes: number;
-  /** The number of operations that the register must remember for it. Default: one. */
-  readonly operations?: number | undefined;
   /** True for a deletion, and for a step that ends an atomic change. Both are made even on a full disk. */
   readonly deletes: boolean;
   /**
@@ -87,11 +85,8 @@ export class Round {
 
   /** @param waiting at least one change */
   constructor(waiting: readonly Waiting[], startedAt: number) {
-    let operations = 0;
-    const excess = waiting.findIndex(({ job }) => (operations += job.operations ?? 1) > maxInRound);
-    const length = excess < 0 ? waiting.length : excess;
-    this.batch = waiting.slice(0, length);
-    this.queued = waiting.slice(length);
+    this.batch = waiting.slice(0, maxInRound);
+    this.queued = waiting.slice(maxInRound);
     const plans = this.batch.map(({ job }) => job.request.plan);
     this.plan = plans.reduce((latest, plan) => (plan.epoch > latest.epoch ? plan : latest));
     this.startedAt = startedAt;
