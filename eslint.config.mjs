@@ -90,6 +90,7 @@ const layersOf = {
     'overload',
     'recovery',
     'maintenance',
+    'latency',
     'planted-bugs',
     'cli',
   ],

@@ -53,7 +53,7 @@ export interface Report {
   readonly succeeded: number;
   readonly duringFaults: { readonly begun: number; readonly succeeded: number };
   readonly virtualHours: number;
-  /** The figures of a single seed of `overload` or `recovery`. */
+  /** The figures of a single seed of `overload`, `recovery` or `latency`. */
   readonly load?: SeedResult['load'];
   readonly failures: readonly FailedSeed[];
   readonly mismatches: readonly number[];

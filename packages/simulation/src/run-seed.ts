@@ -1,6 +1,7 @@
 /** Runs one seed and checks the result. */
 import type { Availability } from './checkers/availability.ts';
 import type { Violation } from './history/history.ts';
+import { type LatencyFigures, LatencyRun } from './latency/latency-run.ts';
 import { MaintenanceRun } from './maintenance/maintenance-run.ts';
 import { type LoadFigures, OverloadRun } from './overload/overload-run.ts';
 import { type RecoveryFigures, RecoveryRun } from './recovery/recovery-run.ts';
@@ -33,8 +34,8 @@ export interface SeedResult {
   readonly plan: readonly FaultEpisode[];
   /** The faults of the scenario `unattended`, whose `plan` is empty. */
   readonly incidents?: readonly Incident[];
-  /** Set only in the scenarios `overload` and `recovery`. */
-  readonly load?: LoadFigures | RecoveryFigures;
+  /** Set only in the scenarios `overload`, `recovery` and `latency`. */
+  readonly load?: LoadFigures | RecoveryFigures | LatencyFigures;
 }
 
 /** An error in a run is a violation. Rejects only if a check itself fails. */
@@ -86,7 +87,8 @@ function stopAtViolation(simulation: ReturnType<typeof runOf>): void {
 
 function runOf(
   settings: SeedSettings,
-): Simulation | UnattendedRun | ShopRun | OverloadRun | RecoveryRun | MaintenanceRun {
+): Simulation | UnattendedRun | ShopRun | OverloadRun | RecoveryRun | MaintenanceRun | LatencyRun {
+  if (settings.scenario === 'latency') return new LatencyRun(settings);
   if (settings.scenario === 'maintenance') return new MaintenanceRun(settings);
   if (settings.scenario === 'recovery') return new RecoveryRun(settings);
   if (settings.scenario === 'overload') return new OverloadRun(settings);

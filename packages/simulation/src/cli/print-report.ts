@@ -3,6 +3,7 @@ import type { Violation } from '../history/history.ts';
 import type { FailedSeed, Report } from '../report.ts';
 import { type FaultKind, faultKinds } from '../world/kernel/fault-log.ts';
 import { describeFault } from './describe-fault.ts';
+import { printLatency } from './print-latency.ts';
 import { printLoad } from './print-load.ts';
 
 /** The number of violations printed for one seed. The rest are only counted. */
@@ -21,7 +22,7 @@ export function printReport(report: Report, print: Print): void {
   print(`  succeeded        ${share(succeeded, operations)}, of those begun during faults ${duringFaultsShare}`);
   print(`  violations       ${violations}`);
   print(`  hash mismatches  ${hashMismatches}`);
-  if (report.load !== undefined && report.failures.length === 0) printLoad(report.load, print);
+  if (report.load !== undefined && report.failures.length === 0) printFigures(report.load, print);
   printFaults(report, print);
   printKills(report, print);
   if (report.availability.seeds > 0) printAvailability(report.availability, print);
@@ -43,12 +44,17 @@ function printFailure(
   print(`seed ${seed} of ${scenario} broke ${violations.length} promise${violations.length === 1 ? '' : 's'}:`);
   for (const violation of violations.slice(0, violationsShown)) print(`  ${describeViolation(violation)}`);
   if (violations.length > violationsShown) print(`  and ${violations.length - violationsShown} more`);
-  if (load !== undefined) printLoad(load, print);
+  if (load !== undefined) printFigures(load, print);
   else print(`  options ${JSON.stringify(options)}`);
   for (const episode of [...plan, ...incidents]) print(`  fault   ${describeFault(episode)}`);
   print(`  replay with: ${replay}`);
   if (reduced !== undefined) print(`  fails also with fewer faults: ${reduced}`);
   print('');
+}
+
+function printFigures(figures: NonNullable<Report['load']>, print: Print): void {
+  if ('groups' in figures) printLatency(figures, print);
+  else printLoad(figures, print);
 }
 
 function describeViolation({ check, key, message }: Violation): string {

@@ -62,6 +62,7 @@ export function bugsWithin(scenario: ScenarioName): readonly PlantedBug[] {
     'overload',
     'recovery',
     'maintenance',
+    'latency',
   ].includes(scenario);
   if (hasOwnBugs) return plantedBugs.filter(({ within }) => within === scenario);
   return plantedBugs.filter(({ within }) => within === undefined || [scenario, ...keyspaces].includes(within));

@@ -25,8 +25,9 @@ export interface PlantedBug extends Replacements {
     | 'collections'
     | 'overload'
     | 'recovery'
-    | 'maintenance';
-  /** Makes the SDK clients of `overload`. */
+    | 'maintenance'
+    | 'latency';
+  /** Makes the SDK clients of `overload` and `latency`. */
   readonly connect?: typeof connectWith;
   /** True if the bug shows only where partitions split. */
   readonly needsSplits?: boolean;

@@ -51,6 +51,7 @@ export interface Scenario {
  * - `overload`: nodes with processors, and more work than they can do. It has its own run, see `overload/`.
  * - `recovery`: such nodes catch up or join, while they are idle and while they are overloaded. See `recovery/`.
  * - `maintenance`: the next node goes down as soon as all say that they have caught up. See `maintenance/`.
+ * - `latency`: a light load beside one node that pauses, restarts or is slow. See `latency/`.
  */
 export const scenarioNames = [
   'eventual',
@@ -68,6 +69,7 @@ export const scenarioNames = [
   'overload',
   'recovery',
   'maintenance',
+  'latency',
 ] as const;
 export type ScenarioName = (typeof scenarioNames)[number];
 
@@ -100,6 +102,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   centres: { keyspaces: ['centres'], faults: true },
   recovery: { keyspaces: ['eventual'], faults: true },
   maintenance: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
+  latency: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
   overload: { keyspaces: ['eventual', 'strong'], faults: true },
   atomic: { keyspaces: ['strong'], faults: true, moving: 0.2, splitting: 0.3, hasFocus: true, bank: 1, oneCopy: 0.3 },
   collections: { keyspaces: ['strong'], faults: true, oneCopy: 0.3 },
