@@ -106,7 +106,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'one of a hundred operations of the kind {{ $labels.operation }} takes longer than {{ $value | humanizeDuration }}'
-          runbook: docs/operations/failure-modes.md#a-node-its-disk-or-its-link-is-slow
+          runbook: docs/operations/monitoring.md#why-is-it-slow
       - alert: KvOverloaded
         expr: rate(kv_busy_refusals_total[5m]) > 0
         for: 10m

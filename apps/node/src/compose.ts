@@ -192,6 +192,7 @@ class Node implements RunningNode {
       member: () => this.#serving(),
       status: () => this.#member?.status(),
       durations: () => this.#member?.durations,
+      waits: () => this.#member?.traffic.waits,
       keyspaceTotals: () => this.#member?.traffic.totals(),
       refused: () => {
         if (this.#member !== undefined) this.#member.counters.requestsRefused += 1;

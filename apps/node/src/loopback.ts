@@ -46,6 +46,7 @@ export async function serveOnLoopback({ port, data, member, log }: LoopbackOptio
     member: serving,
     status: () => member()?.status(),
     durations: () => member()?.durations,
+    waits: () => member()?.traffic.waits,
     keyspaceTotals: () => member()?.traffic.totals(),
     connections: () => frames.connections,
     nameOf: (id) => member()?.topology.member(id)?.name ?? id,

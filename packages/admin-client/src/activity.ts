@@ -9,18 +9,22 @@ export interface ClusterActivity {
   /** The sum over the members that reported. */
   readonly total: Traffic;
   readonly operations: TrafficByOperation;
-  /** Requests that were refused before they began, for example as `BUSY`. They are not part of `total`. */
+  /** Requests that were refused before they began, for example as `BUSY`. They are not part of the rates in `total`. */
   readonly refusedPerSecond: number;
+  /** The 99th percentile of the time that requests waited to start. Absent without requests, and before release 0.7.0. */
+  readonly waitP99Ms?: number;
   /** Every keyspace, the busiest first. */
   readonly keyspaces: readonly KeyspaceTraffic[];
   /** Every member, in the order of the topology. */
   readonly members: readonly MemberActivity[];
-  /** Only with `?samples=true`, like the next two. At most 20, the hottest first. */
+  /** Only with `?samples=true`, like the next three. At most 20, the hottest first. */
   readonly hotKeys?: readonly HotKey[];
   /** At most 20, the hottest first. */
   readonly hotPartitions?: readonly HotPartition[];
   /** At most 20 of the last minute, the slowest first. */
   readonly slowRequests?: readonly SlowRequest[];
+  /** At most 20 of the last hour, the slowest first. Absent before release 0.7.0. */
+  readonly slowRequestsOfHour?: readonly SlowRequest[];
 }
 
 /** Requests of clients. Each counts once, at the member that coordinated it. */
@@ -30,7 +34,7 @@ export interface Traffic {
   readonly failedPerSecond: number;
   /** Bytes of keys and values that were read or written. */
   readonly bytesPerSecond: number;
-  /** Absent without requests, like `p99Ms`. */
+  /** From arrival to answer, with the requests that waited and were then refused. Absent without requests, like `p99Ms`. */
   readonly p50Ms?: number;
   readonly p99Ms?: number;
 }
@@ -63,6 +67,8 @@ export interface MemberFigures {
   readonly total: Traffic;
   readonly operations: TrafficByOperation;
   readonly refusedPerSecond: number;
+  /** See {@link ClusterActivity.waitP99Ms}. */
+  readonly waitP99Ms?: number;
   /** Its eight busiest keyspaces. Those without requests are left out. */
   readonly keyspaces: readonly ({ readonly name: string } & Traffic)[];
   /** Its work as a replica, for any coordinator. */
@@ -126,12 +132,21 @@ export interface HotPartition {
 export interface SlowRequest extends ShownKey {
   /** When it ended, in milliseconds since 1970. */
   readonly atMs: number;
+  /** From its arrival to its answer. */
   readonly durationMs: number;
+  /** The part of `durationMs` before it started. Nodes before release 0.7.0 tell neither this nor the next three. */
+  readonly waitMs?: number;
+  /** Bytes of the values that it read or wrote, uncompressed. For a scan they include the keys. */
+  readonly bytes?: number;
+  /** The replica that it waited for longest, and how long. Absent if it asked none. */
+  readonly slowestReplica?: { readonly name: string; readonly latencyMs: number };
+  /** Only for a scan: the deleted and expired keys that it passed. */
+  readonly deletedKeys?: number;
   /** The name of the member that coordinated it. */
   readonly coordinator: string;
   readonly keyspace: string;
   readonly operation: OperationKind;
-  /** For example `found`, `absent`, `applied`, `conflict`, `timed-out` or `unknown`. */
+  /** For example `found`, `absent`, `applied`, `conflict`, `timed-out`, `unknown` or `refused`. */
   readonly outcome: string;
   /** As in the header `KV-Receipt`. A page of a scan that succeeded has none. */
   readonly receipt?: ShownReceipt;

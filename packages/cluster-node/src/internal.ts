@@ -8,6 +8,9 @@ export { applyInOrder } from './coordinator/strong/apply-in-order.ts';
 export type { ClientCall } from './node/clients/client-call.ts';
 export { clientRequest } from './node/clients/client-requests.ts';
 export type { CollectedHistory } from './services/activity/history-reports.ts';
+export type { Histogram } from './base/count-requests.ts';
+export type { MeasuredPeriod } from './services/activity/history.ts';
+export type { Waits } from './services/activity/traffic-meter.ts';
 export { tagOf } from './services/watch/brief-places.ts';
 export type { RemovedFolder } from './base/ports.ts';
 export {

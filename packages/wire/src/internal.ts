@@ -1,5 +1,15 @@
 /** Names that only the packages of this workspace use. They may change in any release. */
-export type { HistoryPeriod, HistoryReport, HistoryRequest, HistorySpan } from './messages/activity.ts';
+export type {
+  AwaitedReplica,
+  DurationCounts,
+  ExplainedSample,
+  HistoryPeriod,
+  HistoryReport,
+  HistoryRequest,
+  HistorySpan,
+  LatencyReport,
+  SlowCauses,
+} from './messages/activity.ts';
 export { type AbsenceReply, type HandBackProgress, maxDamagedRanges, maxReportedFolders } from './messages/healing.ts';
 export { describeFullDisks, failedForDiskSpace } from './messages/full-disks.ts';
 export type { HealthProblem, HealthReport } from './messages/health.ts';

@@ -25,8 +25,8 @@ export const cluster: Section = {
       name: 'top',
       summary: 'watch the load, the hottest keys and the slowest requests',
       about: [
-        'It shows the last five seconds of each node and keyspace, and the slowest requests of the last minute with their receipts. On a terminal it refreshes until you press q. Into a pipe it prints one report.',
-        'The keys m, s, k and r give the whole window to the nodes, keyspaces, hot keys or slow requests. The arrow keys scroll, a shows all lists again, and p pauses.',
+        'It shows the last five seconds of each node and keyspace, and the slowest requests of the last minute and hour with their causes. On a terminal it refreshes until you press q. Into a pipe it prints one report.',
+        'The keys m, s, k and r give the whole window to the nodes, keyspaces, hot keys or slow requests, and h to the slowest of the last hour. The arrow keys scroll, a shows all lists again, and p pauses.',
         'A token needs --metrics, and sees only the keys that it may scan.',
       ],
       forms: ['[HOST:PORT] [--once]'],

@@ -14,6 +14,12 @@ export function formatLatency(ms: number | undefined): string {
   return ms < 0.9995 ? `${Math.round(ms * 1000)}µs` : `${ms.toFixed(ms < 9.95 ? 1 : 0)}ms`;
 }
 
+/** `12s`, `41m`. */
+export function formatAge(ms: number): string {
+  const seconds = Math.max(0, Math.round(ms / 1000));
+  return seconds < 100 ? `${seconds}s` : `${Math.round(seconds / 60)}m`;
+}
+
 /** An estimate may exceed its whole, so the share ends at 100 %. */
 export function formatShare(part: number, whole: number): string {
   return whole === 0 ? '-' : `${Math.min(100, Math.round((100 * part) / whole))}%`;

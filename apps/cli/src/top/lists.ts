@@ -1,14 +1,21 @@
-/** The four lists of `kv top`. */
+/** The lists of `kv top`. */
 import { stripVTControlCharacters } from 'node:util';
-import type { ClusterActivity, KeyspaceTraffic, MemberActivity, ShownKey, SlowRequest } from '@kv/admin-client';
+import type {
+  ClusterActivity,
+  KeyspaceTraffic,
+  MemberActivity,
+  ShownKey,
+  ShownReceipt,
+  SlowRequest,
+} from '@kv/admin-client';
 import { type Cell, type Column, formatTable, widthOf } from '../terminal/format-table.ts';
 import { cut } from '../terminal/full-screen.ts';
 import { paint } from '../terminal/paint.ts';
 import { printable } from '../terminal/printable.ts';
 import { describeBytes } from '../terminal/units.ts';
-import { formatLatency, formatRate, formatShare } from './figures.ts';
+import { formatAge, formatLatency, formatRate, formatShare } from './figures.ts';
 
-export type ListName = 'members' | 'keyspaces' | 'keys' | 'requests';
+export type ListName = 'members' | 'keyspaces' | 'keys' | 'requests' | 'hour';
 
 export interface List {
   readonly name: ListName;
@@ -24,8 +31,13 @@ export function listsOf(activity: ClusterActivity, columns: number): List[] {
     memberList(activity, columns),
     keyspaceList(activity, columns),
     keyList(activity, columns),
-    requestList(activity, columns),
+    requestList('requests', activity.slowRequests ?? [], activity.atMs, columns),
   ];
+}
+
+/** A node before release 0.7.0 tells only the last minute. */
+export function hourList({ slowRequestsOfHour, slowRequests = [], atMs }: ClusterActivity, columns: number): List {
+  return requestList('hour', slowRequestsOfHour ?? slowRequests, atMs, columns);
 }
 
 const right = (title: string): Column => ({ title, align: 'right' });
@@ -33,16 +45,26 @@ const right = (title: string): Column => ({ title, align: 'right' });
 const steady = (text: string, width = 6): string => text.padStart(width);
 /** A column in which all cells are empty is not shown. */
 const warning = (count: number, text = formatRate(count)): Cell => ({ text: count === 0 ? '' : text, style: 'yellow' });
+const optional = (figure: number | undefined, format: (figure: number) => string): string =>
+  figure === undefined ? '' : format(figure);
+const formatBytes = (bytes: number): string => describeBytes(bytes).replace('bytes', 'B');
 
-const trafficColumns = ['ops/s', 'read/s', 'write/s', 'scan/s', 'failed/s', 'p50', 'p99', 'bytes/s'].map(right);
+const trafficColumns = ['ops/s', 'read/s', 'write/s', 'scan/s', 'failed/s', 'p50', 'p99', 'p99 wait', 'bytes/s'].map(
+  right,
+);
 
-function trafficCells({ total, operations: { read, write, scan } }: Omit<KeyspaceTraffic, 'name'>): Cell[] {
+/** @param waitP99Ms only nodes have this figure */
+function trafficCells(
+  { total, operations: { read, write, scan } }: Omit<KeyspaceTraffic, 'name'>,
+  waitP99Ms?: number,
+): Cell[] {
   return [
     ...[total, read, write].map(({ perSecond }) => steady(formatRate(perSecond))),
     scan.perSecond === 0 ? '' : formatRate(scan.perSecond),
     { text: formatRate(total.failedPerSecond), style: total.failedPerSecond > 0 ? 'red' : undefined },
     ...[total.p50Ms, total.p99Ms].map((ms) => steady(formatLatency(ms))),
-    steady(describeBytes(total.bytesPerSecond).replace('bytes', 'B'), 8),
+    optional(waitP99Ms, formatLatency),
+    steady(formatBytes(total.bytesPerSecond), 8),
   ];
 }
 
@@ -61,7 +83,7 @@ function memberList({ members }: ClusterActivity, columns: number): List {
     const { cacheHitsPerSecond: hits, cacheMissesPerSecond: misses, diskReadsPerSecond } = member.storage;
     return [
       member.name,
-      ...trafficCells(member),
+      ...trafficCells(member, member.waitP99Ms),
       warning(member.refusedPerSecond),
       warning(member.hints.count, String(member.hints.count)),
       formatShare(hits, hits + misses),
@@ -94,36 +116,56 @@ function keyList(activity: ClusterActivity, columns: number): List {
   );
 }
 
-/** A narrower window shows each receipt on a line of its own. */
-const columnsForReceipts = 150;
+/** A narrower window shows the details of each request on a line of their own. */
+const columnsForDetails = 180;
 
-function requestList({ slowRequests = [], atMs }: ClusterActivity, columns: number): List {
-  const rows = slowRequests.map((request) => [
-    keyCell(request, Number.isFinite(columns) ? 22 : 60),
+function requestList(name: 'requests' | 'hour', requests: readonly SlowRequest[], atMs: number, columns: number): List {
+  const rows = requests.map((request) => [
+    keyCell(request, Number.isFinite(columns) ? Math.min(40, Math.max(18, columns - 66)) : 60),
     request.keyspace,
     `${request.operation} ${request.outcome}`,
     steady(formatLatency(request.durationMs)),
+    optional(request.waitMs, formatLatency),
     request.coordinator,
-    steady(`${Math.max(0, Math.round((atMs - request.atMs) / 1000))}s`, 3),
+    steady(formatAge(atMs - request.atMs), 3),
+    optional(request.bytes, formatBytes),
   ]);
-  const titles = ['slow request', 'keyspace', 'outcome', right('took'), 'at', right('ago')] as const;
-  const receipts = slowRequests.map(describeReceipt);
-  if (Number.isFinite(columns) && columns >= columnsForReceipts) {
-    const withReceipts = rows.map((row, index): Cell[] => [...row, { text: receipts[index] ?? '', style: 'dim' }]);
-    return table('requests', [...titles, 'receipt'], withReceipts, columns);
+  const titles = [
+    name === 'hour' ? 'slow in last hour' : 'slow request',
+    'keyspace',
+    'outcome',
+    right('took'),
+    right('wait'),
+    'at',
+    right('ago'),
+    right('bytes'),
+  ] as const;
+  const details = requests.map(describeDetails);
+  if (Number.isFinite(columns) && columns >= columnsForDetails) {
+    const withDetails = rows.map((row, index): Cell[] => [...row, { text: details[index] ?? '', style: 'dim' }]);
+    return table(name, [...titles, 'details'], withDetails, columns);
   }
-  const list = table('requests', titles, rows, columns);
-  const receiptAt = (index: number): string => paint('dim', `  ${printable(receipts[index] ?? '')}`);
+  const list = table(name, titles, rows, columns);
+  const detailsAt = (index: number): string => paint('dim', `  ${printable(details[index] ?? '')}`);
   return {
     ...list,
     linesPerEntry: 2,
     lines: (from, count) =>
-      list.lines(from, count).flatMap((line, at) => (at === 0 ? [line] : [line, receiptAt(from + at - 1)])),
+      list.lines(from, count).flatMap((line, at) => (at === 0 ? [line] : [line, detailsAt(from + at - 1)])),
   };
 }
 
-function describeReceipt({ receipt }: SlowRequest): string {
-  if (receipt === undefined) return 'a page of a scan has no receipt';
+function describeDetails({ outcome, deletedKeys = 0, slowestReplica, receipt }: SlowRequest): string {
+  const facts = [
+    outcome === 'refused' && 'refused after its wait',
+    deletedKeys > 0 && `passed ${deletedKeys} deleted ${deletedKeys === 1 ? 'key' : 'keys'}`,
+    slowestReplica && `waited ${formatLatency(slowestReplica.latencyMs)} for ${slowestReplica.name}`,
+    receipt && describeReceipt(receipt),
+  ];
+  return facts.filter(Boolean).join(' · ') || 'no receipt';
+}
+
+function describeReceipt(receipt: ShownReceipt): string {
   const answers = receipt.replicas.map(({ name, hintFor, answer, reason, latencyMs }) =>
     [
       name,

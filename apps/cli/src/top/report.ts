@@ -3,17 +3,27 @@ import type { ClusterActivity } from '@kv/admin-client';
 import { paint } from '../terminal/paint.ts';
 import { printable } from '../terminal/printable.ts';
 import { formatLatency, formatRate, formatShare } from './figures.ts';
-import { listsOf, stateNames } from './lists.ts';
+import { hourList, listsOf, stateNames } from './lists.ts';
 
 const partitionsShown = 4;
 
+/** The list of the last hour leaves out the requests that the list of the last minute has. */
 export function formatReport(activity: ClusterActivity): string {
-  const lists = listsOf(activity, Number.POSITIVE_INFINITY).flatMap((list) => ['', ...list.lines(0, list.entries)]);
-  return [...summaryOf(activity), ...lists].join('\n');
+  const lists = listsOf(activity, Number.POSITIVE_INFINITY);
+  const shown = new Set(activity.slowRequests?.map((request) => JSON.stringify(request)));
+  const earlier = activity.slowRequestsOfHour?.filter((request) => !shown.has(JSON.stringify(request))) ?? [];
+  if (earlier.length > 0) lists.push(hourList({ ...activity, slowRequestsOfHour: earlier }, Number.POSITIVE_INFINITY));
+  return [...summaryOf(activity), ...lists.flatMap((list) => ['', ...list.lines(0, list.entries)])].join('\n');
 }
 
 /** Two lines. Members without figures come first, because the sums lack their requests. */
-export function summaryOf({ members, total, refusedPerSecond, hotPartitions = [] }: ClusterActivity): string[] {
+export function summaryOf({
+  members,
+  total,
+  refusedPerSecond,
+  waitP99Ms,
+  hotPartitions = [],
+}: ClusterActivity): string[] {
   const missing = Object.entries(stateNames).flatMap(([state, word]) => {
     const names = members.filter((member) => member.state === state).map(({ name }) => printable(name));
     if (names.length === 0) return [];
@@ -28,6 +38,7 @@ export function summaryOf({ members, total, refusedPerSecond, hotPartitions = []
     total.failedPerSecond > 0 && paint('red', `${formatRate(total.failedPerSecond)} failed/s`),
     refusedPerSecond > 0 && paint('yellow', `${formatRate(refusedPerSecond)} refused/s`),
     total.p50Ms !== undefined && `p50 ${formatLatency(total.p50Ms)} · p99 ${formatLatency(total.p99Ms)}`,
+    waitP99Ms !== undefined && `p99 wait ${formatLatency(waitP99Ms)}`,
   ];
   const partitions = hotPartitions
     .slice(0, partitionsShown)

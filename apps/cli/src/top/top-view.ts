@@ -3,7 +3,7 @@ import type { ClusterActivity } from '@kv/admin-client';
 import type { WindowSize } from '../terminal/full-screen.ts';
 import { paint } from '../terminal/paint.ts';
 import { printable } from '../terminal/printable.ts';
-import { type List, type ListName, listsOf } from './lists.ts';
+import { hourList, type List, type ListName, listsOf } from './lists.ts';
 import { summaryOf } from './report.ts';
 
 const listKeys: ReadonlyMap<string, ListName | undefined> = new Map([
@@ -11,6 +11,7 @@ const listKeys: ReadonlyMap<string, ListName | undefined> = new Map([
   ['s', 'keyspaces'],
   ['k', 'keys'],
   ['r', 'requests'],
+  ['h', 'hour'],
   ['a', undefined],
   ['escape', undefined],
 ]);
@@ -54,7 +55,10 @@ export class TopView {
   /** Returns exactly one line for each row of the window. */
   lines({ columns, rows }: WindowSize): string[] {
     const summary = summaryOf(this.#activity);
-    const lists = listsOf(this.#activity, columns).filter(({ name }) => name === (this.#only ?? name));
+    const lists =
+      this.#only === 'hour'
+        ? [hourList(this.#activity, columns)]
+        : listsOf(this.#activity, columns).filter(({ name }) => name === (this.#only ?? name));
     // Each list has an empty line and its titles, and the footer has the last row.
     const counts = shareRows(lists, rows - summary.length - 2 * lists.length - 1);
     const hidden = this.#only === undefined ? 0 : (lists[0]?.entries ?? 0) - (counts[0] ?? 0);
@@ -65,7 +69,7 @@ export class TopView {
 
   #footer(canScroll: boolean): string {
     if (this.#failure !== undefined) return paint('red', `out of date: ${printable(this.#failure)}`);
-    const lists = this.#only === undefined ? 'm nodes  s keyspaces  k keys  r requests' : 'a all lists';
+    const lists = this.#only === undefined ? 'm nodes  s keyspaces  k keys  r requests  h last hour' : 'a all lists';
     const keys = paint(
       'dim',
       `q quit  p ${this.#isPaused ? 'go on' : 'pause'}  ${lists}${canScroll ? '  ↑↓ scroll' : ''}`,

@@ -153,7 +153,9 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await put('default', 'cold', '');
       await expect.poll(() => heat().then(() => link.count()), { ...patiently, interval: 500 }).toBe(1);
       expect(await region('Hot keys').getByRole('link', { name: 'cold' }).count()).toBe(0);
-      await region('Slowest requests').getByRole('button').first().click();
+      await region('Slowest requests').getByRole('button', { name: '1 hour' }).click();
+      await region('Slowest requests').getByRole('table').getByRole('button').first().click();
+      await shows('Wait before its start');
       await region('Receipt of the request')
         .getByText(/needed \d answer/)
         .waitFor();

@@ -9,6 +9,7 @@ export type Figure =
   | 'refused'
   | 'p50'
   | 'p99'
+  | 'wait'
   | 'replicaReads'
   | 'cacheHits'
   | 'cacheMisses'
@@ -30,7 +31,12 @@ const spans = {
 
 /** @param atMs the time in the browser: the answering node can change, and its clock with it */
 export function sampleOf(
-  { total, operations, refusedPerSecond }: Pick<ClusterActivity, 'total' | 'operations' | 'refusedPerSecond'>,
+  {
+    total,
+    operations,
+    refusedPerSecond,
+    waitP99Ms,
+  }: Pick<ClusterActivity, 'total' | 'operations' | 'refusedPerSecond' | 'waitP99Ms'>,
   members: readonly Member[],
   atMs: number,
 ): Sample {
@@ -42,6 +48,7 @@ export function sampleOf(
     refused: refusedPerSecond,
     p50: total.p50Ms,
     p99: total.p99Ms,
+    wait: waitP99Ms,
     replicaReads: sumOf(members, ({ storage }) => storage.replicaReadsPerSecond),
     cacheHits: sumOf(members, ({ storage }) => storage.cacheHitsPerSecond),
     cacheMisses: sumOf(members, ({ storage }) => storage.cacheMissesPerSecond),
@@ -72,6 +79,7 @@ export function samplesIn(history: History, nowMs: number): Sample[] {
     refused: sample.refusedPerSecond,
     p50: sample.p50Ms,
     p99: sample.p99Ms,
+    wait: sample.waitP99Ms,
     replicaReads: sample.replicaReadsPerSecond,
     cacheHits: sample.cacheHitsPerSecond,
     cacheMisses: sample.cacheMissesPerSecond,

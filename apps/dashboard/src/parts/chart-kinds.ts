@@ -14,10 +14,11 @@ export const chartKinds = {
     ],
   },
   latency: {
-    ...{ title: 'Latency', unit: 'at the coordinator', format: formatLatency, minTop: 2 },
+    ...{ title: 'Latency', unit: 'from arrival at a node', format: formatLatency, minTop: 2 },
     lines: [
       { figure: 'p50', label: 'Median', colour: indigo },
-      { figure: 'p99', label: '99th percentile', colour: amber },
+      { figure: 'p99', label: 'p99', colour: amber },
+      { figure: 'wait', label: 'p99 wait', colour: teal },
     ],
   },
   cache: {

@@ -28,9 +28,11 @@ it('a member records one duration for each request that it counts', async () => 
   const { counters, durations } = a.node!;
   const counted = Object.entries(durations).map(([name, { counts }]) => [name, requestsIn(counts)]);
   expect(Object.fromEntries(counted)).toMatchObject({ readsFound: 3, readsAbsent: 2, writesApplied: 2, scanPages: 1 });
-  expect(counters).toMatchObject(Object.fromEntries(counted) as object);
+  // The first owner counts a change, and the member that the client asked measures it.
+  const changesApplied = cluster.placesOf('key').owners[0] === a ? 3 : 0;
+  expect(counters).toMatchObject({ ...(Object.fromEntries(counted) as object), changesApplied });
   const made = cluster.members.map(({ node }) => requestsIn(node!.durations.changesApplied.counts));
-  expect(made.reduce((sum, changes) => sum + changes, 0)).toBe(3);
+  expect(made).toEqual([1, 1, 1]);
 
   const { counts, sumMs } = durations.writesUnknown;
   expect(sumMs).toBeGreaterThanOrEqual(1500);

@@ -3,6 +3,7 @@ import type { ReadFailure, ReadResult, Receipt } from '@kv/quorum';
 import { countedBy, type Counters } from './counters.ts';
 import type { RecordKey } from './range.ts';
 import { isGone, type StoredRecord, valueBytesIn } from './record.ts';
+import type { Timing } from './request-timing.ts';
 import type { GetResult } from './requests.ts';
 
 /** The operation that each request metric counts. */
@@ -37,28 +38,53 @@ export interface AnsweredRequest {
   /** The bytes of the values that were read or written, uncompressed. For a scan they include the keys. */
   readonly valueBytes: number;
   readonly receipt: Receipt | undefined;
+  readonly timing: Timing | undefined;
 }
 
-/** Is told of every request that this member has answered as its coordinator. */
+/** A request that waited to start, and was then refused. */
+export interface RefusedRequest {
+  readonly operation: RequestClass['operation'];
+  readonly keyspaceId: number;
+  /** Its first key, or the prefix of a scan. */
+  readonly key: Uint8Array;
+  /** The bytes of the values that it would have written. */
+  readonly valueBytes: number;
+}
+
+/** Is told of every request that this member has answered as its coordinator. Durations count from the arrival. */
 export interface RequestRecorder {
   record(kind: RequestClass, durationMs: number, request: AnsweredRequest): void;
+  recordRefusal(durationMs: number, request: RefusedRequest): void;
 }
 
-/** The duration histogram for one operation and outcome. */
-interface RequestDurations extends RequestClass {
+/** Counts durations in the buckets of {@link durationBoundsMs}. */
+export interface Histogram {
   /** The number of requests in each bucket. */
   readonly counts: Float64Array;
   sumMs: number;
 }
+
+export function createHistogram(): Histogram {
+  return { counts: new Float64Array(durationBoundsMs.length + 1), sumMs: 0 };
+}
+
+export function observe(histogram: Histogram, ms: number): void {
+  let bucket = 0;
+  while (ms > (durationBoundsMs[bucket] ?? Number.POSITIVE_INFINITY)) bucket += 1;
+  histogram.counts[bucket] = (histogram.counts[bucket] ?? 0) + 1;
+  histogram.sumMs += ms;
+}
+
+/** The duration histogram for one operation and outcome. */
+interface RequestDurations extends RequestClass, Histogram {}
 
 export type Durations = Readonly<Record<RequestCounter, RequestDurations>>;
 
 export function createDurations(): Durations {
   const all = Object.entries(countedBy).flatMap(([name, [metric, , outcome = '']]) => {
     if (!(metric in operations)) return [];
-    const counts = new Float64Array(durationBoundsMs.length + 1);
     const operation = operations[metric as keyof Operations];
-    return [[name, { operation, outcome, isFailure: failures.has(outcome), counts, sumMs: 0 }]];
+    return [[name, { operation, outcome, isFailure: failures.has(outcome), ...createHistogram() }]];
   });
   return Object.fromEntries(all) as Durations;
 }
@@ -76,17 +102,28 @@ export function countRequest(
   ms: number,
 ): void {
   counters[name] += 1;
-  const histogram = durations[name];
-  let bucket = 0;
-  while (ms > (durationBoundsMs[bucket] ?? Number.POSITIVE_INFINITY)) bucket += 1;
-  histogram.counts[bucket] = (histogram.counts[bucket] ?? 0) + 1;
-  histogram.sumMs += ms;
+  observe(durations[name], ms);
 }
 
-/** Like {@link countRequest}, and also counts the request for its keyspace and key. */
+/**
+ * Like {@link countRequest}, and also counts the request for its keyspace and key.
+ * @param ms the time from the start of the request to its answer. Its wait is added
+ */
 export function countAnswer(counting: Counting, name: RequestCounter, ms: number, request: AnsweredRequest): void {
-  countRequest(counting, name, ms);
-  counting.traffic.record(counting.durations[name], ms, request);
+  counting.counters[name] += 1;
+  timeAnswer(counting, name, ms, request);
+}
+
+/** Like {@link countAnswer}, but leaves the counter alone: a strong change counts at the member that makes it. */
+export function timeAnswer(
+  { durations, traffic }: Omit<Counting, 'counters'>,
+  name: RequestCounter,
+  ms: number,
+  request: AnsweredRequest,
+): void {
+  const durationMs = ms + (request.timing?.waitMs ?? 0);
+  observe(durations[name], durationMs);
+  traffic.record(durations[name], durationMs, request);
 }
 
 const readCounters = {
@@ -108,11 +145,12 @@ export function countRead(
   { recordKey, isForWatch }: CountedRead,
   result: GetResult,
   ms: number,
+  timing: Timing | undefined,
 ): void {
   if (isForWatch === true) return void (counting.counters.watchReads += 1);
   const { outcome, receipt } = result;
   const values = outcome === 'siblings' ? result.siblings : outcome === 'found' ? [result] : [];
-  countAnswer(counting, readCounters[outcome], ms, { recordKey, valueBytes: bytesOf(values), receipt });
+  countAnswer(counting, readCounters[outcome], ms, { recordKey, valueBytes: bytesOf(values), receipt, timing });
   if (outcome === 'siblings') counting.counters.readsSiblings += 1;
 }
 
@@ -125,12 +163,13 @@ export function countStoredRead(
   { plan: { recordKey, isForWatch }, nowMs }: { readonly plan: CountedRead; readonly nowMs: number },
   result: ReadResult<StoredRecord>,
   ms: number,
+  timing: Timing | undefined,
 ): void {
   if (isForWatch === true) return void (counting.counters.watchReads += 1);
   const { outcome, receipt } = result;
   const isLive = outcome === 'found' && !isGone(result.value, nowMs);
   const name = readCounters[outcome === 'found' && !isLive ? 'absent' : outcome];
-  countAnswer(counting, name, ms, { recordKey, valueBytes: isLive ? valueBytesIn(result.value) : 0, receipt });
+  countAnswer(counting, name, ms, { recordKey, valueBytes: isLive ? valueBytesIn(result.value) : 0, receipt, timing });
 }
 
 interface CountedValue {
@@ -147,15 +186,21 @@ type CountedPage =
   | { readonly outcome: ReadFailure; readonly receipt: Receipt };
 
 /** @param recordKey see {@link AnsweredRequest.recordKey} */
-export function countPage(counting: Counting, recordKey: RecordKey, page: CountedPage, ms: number): void {
+export function countPage(
+  counting: Counting,
+  recordKey: RecordKey,
+  page: CountedPage,
+  ms: number,
+  timing: Timing | undefined,
+): void {
   if (page.outcome !== 'page') {
-    return countAnswer(counting, 'scanPagesFailed', ms, { recordKey, valueBytes: 0, receipt: page.receipt });
+    return countAnswer(counting, 'scanPagesFailed', ms, { recordKey, valueBytes: 0, receipt: page.receipt, timing });
   }
   let valueBytes = 0;
   for (const { key, value, siblings } of page.entries) {
     valueBytes += key.length + (siblings === undefined ? (value?.length ?? 0) : bytesOf(siblings));
   }
-  countAnswer(counting, 'scanPages', ms, { recordKey, valueBytes, receipt: undefined });
+  countAnswer(counting, 'scanPages', ms, { recordKey, valueBytes, receipt: undefined, timing });
 }
 
 function bytesOf(values: readonly CountedValue[]): number {

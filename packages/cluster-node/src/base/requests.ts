@@ -27,6 +27,8 @@ export interface RequestOptions {
   readonly traceparent?: string | undefined;
   /** The client, from `BudgetShare.tenant`. Default: the request shares its turns at the disk with the member's own reads. */
   readonly tenant?: Tenant | undefined;
+  /** When the request reached this node, by the member's monotonic clock. Its measured latency counts from then. Default: now. */
+  readonly arrivedAt?: number | undefined;
 }
 
 export interface GetRequest extends RequestOptions {

@@ -5,21 +5,30 @@
 import type { Flow } from '@kv/lsm-storage/internal';
 import { crc32 } from '@kv/wire';
 import type { Tenant } from '@kv/wire/internal';
+import type { Timing } from './request-timing.ts';
+import type { RequestOptions } from './requests.ts';
 
 /** V8 stores numbers of up to 30 bits without an allocation. */
 const mask = 2 ** 30 - 1;
 
-/** The client and the trace of a request. Every message that the request causes carries both. */
-export interface Origin {
+/** The client and the trace of a request. Every message that the request causes carries both. The timing stays at the coordinator. */
+export interface Origin extends Timing {
   /** The parent span, if the request is traced. */
   readonly traceparent: string | undefined;
   /** The client, if there is one. */
   readonly tenant: Tenant | undefined;
 }
 
-/** Copies the two fields, so that all origins have one shape and keep no value alive. */
-export function originOf({ traceparent, tenant }: Partial<Origin>): Origin {
-  return { traceparent, tenant };
+/**
+ * Copies the fields, so that all origins have one shape and keep no value alive.
+ * @param startedAt in monotonic milliseconds
+ */
+export function originOf(
+  { traceparent, tenant, arrivedAt }: Pick<RequestOptions, 'traceparent' | 'tenant' | 'arrivedAt'>,
+  startedAt: number,
+): Origin {
+  const waitMs = arrivedAt !== undefined && arrivedAt < startedAt ? startedAt - arrivedAt : 0;
+  return { traceparent, tenant, waitMs, awaited: undefined, deletedKeys: 0 };
 }
 
 export class Tenants {

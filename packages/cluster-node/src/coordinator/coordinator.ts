@@ -17,9 +17,10 @@
  * On each owner, this member included, `MemberServer` passes the message to replica/replica-service.ts.
  */
 import { noCodec } from '@kv/lsm-storage/core';
-import { majority, type Version } from '@kv/quorum';
-import { type Change, type KeyspaceMode, type SiblingWriteRequest, unpackQuorum } from '@kv/wire';
+import { majority, type Receipt, type Version } from '@kv/quorum';
+import { type Change, features, type KeyspaceMode, type SiblingWriteRequest, unpackQuorum } from '@kv/wire';
 import type { OrderedChanges, OrderedChangesReply } from '@kv/wire/internal';
+import { changeCounters, type RequestCounter, timeAnswer } from '../base/count-requests.ts';
 import { RequestError } from '../base/errors.ts';
 import { type KeyspaceKind, kindOf } from '../base/keyspace-kind.ts';
 import { maxTimeoutMs } from '../base/options.ts';
@@ -53,7 +54,7 @@ import { SiblingRead } from './siblings/sibling-read.ts';
 import { newSibling, SiblingWrite } from './siblings/sibling-write.ts';
 import { SlowOwnerRefusals } from './siblings/slow-owners.ts';
 import { changeReply, changeRequest } from './strong/change-messages.ts';
-import { checkOperations } from './strong/ordered-changes.ts';
+import { checkOperations, countersOf } from './strong/ordered-changes.ts';
 import { planChange } from './strong/plan-change.ts';
 import type { StrongCoordinator } from './strong/strong-coordinator.ts';
 
@@ -152,7 +153,13 @@ export class Coordinator {
     const change = planChange(this.#dependencies, request, keyspace, lockMs ?? requestContext.nowMs);
     if (!isForwarded && change.operation !== undefined) admitStamp(this.#dependencies.clocks, change.operation);
     const strongRequest = isForwarded ? { forwardedBy, ...requestContext } : requestContext;
-    this.#dependencies.strong.change(strongRequest, change, done, isForwarded);
+    const timed = (result: ChangeResult): void => {
+      this.#timeChange(requestContext, changeCounters[result.outcome], change.bytes, result.receipt);
+      done(result);
+    };
+    // A member of release 0.6.0 does not measure the changes that it forwards.
+    const isTimedElsewhere = isForwarded && this.#dependencies.handshake.knowsFeature(forwardedBy, features.release7);
+    this.#dependencies.strong.change(strongRequest, change, isTimedElsewhere ? done : timed, isForwarded);
   }
 
   /**
@@ -178,7 +185,13 @@ export class Coordinator {
         if (forwardedBy === undefined) admitStamp(clocks, change.operation);
         return { ...planned, operation: change.operation };
       });
-      strong.changeInOrder({ request: { forwardedBy, ...requestContext }, key: options.key, changes, done });
+      const timed = (reply: OrderedChangesReply): void => {
+        for (const [index, name] of countersOf(reply, changes.length).entries())
+          this.#timeChange(requestContext, name, changes[index]?.bytes ?? 0, reply.receipt);
+        done(reply);
+      };
+      const request = { forwardedBy, ...requestContext };
+      strong.changeInOrder({ request, key: options.key, changes, done: forwardedBy === undefined ? timed : done });
     };
     if (forwardedBy !== undefined || !backupBarrier.delay(begin, refused)) begin();
   }
@@ -257,6 +270,17 @@ export class Coordinator {
     else start(version);
   }
 
+  /** The member that the client asked measures a change, because the owner that makes it sees only a part of its time. */
+  #timeChange(
+    { plan, startedAt, origin: timing }: RequestContext<RequestPlan>,
+    name: RequestCounter,
+    valueBytes: number,
+    receipt: Receipt,
+  ): void {
+    const tookMs = this.#dependencies.clock.monotonicMs() - startedAt;
+    timeAnswer(this.#dependencies, name, tookMs, { recordKey: plan.recordKey, valueBytes, receipt, timing });
+  }
+
   #kindOf({ keyspace }: RequestOptions): KeyspaceKind | undefined {
     const known = this.#dependencies.topology().keyspace(keyspace);
     return known && kindOf(known);
@@ -294,7 +318,7 @@ export class Coordinator {
   }
 
   #requestContext(
-    request: Pick<RequestOptions, 'timeoutMs' | 'traceparent' | 'tenant'>,
+    request: Pick<RequestOptions, 'timeoutMs' | 'traceparent' | 'tenant' | 'arrivedAt'>,
     planAgain: (id?: number) => RequestPlan,
     refused: Refused | undefined,
     nowMs = this.#dependencies.deadlineClock(),
@@ -303,7 +327,7 @@ export class Coordinator {
     const { clock, options } = this.#dependencies;
     const startedAt = clock.monotonicMs();
     const deadline = startedAt + Math.min(request.timeoutMs ?? options.requestTimeoutMs, maxTimeoutMs);
-    const origin = originOf(request);
+    const origin = originOf(request, startedAt);
     return { keyspaceId: plan.keyspace.id, plan, planAgain, startedAt, deadline, nowMs, origin, refused };
   }
 }

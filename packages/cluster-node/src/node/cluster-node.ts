@@ -61,7 +61,7 @@ export class ClusterNode {
   readonly counters: Counters;
   /** The durations of the requests that this member has coordinated since it started. */
   readonly durations: Durations;
-  readonly traffic: Pick<TrafficMeter, 'totals'>;
+  readonly traffic: Pick<TrafficMeter, 'totals' | 'waits'>;
   readonly activity: Pick<ActivityReports, 'collect'>;
   readonly history: Pick<HistoryReports, 'collect'>;
   readonly sizes: Pick<KeyspaceSizes, 'estimate'>;
@@ -115,6 +115,8 @@ export class ClusterNode {
       (message, call) => clientRequest(message.type).serve(message, call, parts, this.watches),
       {
         queue: parts.work,
+        clock: parts.clock,
+        traffic: parts.traffic,
         requestTimeoutMs: parts.options.requestTimeoutMs,
         hasExpired: (ms) => hasExpired(parts, ms),
       },
@@ -379,7 +381,9 @@ export class ClusterNode {
 
   #tickLater(): void {
     const { clock, timers, options, clocks, failures, faults, health, membership, store, peers, upgrade } = this.#parts;
+    const dueAt = clock.monotonicMs() + options.tickMs;
     this.#ticking = timers.set(options.tickMs, () => {
+      this.#parts.pauses.timerRan(clock.monotonicMs() - dueAt);
       for (const each of [clocks, faults, membership, store, failures.freeSpace, health, upgrade]) each.tick();
       this.#parts.caughtUp.tick();
       peers.sweep(clock.monotonicMs());

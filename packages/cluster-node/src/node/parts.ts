@@ -70,6 +70,7 @@ import { RangeTrees } from '../replica/trees/range-trees.ts';
 import { AccessControl } from '../services/access/access-control.ts';
 import { ActivityReports } from '../services/activity/activity-reports.ts';
 import { HistoryReports } from '../services/activity/history-reports.ts';
+import { PauseLog } from '../services/activity/pause-log.ts';
 import { TrafficMeter } from '../services/activity/traffic-meter.ts';
 import type { CaughtUp } from '../services/anti-entropy/caught-up.ts';
 import { RecordCopy } from '../services/anti-entropy/record-copy.ts';
@@ -151,6 +152,7 @@ export class Parts extends PartsBase implements Basics {
   readonly counters: Counters = createCounters();
   readonly durations: Durations = createDurations();
   readonly traffic: TrafficMeter = new TrafficMeter(this);
+  readonly pauses: PauseLog = new PauseLog(this);
   readonly faults: RecurringFaults = new RecurringFaults(this);
   readonly handshake: Handshake = new Handshake(this.identity, this.codec, this.inputs.opened.founding);
   readonly upgrade: FormatUpgrade = new FormatUpgrade(this);

@@ -8,12 +8,15 @@ export const smallBytes: number = 16 * 1024;
 /** A part of a command's reservation that can be released before the command ends. */
 export class CommandMemory {
   readonly protocol: Protocol;
+  /** When the command reached the server, on the clock of `performance.now()`. */
+  readonly arrivedAt: number | undefined;
   readonly #reservation: Reservation;
   #bytes = 0;
 
-  constructor(reservation: Reservation, protocol: Protocol) {
+  constructor(reservation: Reservation, protocol: Protocol, arrivedAt?: number) {
     this.#reservation = reservation;
     this.protocol = protocol;
+    this.arrivedAt = arrivedAt;
   }
 
   get tenant(): Tenant | undefined {
@@ -22,7 +25,7 @@ export class CommandMemory {
 
   /** Returns a new, empty part of the same reservation. */
   fork(): CommandMemory {
-    return new CommandMemory(this.#reservation, this.protocol);
+    return new CommandMemory(this.#reservation, this.protocol, this.arrivedAt);
   }
 
   /** Makes this part cover at least `bytes` in total. @throws ReplyError if there is no room */

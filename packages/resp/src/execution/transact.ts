@@ -12,8 +12,8 @@ export const giveUpAfterMs = 5000;
 const maxPauseMs = 32;
 
 /** Returns the options for the requests of a command that begins now. */
-export function requestOptions({ tenant }: CommandMemory): RequestOptions & { readonly retryUntil: number } {
-  return { tenant, retryUntil: performance.now() + giveUpAfterMs };
+export function requestOptions({ tenant, arrivedAt }: CommandMemory): RequestOptions & { readonly retryUntil: number } {
+  return { tenant, arrivedAt, retryUntil: performance.now() + giveUpAfterMs };
 }
 
 interface TransactOptions {
@@ -49,7 +49,7 @@ async function tryToCommit(
   replies: BatchReplies,
   { waitsSince, once = false }: TransactOptions,
 ): Promise<boolean> {
-  const { tenant, retryUntil } = requestOptions((batch[0] as Waiting).memory);
+  const { tenant, retryUntil, arrivedAt } = requestOptions((batch[0] as Waiting).memory);
   const plans = batch.map(({ plan }) => plan);
   const mayWrite = plans.some(({ effect }) => effect !== 'read');
   let keys = keysToRead(plans);
@@ -57,6 +57,7 @@ async function tryToCommit(
     const options: RequestOptions = {
       tenant,
       retryUntil,
+      arrivedAt,
       waitsSince: attempt === 0 ? waitsSince : undefined,
       transaction: mayWrite ? 'begins' : undefined,
     };
@@ -72,7 +73,7 @@ async function tryToCommit(
     const wantsTurn = attempt % 2 === 1;
     const toCommit: CommitOptions =
       keys.length === 0
-        ? { tenant, retryUntil, wantsTurn, waitsSince }
+        ? { tenant, retryUntil, wantsTurn, waitsSince, arrivedAt }
         : { tenant, retryUntil, wantsTurn, transaction: 'continues' };
     if (await store.commit(changes, toCommit)) return true;
     if (once) return false;

@@ -70,6 +70,8 @@ export class Session {
   #replyBytes = unknownReplyBytes;
   #heldBytes = 0;
   #commands = 0;
+  /** When the latest input came. The socket pauses while commands wait, so those in the parser are about as old. */
+  #receivedAt = 0;
   #needsInput = true;
   #isBusy = false;
   #isScheduled = false;
@@ -90,6 +92,7 @@ export class Session {
     this.finished = new Promise((resolve) => (this.#finish = resolve));
     const receive = (chunk: Buffer): void => {
       if (this.#isStopped) return;
+      this.#receivedAt = performance.now();
       this.#parser.push(chunk);
       this.#advance();
     };
@@ -276,7 +279,7 @@ export class Session {
     this.#runningKeys += keys;
     const { protocol } = this.#client;
     const [slot, startedAt] = [this.#newSlot(), performance.now()];
-    const memory = new CommandMemory(reservation, protocol);
+    const memory = new CommandMemory(reservation, protocol, this.#receivedAt);
     let blocks = false;
     let encoded: ReplyBuffer;
     try {

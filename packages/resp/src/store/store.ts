@@ -57,6 +57,8 @@ export interface RequestOptions {
   readonly retryUntil?: number | undefined;
   /** When the command began to wait for its turn, on the same clock. Default: now. */
   readonly waitsSince?: number | undefined;
+  /** When the command reached the server, on the same clock. A store that measures its latency counts from then. Default: now. */
+  readonly arrivedAt?: number | undefined;
   /** `begins` for a read after which the command may write, `continues` for that write. A busy store should refuse only the first. */
   readonly transaction?: 'begins' | 'continues' | undefined;
 }

@@ -41,6 +41,44 @@ export interface ActivityReport {
     /** The hints that it keeps for each other member. */
     readonly hints: readonly { readonly owner: string; readonly count: number; readonly oldestAgeMs: number }[];
   };
+  /** Only for members with the feature `release7`, and only together with `backlog`, which precedes it in the frame. */
+  readonly latency?: LatencyReport;
+}
+
+export interface LatencyReport {
+  /** The waits of all requests in `traffic` and in `refused`. */
+  readonly waits: DurationCounts;
+  /** The requests that waited, and were then refused. They are not part of `traffic`. */
+  readonly refused: readonly TrafficCounts[];
+  /** One for each of `samples.slow`, in the same order. */
+  readonly causes: readonly SlowCauses[];
+  /** The slowest requests of the last hour. Empty in a report without samples. */
+  readonly slowOfHour: readonly ExplainedSample[];
+}
+
+export type DurationCounts = Pick<TrafficCounts, 'firstBucket' | 'durations'>;
+
+/** The facts that may explain why a request was slow. */
+export interface SlowCauses {
+  /** The part of its duration before it started. */
+  readonly waitMs: number;
+  /** The bytes of the values that it read or wrote, uncompressed. For a scan they include the keys. */
+  readonly bytes: number;
+  /** The deleted and expired keys that a scan passed. */
+  readonly deletedKeys: number;
+  readonly awaited?: AwaitedReplica;
+}
+
+/** The replica that a request waited for longest. */
+export interface AwaitedReplica {
+  /** The id of the member. */
+  readonly replica: string;
+  readonly ms: number;
+}
+
+export interface ExplainedSample {
+  readonly sample: SlowSample;
+  readonly causes: SlowCauses;
 }
 
 export interface WorkCounts {
@@ -115,6 +153,8 @@ export interface HistoryReport {
   readonly type: 'history-report';
   /** The oldest first. The last one may still run. */
   readonly periods: readonly HistoryPeriod[];
+  /** The waits in each of the periods. Only for members with the feature `release7`. */
+  readonly waits?: readonly DurationCounts[];
 }
 
 /** The requests of all kinds and keyspaces in one period, and the member's other work. */
@@ -172,6 +212,22 @@ const samples = struct<ActivitySamples>({
   slow: list(slow, 256),
 });
 
+const durationCounts = struct<DurationCounts>({ firstBucket: u8, durations: list(u32, 256) });
+
+const causes = struct<SlowCauses>({
+  waitMs: microseconds,
+  bytes: u32,
+  deletedKeys: u32,
+  awaited: optional(struct<AwaitedReplica>({ replica: uuid, ms: microseconds })),
+});
+
+const latency = struct<LatencyReport>({
+  waits: durationCounts,
+  refused: list(traffic, 3072),
+  causes: list(causes, 256),
+  slowOfHour: list(struct<ExplainedSample>({ sample: slow, causes }), 256),
+});
+
 const period = struct<HistoryPeriod>({
   endMs: u48,
   windowMs: u48,
@@ -203,8 +259,9 @@ export const activityMessages: MessageLayouts<ActivityMessage> = {
       backlog: trailing(
         struct({ rangesToCompare: u32, hints: list(struct({ owner: uuid, count: u64, oldestAgeMs: u64 }), 1024) }),
       ),
+      latency: trailing(latency),
     },
   ],
   'history-request': [112, { span: choice<HistorySpan>({ '5m': 1, '1h': 2 }) }],
-  'history-report': [113, { periods: list(period, 256) }],
+  'history-report': [113, { periods: list(period, 256), waits: trailing(list(durationCounts, 256)) }],
 };

@@ -1,7 +1,7 @@
 /** A coordinator's requests to the owners of one partition or of a group of partitions, for a page of a scan. */
-import { longBytes } from '../layout/byte-strings.ts';
+import { longBytes, shortBytes } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
-import { key, meta } from '../layout/fields.ts';
+import { key, maxKeyBytes, meta } from '../layout/fields.ts';
 import { boolean, constant, u16, u32, u48 } from '../layout/scalars.ts';
 import { type Draft, straight } from '../layout/straight.ts';
 import type { HeldKey } from './prefix-watch.ts';
@@ -80,9 +80,14 @@ export interface ReplicaScanReply {
   readonly leftOut?: Uint8Array;
   /**
    * Only in a truncated reply without entries, after a split: the last key that the owner has examined. It belongs to
-   * another partition, whose keys are stored between those that were asked for.
+   * another partition, whose keys are stored between those that were asked for. An empty key means none.
    */
   readonly through?: Uint8Array;
+  /**
+   * The deleted and expired keys that the owner has passed, if there were any. Only for members with the feature `release7`, and
+   * only together with the three fields that precede it in the frame.
+   */
+  readonly deletedKeys?: number;
 }
 
 /** Asks for the records of keys that owners have listed, in any partitions. Only to members with the feature `release4`. */
@@ -114,6 +119,8 @@ export type ReplicaScanMessage =
 
 const group = { partition: u16, others: list(u16, maxGroupPartitions - 1) };
 
+const keyOrEmpty = shortBytes(0, maxKeyBytes);
+
 const replicaScanReply = straight<ReplicaScanReply>(
   struct<ReplicaScanReply>({
     type: constant('replica-scan-reply'),
@@ -121,7 +128,8 @@ const replicaScanReply = straight<ReplicaScanReply>(
     truncated: boolean,
     registers: trailing(boolean),
     leftOut: trailing(longBytes),
-    through: trailing(key),
+    through: trailing(keyOrEmpty),
+    deletedKeys: trailing(u32),
   }),
   {
     read(from) {
@@ -132,7 +140,8 @@ const replicaScanReply = straight<ReplicaScanReply>(
       };
       if (from.remaining > 0) reply.registers = boolean.read(from);
       if (from.remaining > 0) reply.leftOut = longBytes.read(from);
-      if (from.remaining > 0) reply.through = key.read(from);
+      if (from.remaining > 0) reply.through = keyOrEmpty.read(from);
+      if (from.remaining > 0) reply.deletedKeys = u32.read(from);
       return reply;
     },
     write(to, message) {
@@ -140,7 +149,8 @@ const replicaScanReply = straight<ReplicaScanReply>(
       boolean.write(to, message.truncated);
       if (message.registers !== undefined) boolean.write(to, message.registers);
       if (message.leftOut !== undefined) longBytes.write(to, message.leftOut);
-      if (message.through !== undefined) key.write(to, message.through);
+      if (message.through !== undefined) keyOrEmpty.write(to, message.through);
+      if (message.deletedKeys !== undefined) u32.write(to, message.deletedKeys);
     },
   },
 );

@@ -32,10 +32,21 @@ const period = record({
   work,
 });
 
+const traffic = fc.array(
+  record({ keyspaceId: u32, operation, failures: u32, bytes: safe, firstBucket: u8, durations }),
+  few,
+);
+const waits = record({ firstBucket: u8, durations });
+const slow = record({ ...sampledKey, atMs: u48, durationMs, operation, outcome: text(64) }, { receipt });
+const causes = record(
+  { waitMs: durationMs, bytes: u32, deletedKeys: u32 },
+  { awaited: record({ replica: uuid, ms: durationMs }) },
+);
+
 const samples = record({
   keys: fc.array(record({ ...sampledKey, hash: u32, partition: u16, requests: u32, writes: u32 }), few),
   partitions: fc.array(record({ partition: u16, requests: u32 }), few),
-  slow: fc.array(record({ ...sampledKey, atMs: u48, durationMs, operation, outcome: text(64) }, { receipt }), few),
+  slow: fc.array(slow, few),
 });
 
 export const activityMessages: {
@@ -45,7 +56,10 @@ export const activityMessages: {
   readonly 'history-report': Arbitrary<HistoryReport>;
 } = {
   'history-request': record({ type: fc.constant('history-request'), span: fc.constantFrom('5m', '1h') }),
-  'history-report': record({ type: fc.constant('history-report'), periods: fc.array(period, few) }),
+  'history-report': record(
+    { type: fc.constant('history-report'), periods: fc.array(period, few) },
+    { waits: fc.array(waits, few) },
+  ),
   'activity-request': record({ type: fc.constant('activity-request'), samples: fc.boolean() }),
   'activity-report': record(
     {
@@ -56,10 +70,7 @@ export const activityMessages: {
       hints: record({ count: safe, bytes: safe }),
       windowMs: safe,
       work,
-      traffic: fc.array(
-        record({ keyspaceId: u32, operation, failures: u32, bytes: safe, firstBucket: u8, durations }),
-        few,
-      ),
+      traffic,
     },
     {
       disk: record({ free: safe, total: safe }),
@@ -70,6 +81,15 @@ export const activityMessages: {
         rangesToCompare: u32,
         hints: fc.array(record({ owner: uuid, count: safe, oldestAgeMs: safe }), few),
       }),
+      latency: record({
+        waits,
+        refused: traffic,
+        causes: fc.array(causes, few),
+        slowOfHour: fc.array(record({ sample: slow, causes }), few),
+      }),
     },
-  ).filter(({ process, backlog }) => process !== undefined || backlog === undefined),
+  ).filter(
+    ({ process, backlog, latency }) =>
+      (process !== undefined || backlog === undefined) && (backlog !== undefined || latency === undefined),
+  ),
 };

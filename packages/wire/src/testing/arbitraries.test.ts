@@ -453,6 +453,13 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
   'replica-scan-reply': fc.oneof(
     record(scanReply, { registers: fc.boolean() }),
     record({ ...scanReply, registers: fc.constant(true), leftOut: bytes(0, 60, 8200) }),
+    record({
+      ...scanReply,
+      registers: fc.boolean(),
+      leftOut: bytes(0, 60, 8200),
+      through: bytes(0, 20, 4096),
+      deletedKeys: u32,
+    }),
   ),
   ...scans,
   'scan-reply': record({ type: fc.constant('scan-reply'), entries: scanned }, { cursor: bytes(1, 60, 4114) }),

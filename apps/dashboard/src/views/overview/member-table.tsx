@@ -20,6 +20,7 @@ export function MemberTable({ members }: { readonly members: readonly Member[] }
             <th class="number optional">Share</th>
             <th class="number">Ops/s</th>
             <th class="number optional">p99</th>
+            <th class="number rare">p99 wait</th>
             <th class="number">Data</th>
             <th class="number optional">Free disk</th>
             <th class="number optional">Hints</th>
@@ -30,7 +31,7 @@ export function MemberTable({ members }: { readonly members: readonly Member[] }
           <tbody key={place}>
             {place !== '' && (
               <tr class="group">
-                <th colSpan={10} scope="rowgroup">
+                <th colSpan={11} scope="rowgroup">
                   {place} <span class="muted">{upOf(group)}</span>
                 </th>
               </tr>
@@ -70,6 +71,7 @@ function Row({ member }: { readonly member: Member }): VNode {
       <td class="number optional">{formatShare(share)}</td>
       <td class="number">{orDash(figures?.total.perSecond, formatRate)}</td>
       <td class="number optional">{orDash(figures?.total.p99Ms, formatLatency)}</td>
+      <td class="number rare">{orDash(figures?.waitP99Ms, formatLatency)}</td>
       <td class="number">{orDash(figures?.storedBytes, formatBytes)}</td>
       <td class="number optional">{orDash(figures?.disk?.free, formatBytes)}</td>
       <td class="number optional">{orDash(figures?.hints.count, formatCount)}</td>

@@ -3,13 +3,13 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { ClusterActivity, ShownKey, SlowRequest } from '../../api/types.ts';
 import { type Bytes, bytesOf, fromBase64, showKey } from '../../base/bytes.ts';
-import { formatClock, formatLatency, formatRate, formatShare } from '../../base/format.ts';
+import { formatBytes, formatClock, formatCount, formatLatency, formatRate, formatShare, orDash } from '../../base/format.ts';
 import { splitKeys } from '../../base/key-parts.ts';
 import { linkTo } from '../../base/route.ts';
 import type { ClusterViewProps } from '../../cluster/view-props.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { KeyName } from '../../parts/key-name.tsx';
-import { Card, Empty, Loading } from '../../parts/layout.tsx';
+import { Card, Empty, Facts, Loading } from '../../parts/layout.tsx';
 import { MemberLink } from '../../parts/member.tsx';
 import { ReceiptView } from '../../parts/receipt-view.tsx';
 
@@ -43,7 +43,7 @@ export function RequestsView({ cluster }: ClusterViewProps): VNode {
       </div>
       <div class="columns requests">
         <HotKeys activity={activity} />
-        <SlowRequests requests={activity.slowRequests ?? []} opened={opened} onOpen={open} />
+        <SlowRequests activity={activity} opened={opened} onOpen={open} />
       </div>
     </>
   );
@@ -86,15 +86,31 @@ function HotKeys({ activity }: { readonly activity: ClusterActivity }): VNode {
 }
 
 interface SlowProps {
-  readonly requests: readonly SlowRequest[];
+  readonly activity: ClusterActivity;
   readonly opened: SlowRequest | undefined;
   readonly onOpen: (request: SlowRequest) => void;
 }
 
-function SlowRequests({ requests, opened, onOpen }: SlowProps): VNode {
+const spans = [
+  ['slowRequests', '1 minute'],
+  ['slowRequestsOfHour', '1 hour'],
+] as const;
+
+function SlowRequests({ activity, opened, onOpen }: SlowProps): VNode {
+  const [span, setSpan] = useState<(typeof spans)[number][0]>('slowRequests');
+  const requests = activity[span] ?? activity.slowRequests ?? [];
   const parts = partsOf(requests);
+  const choice = (
+    <div class="segments" role="group" aria-label="Time in the list">
+      {spans.map(([value, label]) => (
+        <button key={value} type="button" aria-pressed={value === span} onClick={() => setSpan(value)}>
+          {label}
+        </button>
+      ))}
+    </div>
+  );
   return (
-    <Card title="Slowest requests" aside="last minute">
+    <Card title="Slowest requests" aside={choice}>
       {requests.length === 0 ? (
         <Empty icon="clock" title="No requests">
           The slowest ones appear here, with what each replica answered.
@@ -107,11 +123,12 @@ function SlowRequests({ requests, opened, onOpen }: SlowProps): VNode {
               <th>Request</th>
               <th class="spare">Coordinator</th>
               <th class="number spare">Ended</th>
+              <th class="number spare">Wait</th>
               <th class="number">Took</th>
             </tr>
           </thead>
           {requests.map((request, at) => {
-            const { operation, outcome, coordinator, atMs, durationMs, receipt } = request;
+            const { operation, outcome, coordinator, atMs, durationMs, waitMs } = request;
             return (
               <tbody key={at}>
                 <tr>
@@ -123,6 +140,7 @@ function SlowRequests({ requests, opened, onOpen }: SlowProps): VNode {
                     <MemberLink name={coordinator} />
                   </td>
                   <td class="number spare muted">{formatClock(atMs)}</td>
+                  <td class="number spare">{orDash(waitMs, formatLatency)}</td>
                   <td class="number">
                     <button
                       type="button"
@@ -137,8 +155,8 @@ function SlowRequests({ requests, opened, onOpen }: SlowProps): VNode {
                 </tr>
                 {request === opened && (
                   <tr class="opened">
-                    <td colSpan={5}>
-                      {receipt ? <ReceiptView title="Request" receipt={receipt} /> : 'This request has no receipt.'}
+                    <td colSpan={6}>
+                      <Causes request={request} />
                     </td>
                   </tr>
                 )}
@@ -148,6 +166,22 @@ function SlowRequests({ requests, opened, onOpen }: SlowProps): VNode {
         </table>
       )}
     </Card>
+  );
+}
+
+function Causes({ request }: { readonly request: SlowRequest }): VNode {
+  const { waitMs, bytes, slowestReplica, deletedKeys, receipt } = request;
+  const facts = {
+    'Wait before its start': orDash(waitMs, formatLatency),
+    ...(slowestReplica && { 'Waited for': `${slowestReplica.name}, ${formatLatency(slowestReplica.latencyMs)}` }),
+    Size: orDash(bytes, formatBytes),
+    ...(deletedKeys !== undefined && { 'Deleted keys passed': formatCount(deletedKeys) }),
+  };
+  return (
+    <div class="stack">
+      <Facts of={facts} />
+      {receipt && <ReceiptView title="Request" receipt={receipt} />}
+    </div>
   );
 }
 

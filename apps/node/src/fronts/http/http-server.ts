@@ -9,10 +9,10 @@ import type { Log } from '@kv/cluster-node';
 import { Problem } from '../../base/problem-details.ts';
 import { type ConnectionLimiter, noConnectionLimit } from '../../network/connection-limiter.ts';
 import type { ServerTls } from '../../network/tls-connections.ts';
-import { OfferingMessage } from '../../network/upgrade.ts';
 import { asProblem, type HttpApp } from './app.ts';
 import type { Shortcut } from './keys/key-shortcut.ts';
 import { maxHeaders, refusalOf, refuseTunnel, refuseUnreadable } from './refusals.ts';
+import { TimedMessage } from './request/arrival.ts';
 import { discardRest } from './request/body.ts';
 import { holdBack } from './request/expectations.ts';
 import { onceEnded, whileHandled } from './request/request-end.ts';
@@ -96,7 +96,7 @@ export class HttpServer {
       },
     );
     const { stallTimeout, ...others } = { ...defaultLimits, ...limits };
-    const options = { ...others, noDelay: true, requireHostHeader: false, IncomingMessage: OfferingMessage };
+    const options = { ...others, noDelay: true, requireHostHeader: false, IncomingMessage: TimedMessage };
     if (tls === undefined) {
       this.server = createServer(options);
       this.server.on('connection', (socket) => limiter.admit(socket));

@@ -88,7 +88,7 @@ export class KeyspaceStore implements Store<Version> {
   }
 
   read(keys: readonly Uint8Array[], options: RequestOptions = {}): Promise<KeyState<Version>[]> {
-    const { tenant, transaction } = options;
+    const { tenant, transaction, arrivedAt } = options;
     const { entrance } = this.#member;
     const { keyspace } = this;
     if (!entrance.knows(keyspace)) return Promise.resolve(keys.map(() => ({ entry: undefined, version: undefined })));
@@ -97,11 +97,16 @@ export class KeyspaceStore implements Store<Version> {
       async (maxWaitMs) => {
         const result = await ask<GetResult | AtomicReadResult>((done, refused) => {
           if (key !== undefined && keys.length === 1)
-            entrance.get(undefined, { keyspace, key, timeoutMs, maxWaitMs, tenant, transaction }, done, refused);
+            entrance.get(
+              undefined,
+              { keyspace, key, timeoutMs, maxWaitMs, tenant, transaction, arrivedAt },
+              done,
+              refused,
+            );
           else
             entrance.atomicRead(
               undefined,
-              { keyspace, keys, ...inBulk(keys.length, timeoutMs), maxWaitMs, tenant, transaction },
+              { keyspace, keys, ...inBulk(keys.length, timeoutMs), maxWaitMs, tenant, transaction, arrivedAt },
               done,
               refused,
             );
@@ -144,7 +149,15 @@ export class KeyspaceStore implements Store<Version> {
     const keyspaceId = entrance.topology.keyspace(keyspace)?.id;
     if (keyspaceId === undefined) return { keys: [], next: undefined };
     const cursor = from && cursorAt(from, keyspaceId, prefix);
-    const request = { keyspace, prefix, cursor, limit, values: false, tenant: options.tenant };
+    const request = {
+      keyspace,
+      prefix,
+      cursor,
+      limit,
+      values: false,
+      tenant: options.tenant,
+      arrivedAt: options.arrivedAt,
+    };
     return retry(async () => {
       const page = await ask<ScanResult>((done, refused) => entrance.scan(undefined, request, done, refused));
       if (page.outcome !== 'page') return unavailable(page.outcome);
@@ -162,7 +175,7 @@ export class KeyspaceStore implements Store<Version> {
     options: CommitOptions,
     condition?: ChangeCondition,
   ): ReturnType<typeof changeOnce> {
-    const { tenant, transaction, wantsTurn = false } = options;
+    const { tenant, transaction, arrivedAt, wantsTurn = false } = options;
     const { keyspace } = this;
     const member = this.#member;
     return changeOnce(
@@ -171,7 +184,7 @@ export class KeyspaceStore implements Store<Version> {
         ask<ChangeResult>((done, refused) =>
           member.entrance.change(
             undefined,
-            { keyspace, key, to, condition, wantsTurn, operation, timeoutMs, tenant, transaction },
+            { keyspace, key, to, condition, wantsTurn, operation, timeoutMs, tenant, transaction, arrivedAt },
             done,
             refused,
           ),
@@ -182,13 +195,14 @@ export class KeyspaceStore implements Store<Version> {
 
   /** The member stamps the change and repeats its steps. A new try would have a new stamp, so an unknown outcome is final. */
   #commitAtomically(parts: readonly AtomicPart[], options: RequestOptions): Promise<boolean> {
-    const { tenant, transaction } = options;
+    const { tenant, transaction, arrivedAt } = options;
     const request = {
       keyspace: this.keyspace,
       parts,
       ...inBulk(parts.length, defaultOptions.requestTimeoutMs),
       tenant,
       transaction,
+      arrivedAt,
     };
     return retry(
       async (maxWaitMs) => {
@@ -206,13 +220,13 @@ export class KeyspaceStore implements Store<Version> {
 
   /** Writes to an eventual keyspace. It is retried only if it has not started: hints bring it to owners that missed it. */
   async #write(key: Uint8Array, to: Write, options: RequestOptions): Promise<boolean> {
-    const { tenant } = options;
+    const { tenant, arrivedAt } = options;
     const { entrance } = this.#member;
     const { keyspace } = this;
     const write: Parameters<typeof ask<PutResult>>[0] = (done, refused) => {
-      if (to.type === 'delete') return entrance.delete(undefined, { keyspace, key, tenant }, done, refused);
+      if (to.type === 'delete') return entrance.delete(undefined, { keyspace, key, tenant, arrivedAt }, done, refused);
       const { value, contentType, ttlMs, deadline } = to;
-      entrance.put(undefined, { keyspace, key, value, contentType, ttlMs, deadline, tenant }, done, refused);
+      entrance.put(undefined, { keyspace, key, value, contentType, ttlMs, deadline, tenant, arrivedAt }, done, refused);
     };
     const { outcome, receipt } = await retry(() => ask(write), options);
     if (outcome === 'applied' || outcome === 'superseded') return true;

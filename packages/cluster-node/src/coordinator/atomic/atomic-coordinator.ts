@@ -11,7 +11,8 @@ import { RequestError } from '../../base/errors.ts';
 import { maxTimeoutMs } from '../../base/options.ts';
 import type { RecordKey } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
-import { originOf } from '../../base/tenants.ts';
+import { awaitedIn, noteAwaited } from '../../base/request-timing.ts';
+import { type Origin, originOf } from '../../base/tenants.ts';
 import type { InboundRequest, Reply } from '../../cluster/calls/handler.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
@@ -83,7 +84,8 @@ export class AtomicCoordinator implements Intents, Settler {
     const { backupBarrier, clock, counters, deadlineClock, options } = this.#parts;
     if (backupBarrier.delay(() => this.change(request, done, refused), refused)) return;
     const startedAt = clock.monotonicMs();
-    const { keyspace, registers, run } = this.#begin(request);
+    const timing = originOf(request, startedAt);
+    const { keyspace, registers, run } = this.#begin(request, timing);
     const parts = checkedParts(request.parts, keyspace, {
       limits: limitsOf(request),
       maxValueBytes: options.maxValueBytes,
@@ -95,7 +97,7 @@ export class AtomicCoordinator implements Intents, Settler {
     const answer = (result: AtomicChangeResult): void => {
       counters.atomicChanges += 1;
       const valueBytes = parts.reduce((sum, { to }) => sum + (to?.type === 'put' ? to.value.length : 0), 0);
-      const answered = { recordKey: (plans[0] as RequestPlan).recordKey, valueBytes, receipt: result.receipt };
+      const answered = { recordKey: (plans[0] as RequestPlan).recordKey, valueBytes, receipt: result.receipt, timing };
       countAnswer(this.#parts, changeCounters[result.outcome], clock.monotonicMs() - startedAt, answered);
       done(result);
     };
@@ -106,7 +108,8 @@ export class AtomicCoordinator implements Intents, Settler {
   read(request: AtomicReadRequest, done: (result: AtomicReadResult) => void, refused: Refused): void {
     const { clock, counters } = this.#parts;
     const startedAt = clock.monotonicMs();
-    const { registers, run } = this.#begin(request);
+    const timing = originOf(request, startedAt);
+    const { registers, run } = this.#begin(request, timing);
     const limits = limitsOf(request);
     const keys = checkedKeys(request.keys, limits);
     const { recordKey } = registers.requestFor(keys[0] as Uint8Array, refused).plan;
@@ -114,7 +117,8 @@ export class AtomicCoordinator implements Intents, Settler {
       counters.atomicReads += 1;
       const [results, receipt] = result.outcome === 'read' ? [result.results] : [[], result.receipt];
       const valueBytes = results.reduce((sum, each) => sum + (each.outcome === 'found' ? each.value.length : 0), 0);
-      const answered = { recordKey, valueBytes, receipt };
+      for (const each of results) noteAwaited(timing, awaitedIn(each.receipt, true));
+      const answered = { recordKey, valueBytes, receipt, timing };
       countAnswer(this.#parts, readCounters[result.outcome], clock.monotonicMs() - startedAt, answered);
       done(result);
     };
@@ -238,7 +242,10 @@ export class AtomicCoordinator implements Intents, Settler {
   }
 
   /** @throws RequestError NOT_READY, UNKNOWN_KEYSPACE, NOT_SUPPORTED */
-  #begin(request: AtomicOptions): {
+  #begin(
+    request: AtomicOptions,
+    origin: Origin,
+  ): {
     readonly keyspace: TopologyKeyspace;
     readonly registers: KeyspaceRegisters;
     readonly run: Run;
@@ -255,7 +262,7 @@ export class AtomicCoordinator implements Intents, Settler {
     return {
       keyspace,
       run,
-      registers: this.#registers({ keyspaceId: keyspace.id, deadline, origin: originOf(request), run }),
+      registers: this.#registers({ keyspaceId: keyspace.id, deadline, origin, run }),
     };
   }
 

@@ -69,7 +69,7 @@ export class OwnRead implements PeerRequest<ReplicaRead> {
    */
   result(
     dependencies: CoordinatorDependencies,
-    { plan, nowMs, startedAt }: RequestContext<RequestPlan>,
+    { plan, nowMs, startedAt, origin }: RequestContext<RequestPlan>,
   ): StoredReadResult | undefined {
     if (this.#reply === undefined) return undefined;
     const held = heldIn(this.#reply);
@@ -95,7 +95,7 @@ export class OwnRead implements PeerRequest<ReplicaRead> {
       version === undefined || value === undefined
         ? { outcome: 'absent', receipt }
         : { outcome: 'found', version, value, receipt };
-    countStoredRead(dependencies, { plan, nowMs }, result, latencyMs);
+    countStoredRead(dependencies, { plan, nowMs }, result, latencyMs, origin);
     return result;
   }
 }

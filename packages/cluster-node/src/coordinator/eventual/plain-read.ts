@@ -65,7 +65,7 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
         return this.repair(effect.to, { type: 'replica-write', partition, key, ...effect.value });
       case 'answer': {
         const read = { plan: this.plan, nowMs: this.requestContext.nowMs };
-        countStoredRead(this.dependencies, read, effect.result, this.tookMs);
+        countStoredRead(this.dependencies, read, effect.result, this.tookMs, this.requestContext.origin);
         this.done(effect.result);
       }
     }

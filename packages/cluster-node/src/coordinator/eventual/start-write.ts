@@ -21,8 +21,13 @@ export function startWrite(
   done: (result: PutResult) => void,
 ): void {
   const finish = (result: PutResult): void => {
-    const { plan, startedAt } = requestContext;
-    const request = { recordKey: plan.recordKey, valueBytes: valueBytesIn(write.record), receipt: result.receipt };
+    const { plan, startedAt, origin: timing } = requestContext;
+    const request = {
+      recordKey: plan.recordKey,
+      valueBytes: valueBytesIn(write.record),
+      receipt: result.receipt,
+      timing,
+    };
     countAnswer(dependencies, writeCounters[result.outcome], dependencies.clock.monotonicMs() - startedAt, request);
     done(result);
   };

@@ -4,6 +4,7 @@
  */
 import { primary, reachableServers, type ReadFailure, RequestLedger } from '@kv/quorum';
 import { type GroupScan, maxGroupPartitions } from '@kv/wire';
+import { noteDeletedKeys } from '../../base/request-timing.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { recordsIn } from '../../replica/ranges/range-records.ts';
 import { nearestFirst } from '../request/request-plan.ts';
@@ -168,6 +169,8 @@ export class KeyListings implements Task {
       listing.entries = answer.entries;
       listing.through = endOf(answer);
       this.deadEntries += answer.entries.filter(({ meta }) => isDead(meta)).length;
+      // Several owners list each partition, and each of them passes its deleted keys.
+      noteDeletedKeys(request.origin, (answer.deletedKeys ?? 0) / (groups[0]?.plan.needed ?? 1));
       return true;
     };
     return { to: member, message, take };

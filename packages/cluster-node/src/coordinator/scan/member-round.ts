@@ -5,6 +5,7 @@
 import type { ReplicaPlan } from '@kv/quorum';
 import type { GroupScan } from '@kv/wire';
 import type { ScanValues } from '@kv/wire/internal';
+import { noteAwaited } from '../../base/request-timing.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import { ReadDriver } from '../request/read-driver.ts';
 import type { Answer, ReplicaCall, RequestContext } from '../request/request-driver.ts';
@@ -53,6 +54,7 @@ export class MemberRound extends ReadDriver<Effect, RoundEnd, StretchReaderParts
   protected readonly machine: RoundState;
   /** The requests since the start or the last timer. */
   #requests = 0;
+  #begunAt = 0;
 
   /** @param requestContext only the epoch of its plans counts */
   constructor(
@@ -66,7 +68,8 @@ export class MemberRound extends ReadDriver<Effect, RoundEnd, StretchReaderParts
     this.machine = new RoundState(task, earlier);
   }
 
-  protected begin(): readonly Effect[] {
+  protected begin(now: number): readonly Effect[] {
+    this.#begunAt = now;
     return this.attempt === 0 ? this.machine.askMore() : this.machine.end('stale');
   }
 
@@ -77,7 +80,7 @@ export class MemberRound extends ReadDriver<Effect, RoundEnd, StretchReaderParts
   }
 
   protected execute(effect: Effect): void {
-    if (typeof effect === 'string') this.done(effect);
+    if (typeof effect === 'string') this.#end(effect);
     else if ((this.#requests += 1) <= maxSentAtOnce) this.#sendIfWanted(effect);
     else this.#sendLater(effect);
   }
@@ -88,6 +91,12 @@ export class MemberRound extends ReadDriver<Effect, RoundEnd, StretchReaderParts
 
   protected onFailure(call: ReplicaCall, failure: PeerFailure, reason: string): readonly Effect[] {
     return this.machine.fail(call, failure, reason);
+  }
+
+  #end(end: RoundEnd): void {
+    const { slowest: replica } = this.machine;
+    if (replica !== undefined) noteAwaited(this.requestContext.origin, { replica, ms: this.now() - this.#begunAt });
+    this.done(end);
   }
 
   #sendIfWanted({ to, message }: MemberRequest): void {
@@ -107,6 +116,8 @@ class RoundState {
   answered = false;
   /** The requests that wait for a time slice. */
   unsent = 0;
+  /** The member that had owed an answer for longest when the round last advanced. */
+  slowest: string | undefined;
   readonly #task: Task;
   readonly #earlier: EarlierAnswers;
   /** The requests that have no answer yet, by their message. */
@@ -125,6 +136,7 @@ class RoundState {
 
   receive(call: ReplicaCall, answer: Answer): readonly Effect[] {
     if (this.#open.get(call.message)?.take(answer) !== true) return this.fail(call, 'unreachable', 'MALFORMED');
+    this.#noteSlowest();
     this.#open.delete(call.message);
     return this.#task.isDone ? this.end('done') : [];
   }
@@ -143,6 +155,7 @@ class RoundState {
   }
 
   expire(): readonly Effect[] {
+    this.#noteSlowest();
     return this.end('expired');
   }
 
@@ -150,5 +163,10 @@ class RoundState {
     if (this.answered) return [];
     this.answered = true;
     return [how];
+  }
+
+  #noteSlowest(): void {
+    const [oldest] = this.#open.values();
+    this.slowest = oldest?.to;
   }
 }

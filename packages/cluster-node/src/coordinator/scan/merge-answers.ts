@@ -38,8 +38,13 @@ export const keyOrders: Readonly<Record<ScanOrder, KeyOrder>> = {
 };
 
 /** Returns the last key that an answer covers. `undefined` is the end of all keys. */
-export function endOf({ entries, truncated, through }: Answer): Uint8Array | undefined {
-  return truncated ? (entries.at(-1)?.key ?? through) : undefined;
+export function endOf(answer: Answer): Uint8Array | undefined {
+  return answer.truncated ? (answer.entries.at(-1)?.key ?? throughOf(answer)) : undefined;
+}
+
+/** An empty `through` only keeps the place of that field in the frame. */
+export function throughOf({ through }: Answer): Uint8Array | undefined {
+  return through?.length === 0 ? undefined : through;
 }
 
 /** Returns the end that a scan meets first. `undefined` is the end of all keys. */
@@ -80,7 +85,8 @@ export function mergeAgreed(
   order: KeyOrder = compareKeys,
 ): MergedAnswers {
   // Owners stop at different keys of other partitions, so their digests cannot be compared.
-  if (answers.some(({ through }) => through !== undefined)) return { entries: [], through: undefined, differ: true };
+  if (answers.some((answer) => throughOf(answer) !== undefined))
+    return { entries: [], through: undefined, differ: true };
   const shortest = Math.min(...answers.map(({ entries }) => entries.length));
   let common = 0;
   while (common < shortest && isSentByAll(answers, common)) common += 1;

@@ -74,7 +74,7 @@ export class Scanner {
       pool,
       kind,
       startedAt,
-      origin: originOf(request),
+      origin: originOf(request, startedAt),
       nowMs: kind === 'siblings' ? clocks.offsets.cautiousMs() : deadlineClock(),
       quorum: { name: 'r', number: r, level },
       until: startedAt + Math.min(options.scanPageMs, timeoutMs / 2),
@@ -89,7 +89,7 @@ export class Scanner {
             }))
           : filled;
       const recordKey = { keyspaceId: plan.keyspace.id, partition: plan.partition, key: plan.bounds.prefix };
-      countPage(this.#parts, recordKey, result, clock.monotonicMs() - startedAt);
+      countPage(this.#parts, recordKey, result, clock.monotonicMs() - startedAt, page.request.origin);
       done(result);
     };
     void this.#fill(page, this.#walkFor(page)).then((filled) =>

@@ -3,6 +3,7 @@ import { primary, QuorumRead, type QuorumReadEffect, type ReplicaPlan } from '@k
 import type { GroupScan, ReplicaScan, ReplicaScanReply, TopologyKeyspace } from '@kv/wire';
 import { type KeyspaceKind, kindOf } from '../../base/keyspace-kind.ts';
 import { isDeletion, isExpired } from '../../base/record.ts';
+import { awaitedIn, noteAwaited, noteDeletedKeys } from '../../base/request-timing.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import { type RangeRecords, recordsIn } from '../../replica/ranges/range-records.ts';
 import { isWithin } from '../../replica/scan/scan-range.ts';
@@ -17,6 +18,7 @@ import {
   mergeAgreed,
   mergeAnswers,
   type MergedAnswers,
+  throughOf,
 } from './merge-answers.ts';
 import type { ScanFailure } from './scan-request.ts';
 import type { TreeQuestion, TreeShortcut } from './tree-shortcut.ts';
@@ -75,6 +77,9 @@ export class PartitionScan extends ReadDriver<Effect, PartitionScanResult, Parti
     if (effect.type === 'fetch') return this.#ask(effect.from, effect.want);
     const { outcome, receipt } = effect.result;
     if (outcome !== 'absent') return this.done({ outcome, receipt });
+    const { origin } = this.requestContext;
+    noteAwaited(origin, awaitedIn(receipt, true));
+    noteDeletedKeys(origin, Math.max(0, ...this.machine.answers.map(({ deletedKeys = 0 }) => deletedKeys)));
     this.done({ outcome: 'scanned', ...this.#merged(this.machine.answers) });
   }
 
@@ -181,7 +186,7 @@ function orderOf(message: ScanQuestion): KeyOrder {
 
 /** True if the keys are in order and within the requested bounds, and this member can decode their metas. */
 export function isAnswerTo(asked: ScanQuestion, reply: ReplicaScanReply, records: RangeRecords): boolean {
-  const { through } = reply;
+  const through = throughOf(reply);
   const isProgress = reply.entries.length > 0 || !reply.truncated || through !== undefined;
   if (!isProgress || (reply.registers === true) !== records.areRegisters) return false;
   const order = orderOf(asked);

@@ -30,7 +30,7 @@ export class SiblingRead extends ReadDriver<Effect, GetResult> {
         return this.repair(effect.to, { type: 'replica-write', partition, key, ...effect.set.content.record });
       case 'answer': {
         const result = decodeOrFail(this.dependencies, () => this.#toGetResult(effect.result));
-        countRead(this.dependencies, this.plan, result, this.tookMs);
+        countRead(this.dependencies, this.plan, result, this.tookMs, this.requestContext.origin);
         return this.done(result);
       }
     }

@@ -11,6 +11,7 @@ import { countAnswer, writeCounters } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
 import { packValue, type WrittenValue } from '../../base/record.ts';
 import { deadlinePassed } from '../../base/refusals.ts';
+import { noteAwaited } from '../../base/request-timing.ts';
 import type { PutResult } from '../../base/requests.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import { maxSetBytesFor } from '../../replica/sibling-decisions.ts';
@@ -80,8 +81,9 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
     this.send(new ReplicaCall(this, owner, message, endsBefore));
   }
 
-  protected onReply(_: ReplicaCall, answer: Answer): readonly string[] {
+  protected onReply({ to }: ReplicaCall, answer: Answer): readonly string[] {
     if (answer.type !== 'sibling-write-reply') return [];
+    noteAwaited(this.requestContext.origin, { replica: to, ms: this.tookMs });
     const { outcome, reason, siblings, receipt } = answer;
     // Only a write that was stamped here is certain not to have been made elsewhere already.
     if (reason === 'write-too-old' && this.#stamped === 'here') return this.#stampAgain();
@@ -126,7 +128,12 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
     if (this.machine.answered) return [];
     this.machine.answered = true;
     const valueBytes = this.#write.content?.rawLength ?? 0;
-    const request = { recordKey: this.plan.recordKey, valueBytes, receipt: result.receipt };
+    const request = {
+      recordKey: this.plan.recordKey,
+      valueBytes,
+      receipt: result.receipt,
+      timing: this.requestContext.origin,
+    };
     countAnswer(this.dependencies, writeCounters[result.outcome], this.tookMs, request);
     this.done({ version: this.#version, certain: true, ...result });
     return [];

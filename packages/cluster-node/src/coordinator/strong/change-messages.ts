@@ -13,9 +13,11 @@ export function changeRequest(
     timeoutMs,
     traceparent,
     tenant,
-  }: Pick<RequestOptions, 'keyspace' | 'key' | 'timeoutMs' | 'traceparent' | 'tenant'>,
+    arrivedAt,
+  }: Pick<RequestOptions, 'keyspace' | 'key' | 'timeoutMs' | 'traceparent' | 'tenant' | 'arrivedAt'>,
 ): ChangeRequest {
-  if (to.type !== 'put') return { operation, condition, wantsTurn, to, keyspace, key, timeoutMs, traceparent, tenant };
+  if (to.type !== 'put')
+    return { operation, condition, wantsTurn, to, keyspace, key, timeoutMs, traceparent, tenant, arrivedAt };
   checkPlain(to);
   const { type, value, contentType, ttlMs } = to;
   return {
@@ -28,6 +30,7 @@ export function changeRequest(
     timeoutMs,
     traceparent,
     tenant,
+    arrivedAt,
   };
 }
 

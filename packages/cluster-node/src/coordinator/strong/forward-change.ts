@@ -11,6 +11,7 @@ import {
   type Sleeper,
 } from '@kv/wire';
 import { failedForDiskSpace, type OrderedChanges, type RegisterConfirm } from '@kv/wire/internal';
+import { noteAwaited } from '../../base/request-timing.ts';
 import type { ChangeResult } from '../../base/requests.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import { lookAgainMs, roundsPerChange } from '../../cluster/calls/responsiveness.ts';
@@ -269,7 +270,9 @@ class Forwarding implements Sleeper {
   }
 
   #stopWaiting(): void {
-    this.#dependencies.alarm.delete(this);
+    const { alarm, clock } = this.#dependencies;
+    noteAwaited(this.#job.request.origin, { replica: this.#owner.id, ms: clock.monotonicMs() - this.#sentAt });
+    alarm.delete(this);
     this.#state = { name: 'ended' };
   }
 }

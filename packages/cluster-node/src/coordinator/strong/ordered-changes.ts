@@ -5,7 +5,7 @@
 import { compareStamps, type Version } from '@kv/quorum';
 import { type ChangeMemory, features } from '@kv/wire';
 import type { ChangeDecision, OrderedChange, OrderedChanges, OrderedChangesReply } from '@kv/wire/internal';
-import { changeCounters, countAnswer } from '../../base/count-requests.ts';
+import { changeCounters, type RequestCounter } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
 import { tombstoneRecord } from '../../base/record.ts';
 import type { Decided } from './apply-in-order.ts';
@@ -113,15 +113,13 @@ function decisionOf(result: ChangeMemory): ChangeDecision {
   return { outcome: 'applied', version: result.version, count: result.sum };
 }
 
-/** The metrics count each change as a request. One that the client must send again counts then. */
 function answer(dependencies: StrongDependencies, planned: PlannedChanges, reply: OrderedChangesReply): void {
-  const { request, changes, done } = planned;
-  const tookMs = dependencies.clock.monotonicMs() - request.startedAt;
-  for (const [index, { bytes }] of changes.entries()) {
-    const outcome = reply.outcome === 'decided' ? reply.decisions[index]?.outcome : reply.outcome;
-    if (outcome === undefined) break;
-    const answered = { recordKey: request.plan.recordKey, valueBytes: bytes, receipt: reply.receipt };
-    countAnswer(dependencies, changeCounters[outcome], tookMs, answered);
-  }
-  done(reply);
+  for (const name of countersOf(reply, planned.changes.length)) dependencies.counters[name] += 1;
+  planned.done(reply);
+}
+
+/** The metrics count each change as a request. One that the client must send again counts then. */
+export function countersOf(reply: OrderedChangesReply, changes: number): RequestCounter[] {
+  if (reply.outcome === 'decided') return reply.decisions.map(({ outcome }) => changeCounters[outcome]);
+  return new Array<RequestCounter>(changes).fill(changeCounters[reply.outcome]);
 }

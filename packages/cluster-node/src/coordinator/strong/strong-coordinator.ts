@@ -12,7 +12,7 @@
 import { type Receipt, type Version, zeroStamp } from '@kv/quorum';
 import { type AtomicStep, versionOfMeta } from '@kv/wire';
 import { conflictReceipt, type RegisterConfirm } from '@kv/wire/internal';
-import { changeCounters, countAnswer, countStoredRead } from '../../base/count-requests.ts';
+import { changeCounters, countStoredRead } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
 import { pendingIntentIn } from '../../base/intents.ts';
 import { maxTimeoutMs } from '../../base/options.ts';
@@ -112,7 +112,7 @@ export class StrongCoordinator {
     this.readCommitted(request, (reading, nowMs) => {
       const result = readResult(reading);
       const tookMs = this.#dependencies.clock.monotonicMs() - request.startedAt;
-      countStoredRead(this.#dependencies, { plan: request.plan, nowMs }, result, tookMs);
+      countStoredRead(this.#dependencies, { plan: request.plan, nowMs }, result, tookMs, request.origin);
       done(result, nowMs);
     });
   }
@@ -238,7 +238,7 @@ export class StrongCoordinator {
       if (step.result.outcome === 'applied') hlc.merge(step.result.version);
       return step;
     };
-    const answer = (result: ChangeResult): void => this.#answer({ request, change, done }, result);
+    const answer = (result: ChangeResult): void => this.#answer({ done }, result);
     const ended: Operation<Made>['done'] = (made, receipt, isProposed) => {
       if (made.outcome === 'applied') {
         answer(appliedResult(made.version, receipt, made.sum, deadline));
@@ -306,10 +306,8 @@ export class StrongCoordinator {
     this.#answer(stamped, { outcome: 'unknown', reason: 'deadline', receipt: emptyReceipt(stamped.request.plan) });
   }
 
-  #answer({ request, change, done }: Omit<StampedChange, 'operation'>, result: ChangeResult): void {
-    const tookMs = this.#dependencies.clock.monotonicMs() - request.startedAt;
-    const answered = { recordKey: request.plan.recordKey, valueBytes: change.bytes, receipt: result.receipt };
-    countAnswer(this.#dependencies, changeCounters[result.outcome], tookMs, answered);
+  #answer({ done }: Pick<StampedChange, 'done'>, result: ChangeResult): void {
+    this.#dependencies.counters[changeCounters[result.outcome]] += 1;
     done(result);
   }
 }

@@ -31,6 +31,8 @@ export interface ClientCall {
   readonly maxWaitMs?: number | undefined;
   /** The parent span for the requests to other members. */
   readonly traceparent?: string | undefined;
+  /** See {@link RequestOptions.arrivedAt}. */
+  readonly arrivedAt?: number | undefined;
   readonly answer: (reply: Message) => void;
   readonly refuse: Refused;
 }
@@ -45,7 +47,7 @@ export interface HandlerParts extends KeyspaceChangeParts, Uses<'codec' | 'frame
   readonly topology: () => PlacedTopology;
 }
 
-type CallOptions = Pick<RequestOptions, 'keyspace' | 'timeoutMs' | 'traceparent' | 'tenant'>;
+type CallOptions = Pick<RequestOptions, 'keyspace' | 'timeoutMs' | 'traceparent' | 'tenant' | 'arrivedAt'>;
 
 /** A request has a `level` or a `number` of replicas, never both. */
 interface QuorumOptions extends CallOptions, Pick<RequestOptions, 'level'> {
@@ -72,11 +74,19 @@ export function optionsOf(
     const text = `keyspace ${name} has ${has}: send the requests for keyspaces ${needed} siblings`;
     throw new RequestError('NOT_SUPPORTED', text);
   }
-  const { epoch = topology.epoch, timeoutMs, traceparent } = call;
+  const { epoch = topology.epoch, timeoutMs, traceparent, arrivedAt } = call;
   const quorum = number === undefined || mode === 'strong' ? undefined : unpackQuorum(number);
   const level = quorum && (quorum.level ?? levelOf(quorum.number, epoch, keyspace, topology.state));
   const { tenant } = call.client;
-  return { keyspace: name, timeoutMs, level, number: level === undefined ? number : undefined, traceparent, tenant };
+  return {
+    keyspace: name,
+    timeoutMs,
+    level,
+    number: level === undefined ? number : undefined,
+    traceparent,
+    tenant,
+    arrivedAt,
+  };
 }
 
 /**
@@ -89,9 +99,14 @@ export function requestOf<Fields extends object>(
   topology: PlacedTopology,
   conflict?: ConflictRule,
 ): Fields & CallOptions {
-  const { keyspace, timeoutMs, level, traceparent, tenant } = optionsOf(call, topology, quorumIn(message), conflict);
-  if (level === undefined) return { keyspace, timeoutMs, traceparent, tenant, ...message };
-  return { level, keyspace, timeoutMs, traceparent, tenant, ...noNumbers, ...message, ...noNumbers };
+  const { keyspace, timeoutMs, level, traceparent, tenant, arrivedAt } = optionsOf(
+    call,
+    topology,
+    quorumIn(message),
+    conflict,
+  );
+  if (level === undefined) return { keyspace, timeoutMs, traceparent, tenant, arrivedAt, ...message };
+  return { level, keyspace, timeoutMs, traceparent, tenant, arrivedAt, ...noNumbers, ...message, ...noNumbers };
 }
 
 /** Also spread before the message: a field that is new after a spread gives each object its own hidden class. */

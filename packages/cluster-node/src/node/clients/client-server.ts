@@ -23,7 +23,7 @@ import type { Entrance } from './entrance.ts';
 /** Sends an answer to a client, and calls `left` once the answer has left this process or was discarded. */
 export type Reply = (frame: Uint8Array, left: () => void) => void;
 
-interface ClientServerParts extends Uses<'counters' | 'framePool' | 'log' | 'lag' | 'ready' | 'tracer'> {
+interface ClientServerParts extends Uses<'clock' | 'counters' | 'framePool' | 'log' | 'lag' | 'ready' | 'tracer'> {
   readonly clocks: MemberClocks;
   readonly topology: () => PlacedTopology;
 }
@@ -50,6 +50,7 @@ export class ClientServer {
     client: ClientBudget,
     caller?: Caller,
   ): void {
+    const arrivedAt = this.#parts.clock.monotonicMs();
     const entrance = this.#entrance;
     const request = clientRequest(message.type);
     const { kind } = request;
@@ -91,7 +92,18 @@ export class ClientServer {
         }
         const timeoutMs = deadlineMs === 0 ? undefined : deadlineMs;
         const parent = span?.traceparent ?? traceparent;
-        const call = { caller, client, keyspace, epoch, timeoutMs, maxWaitMs, traceparent: parent, answer, refuse };
+        const call = {
+          caller,
+          client,
+          keyspace,
+          epoch,
+          timeoutMs,
+          maxWaitMs,
+          traceparent: parent,
+          arrivedAt,
+          answer,
+          refuse,
+        };
         entrance.serve(message, call);
       } catch (error) {
         refuse(error);

@@ -10,6 +10,7 @@
  * The methods that run a request call `authorize` themselves. A caller of `undefined` may do everything.
  */
 import type { KeyspaceMode, Message, TopologyKeyspace } from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import { maxTimeoutMs } from '../../base/options.ts';
 import type {
@@ -45,6 +46,7 @@ import { BudgetShare, type ClientBudget } from './byte-budget.ts';
 import type { ClientCall, KeyspaceRef } from './client-call.ts';
 import { clientRequest, type Operation, type RequestKind } from './client-requests.ts';
 import type { DataMember } from './data-member.ts';
+import { describeRefused } from './refused-request.ts';
 import type { Slot, Work, WorkQueue } from './work-queue.ts';
 import { scanWork, workOfChange, workOfCommand, workOfGet, workOfKeys, workOfParts, writeWork } from './work.ts';
 
@@ -86,17 +88,23 @@ interface TransactionPart extends Pick<ClientCall, 'maxWaitMs'> {
 /** The fields of a request that decide how it waits. */
 interface Waitable
   extends TransactionPart,
-    Pick<RequestOptions, 'timeoutMs' | 'tenant'>,
-    Pick<ClientCall, 'keyspace'> {}
+    Pick<RequestOptions, 'timeoutMs' | 'tenant' | 'arrivedAt'>,
+    Pick<ClientCall, 'keyspace'> {
+  /** The client's message, if the request does not have the keys itself. */
+  readonly message?: Message;
+}
 
 type Begin<Request, Result> = (request: Request, done: (result: Result) => void, refused: Refused) => void;
 
 /** Makes requests wait for their turn. */
-interface Pacing {
+interface Pacing extends Partial<Uses<'clock' | 'traffic'>> {
   readonly queue: WorkQueue;
   readonly requestTimeoutMs: number;
   readonly hasExpired: (timeoutMs: number) => boolean;
 }
+
+/** A request that is refused sooner has not waited. Many of those would make an overloaded member look quick. */
+const minRefusedWaitMs = 1;
 
 export class Entrance {
   readonly admission: Admission;
@@ -195,14 +203,24 @@ export class Entrance {
     this.authorize(call.caller, call.keyspace, message);
     const handle = this.#handle;
     if (handle === undefined) throw new RequestError('NOT_SUPPORTED', 'this node serves no messages');
-    const { caller, client, keyspace, epoch, timeoutMs, maxWaitMs, traceparent } = call;
+    const { caller, client, keyspace, epoch, timeoutMs, maxWaitMs, traceparent, arrivedAt } = call;
     this.#inTurn<Waitable, Message>(
       clientRequest(message.type).work?.(message, this.#idOf(keyspace)),
-      { keyspace, timeoutMs, maxWaitMs, tenant: client.tenant },
+      { keyspace, timeoutMs, maxWaitMs, tenant: client.tenant, arrivedAt, message },
       call.answer,
       call.refuse,
       (left, answer, refuse) =>
-        handle(message, { caller, client, keyspace, epoch, timeoutMs: left.timeoutMs, traceparent, answer, refuse }),
+        handle(message, {
+          caller,
+          client,
+          keyspace,
+          epoch,
+          timeoutMs: left.timeoutMs,
+          traceparent,
+          arrivedAt: left.arrivedAt,
+          answer,
+          refuse,
+        }),
     );
   }
 
@@ -312,15 +330,29 @@ export class Entrance {
     refused: Refused,
   ): void {
     // Each field is named: in Node 20 a spread followed by more fields can take microseconds.
-    const { keyspace, key, level, sloppy, timeoutMs, traceparent, tenant, w, context } = request;
+    const { keyspace, key, level, sloppy, timeoutMs, traceparent, tenant, arrivedAt, w, context } = request;
     if (mode === 'strong' || condition !== undefined) {
-      const change = { keyspace, key, level, sloppy, timeoutMs, traceparent, tenant, condition, to };
+      const change = { keyspace, key, level, sloppy, timeoutMs, traceparent, tenant, arrivedAt, condition, to };
       return this.change(caller, change, (result) => done({ mode: 'strong', result }), refused);
     }
     const written = (result: PutResult): void => done({ mode: 'eventual', result });
     if (to.type === 'delete') return this.delete(caller, request, written, refused);
     const { value, contentType, ttlMs } = to;
-    const put = { keyspace, key, level, sloppy, timeoutMs, traceparent, tenant, w, context, value, contentType, ttlMs };
+    const put = {
+      keyspace,
+      key,
+      level,
+      sloppy,
+      timeoutMs,
+      traceparent,
+      tenant,
+      arrivedAt,
+      w,
+      context,
+      value,
+      contentType,
+      ttlMs,
+    };
     this.put(caller, put, written, refused);
   }
 
@@ -336,18 +368,32 @@ export class Entrance {
     begin: Begin<Request, Result>,
   ): void {
     if (work === undefined || this.#pacing === undefined) return begin(request, done, refuse);
-    const { queue, requestTimeoutMs, hasExpired } = this.#pacing;
+    const { queue, requestTimeoutMs, hasExpired, clock } = this.#pacing;
     const { keyspace, timeoutMs = requestTimeoutMs, maxWaitMs, tenant, transaction } = request;
     if (transaction !== 'continues' && hasExpired(timeoutMs)) return refuse(expired);
     const slot = transaction === 'continues' || work.isUrgent === true ? queue.resume(work) : queue.enter(work);
     if (slot !== undefined) return beginIn(slot, request, done, refuse, begin);
+    const { arrivedAt = clock?.monotonicMs() } = request;
+    const refuseLate = (error: RequestError): void => {
+      this.#recordRefusal(work, request, arrivedAt);
+      refuse(error);
+    };
     queue.wait(work, {
       flow: flowOf(tenant, this.#idOf(keyspace)),
       timeoutMs: Math.min(timeoutMs, maxTimeoutMs),
       maxWaitMs,
-      start: (given, leftMs) => beginIn(given, { ...request, timeoutMs: leftMs }, done, refuse, begin),
-      refuse,
+      start: (given, leftMs) => beginIn(given, { ...request, timeoutMs: leftMs, arrivedAt }, done, refuseLate, begin),
+      refuse: refuseLate,
     });
+  }
+
+  #recordRefusal(work: Work, request: Waitable, arrivedAt: number | undefined): void {
+    const { clock, traffic } = this.#pacing ?? {};
+    const keyspace = this.#find(request.keyspace);
+    if (clock === undefined || arrivedAt === undefined || keyspace === undefined) return;
+    const waitMs = clock.monotonicMs() - arrivedAt;
+    if (waitMs < minRefusedWaitMs) return;
+    traffic?.recordRefusal(waitMs, describeRefused(request.message ?? request, work, keyspace.id));
   }
 
   #find(keyspace: KeyspaceRef): TopologyKeyspace | undefined {

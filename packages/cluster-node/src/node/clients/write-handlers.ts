@@ -9,9 +9,32 @@ import { type ClientCall, type HandlerParts, optionsOf, requestOf } from './clie
 export function servePut(message: Put, call: ClientCall, { coordinator, topology }: HandlerParts): void {
   checkPlain(message);
   const { key, version, contentType, value, ttlMs, deadline, sloppy } = message;
-  const { keyspace, timeoutMs, number: w, level, traceparent, tenant } = optionsOf(call, topology(), message.w);
+  const {
+    keyspace,
+    timeoutMs,
+    number: w,
+    level,
+    traceparent,
+    tenant,
+    arrivedAt,
+  } = optionsOf(call, topology(), message.w);
   coordinator.put(
-    { keyspace, key, version, contentType, value, ttlMs, deadline, w, level, sloppy, timeoutMs, traceparent, tenant },
+    {
+      keyspace,
+      key,
+      version,
+      contentType,
+      value,
+      ttlMs,
+      deadline,
+      w,
+      level,
+      sloppy,
+      timeoutMs,
+      traceparent,
+      tenant,
+      arrivedAt,
+    },
     answerWrite(call),
     call.refuse,
   );
@@ -31,14 +54,14 @@ export function servePutSibling(message: PutSibling, call: ClientCall, { coordin
 }
 
 export function serveChange(message: Change, call: ClientCall, { coordinator, topology }: HandlerParts): void {
-  const { keyspace, timeoutMs, traceparent, tenant } = optionsOf(call, topology(), undefined);
-  const request = changeRequest(message, { keyspace, key: message.key, timeoutMs, traceparent, tenant });
+  const { keyspace, timeoutMs, traceparent, tenant, arrivedAt } = optionsOf(call, topology(), undefined);
+  const request = changeRequest(message, { keyspace, key: message.key, timeoutMs, traceparent, tenant, arrivedAt });
   coordinator.change(request, (result) => call.answer(changeReply(result, message.wantCurrent)), call.refuse);
 }
 
 export function serveOrderedChanges(message: OrderedChanges, call: ClientCall, parts: HandlerParts): void {
-  const { keyspace, timeoutMs, traceparent, tenant } = optionsOf(call, parts.topology(), undefined);
-  const options = { keyspace, key: message.key, timeoutMs, traceparent, tenant };
+  const { keyspace, timeoutMs, traceparent, tenant, arrivedAt } = optionsOf(call, parts.topology(), undefined);
+  const options = { keyspace, key: message.key, timeoutMs, traceparent, tenant, arrivedAt };
   parts.coordinator.changeInOrder(message, options, call.answer, call.refuse);
 }
 

@@ -4,6 +4,7 @@
  */
 import type { IteratorOptions, ReadOptions } from '@kv/lsm-storage/core';
 import {
+  acceptedKindIn,
   compareMetaVersions,
   type GroupScan,
   maxScanEntries,
@@ -36,7 +37,10 @@ const maxReplyBytes = 1024 * 1024;
 /** A set of siblings may fill a frame alone. So a larger value is not sent, and the coordinator reads its key with a get. */
 export const maxScannedValueBytes: number = 2 * maxReplyBytes;
 
-/** Rejects with a StorageError if the data is damaged, or the storage was closed meanwhile. */
+/**
+ * Rejects with a StorageError if the data is damaged, or the storage was closed meanwhile.
+ * @param tellsDeletedKeys true if the coordinator can read that field of the reply
+ */
 export async function scanReplica(
   {
     counters,
@@ -47,6 +51,7 @@ export async function scanReplica(
   range: Range & ReadOptions,
   request: ReplicaScan | GroupScan,
   keyspace: TopologyKeyspace,
+  tellsDeletedKeys = false,
 ): Promise<ReplicaScanReply> {
   const records = recordsIn(keyspace);
   counters.replicaScans += 1;
@@ -81,10 +86,16 @@ export async function scanReplica(
     flow: range.flow,
   });
   const entries: ScannedEntry[] = [];
+  let deletionsSent = 0;
   const answer = (truncated: boolean): ReplicaScanReply => {
     const digests = omittedKeys?.digests();
     const ofRegisters = records.areRegisters && { registers: true, ...(digests && { leftOut: digests }) };
-    return { type: 'replica-scan-reply', entries, truncated, ...ofRegisters };
+    const reply = { type: 'replica-scan-reply', entries, truncated, ...ofRegisters } as const;
+    // The engine knows the tombstones of a plain keyspace, but not the deletions in registers and sibling sets.
+    const deletedKeys =
+      iterator.tombstonesSeen + (omittedKeys ? omittedKeys.omitted + omittedKeys.landmarks : deletionsSent);
+    if (deletedKeys === 0 || !tellsDeletedKeys) return reply;
+    return { registers: false, leftOut: noBytes, through: noBytes, ...reply, deletedKeys };
   };
   // Landmarks do not count towards the limit of the request.
   const remaining = (): number => Math.min(limit + (omittedKeys?.landmarks ?? 0), maxScanEntries) - entries.length;
@@ -104,6 +115,7 @@ export async function scanReplica(
         }
         bytes += key.length + meta.length + (value?.length ?? 0);
         if (compareMetaVersions(meta, latest) > 0) latest = meta;
+        if (records.areRegisters && acceptedKindIn(meta) === 'deletion') deletionsSent += 1;
         const isSent = values && value !== undefined && value.length <= maxValueBytes;
         entries.push(isSent ? { key, meta, value } : { key, meta });
       }

@@ -58,11 +58,12 @@ export class ActivityReports implements Service {
     'activity-request': {
       serve: ({ samples }, _, reply, { from }) => {
         const full = this.#sharedReport(samples);
-        const { process, backlog: _backlog, ...report } = full;
+        const { process, backlog, latency: _latency, ...report } = full;
         const knows = (feature: number): boolean =>
           from === undefined || this.#parts.handshake.knowsFeature(from, feature);
         if (process === undefined || !knows(features.release5)) reply(report);
-        else reply(knows(features.release6) ? full : { ...report, process });
+        else if (backlog === undefined || !knows(features.release6)) reply({ ...report, process });
+        else reply(knows(features.release7) ? full : { ...report, process, backlog });
       },
     },
   };
@@ -185,6 +186,7 @@ export class ActivityReports implements Service {
       ...(process !== undefined && { process }),
       backlog: { rangesToCompare: caughtUp.rangesLeft, hints: waiting },
       ...traffic.recent(),
+      latency: traffic.latency(samples),
       ...(samples && { samples: traffic.samples() }),
     };
   }

@@ -1,15 +1,17 @@
 /** Reports the history of this member to others, and collects theirs. Nothing is sent unless somebody asks. */
-import type { TopologyMember } from '@kv/wire';
-import type { HistoryPeriod, HistorySpan } from '@kv/wire/internal';
+import { features, type TopologyMember } from '@kv/wire';
+import type { HistoryPeriod, HistoryReport, HistorySpan } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import type { Handlers } from '../../cluster/calls/handler.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Service } from '../../cluster/service.ts';
-import { historySpans } from './history.ts';
+import { historySpans, type MeasuredPeriod } from './history.ts';
 import type { TrafficMeter } from './traffic-meter.ts';
 
 interface HistoryParts extends Uses<'corrected' | 'self'> {
+  readonly handshake: Handshake;
   readonly peers: PeerRequests;
   readonly stateOf: StateOf;
   readonly traffic: TrafficMeter;
@@ -20,7 +22,7 @@ export interface CollectedHistory {
   readonly atMs: number;
   readonly stepMs: number;
   /** The periods of all members that ended within the span, in no order. */
-  readonly periods: readonly HistoryPeriod[];
+  readonly periods: readonly MeasuredPeriod[];
   /** The names of the members that are down or did not answer in time. */
   readonly missing: readonly string[];
 }
@@ -31,7 +33,16 @@ const waitMs = 2000;
 export class HistoryReports implements Service {
   readonly handlers: Handlers = {
     'history-request': {
-      serve: ({ span }, _, reply) => reply({ type: 'history-report', periods: this.#parts.traffic.history(span) }),
+      serve: ({ span }, _, reply, { from }) => {
+        const { handshake, traffic } = this.#parts;
+        const periods = traffic.history(span);
+        const readsWaits = from === undefined || handshake.knowsFeature(from, features.release7);
+        reply({
+          type: 'history-report',
+          periods,
+          ...(readsWaits && { waits: periods.flatMap(({ waits }) => waits ?? []) }),
+        });
+      },
     },
   };
   readonly #parts: HistoryParts;
@@ -51,8 +62,12 @@ export class HistoryReports implements Service {
     return {
       atMs,
       stepMs,
-      periods: [...reports.values()].flatMap((report) => report.periods.filter(isInSpan)),
+      periods: [...reports.values()].flatMap(periodsIn).filter(isInSpan),
       missing: members.filter(({ id }) => !reports.has(id)).map(({ name }) => name),
     };
   }
+}
+
+function periodsIn({ periods, waits }: HistoryReport): MeasuredPeriod[] {
+  return periods.map((period, index) => ({ ...period, waits: waits?.[index] }));
 }

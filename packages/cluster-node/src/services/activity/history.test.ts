@@ -14,6 +14,8 @@ function secondAt(atMs: number, hints = 0): MeasuredSecond {
     atMs,
     windowMs: 1000,
     traffic,
+    refused: [{ firstBucket: 41, durations: [1] }],
+    waits: { firstBucket: 0, durations: [13] },
     hints,
     work: { refusals: 0, replicaReads: 0, replicaWrites: 0, ...cache, ...disk },
   };
@@ -29,7 +31,8 @@ it('sums the seconds of a period, and counts a failed request only as failed', (
       reads: 12,
       writes: 6,
       failures: 6,
-      durations: [18, 6],
+      durations: [18, 8],
+      waits: { durations: [26] },
       hints: 7,
       work: { diskSyncs: 4 },
     },

@@ -1,6 +1,6 @@
 /** A member's figures of the last five minutes and of the last hour, in a fixed number of periods. */
 import type { TrafficCounts, WorkCounts } from '@kv/wire';
-import type { HistoryPeriod, HistorySpan } from '@kv/wire/internal';
+import type { DurationCounts, HistoryPeriod, HistorySpan } from '@kv/wire/internal';
 import { Tally } from './tally.ts';
 
 /** A chart has a few hundred pixels, so more periods would show nothing more. */
@@ -14,14 +14,22 @@ export interface MeasuredSecond {
   readonly atMs: number;
   readonly windowMs: number;
   readonly traffic: readonly TrafficCounts[];
+  /** The requests that waited, and were then refused. They count only in the durations. */
+  readonly refused: readonly DurationCounts[];
+  readonly waits: DurationCounts;
   readonly work: WorkCounts;
   readonly hints: number;
+}
+
+export interface MeasuredPeriod extends HistoryPeriod {
+  /** Undefined if a member of release 0.6.0 has measured the period. */
+  readonly waits?: DurationCounts | undefined;
 }
 
 export class History {
   readonly #stepMs: number;
   readonly #keptMs: number;
-  #ended: HistoryPeriod[] = [];
+  #ended: MeasuredPeriod[] = [];
   #current: PeriodSum | undefined;
 
   constructor(span: HistorySpan) {
@@ -42,7 +50,7 @@ export class History {
   }
 
   /** The oldest first. The last one may still run. */
-  periods(): HistoryPeriod[] {
+  periods(): MeasuredPeriod[] {
     return this.#current === undefined ? [] : [...this.#ended, this.#current.counts()];
   }
 }
@@ -50,6 +58,7 @@ export class History {
 class PeriodSum {
   readonly endMs: number;
   readonly #tally = new Tally();
+  readonly #waits = new Tally();
   readonly #sums = { windowMs: 0, reads: 0, writes: 0, hints: 0 };
   #work: WorkCounts = noWork;
 
@@ -57,7 +66,7 @@ class PeriodSum {
     this.endMs = endMs;
   }
 
-  add({ windowMs, traffic, work, hints }: MeasuredSecond): void {
+  add({ windowMs, traffic, refused, waits, work, hints }: MeasuredSecond): void {
     const [sums, tally] = [this.#sums, this.#tally];
     sums.windowMs += windowMs;
     sums.hints = Math.max(sums.hints, hints);
@@ -67,11 +76,21 @@ class PeriodSum {
       tally.add(counts);
       sums[counts.operation === 'write' ? 'writes' : 'reads'] += tally.requests - before - counts.failures;
     }
+    for (const counts of refused) tally.add(counts);
+    this.#waits.add(waits);
   }
 
-  counts(): HistoryPeriod {
+  counts(): MeasuredPeriod {
     const { failures, firstBucket, durations } = this.#tally.counts();
-    return { endMs: this.endMs, ...this.#sums, failures, firstBucket, durations, work: this.#work };
+    return {
+      endMs: this.endMs,
+      ...this.#sums,
+      failures,
+      firstBucket,
+      durations,
+      work: this.#work,
+      waits: this.#waits.counts(),
+    };
   }
 }
 

@@ -1,38 +1,52 @@
-/** Keeps the slowest requests of the last minute. */
-import type { SlowSample } from '@kv/wire';
+/** Keeps the slowest requests of a span of time, in bounded memory. */
+import type { ExplainedSample } from '@kv/wire/internal';
 
 const kept = 20;
-/** Each period keeps its own slowest requests. So there are others to show when the slowest of all have become too old. */
-const secondsPerPeriod = 10;
-const periods = 6;
 
+interface Period {
+  /** In monotonic milliseconds. */
+  readonly startedAt: number;
+  /** The slowest first. */
+  readonly requests: ExplainedSample[];
+}
+
+/** Each period keeps its own slowest requests. So there are others to show when the slowest of all have become too old. */
 export class SlowRequests {
   /** A request must take longer than this to be among the slowest of the current period. */
   thresholdMs = 0;
-  /** The slowest first. */
-  #current: SlowSample[] = [];
-  #earlier: readonly (readonly SlowSample[])[] = [];
-  #seconds = 0;
+  readonly #spanMs: number;
+  readonly #periodMs: number;
+  #current: Period;
+  #earlier: readonly Period[] = [];
 
-  /** @param request slower than {@link thresholdMs} */
-  add(request: SlowSample): void {
-    const current = this.#current;
-    current.splice(current.findLastIndex(({ durationMs }) => durationMs >= request.durationMs) + 1, 0, request);
-    if (current.length > kept) current.pop();
-    this.thresholdMs = current[kept - 1]?.durationMs ?? 0;
+  /** @param now in monotonic milliseconds */
+  constructor(spanMs: number, periods: number, now: number) {
+    this.#spanMs = spanMs;
+    this.#periodMs = spanMs / periods;
+    this.#current = { startedAt: now, requests: [] };
   }
 
-  /** Begins the next second. */
-  advance(): void {
-    this.#seconds += 1;
-    if (this.#seconds % secondsPerPeriod !== 0) return;
-    this.#earlier = [...this.#earlier, this.#current].slice(1 - periods);
-    this.#current = [];
+  add(request: ExplainedSample): void {
+    const { durationMs } = request.sample;
+    if (durationMs <= this.thresholdMs) return;
+    const { requests } = this.#current;
+    requests.splice(requests.findLastIndex(({ sample }) => sample.durationMs >= durationMs) + 1, 0, request);
+    if (requests.length > kept) requests.pop();
+    this.thresholdMs = requests[kept - 1]?.sample.durationMs ?? 0;
+  }
+
+  /** Call it about once a second. A period is forgotten when the span has passed since its start. */
+  advance(now: number): void {
+    if (now - this.#current.startedAt < this.#periodMs) return;
+    // The period that ends now stays in any case: after a pause it has the requests that the pause has delayed.
+    this.#earlier = [...this.#earlier.filter(({ startedAt }) => now - startedAt < this.#spanMs), this.#current];
+    this.#current = { startedAt: now, requests: [] };
     this.thresholdMs = 0;
   }
 
   /** The slowest first. */
-  slowest(): SlowSample[] {
-    return [...this.#earlier.flat(), ...this.#current].sort((a, b) => b.durationMs - a.durationMs).slice(0, kept);
+  slowest(): ExplainedSample[] {
+    const all = [...this.#earlier, this.#current].flatMap(({ requests }) => requests);
+    return all.sort((a, b) => b.sample.durationMs - a.sample.durationMs).slice(0, kept);
   }
 }

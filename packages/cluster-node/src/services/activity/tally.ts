@@ -1,5 +1,6 @@
 /** Counts requests with their failures, bytes and durations. Tallies add up, so percentiles can span seconds and members. */
 import type { TrafficCounts } from '@kv/wire';
+import type { DurationCounts } from '@kv/wire/internal';
 
 /** Each doubling of a duration has eight buckets, so the middle of a bucket is within 1/16 of its durations. */
 const bucketBits = 3;
@@ -22,7 +23,7 @@ export class Tally {
     this.#count(bucketOf(Math.max(0, Math.min(durationMs * 1000, maxMicroseconds)) | 0), 1);
   }
 
-  add({ failures, bytes, firstBucket, durations }: Counts): void {
+  add({ failures = 0, bytes = 0, firstBucket, durations }: DurationCounts & Partial<Counts>): void {
     this.failures += failures;
     this.bytes += bytes;
     for (let index = 0; index < durations.length; index += 1) {

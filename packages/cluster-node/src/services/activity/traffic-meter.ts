@@ -1,15 +1,25 @@
 /** Measures the requests that this member coordinates: by keyspace since its start, in detail for the last seconds, and in sum for the last hour. */
-import type { ActivityReport, ActivitySamples, OperationKind, TrafficCounts, WorkCounts } from '@kv/wire';
-import type { HistoryPeriod, HistorySpan, HotSpot } from '@kv/wire/internal';
+import type { ActivityReport, ActivitySamples, OperationKind, SlowSample, WorkCounts } from '@kv/wire';
+import type { HistorySpan, HotSpot, LatencyReport, SlowCauses } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
-import type { AnsweredRequest, RequestClass, RequestRecorder } from '../../base/count-requests.ts';
+import {
+  type AnsweredRequest,
+  createHistogram,
+  type Histogram,
+  observe,
+  type RefusedRequest,
+  type RequestClass,
+  type RequestRecorder,
+} from '../../base/count-requests.ts';
+import { awaitedIn, longestAwaited } from '../../base/request-timing.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { Service } from '../../cluster/service.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { HintStore } from '../handoff/hint-store.ts';
-import { addWork, History } from './history.ts';
+import { addWork, History, type MeasuredPeriod } from './history.ts';
 import { HotKeys, sampledKey } from './hot-keys.ts';
 import { SlowRequests } from './slow-requests.ts';
+import { operationKinds, Tallies } from './tallies.ts';
 import { Tally } from './tally.ts';
 
 interface TrafficMeterParts extends Uses<'clock' | 'counters' | 'engine'> {
@@ -27,16 +37,20 @@ export interface KeyspaceTotals {
   readonly bytes: number;
 }
 
+/** For each operation, since the member started: the waits of all requests, and the durations of those that were then refused. */
+export type Waits = Readonly<Record<RequestClass['operation'], Readonly<Record<'all' | 'refused', Histogram>>>>;
+
 interface Second {
   /** In monotonic milliseconds. */
   readonly startedAt: number;
   readonly workAtStart: WorkCounts;
   readonly tallies: Tallies;
+  /** The requests that waited, and were then refused. */
+  readonly refused: Tallies;
+  readonly waits: Tally;
   /** The number of requests for each partition. */
   readonly partitions: Map<number, number>;
 }
-
-const operationKinds: readonly OperationKind[] = ['read', 'write', 'scan'];
 
 /** With the current second, a report covers four to five seconds. */
 const earlierSeconds = 4;
@@ -47,9 +61,11 @@ const reportedPartitions = 64;
 const minHotShare = 0.05;
 
 export class TrafficMeter implements RequestRecorder, Service {
+  readonly waits: Waits = { read: noWaits(), write: noWaits(), change: noWaits(), scan: noWaits() };
   readonly #parts: TrafficMeterParts;
   readonly #keys = new HotKeys(earlierSeconds);
-  readonly #slow = new SlowRequests();
+  readonly #slowOfMinute: SlowRequests;
+  readonly #slowOfHour: SlowRequests;
   readonly #histories: Readonly<Record<HistorySpan, History>> = { '5m': new History('5m'), '1h': new History('1h') };
   /** All seconds before the current one. */
   readonly #totals = new Tallies();
@@ -59,12 +75,14 @@ export class TrafficMeter implements RequestRecorder, Service {
   constructor(parts: TrafficMeterParts) {
     this.#parts = parts;
     this.#current = this.#beginSecond();
+    this.#slowOfMinute = new SlowRequests(60_000, 6, this.#current.startedAt);
+    this.#slowOfHour = new SlowRequests(3_600_000, 12, this.#current.startedAt);
   }
 
-  record(kind: RequestClass, durationMs: number, { recordKey, valueBytes, receipt }: AnsweredRequest): void {
+  record(kind: RequestClass, durationMs: number, { recordKey, valueBytes, receipt, timing }: AnsweredRequest): void {
     const { keyspaceId, partition, key } = recordKey;
     const { tallies, partitions } = this.#current;
-    const operation = kind.operation === 'change' ? 'write' : kind.operation;
+    const operation = kindOf(kind);
     if (operation === 'scan') {
       tallies.of(keyspaceId, operation).record(durationMs, valueBytes, kind.isFailure);
     } else {
@@ -72,18 +90,29 @@ export class TrafficMeter implements RequestRecorder, Service {
       partitions.set(partition, (partitions.get(partition) ?? 0) + 1);
       this.#keys.record(recordKey, operation === 'write');
     }
-    if (durationMs <= this.#slow.thresholdMs) return;
-    // Reading the corrected clock can update it, and measuring must not change what a member does.
-    const atMs = this.#parts.clock.wallMs();
-    const { outcome } = kind;
-    this.#slow.add({
-      atMs,
-      durationMs,
-      operation,
-      outcome,
-      ...sampledKey(keyspaceId, key),
-      ...(receipt && { receipt }),
-    });
+    const waitMs = timing?.waitMs ?? 0;
+    this.#recordWait(kind, waitMs);
+    if (!this.#isSlow(durationMs)) return;
+    const last = receipt && awaitedIn(receipt, operation !== 'write', kind.isFailure ? durationMs - waitMs : undefined);
+    const awaited = longestAwaited(timing?.awaited, last);
+    const deletedKeys = Math.round(timing?.deletedKeys ?? 0);
+    this.#keepSlow(
+      { durationMs, operation, outcome: kind.outcome, ...sampledKey(keyspaceId, key), ...(receipt && { receipt }) },
+      { waitMs, bytes: valueBytes, deletedKeys, ...(awaited && { awaited }) },
+    );
+  }
+
+  recordRefusal(durationMs: number, request: RefusedRequest): void {
+    const { keyspaceId, key, valueBytes } = request;
+    const operation = kindOf(request);
+    this.#current.refused.of(keyspaceId, operation).record(durationMs, 0, false);
+    observe(this.waits[request.operation].refused, durationMs);
+    this.#recordWait(request, durationMs);
+    if (!this.#isSlow(durationMs)) return;
+    this.#keepSlow(
+      { durationMs, operation, outcome: 'refused', ...sampledKey(keyspaceId, key) },
+      { waitMs: durationMs, bytes: valueBytes, deletedKeys: 0 },
+    );
   }
 
   tick(): void {
@@ -96,7 +125,8 @@ export class TrafficMeter implements RequestRecorder, Service {
     this.#current = this.#beginSecond();
     this.#addToHistories(ended, this.#current);
     this.#keys.advance();
-    this.#slow.advance();
+    this.#slowOfMinute.advance(this.#current.startedAt);
+    this.#slowOfHour.advance(this.#current.startedAt);
   }
 
   /** One entry for each kind of request in each keyspace that exists. */
@@ -119,7 +149,22 @@ export class TrafficMeter implements RequestRecorder, Service {
     };
   }
 
-  history(span: HistorySpan): HistoryPeriod[] {
+  /** @param samples true if the report has {@link samples} too */
+  latency(samples: boolean): LatencyReport {
+    const seconds = [...this.#earlier, this.#current];
+    const waits = new Tally();
+    for (const second of seconds) waits.add(second.waits.counts());
+    const { firstBucket, durations } = waits.counts();
+    const slowOfHour = samples ? this.#slowOfHour.slowest() : [];
+    return {
+      waits: { firstBucket, durations },
+      refused: Tallies.sum(seconds.map(({ refused }) => refused)).counts(),
+      causes: samples ? this.#slowOfMinute.slowest().map(({ causes }) => causes) : [],
+      slowOfHour: slowOfHour.map(({ sample, causes }) => ({ sample: this.#corrected(sample), causes })),
+    };
+  }
+
+  history(span: HistorySpan): MeasuredPeriod[] {
     return this.#histories[span].periods();
   }
 
@@ -128,13 +173,11 @@ export class TrafficMeter implements RequestRecorder, Service {
     for (const { partitions } of [...this.#earlier, this.#current]) {
       for (const [partition, requests] of partitions) sums.set(partition, (sums.get(partition) ?? 0) + requests);
     }
-    const { correctionMs } = this.#parts.clocks.offsets;
-    const corrected = (ms: number): number => Math.max(0, Math.round(ms + correctionMs));
     const partitions = Array.from(sums, ([partition, requests]) => ({ partition, requests }));
     return {
       keys: this.#keys.hottest(reportedKeys),
       partitions: partitions.sort((a, b) => b.requests - a.requests).slice(0, reportedPartitions),
-      slow: this.#slow.slowest().map((request) => ({ ...request, atMs: corrected(request.atMs) })),
+      slow: this.#slowOfMinute.slowest().map(({ sample }) => this.#corrected(sample)),
     };
   }
 
@@ -148,12 +191,34 @@ export class TrafficMeter implements RequestRecorder, Service {
     return most > minHotShare * all ? this.#keys.hotSpotIn(hottest) : undefined;
   }
 
+  #recordWait({ operation }: Pick<RequestClass, 'operation'>, waitMs: number): void {
+    this.#current.waits.record(waitMs, 0, false);
+    observe(this.waits[operation].all, waitMs);
+  }
+
+  #isSlow(durationMs: number): boolean {
+    return durationMs > this.#slowOfMinute.thresholdMs || durationMs > this.#slowOfHour.thresholdMs;
+  }
+
+  #keepSlow(sample: Omit<SlowSample, 'atMs'>, causes: SlowCauses): void {
+    // Reading the corrected clock can update it, and measuring must not change what a member does.
+    const request = { sample: { atMs: this.#parts.clock.wallMs(), ...sample }, causes };
+    this.#slowOfMinute.add(request);
+    this.#slowOfHour.add(request);
+  }
+
+  #corrected(sample: SlowSample): SlowSample {
+    return { ...sample, atMs: Math.max(0, Math.round(sample.atMs + this.#parts.clocks.offsets.correctionMs)) };
+  }
+
   #addToHistories(ended: Second, next: Second): void {
     const { clock, clocks, hints } = this.#parts;
     const second = {
       atMs: Math.max(0, clock.wallMs() + clocks.offsets.correctionMs),
       windowMs: Math.round(next.startedAt - ended.startedAt),
       traffic: ended.tallies.counts(),
+      refused: ended.refused.counts(),
+      waits: ended.waits.counts(),
       work: addWork(next.workAtStart, ended.workAtStart, -1),
       hints: hints.ledger.totals().reduce((sum, { count }) => sum + count, 0),
     };
@@ -162,7 +227,14 @@ export class TrafficMeter implements RequestRecorder, Service {
 
   #beginSecond(): Second {
     const startedAt = this.#parts.clock.monotonicMs();
-    return { startedAt, workAtStart: this.#workSoFar(), tallies: new Tallies(), partitions: new Map() };
+    return {
+      startedAt,
+      workAtStart: this.#workSoFar(),
+      tallies: new Tallies(),
+      refused: new Tallies(),
+      waits: new Tally(),
+      partitions: new Map(),
+    };
   }
 
   #workSoFar(): WorkCounts {
@@ -181,39 +253,10 @@ export class TrafficMeter implements RequestRecorder, Service {
   }
 }
 
-/** A tally for each keyspace and kind of request. */
-class Tallies {
-  readonly #byKeyspace = new Map<number, Record<OperationKind, Tally>>();
+function kindOf({ operation }: Pick<RequestClass, 'operation'>): OperationKind {
+  return operation === 'change' ? 'write' : operation;
+}
 
-  static sum(all: readonly Tallies[]): Tallies {
-    const sum = new Tallies();
-    for (const each of all) sum.add(each);
-    return sum;
-  }
-
-  of(keyspaceId: number, operation: OperationKind): Tally {
-    let tallies = this.#byKeyspace.get(keyspaceId);
-    if (tallies === undefined) {
-      tallies = { read: new Tally(), write: new Tally(), scan: new Tally() };
-      this.#byKeyspace.set(keyspaceId, tallies);
-    }
-    return operation === 'read' ? tallies.read : operation === 'write' ? tallies.write : tallies.scan;
-  }
-
-  add(other: Tallies): void {
-    for (const counts of other.counts()) this.of(counts.keyspaceId, counts.operation).add(counts);
-  }
-
-  /** Leaves out the tallies without requests. */
-  counts(): TrafficCounts[] {
-    return [...this.#byKeyspace].flatMap(([keyspaceId, tallies]) =>
-      operationKinds
-        .filter((operation) => tallies[operation].requests > 0)
-        .map((operation) => ({ keyspaceId, operation, ...tallies[operation].counts() })),
-    );
-  }
-
-  keepOnly(isKept: (keyspaceId: number) => boolean): void {
-    for (const keyspaceId of this.#byKeyspace.keys()) if (!isKept(keyspaceId)) this.#byKeyspace.delete(keyspaceId);
-  }
+function noWaits(): Waits['read'] {
+  return { all: createHistogram(), refused: createHistogram() };
 }

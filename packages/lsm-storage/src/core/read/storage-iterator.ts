@@ -78,6 +78,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
   readonly #windows: BlockWindows = new BlockWindows();
   #cursor: MergeCursor | InterleavedCursor | undefined;
   #left: number;
+  #tombstonesSeen = 0;
   #closed = false;
   #stepping = false;
 
@@ -99,6 +100,11 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
     const stretches = this.#interleave === undefined ? source.version.emptyStretches : undefined;
     if (!this.#tombstones) this.#skips = new SkipTracker(stretches, source, this.#start.reverse);
     source.version.retain();
+  }
+
+  /** The deleted and expired entries that it has read so far, returned or not. A stretch that it knows to be empty is not read. */
+  get tombstonesSeen(): number {
+    return this.#tombstonesSeen;
   }
 
   /** Implements the iterator protocol. Throws `CLOSED` or the error of a read. */
@@ -212,7 +218,9 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
       if (cursor.needsData) return NEEDS_DATA;
       const entry = cursor.next();
       const shown = entry === undefined || this.#isBeyond(entry.key) ? undefined : entry;
-      if (shown === undefined || !isTombstone(shown, now) || this.#showsDead(shown)) {
+      const isDead = shown !== undefined && isTombstone(shown, now);
+      if (isDead) this.#tombstonesSeen++;
+      if (!isDead || this.#showsDead(shown)) {
         this.#skips?.end();
         if (shown !== undefined && this.#passes?.(shown.key, shown.meta) === true) continue;
         if (shown !== undefined) this.#left--;

@@ -71,6 +71,10 @@ it('one node answers for all members, with the requests over HTTP and those of t
   }
   const slowWrite = answer.slowRequests!.find(({ operation }) => operation === 'write');
   expect(slowWrite!.receipt!.replicas.map(({ name }) => name).sort()).toEqual(['node-1', 'node-2']);
+  const ofHttp = answer.slowRequestsOfHour!.find(({ key, operation }) => key === 'b:secret' && operation === 'write')!;
+  expect(ofHttp).toMatchObject({ bytes: 5, slowestReplica: { name: expect.stringMatching(/^node-/) as string } });
+  expect(ofHttp.waitMs).toBeGreaterThan(0);
+  expect(answer.waitP99Ms).toBeLessThanOrEqual(answer.total.p99Ms!);
   expect(await activity('')).not.toHaveProperty('hotKeys');
 });
 
@@ -84,8 +88,8 @@ it.each([
   let rows: readonly { readonly key?: string }[] = [];
   await eventually(async () => {
     for (const key of ['a:from-sdk', 'b:secret']) await ask('PUT', `/v1/keyspaces/default/keys/${key}`, { body: 'v' });
-    const { hotKeys = [], slowRequests = [] } = await activity('?samples=true', holder);
-    rows = [...hotKeys, ...slowRequests];
+    const { hotKeys = [], slowRequests = [], slowRequestsOfHour = [] } = await activity('?samples=true', holder);
+    rows = [...hotKeys, ...slowRequests, ...slowRequestsOfHour];
     return hotKeys.length >= 2;
   });
   expect([...new Set(rows.flatMap(({ key }) => key ?? []))]).toEqual(expected);

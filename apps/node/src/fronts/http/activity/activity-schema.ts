@@ -13,7 +13,10 @@ const traffic = z.object({
 });
 
 const sums = { total: traffic, operations: z.object({ read: traffic, write: traffic, scan: traffic }) };
-const refusedPerSecond = described('Requests that were refused before they began. They are not part of `total`.');
+const refusedPerSecond = described(
+  'Requests that were refused before they began. They are not part of the rates in `total`.',
+);
+const waitP99Ms = described('The 99th percentile of the time that requests waited to start.').optional();
 const named = { id: z.string(), name: z.string() };
 
 const reportedMember = z.object({
@@ -25,6 +28,7 @@ const reportedMember = z.object({
   disk: z.object({ free: amount, total: amount }).optional(),
   ...sums,
   refusedPerSecond,
+  waitP99Ms,
   keyspaces: z.array(traffic.extend({ name: z.string() })).meta({ description: 'Its eight busiest keyspaces.' }),
   storage: z.object({
     replicaReadsPerSecond: amount,
@@ -62,7 +66,14 @@ const shownKey = {
 const slowRequest = z.object({
   ...shownKey,
   atMs: described('When it ended, in milliseconds since 1970.'),
-  durationMs: amount,
+  durationMs: described('From its arrival to its answer.'),
+  waitMs: described('The part of `durationMs` before it started.').optional(),
+  bytes: described('Bytes of the values that it read or wrote. For a scan they include the keys.').optional(),
+  slowestReplica: z
+    .object({ name: z.string(), latencyMs: amount })
+    .optional()
+    .meta({ description: 'The replica that it waited for longest.' }),
+  deletedKeys: described('The deleted and expired keys that a scan passed.').optional(),
   coordinator: z.string(),
   operation: z.enum(['read', 'write', 'scan']),
   outcome: z.string(),
@@ -73,6 +84,7 @@ export const activitySchema = z.object({
   atMs: described('When the node asked the nodes, in milliseconds since 1970.'),
   ...sums,
   refusedPerSecond,
+  waitP99Ms,
   keyspaces: z.array(z.object({ name: z.string(), ...sums })).meta({ description: 'The busiest first.' }),
   members: z.array(z.union([reportedMember, missingMember])),
   hotKeys: z
@@ -81,4 +93,5 @@ export const activitySchema = z.object({
     .meta({ description: 'At most 20. The rates are estimates from a sample.' }),
   hotPartitions: z.array(z.object({ partition: amount, perSecond: amount })).optional(),
   slowRequests: z.array(slowRequest).optional().meta({ description: 'At most 20, of the last minute.' }),
+  slowRequestsOfHour: z.array(slowRequest).optional().meta({ description: 'At most 20, of the last hour.' }),
 });

@@ -1,15 +1,14 @@
 /** `GET /v1/cluster/history`: the figures of the last five minutes or the last hour, of all members or of one. */
 import type { HttpBindings } from '@hono/node-server';
 import { type ClusterNode, Tally } from '@kv/cluster-node';
-import type { CollectedHistory } from '@kv/cluster-node/internal';
-import type { HistoryPeriod } from '@kv/wire/internal';
+import type { CollectedHistory, MeasuredPeriod } from '@kv/cluster-node/internal';
 import type { Hono } from 'hono';
 import { describeRoute } from 'hono-openapi';
 import { z } from 'zod';
 import { Problem } from '../../../base/problem-details.ts';
 import { jsonAnswer, problemResponses } from '../openapi/openapi-parts.ts';
 import { quote, readParameters } from '../request/parameters.ts';
-import { perSecond, rounded } from './view-traffic.ts';
+import { perSecond, rounded, viewWaits } from './view-traffic.ts';
 
 export interface HistoryRouteDependencies {
   /** @throws RequestError NOT_READY while there is no member */
@@ -28,6 +27,7 @@ const sampleSchema = z.object({
   refusedPerSecond: amount,
   p50Ms: described('Absent without requests.').optional(),
   p99Ms: described('Absent without requests.').optional(),
+  waitP99Ms: described('The 99th percentile of the time that requests waited to start.').optional(),
   replicaReadsPerSecond: amount,
   replicaWritesPerSecond: amount,
   cacheHitsPerSecond: amount,
@@ -88,7 +88,7 @@ export function addHistoryRoute(app: Hono<{ Bindings: HttpBindings }>, { member 
 }
 
 export function viewHistory({ atMs, stepMs, periods, missing }: CollectedHistory): HistoryView {
-  const byEnd = new Map<number, HistoryPeriod[]>();
+  const byEnd = new Map<number, MeasuredPeriod[]>();
   for (const period of periods) {
     const same = byEnd.get(period.endMs) ?? [];
     same.push(period);
@@ -99,11 +99,14 @@ export function viewHistory({ atMs, stepMs, periods, missing }: CollectedHistory
 }
 
 /** Adds rates instead of counts, because the periods of members cover slightly different times. */
-function viewSample(atMs: number, periods: readonly HistoryPeriod[]): HistoryView['samples'][number] {
-  const rate = (count: (period: HistoryPeriod) => number): number =>
+function viewSample(atMs: number, periods: readonly MeasuredPeriod[]): HistoryView['samples'][number] {
+  const rate = (count: (period: MeasuredPeriod) => number): number =>
     rounded(periods.reduce((sum, period) => sum + perSecond(count(period), period), 0));
-  const tally = new Tally();
-  for (const period of periods) tally.add({ ...period, bytes: 0 });
+  const [tally, waits] = [new Tally(), new Tally()];
+  for (const period of periods) {
+    tally.add(period);
+    if (period.waits !== undefined) waits.add(period.waits);
+  }
   return {
     atMs,
     members: periods.length,
@@ -113,6 +116,7 @@ function viewSample(atMs: number, periods: readonly HistoryPeriod[]): HistoryVie
     refusedPerSecond: rate(({ work }) => work.refusals),
     p50Ms: tally.percentileMs(0.5),
     p99Ms: tally.percentileMs(0.99),
+    ...viewWaits(waits),
     replicaReadsPerSecond: rate(({ work }) => work.replicaReads),
     replicaWritesPerSecond: rate(({ work }) => work.replicaWrites),
     cacheHitsPerSecond: rate(({ work }) => work.cacheHits),

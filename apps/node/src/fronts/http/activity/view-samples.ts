@@ -1,7 +1,8 @@
 /** Merges the samples of all members, and shows each caller only the keys that it may list. */
 import type { ClusterActivity, HotKey, HotPartition, ShownKey, ShownReceipt, SlowRequest } from '@kv/admin-client';
 import { type CollectedActivity, identityOfKey } from '@kv/cluster-node';
-import type { SampledKey, SlowSample } from '@kv/wire';
+import type { ActivityReport, SampledKey, SlowSample } from '@kv/wire';
+import type { SlowCauses } from '@kv/wire/internal';
 import { keyForm } from '../keys/json-forms.ts';
 import { receiptHeader } from '../keys/receipt-header.ts';
 import { perSecond, rounded } from './view-traffic.ts';
@@ -18,20 +19,31 @@ export interface MergedSamples {
   readonly keys: readonly Row<HotKey>[];
   readonly partitions: readonly HotPartition[];
   readonly slow: readonly Row<SlowRequest>[];
+  readonly slowOfHour: readonly Row<SlowRequest>[];
 }
 
 /** Leaves out the samples of dropped keyspaces: rights name a keyspace, so nobody could be allowed to see them. */
 export function mergeSamples(collected: CollectedActivity): MergedSamples {
-  return { keys: hotKeys(collected), partitions: hotPartitions(collected), slow: slowRequests(collected) };
+  return {
+    keys: hotKeys(collected),
+    partitions: hotPartitions(collected),
+    slow: slowRequests(collected, ofMinute),
+    slowOfHour: slowRequests(collected, ofHour),
+  };
 }
 
 export function viewSamples(
-  { keys, partitions, slow }: MergedSamples,
+  { keys, partitions, slow, slowOfHour }: MergedSamples,
   mayList: (keyspace: string, key: Uint8Array) => boolean,
-): Required<Pick<ClusterActivity, 'hotKeys' | 'hotPartitions' | 'slowRequests'>> {
+): Required<Pick<ClusterActivity, 'hotKeys' | 'hotPartitions' | 'slowRequests' | 'slowRequestsOfHour'>> {
   const view = <Fields extends { readonly keyspace: string }>({ fields, sample }: Row<Fields>): Fields =>
     mayList(fields.keyspace, sample.key) ? { ...shownKey(sample), ...fields } : fields;
-  return { hotKeys: keys.map(view), hotPartitions: partitions, slowRequests: slow.map(view) };
+  return {
+    hotKeys: keys.map(view),
+    hotPartitions: partitions,
+    slowRequests: slow.map(view),
+    slowRequestsOfHour: slowOfHour.map(view),
+  };
 }
 
 function hotKeys(collected: CollectedActivity): Row<HotKey>[] {
@@ -61,22 +73,53 @@ function hotPartitions(collected: CollectedActivity): HotPartition[] {
   return highest([...sums], ([, rate]) => rate).map(([partition, rate]) => ({ partition, perSecond: rounded(rate) }));
 }
 
-function slowRequests(collected: CollectedActivity): Row<SlowRequest>[] {
+/** A member of release 0.6.0 tells no causes. */
+interface Slow {
+  readonly sample: SlowSample;
+  readonly causes?: SlowCauses | undefined;
+}
+
+function ofMinute({ samples, latency }: ActivityReport): readonly Slow[] {
+  return samples?.slow.map((sample, index) => ({ sample, causes: latency?.causes[index] })) ?? [];
+}
+
+/** A member of release 0.6.0 keeps only the last minute. */
+function ofHour(report: ActivityReport): readonly Slow[] {
+  return report.latency?.slowOfHour ?? ofMinute(report);
+}
+
+function slowRequests(collected: CollectedActivity, slowIn: typeof ofMinute): Row<SlowRequest>[] {
   const { topology } = collected;
-  const all: { readonly coordinator: string; readonly keyspace: string; readonly sample: SlowSample }[] = [];
-  for (const { name: coordinator, samples } of withSamples(collected)) {
-    for (const sample of samples.slow) {
-      const keyspace = topology.keyspaceById(sample.keyspaceId)?.name;
-      if (keyspace !== undefined) all.push({ coordinator, keyspace, sample });
+  const all: (Slow & { readonly coordinator: string; readonly keyspace: string })[] = [];
+  for (const { name: coordinator, report } of withSamples(collected)) {
+    for (const slow of slowIn(report)) {
+      const keyspace = topology.keyspaceById(slow.sample.keyspaceId)?.name;
+      if (keyspace !== undefined) all.push({ coordinator, keyspace, ...slow });
     }
   }
   const nameOf = (id: string): string => topology.member(id)?.name ?? id;
-  return highest(all, ({ sample }) => sample.durationMs).map(({ coordinator, keyspace, sample }) => {
+  return highest(all, ({ sample }) => sample.durationMs).map(({ coordinator, keyspace, sample, causes }) => {
     const { atMs, durationMs, operation, outcome } = sample;
     const receipt = sample.receipt && (JSON.parse(receiptHeader(sample.receipt, nameOf)) as ShownReceipt);
     const fields = { atMs, durationMs: rounded(durationMs), coordinator, keyspace, operation, outcome };
-    return { sample, fields: receipt === undefined ? fields : { ...fields, receipt } };
+    return {
+      sample,
+      fields: { ...fields, ...(causes && viewCauses(causes, operation, nameOf)), ...(receipt && { receipt }) },
+    };
   });
+}
+
+function viewCauses(
+  { waitMs, bytes, deletedKeys, awaited }: SlowCauses,
+  operation: SlowSample['operation'],
+  nameOf: (id: string) => string,
+): Partial<SlowRequest> {
+  return {
+    waitMs: rounded(waitMs),
+    bytes,
+    ...(awaited && { slowestReplica: { name: nameOf(awaited.replica), latencyMs: rounded(awaited.ms) } }),
+    ...(operation === 'scan' && { deletedKeys }),
+  };
 }
 
 function withSamples({ members }: CollectedActivity) {

@@ -9,6 +9,7 @@ const keyspacesPerMember = 8;
 export function viewTraffic({ atMs, topology, members }: CollectedActivity): ClusterActivity {
   const cluster = new TrafficSum();
   const keyspaces = new Map(topology.state.keyspaces.map(({ id, name }) => [id, { name, sum: new TrafficSum() }]));
+  const waits = new Tally();
   let refusedPerSecond = 0;
   for (const member of members) {
     if (member.state !== 'reported') continue;
@@ -18,6 +19,11 @@ export function viewTraffic({ atMs, topology, members }: CollectedActivity): Clu
       cluster.add(counts, report);
       keyspaces.get(counts.keyspaceId)?.sum.add(counts, report);
     }
+    for (const counts of report.latency?.refused ?? []) {
+      cluster.addRefused(counts);
+      keyspaces.get(counts.keyspaceId)?.sum.addRefused(counts);
+    }
+    if (report.latency !== undefined) waits.add(report.latency.waits);
   }
   const byKeyspace = Array.from(keyspaces.values(), ({ name, sum }) => ({ name, ...sum.view() }));
   const behind = findCatchingUp(members);
@@ -25,6 +31,7 @@ export function viewTraffic({ atMs, topology, members }: CollectedActivity): Clu
     atMs,
     ...cluster.view(),
     refusedPerSecond: rounded(refusedPerSecond),
+    ...viewWaits(waits),
     keyspaces: byKeyspace.sort((a, b) => b.total.perSecond - a.total.perSecond),
     members: members.map((member) => {
       if (member.state !== 'reported') return member;
@@ -45,8 +52,14 @@ export function rounded(value: number): number {
   return Math.round(value * 1000) / 1000;
 }
 
+/** Members of release 0.6.0 do not measure waits. */
+export function viewWaits(waits: Tally): { readonly waitP99Ms?: number } {
+  const waitP99Ms = waits.percentileMs(0.99);
+  return waitP99Ms === undefined ? {} : { waitP99Ms };
+}
+
 function viewMember(report: ActivityReport, nameOf: (keyspaceId: number) => string | undefined): MemberFigures {
-  const { release, uptimeMs, storedBytes, disk, hints, repairDebtMs, work, process } = report;
+  const { release, uptimeMs, storedBytes, disk, hints, repairDebtMs, work, process, latency } = report;
   const all = new TrafficSum();
   const keyspaces = new Map<string, Rates>();
   for (const counts of report.traffic) {
@@ -54,6 +67,13 @@ function viewMember(report: ActivityReport, nameOf: (keyspaceId: number) => stri
     const name = nameOf(counts.keyspaceId);
     if (name !== undefined) keyspaces.set(name, (keyspaces.get(name) ?? new Rates()).add(counts, report));
   }
+  for (const counts of latency?.refused ?? []) {
+    all.addRefused(counts);
+    const name = nameOf(counts.keyspaceId);
+    if (name !== undefined) keyspaces.set(name, (keyspaces.get(name) ?? new Rates()).addRefused(counts));
+  }
+  const waits = new Tally();
+  if (latency !== undefined) waits.add(latency.waits);
   const byKeyspace = Array.from(keyspaces, ([name, rates]) => ({ name, ...rates.view() }));
   const rate = (count: number): number => rounded(perSecond(count, report));
   return {
@@ -63,6 +83,7 @@ function viewMember(report: ActivityReport, nameOf: (keyspaceId: number) => stri
     ...(disk !== undefined && { disk }),
     ...all.view(),
     refusedPerSecond: rate(work.refusals),
+    ...viewWaits(waits),
     keyspaces: byKeyspace.sort((a, b) => b.perSecond - a.perSecond).slice(0, keyspacesPerMember),
     storage: {
       replicaReadsPerSecond: rate(work.replicaReads),
@@ -95,6 +116,12 @@ class Rates {
     return this;
   }
 
+  /** Requests that waited and were then refused count in the latency, but not in the rates. */
+  addRefused(counts: TrafficCounts): this {
+    this.#tally.add(counts);
+    return this;
+  }
+
   view(): Traffic {
     const [p50Ms, p99Ms] = [this.#tally.percentileMs(0.5), this.#tally.percentileMs(0.99)];
     return {
@@ -113,6 +140,11 @@ class TrafficSum {
   add(counts: TrafficCounts, report: ActivityReport): void {
     this.#total.add(counts, report);
     this.#operations[counts.operation].add(counts, report);
+  }
+
+  addRefused(counts: TrafficCounts): void {
+    this.#total.addRefused(counts);
+    this.#operations[counts.operation].addRefused(counts);
   }
 
   view(): { readonly total: Traffic; readonly operations: TrafficByOperation } {

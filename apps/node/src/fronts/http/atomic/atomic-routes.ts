@@ -16,6 +16,7 @@ import { changeFailed, deadlineText, type NameOf, outcomeHeaders, readFailure } 
 import { checkAtomicHeaders, parseTtl } from '../keys/key-request.ts';
 import type { KeyRoutesDependencies } from '../keys/key-routes.ts';
 import { enter, readAdmittedBody } from '../request/admission.ts';
+import { arrivalOf } from '../request/arrival.ts';
 import { operationIn } from '../request/idempotency-key.ts';
 import { quote, readParameters } from '../request/parameters.ts';
 import { keyspaceOf } from '../request/request-target.ts';
@@ -77,7 +78,13 @@ async function readBody(env: HttpBindings, dependencies: KeyRoutesDependencies):
   // A read has a body too, so it enters like a change. Its keys are admitted once they are known.
   const share = await enter(env, entrance, 'atomic-change', keyspace, maxValueBytes);
   const bytes = await readAdmittedBody(incoming, entrance, share, keyspace, maxValueBytes);
-  const options = { keyspace, timeoutMs, traceparent: traceparentOf(incoming), tenant: share.tenant };
+  const options = {
+    keyspace,
+    timeoutMs,
+    traceparent: traceparentOf(incoming),
+    tenant: share.tenant,
+    arrivedAt: arrivalOf(incoming),
+  };
   return { entrance, options, bytes, share };
 }
 

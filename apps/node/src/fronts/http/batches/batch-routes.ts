@@ -9,6 +9,7 @@ import { Problem } from '../../../base/problem-details.ts';
 import { checkBatchHeaders } from '../keys/key-request.ts';
 import type { KeyRoutesDependencies } from '../keys/key-routes.ts';
 import { enter, readAdmittedBody } from '../request/admission.ts';
+import { arrivalOf } from '../request/arrival.ts';
 import { readParameters } from '../request/parameters.ts';
 import { keyspaceOf } from '../request/request-target.ts';
 import { traceparentOf } from '../request/traces.ts';
@@ -46,7 +47,15 @@ export function addBatchRoutes(app: Hono<{ Bindings: HttpBindings }>, dependenci
     if (operations.some(({ type }) => type === 'get')) entrance.admission.scanToo(share);
     const grow = (more: number): void => entrance.admission.grow(share, more);
     const traceparent = traceparentOf(incoming);
-    const options = { keyspace, timeoutMs, traceparent, tenant: share.tenant, answerBytes: maxValueBytes, grow };
+    const options = {
+      keyspace,
+      timeoutMs,
+      traceparent,
+      tenant: share.tenant,
+      arrivedAt: arrivalOf(incoming),
+      answerBytes: maxValueBytes,
+      grow,
+    };
     const run = new BatchRun({ entrance, caller: callerOf(incoming), nameOf, problemOf }, options);
     const headers = { 'content-type': 'application/json', 'cache-control': 'no-cache' };
     return new Response(resultsBody(await run.all(operations)), { headers });

@@ -19,6 +19,8 @@ export interface BatchOptions {
   readonly timeoutMs: number;
   readonly traceparent: string | undefined;
   readonly tenant?: GetRequest['tenant'];
+  /** The latency of each operation counts from the arrival of the batch. */
+  readonly arrivedAt?: GetRequest['arrivedAt'];
   /** No further get starts once the values that were read have this many bytes. */
   readonly answerBytes: number;
   /** Reserves memory beyond `answerBytes`, for gets that had already started. @throws RequestError BUSY */
@@ -91,10 +93,10 @@ export class BatchRun {
   }
 
   async #run(operation: BatchOperation): Promise<Success> {
-    const { keyspace, traceparent, tenant } = this.#options;
+    const { keyspace, traceparent, tenant, arrivedAt } = this.#options;
     const key = readKeyForm(operation.key, operation.encoding);
     const { level, sloppy } = operation;
-    const placed = { keyspace, key, level, sloppy, timeoutMs: this.#remainingMs(), traceparent, tenant };
+    const placed = { keyspace, key, level, sloppy, timeoutMs: this.#remainingMs(), traceparent, tenant, arrivedAt };
     if (operation.type === 'get') return this.#get({ ...placed, r: operation.r });
     const { entrance, caller, nameOf } = this.#dependencies;
     const context = operation.context === undefined ? undefined : readContext(operation.context);

@@ -18,6 +18,8 @@ import { traceparentOf } from '../request/traces.ts';
 export interface KeyRequest extends RequestOptions {
   /** Set when the request is admitted. */
   tenant: RequestOptions['tenant'];
+  /** Set when the body has been read. */
+  arrivedAt: RequestOptions['arrivedAt'];
   /** Undefined in a write, and for the keyspace's default. */
   readonly r: number | undefined;
   /** Undefined in a read, and for the keyspace's default. */
@@ -110,7 +112,19 @@ function readTarget(
   const sloppy = booleanOf(parameters, 'sloppy');
   const timeoutMs = timeoutOf(parameters);
   const traceparent = traceparentOf(incoming);
-  const request = { keyspace, key, r, w, level, context, sloppy, timeoutMs, traceparent, tenant: undefined };
+  const request = {
+    keyspace,
+    key,
+    r,
+    w,
+    level,
+    context,
+    sloppy,
+    timeoutMs,
+    traceparent,
+    tenant: undefined,
+    arrivedAt: undefined,
+  };
   return { request, parameters };
 }
 

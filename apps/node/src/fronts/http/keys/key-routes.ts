@@ -6,6 +6,7 @@ import type { Hono } from 'hono';
 import { describeRoute } from 'hono-openapi';
 import { type Answer, toResponse } from '../../../base/http-answer.ts';
 import { enter, type EntranceDependencies, readAdmittedBody } from '../request/admission.ts';
+import { arrivalOf } from '../request/arrival.ts';
 import { operationIn } from '../request/idempotency-key.ts';
 import { isKnownToClient, readCondition, refuseCondition } from './conditions.ts';
 import { changeHeaders, type NameOf, readAnswer, writtenHeaders } from './key-answers.ts';
@@ -42,6 +43,7 @@ export function keyHandlers(dependencies: KeyRoutesDependencies): KeyHandlers {
       const entrance = dependencies.entrance();
       const share = await enter(env, entrance, 'get', request.keyspace);
       request.tenant = share.tenant;
+      request.arrivedAt = arrivalOf(env.incoming);
       const result = await new Promise<GetResult>((resolve, reject) =>
         entrance.get(callerOf(env.incoming), request, resolve, reject),
       );
@@ -61,6 +63,7 @@ export function keyHandlers(dependencies: KeyRoutesDependencies): KeyHandlers {
       const { mode, condition } = readWriteMode(incoming, entrance, request);
       const value = await readAdmittedBody(incoming, entrance, share, request.keyspace, maxValueBytes);
       request.tenant = share.tenant;
+      request.arrivedAt = arrivalOf(env.incoming);
       const contentType = storedContentType(incoming.headers['content-type']);
       const to = { type: 'put', value, contentType, ttlMs } as const;
       return await write(entrance, incoming, { request, mode, condition, to });
@@ -73,6 +76,7 @@ export function keyHandlers(dependencies: KeyRoutesDependencies): KeyHandlers {
       const share = await enter(env, entrance, 'delete', request.keyspace);
       const { mode, condition } = readWriteMode(incoming, entrance, request);
       request.tenant = share.tenant;
+      request.arrivedAt = arrivalOf(env.incoming);
       return await write(entrance, incoming, { request, mode, condition, to: { type: 'delete' } });
     },
   };
@@ -105,7 +109,7 @@ export function addKeyRoutes(app: Hono<{ Bindings: HttpBindings }>, dependencies
     const { tenant } = await enter(context.env, entrance, 'change', request.keyspace);
     const [condition, operation] = [readCondition(incoming), operationIn(incoming)];
     const to = { type: 'add', by, min, max, ...(ttlMs !== undefined && { ttlMs }) } as const;
-    const change: ChangeRequest = { ...request, to, condition, operation, tenant };
+    const change: ChangeRequest = { ...request, to, condition, operation, tenant, arrivedAt: arrivalOf(incoming) };
     const result = await new Promise<ChangeResult>((resolve, reject) =>
       entrance.change(callerOf(incoming), change, resolve, reject),
     );

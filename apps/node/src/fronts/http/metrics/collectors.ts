@@ -1,5 +1,6 @@
 /** The metrics that do not come from the status of the member: refusals, the certificate, the last backup, request durations and keyspaces. */
 import { durationBoundsMs, type Durations, type KeyspaceTotals } from '@kv/cluster-node';
+import type { Histogram, Waits } from '@kv/cluster-node/internal';
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { LastBackup } from '../../../backups/last-backup.ts';
 import type { ClientCredential, ExpiryWatch } from '../../../security/expiry-watch.ts';
@@ -76,21 +77,45 @@ export function addBackupMetric(registry: Registry, backup: MeasuredBackup): voi
   });
 }
 
-const durationName = 'kv_request_duration_seconds';
-const durationHelp = 'Time that requests coordinated here took, by operation and outcome.';
 const bounds = [...durationBoundsMs.map((ms) => String(ms / 1000)), '+Inf'];
 
+export function describeDurations(durations: Durations, waits?: Waits): string {
+  const byOperation = Object.entries(waits ?? {});
+  const answered = Object.values(durations).map((each) => labelled(each, each.operation, each.outcome));
+  const refused = byOperation.map(([operation, each]) => labelled(each.refused, operation, 'refused'));
+  const waited = byOperation.map(([operation, { all }]) => labelled(all, operation));
+  return [
+    describeHistogram(
+      'kv_request_duration_seconds',
+      'Time from the arrival of requests here to their answer, by operation and outcome.',
+      [...answered, ...refused],
+    ),
+    describeHistogram(
+      'kv_request_wait_seconds',
+      'The part of that time before the requests started, by operation.',
+      waited,
+    ),
+  ].join('\n');
+}
+
+interface Series extends Histogram {
+  readonly labels: string;
+}
+
+function labelled({ counts, sumMs }: Histogram, operation: string, outcome?: string): Series {
+  return { counts, sumMs, labels: `operation="${operation}"${outcome === undefined ? '' : `,outcome="${outcome}"`}` };
+}
+
 /** Formats the histogram itself: that of prom-client takes only single observations, and allocates for each. */
-export function describeDurations(durations: Durations): string {
-  const lines = [`# HELP ${durationName} ${durationHelp}`, `# TYPE ${durationName} histogram`];
-  for (const { operation, outcome, counts, sumMs } of Object.values(durations)) {
-    const labels = `operation="${operation}",outcome="${outcome}"`;
+function describeHistogram(name: string, help: string, series: readonly Series[]): string {
+  const lines = [`# HELP ${name} ${help}`, `# TYPE ${name} histogram`];
+  for (const { labels, counts, sumMs } of series) {
     let count = 0;
     for (const [bucket, bound] of bounds.entries()) {
       count += counts[bucket] ?? 0;
-      lines.push(`${durationName}_bucket{${labels},le="${bound}"} ${count}`);
+      lines.push(`${name}_bucket{${labels},le="${bound}"} ${count}`);
     }
-    lines.push(`${durationName}_sum{${labels}} ${sumMs / 1000}`, `${durationName}_count{${labels}} ${count}`);
+    lines.push(`${name}_sum{${labels}} ${sumMs / 1000}`, `${name}_count{${labels}} ${count}`);
   }
   return `${lines.join('\n')}\n`;
 }

@@ -1,6 +1,7 @@
 /** `GET /metrics`. */
 import type { HttpBindings } from '@hono/node-server';
 import type { Durations, KeyspaceTotals, NodeStatus } from '@kv/cluster-node';
+import type { Waits } from '@kv/cluster-node/internal';
 import type { Hono } from 'hono';
 import { describeRoute } from 'hono-openapi';
 import type { MeasuredBackup, MeasuredGate } from './collectors.ts';
@@ -10,6 +11,7 @@ export interface MetricsDependencies {
   readonly status: () => NodeStatus | undefined;
   /** Undefined while there is no member. */
   readonly durations?: () => Durations | undefined;
+  readonly waits?: () => Waits | undefined;
   readonly keyspaceTotals?: () => readonly KeyspaceTotals[] | undefined;
   /** Connections of peers and clients that are open. */
   readonly connections: () => number;
@@ -22,7 +24,7 @@ export interface MetricsDependencies {
 
 export function addMetricsRoute(
   app: Hono<{ Bindings: HttpBindings }>,
-  { status, durations, keyspaceTotals, connections, closings, gate, lastBackup }: MetricsDependencies,
+  { status, durations, waits, keyspaceTotals, connections, closings, gate, lastBackup }: MetricsDependencies,
 ): void {
   const metrics = new NodeMetrics(gate, closings, lastBackup);
   app.get(
@@ -33,7 +35,7 @@ export function addMetricsRoute(
       responses: { 200: { description: 'Text.', content: { 'text/plain': { schema: { type: 'string' } } } } },
     }),
     async (context) => {
-      const text = await metrics.render(status(), connections(), durations?.(), keyspaceTotals?.());
+      const text = await metrics.render(status(), connections(), durations?.(), keyspaceTotals?.(), waits?.());
       return context.body(text, 200, { 'content-type': metrics.contentType });
     },
   );

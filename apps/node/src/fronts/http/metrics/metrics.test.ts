@@ -40,6 +40,7 @@ beforeAll(async () => {
     1,
     member.durations,
     member.traffic.totals(),
+    member.traffic.waits,
   );
 });
 afterAll(() => cluster.close());

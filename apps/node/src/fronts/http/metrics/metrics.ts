@@ -1,5 +1,6 @@
 /** Exposes the member's status as Prometheus metrics. The values are read at each scrape. */
 import { countedBy, type Durations, type KeyspaceTotals, type NodeStatus } from '@kv/cluster-node';
+import type { Waits } from '@kv/cluster-node/internal';
 import { collectDefaultMetrics, Counter, Gauge, Registry } from 'prom-client';
 import {
   addBackupMetric,
@@ -207,18 +208,19 @@ export class NodeMetrics {
     for (const named of Object.values(storageSeconds)) this.#add(named, true);
   }
 
-  /** `status`, `durations` and `keyspaces` are undefined while there is no member. */
+  /** `status`, `durations`, `keyspaces` and `waits` are undefined while there is no member. */
   async render(
     status: NodeStatus | undefined,
     connections: number,
     durations?: Durations,
     keyspaces?: readonly KeyspaceTotals[],
+    waits?: Waits,
   ): Promise<string> {
     this.#connections.set(connections);
     this.#ready.set(status?.ready === true ? 1 : 0);
     if (status !== undefined) this.#record(status);
     const text = await this.#registry.metrics();
-    return [text, durations && describeDurations(durations), keyspaces && describeKeyspaces(keyspaces)]
+    return [text, durations && describeDurations(durations, waits), keyspaces && describeKeyspaces(keyspaces)]
       .filter(Boolean)
       .join('\n');
   }

@@ -9,6 +9,7 @@ import { Problem } from '../../../base/problem-details.ts';
 import { keyForm, valueForm } from '../keys/json-forms.ts';
 import { contextText, deadlineText, type NameOf, readFailure } from '../keys/key-answers.ts';
 import { enter, type EntranceDependencies } from '../request/admission.ts';
+import { arrivalOf } from '../request/arrival.ts';
 import { booleanOf, encodingOf, levelOf, readParameters, replicasOf } from '../request/parameters.ts';
 import { keyParameter, keyspaceOf } from '../request/request-target.ts';
 import { traceparentOf } from '../request/traces.ts';
@@ -26,7 +27,12 @@ export function addScanRoutes(app: Hono<{ Bindings: HttpBindings }>, dependencie
     const entrance = dependencies.entrance();
     const share = await enter(context.env, entrance, 'scan', request.keyspace);
     const result = await new Promise<ScanResult>((resolve, reject) =>
-      entrance.scan(callerOf(incoming), { tenant: share.tenant, ...request }, resolve, reject),
+      entrance.scan(
+        callerOf(incoming),
+        { tenant: share.tenant, arrivedAt: arrivalOf(incoming), ...request },
+        resolve,
+        reject,
+      ),
     );
     const headers = { 'content-type': 'application/json', 'cache-control': 'no-cache' };
     // JSON can be six times as long as its values. It waits for a slow client outside the heap.
