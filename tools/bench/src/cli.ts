@@ -7,6 +7,7 @@ import { UsageError } from './command-line.ts';
 import { elasticSuite } from './elastic/elastic-suite.ts';
 import { eventSuites } from './elastic/event-suites.ts';
 import { growthSuite } from './growth/growth-suite.ts';
+import { latencySuite } from './latency/latency-suite.ts';
 import { overloadSuite } from './overload/overload-suite.ts';
 import { alignColumns } from './report/formatting.ts';
 import { scrubSuite } from './scrub/scrub-suite.ts';
@@ -17,6 +18,7 @@ import { sustainedSuite } from './sustained/sustained-suite.ts';
 
 const suites: readonly AnySuite[] = [
   clusterSuite,
+  latencySuite,
   overloadSuite,
   growthSuite,
   sustainedSuite,

@@ -6,6 +6,7 @@ import { makeClusterTable } from './cluster/report/figures-table.ts';
 import { findWorkload } from './cluster/workloads/all-workloads.ts';
 import { plotElastic } from './elastic/elastic-plot.ts';
 import { type ElasticReport, makeElasticTables } from './elastic/elastic-report.ts';
+import { type LatencyReport, makeLatencyTable, plotLatency } from './latency/latency-report.ts';
 import { makeOverloadTable, type OverloadReport, plotOverload } from './overload/overload-report.ts';
 import { makeStorageTable } from './storage/report/figures-table.ts';
 import { plotRatios } from './storage/report/plot-ratios.ts';
@@ -24,7 +25,12 @@ function writeTable(file: string, table: string, name = 'benchmark'): void {
 
 const [, , file] = process.argv;
 if (file === undefined) throw new Error('name the report: figures.js REPORT.json');
-const report = JSON.parse(readFileSync(file, 'utf8')) as ClusterReport | ElasticReport | OverloadReport | StorageReport;
+const report = JSON.parse(readFileSync(file, 'utf8')) as
+  | ClusterReport
+  | ElasticReport
+  | LatencyReport
+  | OverloadReport
+  | StorageReport;
 if (report.quick) throw new Error('the figures of a quick run say nothing about speed');
 if (report.suite === 'cluster') {
   for (const [name, isCold] of Object.entries({ cold: true, benchmark: false })) {
@@ -35,6 +41,12 @@ if (report.suite === 'cluster') {
   const plot = '![Throughput and p99 over time](elastic.svg)';
   writeTable('tools/bench/README.md', `${plot}\n\n${makeElasticTables(report)}`, 'elastic');
   writeFileSync(join(root, 'tools/bench/elastic.svg'), plotElastic(report.rounds, report.versions));
+} else if (report.suite === 'latency') {
+  const plot = '![Latency by percentile, beside etcd and Redis](latency.svg)';
+  const rows = report.rows.filter(({ system }) => system !== 'baseline');
+  const versions = Object.fromEntries(Object.entries(report.versions).filter(([name]) => name !== 'baseline'));
+  writeTable('tools/bench/README.md', `${plot}\n\n${makeLatencyTable({ ...report, rows, versions })}`, 'latency');
+  writeFileSync(join(root, 'tools/bench/latency.svg'), plotLatency(rows, report.perSecond));
 } else if (report.suite === 'overload') {
   const plot = '![Successes against offered load, and against callers](overload.svg)';
   writeTable('tools/bench/README.md', `${plot}\n\n${makeOverloadTable(report)}`, 'overload');
@@ -43,5 +55,5 @@ if (report.suite === 'cluster') {
   writeTable('packages/lsm-storage/docs/speed.md', makeStorageTable(report));
   writeFileSync(join(root, 'packages/lsm-storage/docs/benchmark.svg'), plotRatios(report.ratios));
 } else {
-  throw new Error(`${file} is no report of the bench cluster, elastic, overload or storage`);
+  throw new Error(`${file} is no report of the bench cluster, elastic, latency, overload or storage`);
 }

@@ -1,6 +1,6 @@
-/** All tests that run a suite of the bench. CI runs those of `cluster`, and the soak runs the others. */
+/** All tests that run a suite of the bench. CI runs those of `cluster` and `latency`, and the soak runs the others. */
 // @module-tag thorough
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -9,11 +9,14 @@ import { type CampaignListener, type CampaignRequest, runCampaign } from './clus
 import { findWorkload } from './cluster/workloads/all-workloads.ts';
 import { describeSizeResult } from './growth/growth-report.ts';
 import { runGrowth, type SizeResult } from './growth/growth-run.ts';
+import { latencySuite } from './latency/latency-suite.ts';
 import { withFolder } from './measurement/directory.ts';
+import { Progress } from './progress.ts';
 import { runSpace } from './space/space-run.ts';
 import type { EngineName as StorageEngine } from './storage/engines/bench-engine.ts';
 import { runCampaign as runStorage } from './storage/run/campaign.ts';
 import { findWorkload as findStorageWorkload } from './storage/workloads/all-workloads.ts';
+import type { Context } from './suite.ts';
 import { runSustained } from './sustained/sustained-run.ts';
 
 const { signal } = new AbortController();
@@ -88,6 +91,23 @@ describe('the suite cluster', () => {
     await expect(runCampaign(asked, listener, interrupted.signal)).rejects.toThrow('aborted');
     expect(tables).toEqual([100]);
   });
+});
+
+it('the suite latency measures what it can, names the rest, and draws its plot', async () => {
+  vi.stubEnv('PATH', '/nowhere');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const plot = join(data, 'plot.svg');
+  const argv = ['--quick', '--engine', 'ours,redis', '--condition', 'pauses,backup', '--data', data, '--plot', plot];
+  const context = { progress: new Progress(undefined, say), signal } as Context;
+  const { rows, failures } = await latencySuite.measure(latencySuite.commandLine.parse(argv)!, context);
+  expect(readFileSync(plot, 'utf8')).toContain('<polyline class="ours"');
+  rmSync(plot);
+  expect(rows).toMatchObject([{ system: 'ours', condition: 'pauses' }]);
+  expect(Math.min(rows[0]!.get.calls, rows[0]!.put.calls)).toBeGreaterThan(0);
+  expect(failures).toEqual([
+    'redis is not installed: apt-get install redis-server',
+    'ours, backup: the slow disk needs Linux and cc: apt-get install gcc',
+  ]);
 });
 
 describe('the suite storage', { tags: 'soak' }, () => {

@@ -194,6 +194,7 @@ const longTests = [
   // Nodes that come and go without being killed: no call may fail.
   'tools/bench elastic --quick --event join --values 50000 --rate 1000',
   'tools/bench collections --quick',
+  'tools/bench latency --quick',
   'tools/bench overload --quick',
   'test-e2e centres',
   'test-e2e autoscaling',

@@ -17,12 +17,12 @@ interface CommandReport extends RowsOptions, Comparisons {
   readonly targets: readonly TargetResult[];
 }
 
-const unbundled = fileURLToPath(new URL('../../../../apps/cli/dist/kv.cjs', import.meta.url));
+export const unbundledCommand: string = fileURLToPath(new URL('../../../../apps/cli/dist/kv.cjs', import.meta.url));
 export const commandOption: Option<string> = option(
   '--kv FILE',
   'the command, such as dist/cli/kv.cjs of npm run pack',
   path,
-  unbundled,
+  unbundledCommand,
 );
 
 export const commandSuite: Suite<CommandArguments, CommandReport> = {

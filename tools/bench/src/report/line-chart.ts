@@ -13,6 +13,9 @@ export interface Chart {
   readonly width: number;
   readonly height: number;
   readonly panels: readonly Panel[];
+  /** Ascending values that fix an axis of all panels. Default: each panel's axis runs from 0 to its own maximum. */
+  readonly ticksX?: readonly number[];
+  readonly ticksY?: readonly number[];
   readonly formatX: (x: number) => string;
   readonly formatY: (y: number) => string;
 }
@@ -41,13 +44,15 @@ const style = `
   .mark { stroke-width: 1; stroke-dasharray: 3 3; }
   .shared { stroke: #8b949e; }
   .note { font-size: 11px; }
+  .redis { stroke: #2da44e; }
+  .strong { stroke: #2f81f7; stroke-dasharray: 5 4; }
   .ours { stroke: #2f81f7; }`;
 
 export function drawChart(chart: Chart): string {
   const { title, columns, panels } = chart;
   const [across, down] = [margin.left + chart.width + margin.right, chart.height + margin.between];
-  const legend = Object.entries(chart.legend).map(([engine, label], index) => {
-    const x = margin.left + 300 * index;
+  const legend = Object.entries(chart.legend).map(([engine, label], index, all) => {
+    const x = margin.left + (all.length > 2 ? 130 : 300) * index;
     return `<polyline class="${engine}" points="${x},44 ${x + 20},44"/><text x="${x + 26}" y="48">${label}</text>`;
   });
   const [width, height] = [columns * across, margin.top + Math.ceil(panels.length / columns) * down - 30];
@@ -71,15 +76,20 @@ export function drawChart(chart: Chart): string {
 
 function drawPanel(chart: Chart, { label, lines, marks = [] }: Panel, left: number, top: number): string[] {
   const all = lines.flatMap(({ points }) => points);
-  const maxX = axisEnd([...all.map((point) => point[0]), ...marks.map((mark) => mark.x)]);
-  const maxY = axisEnd(all.map((point) => point[1]));
-  const x = (value: number): number => Math.round(left + (value / maxX) * chart.width);
-  const y = (value: number): number => Math.round(top + (1 - value / maxY) * chart.height);
-  const axes = [0, 0.5, 1].flatMap((share) => [
-    `<line class="grid" x1="${x(0)}" x2="${x(maxX)}" y1="${y(share * maxY)}" y2="${y(share * maxY)}"/>`,
-    `<text x="${x(0) - 8}" y="${y(share * maxY) + 4}" text-anchor="end">${chart.formatY(share * maxY)}</text>`,
-    `<text x="${x(share * maxX)}" y="${y(0) + 18}" text-anchor="middle">${chart.formatX(share * maxX)}</text>`,
-  ]);
+  const ticksX = chart.ticksX ?? ticksFromZero([...all.map((point) => point[0]), ...marks.map((mark) => mark.x)]);
+  const ticksY = chart.ticksY ?? ticksFromZero(all.map((point) => point[1]));
+  const x = (value: number): number => Math.round(left + shareOf(ticksX, value) * chart.width);
+  const y = (value: number): number => Math.round(top + (1 - shareOf(ticksY, value)) * chart.height);
+  const bottom = top + chart.height;
+  const axes = [
+    ...ticksY.flatMap((tick) => [
+      `<line class="grid" x1="${left}" x2="${left + chart.width}" y1="${y(tick)}" y2="${y(tick)}"/>`,
+      `<text x="${left - 8}" y="${y(tick) + 4}" text-anchor="end">${chart.formatY(tick)}</text>`,
+    ]),
+    ...ticksX.map(
+      (tick) => `<text x="${x(tick)}" y="${bottom + 18}" text-anchor="middle">${chart.formatX(tick)}</text>`,
+    ),
+  ];
   const drawn = lines.map(({ engine, points }) => {
     const places = points.map((point) => `${x(point[0])},${y(point[1])}`);
     return `<polyline class="${engine}" points="${places.join(' ')}"/>`;
@@ -87,11 +97,21 @@ function drawPanel(chart: Chart, { label, lines, marks = [] }: Panel, left: numb
   const marked = marks.flatMap((mark) => {
     const at = x(mark.x);
     return [
-      `<polyline class="mark ${mark.engine ?? 'shared'}" points="${at},${top} ${at},${y(0)}"/>`,
+      `<polyline class="mark ${mark.engine ?? 'shared'}" points="${at},${top} ${at},${bottom}"/>`,
       `<text class="note" transform="translate(${at - 4} ${top + 2}) rotate(-90)" text-anchor="end">${mark.label}</text>`,
     ];
   });
   return [`<text x="${left}" y="${top - 10}" font-weight="600">${label}</text>`, ...axes, ...marked, ...drawn];
+}
+
+function shareOf(ticks: readonly number[], value: number): number {
+  const [first, last] = [Math.min(...ticks), Math.max(...ticks)];
+  return (value - first) / (last - first);
+}
+
+function ticksFromZero(values: readonly number[]): number[] {
+  const end = axisEnd(values);
+  return [0, end / 2, end];
 }
 
 /** Returns the first round number that no value exceeds. */

@@ -11,6 +11,8 @@ export interface Rate {
   readonly startsAt?: number;
   /** The least time between two wakes of the generator. Default 1. */
   readonly tickMs?: number;
+  /** Ends the run before its time. */
+  readonly until?: AbortSignal;
   /** Makes the run reject. */
   readonly signal?: AbortSignal;
 }
@@ -31,7 +33,7 @@ export interface RateOutcome {
  * @returns when all have ended
  */
 export async function runAtRate(
-  { perSecond, seconds, mostUnderWay, startsAt = performance.now(), tickMs = 1, signal }: Rate,
+  { perSecond, seconds, mostUnderWay, startsAt = performance.now(), tickMs = 1, until, signal }: Rate,
   latency: Pick<Histogram, 'record'>,
   operate: (dueAt: number) => Promise<unknown>,
 ): Promise<RateOutcome> {
@@ -49,7 +51,7 @@ export async function runAtRate(
     }, end);
   };
   let [elapsed, next, leftOut] = [0, 0, 0];
-  while (elapsed < seconds) {
+  while (elapsed < seconds && until?.aborted !== true) {
     await setTimeout(Math.max(tickMs, perSecond * tickMsPerRate, startsAt - performance.now()));
     signal?.throwIfAborted();
     elapsed = (performance.now() - startsAt) / 1000;

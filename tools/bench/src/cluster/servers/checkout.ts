@@ -7,6 +7,12 @@ import { path, UsageError } from '../../command-line.ts';
 
 export const nodeProgram = (checkout: string): string => join(checkout, 'apps/node/dist/main.js');
 
+/** The script of `kv`: the one that `npm run pack` has bundled, or else that of the build. */
+export function commandProgram(checkout: string): string {
+  const bundled = join(checkout, 'dist/cli/kv.cjs');
+  return existsSync(bundled) ? bundled : join(checkout, 'apps/cli/dist/kv.cjs');
+}
+
 export function builtCheckout(text: string, flag: string): string {
   if (existsSync(nodeProgram(text))) return path(text, flag);
   throw new UsageError(`${flag} takes a built checkout, but there is no ${nodeProgram(text)}`);
