@@ -50,7 +50,10 @@ export class KeptLog {
     return { nowMs, segments: (await this.#known(id, copies.log.segments(id))).segments };
   }
 
-  /** @throws Problem NOT_FOUND */
+  /**
+   * A segment passes no scheduler: the log must leave a saturated node as fast as its writes arrive.
+   * @throws Problem NOT_FOUND
+   */
   async read(id: string, name: string): Promise<FileRead> {
     const path = join(this.#folder, id, name);
     const found = /^\d{10,}\.log$/.test(name) ? await stat(path).catch(() => undefined) : undefined;

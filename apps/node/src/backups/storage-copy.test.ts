@@ -1,6 +1,8 @@
+import { createHash } from 'node:crypto';
 import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { StorageCopy } from './storage-copy.ts';
 
@@ -10,7 +12,10 @@ let copy: StorageCopy;
 let begun: Promise<unknown>;
 /** The storage finishes a copy only after this. */
 let flushed: Promise<unknown>;
+/** The steps that wait for the node's scheduler. */
+let scheduled: (() => void)[];
 beforeEach(async () => {
+  scheduled = [];
   data = await mkdtemp(join(tmpdir(), 'kv-storage-copy-'));
   begun = Promise.resolve();
   flushed = Promise.resolve();
@@ -26,6 +31,7 @@ beforeEach(async () => {
   const copies = {
     hold: () => Promise.resolve(),
     release: () => true,
+    inBackground: (step: () => unknown) => new Promise<void>((run) => scheduled.push(run)).then(step),
     make: (name: string) => ({ decided: Promise.resolve(), complete: make(name) }),
   };
   copy = new StorageCopy(data, () => copies as never);
@@ -65,6 +71,19 @@ it('removes a copy that is still being made when it is complete, and lets the ne
   await copy.make('two');
   await vi.waitFor(async () => expect(await folders()).toEqual(['kv-backup-two']));
   expect(await copy.list('two')).toMatchObject({ files: [{ name: 'run' }] });
+});
+
+it('sends a piece of a file only when the scheduler allows it', async () => {
+  await copy.hold('one');
+  await copy.make('one');
+  await copy.list('one');
+  const sent = vi.fn();
+  const sending = buffer(copy.read('one', 'run').pieces).then(sent);
+  await vi.waitUntil(() => scheduled.length > 0);
+  expect(sent).not.toHaveBeenCalled();
+  scheduled[0]?.();
+  await sending;
+  expect(sent).toHaveBeenCalledWith(Buffer.concat([Buffer.from('abc'), createHash('sha256').update('abc').digest()]));
 });
 
 it('holds writes only once for a backup, and not for another than the prepared one', async () => {

@@ -148,7 +148,7 @@ export class StorageCopy {
   read(id: string, name: string): FileRead {
     const file = this.#copyOf(id).files?.find((each) => each.name === name);
     if (file === undefined) throw new Problem('NOT_FOUND', `backup ${id} has no file ${JSON.stringify(name)}`);
-    return readWithDigest(join(this.#pathOf(id), file.name), file.bytes);
+    return readWithDigest(join(this.#pathOf(id), file.name), file.bytes, (step) => this.#copies().inBackground(step));
   }
 
   /** A copy that is still being made is removed as soon as it is complete. */
@@ -197,15 +197,17 @@ export class StorageCopy {
 
 const digestBytes = 32;
 
-/** Streams the file, followed by its SHA-256. */
-export function readWithDigest(path: string, bytes: number): FileRead {
-  return { bytes: bytes + digestBytes, pieces: withDigest(path) };
+type Schedule = (step: () => unknown) => unknown;
+
+/** Streams the file, followed by its SHA-256. @param schedule runs the work for each piece; default: at once */
+export function readWithDigest(path: string, bytes: number, schedule: Schedule = (step) => step()): FileRead {
+  return { bytes: bytes + digestBytes, pieces: withDigest(path, schedule) };
 }
 
-async function* withDigest(path: string): AsyncGenerator<Uint8Array, undefined> {
+async function* withDigest(path: string, schedule: Schedule): AsyncGenerator<Uint8Array, undefined> {
   const hash = createHash('sha256');
   for await (const piece of createReadStream(path, { highWaterMark: 256 * 1024 }) as AsyncIterable<Buffer>) {
-    hash.update(piece);
+    await schedule(() => hash.update(piece));
     yield piece;
   }
   yield hash.digest();

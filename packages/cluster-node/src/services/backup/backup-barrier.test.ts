@@ -1,4 +1,5 @@
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { Scheduler } from '../../base/scheduler.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 
@@ -48,6 +49,34 @@ it('a backup releases the writes when its time is over, and says so', async () =
   await cluster.elapse(1000);
   expect(answered).toHaveLength(4);
   expect(member.node?.copies.release()).toBe(false);
+  await cluster.close();
+});
+
+it('a backup verifies files in steps of the scheduler, but its hold on writes waits for none', async () => {
+  const cluster = await TestCluster.start({ turn, members: 1, keyspaces: [] });
+  await cluster.elapse(1000);
+  const [member] = cluster.members as [TestMember];
+  const { copies } = member.node!;
+  await cluster.put(member, 'key', 'value');
+  let allow = (): void => undefined;
+  const allowed = new Promise<void>((resolve) => (allow = resolve));
+  const run = vi.spyOn(Scheduler.prototype, 'run').mockImplementation((_, step) => allowed.then(step));
+  onTestFinished(() => run.mockRestore());
+  await copies.hold(60_000);
+  const { decided, complete } = copies.make('copy');
+  await decided;
+  expect(copies.release()).toBe(true);
+  // The manifest of these tests cannot be copied, but the flush before that leaves a run.
+  const flushed = complete.catch(() => undefined);
+  await cluster.elapse(1000);
+  await flushed;
+  const verified = vi.fn();
+  void copies.verify().then(verified);
+  await cluster.elapse(1000);
+  expect(verified).not.toHaveBeenCalled();
+  allow();
+  await cluster.elapse(1000);
+  expect(verified).toHaveBeenCalledWith([]);
   await cluster.close();
 });
 

@@ -10,7 +10,7 @@ import type { Timer } from '../../base/ports.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { Refused } from '../../coordinator/request/request-driver.ts';
 
-interface BackupBarrierParts extends Uses<'engine' | 'failures' | 'hlc' | 'timers'> {
+interface BackupBarrierParts extends Uses<'engine' | 'failures' | 'hlc' | 'ready' | 'scheduler' | 'timers'> {
   readonly clocks: MemberClocks;
 }
 
@@ -92,7 +92,7 @@ export class BackupBarrier {
       return isCovered ? running.result : running.result.then(() => this.verify(skip));
     }
     const result = engine
-      .verify({ bytesPerSecond: verifiedBytesPerSecond, skip })
+      .verify({ bytesPerSecond: verifiedBytesPerSecond, skip, beforeStep: () => this.inBackground(() => undefined) })
       .then(({ damage }) => {
         for (const error of damage) failures.readFailed(error);
         return damage.map(({ message }) => message);
@@ -100,6 +100,17 @@ export class BackupBarrier {
       .finally(() => (this.#verifying = undefined));
     this.#verifying = { skip, result };
     return result;
+  }
+
+  /**
+   * Runs a short step of reading a checkpoint as background work. Never use it while writes are held. It ranks with
+   * recovery, because maintenance gets only a step a second beside a long repair, and the checkpoint keeps disk space in
+   * use. The result never settles if the member stops first.
+   */
+  async inBackground<Result>(step: () => Result): Promise<Result> {
+    const { ready, scheduler } = this.#parts;
+    // The scheduler drops the steps of a member that may not serve yet.
+    return ready() ? scheduler.run('recovery', step) : step();
   }
 
   /**

@@ -4,14 +4,22 @@
  */
 
 export class ReadsUnderWay {
-  /** Resolves when `stop` is called, to wake reads that wait for something else. */
-  readonly stopping: Promise<void>;
-  #stop: () => void = () => undefined;
+  /** Wakes the reads that wait for something else. */
+  readonly #wakers = new Set<() => void>();
+  #isStopping = false;
   #count = 0;
   #ended: () => void = () => undefined;
 
-  constructor() {
-    this.stopping = new Promise((resolve) => (this.#stop = resolve));
+  /**
+   * Waits for a promise, or until `stop` is called. `Promise.race` with one lasting promise would keep some memory for
+   * every wait.
+   */
+  untilStopping(awaited: Promise<void>): Promise<void> {
+    return new Promise((wake, reject) => {
+      if (this.#isStopping) wake();
+      this.#wakers.add(wake);
+      void awaited.then(wake, reject).then(() => this.#wakers.delete(wake));
+    });
   }
 
   /** Runs a read and counts it until it settles. */
@@ -27,7 +35,8 @@ export class ReadsUnderWay {
 
   /** Signals the reads to stop, and resolves when none is left. No read may start afterwards. */
   async stop(): Promise<void> {
-    this.#stop();
+    this.#isStopping = true;
+    for (const wake of this.#wakers) wake();
     if (this.#count > 0) await new Promise<void>((resolve) => (this.#ended = resolve));
   }
 }

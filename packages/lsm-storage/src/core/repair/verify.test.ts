@@ -1,8 +1,8 @@
-import { describe, expect, it } from 'vitest';
-import type { CrashableFileSystem } from '../../contract/index.ts';
+import { describe, expect, it, vi } from 'vitest';
+import { CrashableFileSystem } from '../../contract/index.ts';
 import { closedStore, damage, filesOf, FILLED_OPTIONS, filledStore } from '../../testing/filled-store.ts';
 import { ManualClock } from '../../testing/manual-clock.ts';
-import { codeOf, contentsOf, isSettled, openOn } from '../../testing/store.ts';
+import { bytes, codeOf, contentsOf, isSettled, openOn } from '../../testing/store.ts';
 import { wrapFileSystem } from '../../testing/wrapped-file-system.ts';
 import { StorageError } from '../base/errors.ts';
 import type { VerifyReport } from './verify.ts';
@@ -133,6 +133,30 @@ describe('verify', () => {
     expect(time).toBe(start);
     expect(await codeOf(() => engine.verify({ bytesPerSecond: -1 }))).toBe('INVALID_ARGUMENT');
     await engine.close();
+  });
+
+  it('takes a step for each read and for each block of a run', async () => {
+    const disk = new CrashableFileSystem();
+    const engine = await openOn(disk);
+    await engine.batch(
+      Array.from({ length: 2000 }, (_, n) => ({ type: 'put', key: bytes(`key-${n}`), value: bytes('v'.repeat(100)) })),
+    );
+    await engine.flush();
+    let [reads, steps] = [0, 0];
+    disk.observe(({ operation }) => void (operation === 'read' && reads++));
+    await engine.verify({ beforeStep: async () => void steps++ });
+    expect(steps).toBeGreaterThan(reads + 10);
+    await engine.close();
+  });
+
+  it('waits for its next step, but closing does not', async () => {
+    const { engine } = await filledStore();
+    const beforeStep = vi.fn(() => new Promise<void>(() => undefined));
+    const verifying = codeOf(() => engine.verify({ beforeStep }));
+    await vi.waitUntil(() => beforeStep.mock.calls.length > 0);
+    expect(await isSettled(verifying)).toBe(false);
+    await engine.close();
+    expect([await verifying, beforeStep.mock.calls.length]).toEqual(['CLOSED', 1]);
   });
 
   it('does not hold up closing while it pauses', async () => {

@@ -4,7 +4,7 @@
  * can still replace the data.
  */
 
-import { checkedNumber, checkOptions } from '../base/check-arguments.ts';
+import { checkCallback, checkedNumber, checkOptions } from '../base/check-arguments.ts';
 import { CorruptionError, StorageError } from '../base/errors.ts';
 import type { CommitLog, Segment } from '../commit-log/commit-log.ts';
 import { readSegment } from '../commit-log/segment-reader.ts';
@@ -25,6 +25,11 @@ export interface VerifyOptions {
   readonly bytesPerSecond?: number;
   /** The names of runs and value files that `verify` does not read. */
   readonly skip?: ReadonlySet<string>;
+  /**
+   * Called before each read is checked, and between the blocks of a run. The work continues when the result resolves,
+   * so a scheduler can let requests go first. Closing the store does not wait for it.
+   */
+  readonly beforeStep?: () => Promise<void>;
 }
 
 export interface VerifyReport {
@@ -51,8 +56,8 @@ export interface VerifyDependencies extends Pick<StoragePorts, 'fileSystem' | 'c
 const BYTES_PER_SECOND = 64 * 1024 * 1024;
 
 /**
- * Runs `read` on the current version, unaffected by later writes. Its `pace` applies the rate limit, and throws at once
- * when the store closes. Closing waits until `read` has ended.
+ * Runs `read` on the current version, unaffected by later writes. Its `pace` applies the rate limit and `beforeStep`,
+ * and throws at once when the store closes. Closing waits until `read` has ended.
  */
 export function readAtPace<T>(
   { store, clock, underWay, assertOpen }: VerifyDependencies,
@@ -63,13 +68,15 @@ export function readAtPace<T>(
     checkOptions(options);
     const rate = checkedNumber('bytesPerSecond', options.bytesPerSecond ?? BYTES_PER_SECOND);
     if (rate < 0) throw new StorageError('INVALID_ARGUMENT', `bytesPerSecond must be at least 0, got ${rate}`);
-    const pause = (milliseconds: number): Promise<void> => Promise.race([clock.pause(milliseconds), underWay.stopping]);
-    const pace = pacer(rate, { now: () => clock.now(), pause });
+    const { beforeStep } = options;
+    checkCallback('beforeStep', beforeStep);
+    const pace = pacer(rate, { now: () => clock.now(), pause: (ms) => underWay.untilStopping(clock.pause(ms)) });
     const version = store.current;
     version.retain();
     try {
       return await read(version, async (bytes) => {
         await pace(bytes);
+        if (beforeStep) await underWay.untilStopping(beforeStep());
         assertOpen();
       });
     } finally {

@@ -5,6 +5,7 @@
 
 import { compareBytes } from '../base/bytes.ts';
 import { CorruptionError } from '../base/errors.ts';
+import type { Pace } from '../io/pacer.ts';
 import type { AddedRun, RunDescription, RunPage } from '../ports/manifest.ts';
 import { RunPagesWriter } from './run-pages.ts';
 import type { RunScanner } from './run-scanner.ts';
@@ -20,7 +21,11 @@ export async function describeRun(scanner: RunScanner): Promise<AddedRun> {
  * Like {@link describeRun}, but emits the pages one by one. Checks the whole file, and throws a `CorruptionError` on
  * damage.
  */
-export async function examineRun(scanner: RunScanner, emit: (page: RunPage) => void): Promise<RunDescription> {
+export async function examineRun(
+  scanner: RunScanner,
+  emit: (page: RunPage) => void,
+  pace?: Pace,
+): Promise<RunDescription> {
   const { footer, file } = scanner;
   const pages = new RunPagesWriter(emit);
   const summary = new RunSummary();
@@ -38,6 +43,8 @@ export async function examineRun(scanner: RunScanner, emit: (page: RunPage) => v
       pages.addKey(entry.key);
     }
     pages.addBlock(previousKey, entries.keyAt(0), pointer);
+    // One read holds thousands of entries, which are too many to check without a break.
+    await pace?.(0);
   }
   pages.finish();
   for (const range of scanner.ranges) summary.addRange(range);

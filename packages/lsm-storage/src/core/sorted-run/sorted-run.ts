@@ -153,7 +153,7 @@ export class SortedRun {
   async verify(pace?: Pace): Promise<void> {
     const checksums: number[] = [];
     const scanner = await RunScanner.over(this.#file, this.#use.codec, pace);
-    const found = await examineRun(scanner, (page) => checksums.push(this.#checksumOf(page, checksums.length)));
+    const found = await examineRun(scanner, (page) => checksums.push(this.#checksumOf(page, checksums.length)), pace);
     const pages = checksums.length;
     const { manifest } = this.#use;
     const { number: run } = this.description;
