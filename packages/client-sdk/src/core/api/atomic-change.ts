@@ -9,7 +9,7 @@ import { KvError } from '../values/errors.ts';
 import { encodeKey, type Key, keyText, ownKey } from '../values/key.ts';
 import type { KeyspaceValues, MaybePromise } from '../values/keyspace-values.ts';
 import { checkOptions } from '../values/option-names.ts';
-import { type CallOptions, checkedTtl, type SetOptions, ttlUntil } from '../values/options.ts';
+import { type CallOptions, checkedTtl, expiresAtMs, type SetOptions } from '../values/options.ts';
 import type { EncodedValue } from '../values/value.ts';
 import type { PreparedCalls } from './calls.ts';
 
@@ -49,8 +49,7 @@ export class AtomicChange<Input = unknown> {
   set(key: Key, value: Input, options: AtomicSetOptions = {}): this {
     return this.#add(key, () => {
       checkOptions(options, ['ttlMs', 'expiresAt', 'contentType']);
-      const { expiresAt: deadline } = options;
-      if (deadline !== undefined) ttlUntil(deadline, options, 0);
+      const deadline = expiresAtMs(options);
       const ttlMs = options.ttlMs === undefined ? undefined : checkedTtl(options.ttlMs);
       const put = ({ contentType, bytes }: EncodedValue): AtomicWrite => ({
         type: 'put',

@@ -28,7 +28,14 @@ import { asKvError, atCaller, KvError, type Outcome } from '../values/errors.ts'
 import { encodeKey, type Key, ownKey } from '../values/key.ts';
 import { KeyspaceValues, type MaybePromise, type StoredValue } from '../values/keyspace-values.ts';
 import { checkFunction, checkOptions, optionNames } from '../values/option-names.ts';
-import type { CallOptions, DeleteOptions, ReadOptions, SetOptions } from '../values/options.ts';
+import {
+  type CallOptions,
+  type DeleteOptions,
+  expiresAtMs,
+  isDate,
+  type ReadOptions,
+  type SetOptions,
+} from '../values/options.ts';
 import type { WriteResult } from '../values/receipt.ts';
 import type { SiblingsEntry } from '../values/siblings.ts';
 import type { EncodedValue } from '../values/value.ts';
@@ -336,10 +343,12 @@ export class Keyspace<Value = unknown, Input = Value> {
     options: SetOptions,
   ): () => Promise<WriteResult> {
     return this.#calls.write('set', { key, options }, (bytes) => {
+      // The caller may change its Date while the write waits.
+      const own = isDate(options.expiresAt) ? { ...options, expiresAt: expiresAtMs(options) } : options;
       const taken = encode(options.contentType);
       return taken instanceof Promise
-        ? taken.then((encoded) => writing(bytes, encoded, options))
-        : writing(bytes, taken, options);
+        ? taken.then((encoded) => writing(bytes, encoded, own))
+        : writing(bytes, taken, own);
     });
   }
 

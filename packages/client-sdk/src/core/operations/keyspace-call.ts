@@ -18,7 +18,7 @@ import { hex } from '../transport/client-hello.ts';
 import type { ClientPorts } from '../transport/ports.ts';
 import { conditionOf, refuseCondition } from '../values/conditions.ts';
 import { KvError } from '../values/errors.ts';
-import { type CallOptions, checkedTtl, type ReadOptions, type SetOptions, ttlUntil } from '../values/options.ts';
+import { type CallOptions, checkedTtl, expiresAtMs, type ReadOptions, type SetOptions } from '../values/options.ts';
 import type { WriteResult } from '../values/receipt.ts';
 import { checkSiblingOptions, contextBytes } from '../values/siblings.ts';
 import type { EncodedValue } from '../values/value.ts';
@@ -44,9 +44,14 @@ const maxReplicaLagMs = 15 * 60_000;
 const maxFunctionMs = 2000;
 /** Ends a request whose new timestamp would break the call order. The caller never sees it. */
 const stampOutOfOrder = new Error();
+/** March 1973. Every time up to the year 5138 is below it if it is given in seconds. */
+const earliestPlausibleMs = 1e11;
+const expiresAtInSeconds =
+  'a write has an expiresAt before 1974, so it removes the value of its key at once. The cause is probably a time in ' +
+  'seconds: expiresAt counts milliseconds since 1970. Multiply it by 1000, or give a duration as ttlMs.';
 
 export interface KeyspaceCallDependencies {
-  readonly ports: Pick<ClientPorts, 'clock' | 'timers' | 'random' | 'dateOffsetMs'>;
+  readonly ports: Pick<ClientPorts, 'clock' | 'timers' | 'random' | 'dateOffsetMs' | 'warn'>;
   readonly clock: WriteTime;
   readonly updates: KeyQueues;
   readonly seeker: Pick<KeyspaceSeeker, 'idOf' | 'seek'>;
@@ -294,17 +299,23 @@ export class KeyspaceCall {
 
   /** The time to live is explicit, so that every attempt has the same deadline even if the keyspace's default changes. */
   #withExpiry({ contentType, bytes, deadline }: EncodedValue, options: SetOptions, route: Route): EncodedValue {
-    const expiresAt = this.#deadlineAt(options.expiresAt);
-    const ttlMs =
-      expiresAt === undefined
-        ? checkedTtl(options.ttlMs ?? route.ttlMs)
-        : ttlUntil(expiresAt, options, this.#dependencies.clock.stamp().ms);
-    return { contentType, bytes, deadline: expiresAt ?? deadline, ttlMs };
+    const expiresAt = expiresAtMs(options);
+    if (expiresAt === undefined)
+      return { contentType, bytes, deadline, ttlMs: checkedTtl(options.ttlMs ?? route.ttlMs) };
+    const shifted = this.#deadlineAt(expiresAt);
+    // Nodes of 0.1.0 use the time to live in place of the deadline.
+    const ttlMs = Math.max(1, shifted - this.#dependencies.clock.stamp().ms);
+    return { contentType, bytes, deadline: shifted, ttlMs };
   }
 
-  #deadlineAt(expiresAt: number | undefined): number | undefined {
-    const offsetMs = expiresAt && this.#dependencies.ports.dateOffsetMs?.();
-    return offsetMs ? expiresAt + offsetMs : expiresAt;
+  #deadlineAt(expiresAt: number): number {
+    const { clock, ports } = this.#dependencies;
+    const deadline = expiresAt + (ports.dateOffsetMs?.() ?? 0);
+    // A test may have set its date to 1970.
+    if (expiresAt < earliestPlausibleMs && deadline <= clock.stamp().ms) {
+      ports.warn?.('KV_EXPIRES_AT_SECONDS', expiresAtInSeconds);
+    }
+    return deadline;
   }
 
   #runInOrder<Result>(request: Request<Result>, groups: OrderTerms['groups']): Promise<Result> {

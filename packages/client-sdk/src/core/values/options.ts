@@ -50,8 +50,8 @@ export interface SetOptions extends WriteOptions, Conditions {
   readonly contentType?: string | undefined;
   /** How long the value lives, in milliseconds from now; 0: for ever. Default: the keyspace's. */
   readonly ttlMs?: number | undefined;
-  /** In place of `ttlMs`: the time at which the value expires, in milliseconds since 1970. */
-  readonly expiresAt?: number | undefined;
+  /** In place of `ttlMs`: the time at which the value expires, as a Date or in milliseconds since 1970. */
+  readonly expiresAt?: number | Date | undefined;
 }
 
 /** The limit of `setTimeout`. */
@@ -72,12 +72,16 @@ export function checkedTtl(ttlMs: number): number {
   throw new KvError('INVALID_TTL', `a time to live is 1 to 2^48-1 ms, or 0 for ever, got ${ttlMs}`);
 }
 
-/**
- * Returns the time to live that is left until `expiresAt`. Nodes of 0.1.0 use it in place of the deadline.
- * @throws KvError INVALID_TTL
- */
-export function ttlUntil(expiresAt: number, { ttlMs }: SetOptions, nowMs: number): number {
+/** Returns `expiresAt` in milliseconds since 1970. @throws KvError INVALID_TTL */
+export function expiresAtMs({ expiresAt, ttlMs }: SetOptions): number | undefined {
+  if (expiresAt === undefined) return undefined;
   if (ttlMs !== undefined) throw new KvError('INVALID_TTL', 'a write has ttlMs or expiresAt, got both');
-  if (Number.isInteger(expiresAt) && expiresAt > 0 && expiresAt < 2 ** 48) return Math.max(1, expiresAt - nowMs);
-  throw new KvError('INVALID_TTL', `expiresAt is 1 to 2^48-1 ms since 1970, got ${expiresAt}`);
+  const ms = isDate(expiresAt) ? expiresAt.getTime() : expiresAt;
+  if (Number.isInteger(ms) && ms > 0 && ms < 2 ** 48) return ms;
+  throw new KvError('INVALID_TTL', `expiresAt is 1 to 2^48-1 ms since 1970, or such a Date, got ${String(expiresAt)}`);
+}
+
+/** `instanceof` misses the dates of another realm, such as those of Jest, and of faked timers. */
+export function isDate(value: unknown): value is Date {
+  return typeof value === 'object' && Object.prototype.toString.call(value) === '[object Date]';
 }
