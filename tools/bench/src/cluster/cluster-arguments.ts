@@ -14,7 +14,8 @@ import {
 } from '../command-line.ts';
 import { documentBytes } from '../measurement/documents.ts';
 import { type EngineName, engineNames } from './engines.ts';
-import { type CampaignRequest, coldBudgets } from './run/campaign.ts';
+import type { CampaignRequest } from './run/campaign.ts';
+import { coldBudgets } from './run/cold-data.ts';
 import { planTables } from './run/plan.ts';
 import { usualMemoryBudgetMib } from './servers/servers.ts';
 import { workloads } from './workloads/all-workloads.ts';
@@ -46,7 +47,7 @@ const options = {
   rounds: option('--rounds N', 'how often everything is measured', integer(99), 3, 1),
   memoryBudgetMib: option(
     '--memory-budget MIB',
-    `of each of our nodes, and the cache of MongoDB; cold data is ${coldBudgets} times as large`,
+    `of each of our nodes, and the cache of MongoDB; cold data is ${coldBudgets} times as large, and our budget then shrinks by its compression`,
     memoryBudget,
     usualMemoryBudgetMib,
   ),

@@ -160,24 +160,17 @@ export function describeConclusion(report: Found): string[] {
 const describeCount = ({ length }: readonly Round[]): string =>
   length === 1 ? 'one round' : `medians of ${length} rounds`;
 
-/** The tables of the manual: our phases, and the figures of the targets beside those of the baseline. */
+/** The table of the manual: the phases of this checkout. */
 export function makeElasticTables(report: ElasticReport): string {
-  const { rounds, targets, versions, platform, startedAt } = report;
+  const { rounds, versions, platform, startedAt } = report;
   const [first] = rounds.ours;
   if (first === undefined) throw new Error('the report has no round of this checkout');
-  const [phasesHead = [], ...phaseRows] = tabulate(rounds.ours);
-  const measured = engineNames.filter((engine) => rounds[engine].length > 0);
-  const counts = measured.map((engine) => `${versions[engine]}: ${describeCount(rounds[engine])}`);
+  const [head = [], ...rows] = tabulate(rounds.ours);
   return [
     describeConditions(report, first),
     '',
-    ...markdownTable(phasesHead, phaseRows),
+    ...markdownTable(head, rows),
     '',
-    ...markdownTable(
-      ['', ...measured.map((engine) => versions[engine] ?? engine)],
-      targets.map((target) => [target.name, ...measured.map((engine) => show(target[engine]))]),
-    ),
-    '',
-    `${counts.join('; ')}. Measured on ${startedAt.slice(0, 10)}. ${describeMachine(platform)}.`,
+    `${versions.ours}: ${describeCount(rounds.ours)}. Measured on ${startedAt.slice(0, 10)}. ${describeMachine(platform)}.`,
   ].join('\n');
 }

@@ -58,7 +58,9 @@ describe('a report', () => {
   it('states the sizes and the disk reads in the table of cold data', () => {
     const report = makeReport(facts, { samples: [sample('get-cold', 'ours', 100)], failures: [] });
     const table = makeClusterTable(report, true);
-    expect(table).toContain('2,560 MiB before compression, with a memory budget or cache of 256 MiB');
+    expect(table).toMatch(
+      /2,560 MiB, or 4\d\d MiB after compression. Our memory budget is 4\d MiB, .* MongoDB 256 MiB/,
+    );
     expect(table).toMatch(/our disk reads \|\n.*\n\| `get-cold` .* 1\.25 \|/);
   });
 
@@ -74,7 +76,8 @@ describe('a report', () => {
     const samples = [sample('put', 'ours', 200), sample('get-cold', 'ours', 100)];
     const table = describeTable(makeReport(facts, { samples, failures: [] }), { valueBytes: 100, cold: true });
     expect(table).toEqual([
-      '\nvalues of 100 B, 10 × 256 MiB of them, 1 ms for each read of the disk',
+      '\nvalues of 100 B, 1 ms for each read of the disk',
+      expect.stringMatching(/^Each node holds 2,560 MiB, or .* after compression/),
       expect.stringMatching(/disk reads\/op$/),
       expect.stringMatching(/^get-cold +ours .* 1\.25$/),
     ]);

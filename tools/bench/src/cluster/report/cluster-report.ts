@@ -43,7 +43,7 @@ export interface ClusterReport {
   readonly seconds: number;
   readonly platform: Platform;
   readonly versions: Readonly<Partial<Record<EngineName, string>>>;
-  /** The memory budget of each of our nodes, and the cache of each member of MongoDB. */
+  /** The cache of each member of MongoDB, and the memory budget of each of our nodes except in cold workloads. */
   readonly memoryBudgetMib: number;
   readonly rows: readonly ClusterRow[];
   readonly ratios: readonly ClusterRatio[];

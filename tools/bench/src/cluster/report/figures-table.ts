@@ -1,9 +1,9 @@
 /** The report as a Markdown table for the manual. */
 import { readDelayMs } from '../../measurement/slow-disk.ts';
 import { describeMachine } from '../../report/describe.ts';
-import { formatDuration, formatMiB, formatNumber, formatSize, markdownTable } from '../../report/formatting.ts';
+import { formatDuration, formatNumber, formatSize, markdownTable } from '../../report/formatting.ts';
 import { peerNames } from '../engines.ts';
-import { coldBudgets } from '../run/campaign.ts';
+import { describeColdData } from '../run/cold-data.ts';
 import type { ClusterReport, ClusterRow } from './cluster-report.ts';
 
 /** The conditions of the run, and a row for each of our workloads with the peers beside it. */
@@ -25,11 +25,8 @@ export function makeClusterTable(report: ClusterReport, isCold = false): string 
   };
   const programs = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
   const head = ['workload', 'values', 'ours', ...peers, 'our p99', 'our CPU time'];
-  const coldData =
-    `Each node holds ${formatMiB(coldBudgets * memoryBudgetMib * 2 ** 20)} before compression, ` +
-    `with a memory budget or cache of ${memoryBudgetMib} MiB. A disk read takes ${readDelayMs} ms.`;
   return [
-    ...(isCold ? [coldData] : []),
+    ...(isCold ? [`${describeColdData(memoryBudgetMib)} A disk read takes ${readDelayMs} ms.`] : []),
     `Operations per second, medians of ${ours[0]?.rounds} rounds on ${startedAt.slice(0, 10)}.`,
     '',
     ...markdownTable(isCold ? [...head, 'our disk reads'] : head, ours.map(cellsOf)),

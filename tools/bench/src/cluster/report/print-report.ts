@@ -3,7 +3,7 @@ import { readDelayMs } from '../../measurement/slow-disk.ts';
 import { describeFailures, describeOptions, describeSize } from '../../report/describe.ts';
 import { formatDuration, formatNumber, formatSize } from '../../report/formatting.ts';
 import { describeTargets } from '../../report/targets.ts';
-import { coldBudgets } from '../run/campaign.ts';
+import { describeColdData } from '../run/cold-data.ts';
 import type { Table } from '../run/plan.ts';
 import { findWorkload } from '../workloads/all-workloads.ts';
 import type { ClusterReport, ClusterRow } from './cluster-report.ts';
@@ -11,9 +11,9 @@ import type { ClusterTarget } from './cluster-targets.ts';
 
 export function describeTable(report: ClusterReport, { valueBytes, cold }: Table): string[] {
   const rows = report.rows.filter(({ workload }) => (findWorkload(workload).cold === true) === cold);
-  const data = `, ${coldBudgets} × ${report.memoryBudgetMib} MiB of them, ${readDelayMs} ms for each read of the disk`;
   return [
-    `\nvalues of ${formatSize(valueBytes)}${cold ? data : ''}`,
+    `\nvalues of ${formatSize(valueBytes)}${cold ? `, ${readDelayMs} ms for each read of the disk` : ''}`,
+    ...(cold ? [describeColdData(report.memoryBudgetMib)] : []),
     ...describeSize(rows, valueBytes, cold ? [...head, 'disk reads/op'] : head, (row) => describeRow(row, report)),
   ];
 }

@@ -7,6 +7,7 @@ import type { Failure as FailureOf, Sample as SampleOf } from '../../report/samp
 import { runChild } from '../../run/run-child.ts';
 import type { EngineName } from '../engines.ts';
 import { withServers } from '../servers/with-servers.ts';
+import { coldDataFor } from './cold-data.ts';
 import type { Effort, Job, JobMessage, Measurement, System } from './job.ts';
 import { type PlanRequest, planTables, type Step, type Table } from './plan.ts';
 
@@ -15,7 +16,7 @@ export type Failure = FailureOf<EngineName>;
 
 export interface CampaignRequest extends PlanRequest {
   readonly effort: Effort;
-  /** The memory budget of each of our nodes, and the cache of each member of MongoDB. */
+  /** The cache of each member of MongoDB, and the memory budget of each of our nodes except in cold workloads. */
   readonly memoryBudgetMib: number;
   /** Where the data goes, in a folder of its own. */
   readonly data: string;
@@ -33,9 +34,6 @@ export interface CampaignListener {
   /** Hears that all rounds of a table are measured. */
   measured(table: Table, soFar: Campaign): void;
 }
-
-/** Cold data is so many times as large as the memory budget. */
-export const coldBudgets = 10;
 
 const clientProcess = new URL('./client-process', import.meta.url);
 
@@ -78,11 +76,13 @@ async function runStep(step: Step & Table, { request, campaign, say, signal }: S
       campaign.samples.push({ workload, engine, valueBytes, round: round + turn * request.rounds, measurement });
     }
   };
-  const { data, profiles, memoryBudgetMib, quick = false } = request;
+  const { data, profiles, quick = false } = request;
   const isOurs = engines.includes('ours');
   // The other systems have less code to compile.
   const runInSeconds = request.effort.runInSeconds / (quick && !isOurs ? 4 : 1);
-  const records = cold ? Math.ceil((coldBudgets * memoryBudgetMib * 2 ** 20) / valueBytes) : request.effort.records;
+  const coldData = cold ? coldDataFor(request.memoryBudgetMib) : undefined;
+  const records = coldData?.documents ?? request.effort.records;
+  const memoryBudgetMib = coldData && isOurs ? coldData.ourBudgetMib : request.memoryBudgetMib;
   const effort = { ...request.effort, runInSeconds, records };
   const profiled = isOurs && profiles ? ['--cpu-prof', `--cpu-prof-dir=${profiles}/client`] : [];
   const drive = ([engine, ...others]: readonly EngineName[], systems: readonly System[]): Promise<string> => {
