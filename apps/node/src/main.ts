@@ -8,10 +8,10 @@ import { keepTicksFast } from './system/keep-ticks-fast.ts';
 await keepTicksFast();
 
 // `import` opens hundreds of modules at once, which exceeds the open file limit on some systems. `require` reads them
-// one by one, and `import` then finds them in the cache.
+// one by one, and `import` then finds them in the cache. But `require` bypasses the loader of Yarn's Plug'n'Play.
 const built = fileURLToPath(new URL('./lifecycle.js', import.meta.url));
 try {
-  if (existsSync(built)) createRequire(built)(built);
+  if (process.versions['pnp'] === undefined && existsSync(built)) createRequire(built)(built);
   const { runProcess } = await import('./lifecycle.ts');
   runProcess(process);
 } catch (error) {

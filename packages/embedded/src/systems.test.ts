@@ -1,6 +1,5 @@
 /** Stores on systems that lack something of Linux. The tests imitate how these systems answer. */
 import fs, { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { type FileHandle, open } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,22 +17,26 @@ afterEach(() => {
   rmSync(parent, { recursive: true });
 });
 
-async function failSyncsOfFolders(code: string): Promise<void> {
+function failSyncsOfFolders(code: string): void {
   const { fsyncSync } = fs;
   const sync = (descriptor: number): void => {
     if (fs.fstatSync(descriptor).isDirectory()) throw Object.assign(new Error(`${code}: fsync`), { code });
     fsyncSync(descriptor);
   };
-  await using handle = await open(parent);
-  vi.spyOn(Object.getPrototypeOf(handle) as FileHandle, 'sync').mockImplementation(async function (this: FileHandle) {
-    sync(this.fd);
+  vi.spyOn(fs, 'fsync').mockImplementation((descriptor, done) => {
+    try {
+      sync(descriptor);
+    } catch (error) {
+      return done(error as Error);
+    }
+    done(null);
   });
   vi.spyOn(fs, 'fsyncSync').mockImplementation(sync);
   syncBuiltinESMExports();
 }
 
 it.each(['EINVAL', 'EPERM'])('opens and backs up a store where the sync of a folder fails with %s', async (code) => {
-  await failSyncsOfFolders(code);
+  failSyncsOfFolders(code);
   await using kv = await openKv({ data: join(parent, 'data') });
   await kv.keyspace().set('key', 'value');
   await kv.backup(join(parent, 'copy'));
@@ -43,7 +46,7 @@ it.each(['EINVAL', 'EPERM'])('opens and backs up a store where the sync of a fol
 
 it('fails a backup if the disk fails the sync of a folder', async () => {
   await using kv = await openKv({ data: join(parent, 'data') });
-  await failSyncsOfFolders('EIO');
+  failSyncsOfFolders('EIO');
   await expect(kv.backup(join(parent, 'copy'))).rejects.toMatchObject({ code: 'BACKUP_FAILED' });
 });
 

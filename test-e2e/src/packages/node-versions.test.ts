@@ -1,15 +1,12 @@
 /** The packed product on the newer LTS lines of Node. All other tests run on the oldest Node that it supports. */
 // @module-tag thorough
-import { execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { cp, mkdtemp, readFile, writeFile } from 'node:fs/promises';
+import { cp, readFile, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { delimiter, join } from 'node:path';
-import { promisify } from 'node:util';
-import { findFreePorts } from '@kv/local-cluster';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { makeTemporaryFolder, type TemporaryFolder } from '../temporary-folder.ts';
 import { PackedPackages } from './packed-packages.ts';
+import { useProduct } from './use-product.ts';
 
 /** Has the installations `node-22`, `node-24` and `node-26`, each with `bin/node`, `bin/npm` and `include/node`. */
 const installations = process.env['KV_NODE_INSTALLATIONS'] ?? '';
@@ -17,29 +14,6 @@ const how = installations ? '' : ' (needs Node 22, 24 and 26 in KV_NODE_INSTALLA
 
 const pathWith = (major: number): string =>
   `${join(installations, `node-${major}/bin`)}${delimiter}${process.env['PATH']}`;
-
-/** Sets the key to its second argument, if there is one, and prints the value. The value is long enough to be compressed. */
-const application = `
-import { connect } from 'kv';
-
-const kv = await connect(process.env.KV_URL);
-const values = kv.keyspace('default');
-if (process.argv[2]) await values.set('key', process.argv[2].repeat(1000));
-console.log(parseInt(process.versions.node), (await values.get('key')).length);
-await kv.close();
-`;
-
-const embeddedApplication = `
-import { openKv } from 'kv/embedded';
-
-for (let opening = 0; opening < 2; opening++) {
-  const kv = await openKv({ data: 'store' });
-  const values = kv.keyspace();
-  await values.set('openings', ((await values.get('openings')) ?? 0) + 1);
-  console.log(String(await values.get('openings')));
-  await kv.close();
-}
-`;
 
 describe.skipIf(!installations)(`kv starts, writes, backs up and restores${how}`, { timeout: 900_000 }, () => {
   let folder: TemporaryFolder;
@@ -57,7 +31,7 @@ describe.skipIf(!installations)(`kv starts, writes, backs up and restores${how}`
 
   it.each([22, 24, 26])('on Node %d with better-sqlite3 13', async (major) => {
     expect(await sqliteVersionIn(project)).toMatch(/^13\./);
-    await useProduct(project, major, packed.environment);
+    await useProduct(project, { ...packed.environment, PATH: pathWith(major) }, { major });
   });
 
   // In CI, open-sqlite.test.ts shows that Node 24 collects none of these objects.
@@ -73,7 +47,8 @@ describe.skipIf(!installations)(`kv starts, writes, backs up and restores${how}`
     });
     expect(await sqliteVersionIn(older)).toMatch(/^12\./);
     // A small young generation makes V8 collect so often that the abort is certain.
-    await useProduct(older, 24, { ...packed.environment, NODE_OPTIONS: '--max-semi-space-size=1' });
+    const environment = { ...packed.environment, PATH: pathWith(24), NODE_OPTIONS: '--max-semi-space-size=1' };
+    await useProduct(older, environment, { major: 24 });
   });
 });
 
@@ -100,38 +75,4 @@ async function headersWithCleanupHook(target: string): Promise<string> {
   expect(changed.match(/CleanupHook/g)).toHaveLength(2);
   await writeFile(path, changed);
   return target;
-}
-
-async function useProduct(project: string, major: number, environment: NodeJS.ProcessEnv): Promise<void> {
-  const cwd = await mkdtemp(join(project, 'run-'));
-  const [port = 0] = await findFreePorts(1);
-  const env = { ...environment, PATH: pathWith(major), KV_URL: `kv://127.0.0.1:${port}` };
-  const kv = join(project, 'node_modules/.bin/kv');
-  const run = async (program: string, ...args: string[]): Promise<string> => {
-    const { stdout, stderr } = await promisify(execFile)(program, args, { cwd, env });
-    // Node prints warnings there, for example about functions that it will remove.
-    expect(stderr).toBe('');
-    return stdout.trim();
-  };
-  await writeFile(join(cwd, 'application.js'), application);
-  await writeFile(join(cwd, 'embedded.js'), embeddedApplication);
-  expect(await run('node', 'embedded.js')).toBe('1\n2');
-
-  const cluster = spawn(kv, ['start', '--nodes', '1', '--port', String(port)], { cwd, env });
-  const ended = once(cluster, 'close');
-  let printed = '';
-  for (const stream of [cluster.stdout, cluster.stderr]) stream.on('data', (part) => (printed += String(part)));
-  try {
-    await vi.waitFor(() => expect(printed).toContain('cluster ready'), { timeout: 120_000, interval: 100 });
-    expect(await run('node', 'application.js', 'a')).toBe(`${major} 1000`);
-    expect(await run(kv, 'backup', '--to', 'backups')).toContain(' is in backups');
-    expect(await run('node', 'application.js', 'bb')).toBe(`${major} 2000`);
-    expect(await run(kv, 'restore', '--from', 'backups', '--keyspace', 'default')).toContain('is restored: 1 values');
-    expect(await run('node', 'application.js')).toBe(`${major} 1000`);
-  } finally {
-    cluster.kill('SIGTERM');
-    await ended;
-  }
-  expect(printed).not.toContain('Warning');
-  expect(cluster.exitCode).toBe(0);
 }

@@ -51,7 +51,9 @@ export class ScriptThread {
   constructor() {
     const { entry, execArgv } = workerProgram();
     const workerData: Progress = { begun: this.#begun, threadId: this.#threadId };
-    this.#worker = new Worker(entry, { workerData, env: {}, execArgv, resourceLimits });
+    // The thread needs no preloaded module, except the loader of Yarn's Plug'n'Play.
+    const env = process.versions['pnp'] === undefined ? {} : { NODE_OPTIONS: process.env['NODE_OPTIONS'] };
+    this.#worker = new Worker(entry, { workerData, env, execArgv, resourceLimits });
     this.#worker.on('message', ({ result, spentMs, isLast }: Finished) => {
       this.#running?.take(result, spentMs);
       if (isLast) this.#running?.finish();

@@ -3,7 +3,8 @@
  * this file, it makes a durable copy instead, which costs space and time.
  */
 
-import { constants, copyFile, link, open, unlink } from 'node:fs/promises';
+import { constants, copyFile, link, unlink } from 'node:fs/promises';
+import { syncFile } from './make-directory.ts';
 
 export async function linkOrCopy(from: string, to: string, makeLink: typeof link = link): Promise<void> {
   try {
@@ -12,8 +13,7 @@ export async function linkOrCopy(from: string, to: string, makeLink: typeof link
     // Systems report missing link support with many codes. Any other obstacle makes the copy fail too.
     await copyFile(from, to, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
     try {
-      const copy = await open(to, 'r+');
-      await copy.sync().finally(() => copy.close());
+      await syncFile(to, 'r+');
     } catch (error) {
       // A leftover file would make the next attempt fail.
       await unlink(to).catch(() => undefined);

@@ -3,8 +3,10 @@
  * `mkdir`, which hangs if the system reports `ENOENT` although the parent exists, as under `/proc`.
  */
 
+import { fsync } from 'node:fs';
 import { mkdir, open, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
+import { promisify } from 'node:util';
 import { fileError, ignoreUnsupported } from './file-errors.ts';
 
 export async function makeDirectory(path: string): Promise<void> {
@@ -41,10 +43,11 @@ export function syncDirectory(path: string): Promise<void> {
   return syncFile(path).catch(ignoreUnsupported);
 }
 
-export async function syncFile(path: string): Promise<void> {
-  const handle = await open(path, 'r');
+export async function syncFile(path: string, flags: 'r' | 'r+' = 'r'): Promise<void> {
+  const handle = await open(path, flags);
   try {
-    await handle.sync();
+    // Under Yarn's Plug'n'Play, `handle.sync` throws "Method not implemented".
+    await promisify(fsync)(handle.fd);
   } finally {
     await handle.close();
   }

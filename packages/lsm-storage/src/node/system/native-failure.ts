@@ -6,11 +6,12 @@ type NativeModule = 'better-sqlite3' | 'zstd-napi';
 
 const BOTH = 'better-sqlite3 zstd-napi';
 
-/** npm 12 and pnpm 10 run only the install scripts that the project allows. */
+/** npm 12, pnpm 10 and Yarn 4 run only the install scripts that the project allows. */
 const RUN_SCRIPTS =
   'run its install script with this version of Node. ' +
   'With npm: npm pkg set --json allowScripts.better-sqlite3=true allowScripts.zstd-napi=true && ' +
-  `npm rebuild --ignore-scripts=false ${BOTH}. With pnpm: pnpm approve-builds && pnpm rebuild ${BOTH}`;
+  `npm rebuild --ignore-scripts=false ${BOTH}. With pnpm: pnpm approve-builds && pnpm rebuild ${BOTH}. ` +
+  'With Yarn: set "built": true for both in dependenciesMeta of package.json, and run yarn install';
 
 /** A rebuild would download the same binary again, and better-sqlite3 13 has its binary in its package. */
 const FOR_OLDER_LIBC: Readonly<Record<NativeModule, string>> = {

@@ -1,7 +1,8 @@
 /** `GET /openapi.json`: the description of the API, generated from the routes that there are. */
 import type { HttpBindings } from '@hono/node-server';
 import type { Hono } from 'hono';
-import { describeRoute, openAPIRouteHandler } from 'hono-openapi';
+import { describeRoute, loadVendor, openAPIRouteHandler } from 'hono-openapi';
+import { z } from 'zod';
 import { problemTypes } from '../../../base/problem-details.ts';
 
 const text = { type: 'string' } as const;
@@ -86,6 +87,8 @@ const problemSchema = {
 } as const;
 
 export function addOpenApiRoute(app: Hono<{ Bindings: HttpBindings }>): void {
+  // The library would import zod itself, which fails under Yarn's Plug'n'Play because it does not declare it.
+  loadVendor('zod', { toJSONSchema: (schema, options) => z.toJSONSchema(schema as z.ZodType, options) as object });
   app.get(
     '/openapi.json',
     describeRoute({
