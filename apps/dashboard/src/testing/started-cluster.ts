@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { startCommand } from '@kv/local-cluster';
+import { startCommand, type StartCommandOptions } from '@kv/local-cluster';
 
 export interface StartedCluster {
   /** The address of the dashboard, as the command printed it. */
@@ -14,14 +14,17 @@ export interface StartedCluster {
   stop(): Promise<void>;
 }
 
-export async function startCluster(nodes = 3): Promise<StartedCluster> {
+export async function startCluster(
+  nodes = 3,
+  more: Pick<StartCommandOptions, 'autoscale'> = {},
+): Promise<StartedCluster> {
   const data = mkdtempSync(join(tmpdir(), 'kv-dashboard-'));
   const problems: string[] = [];
   let interrupt = (): void => undefined;
   let announce = (_url: string): void => undefined;
   const announced = new Promise<string>((resolve) => (announce = resolve));
   const ended = startCommand(
-    { nodes, port: 'free', data },
+    { nodes, port: 'free', data, ...more },
     {
       line: (text) => text.startsWith('dashboard ') && announce(text.replace(/^dashboard +/, '')),
       problem: (text) => problems.push(text),

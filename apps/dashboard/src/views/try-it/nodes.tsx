@@ -4,8 +4,9 @@ import { formatRate, plural } from '../../base/format.ts';
 import { useAction } from '../../base/hooks.ts';
 import type { Member } from '../../cluster/members.ts';
 import { Icon } from '../../parts/icon.tsx';
-import { Badge, Card, Failure } from '../../parts/layout.tsx';
+import { Badge, Card, Failure, Notice } from '../../parts/layout.tsx';
 import { MemberBadge, MemberName } from '../../parts/member.tsx';
+import { quorumWarningOf } from './quorum-warning.ts';
 
 /** Sends the path of a button to the starter. */
 export type Press = (path: string) => Promise<void>;
@@ -24,6 +25,9 @@ export function Nodes({ state: { nodes, isAdding, isScaled }, members, keyspaces
   const isBusy = isAdding || adding.isBusy;
   const staying = members.filter(({ change }) => change !== 'leaving').length;
   const hasSpare = !isScaled && keyspaces.every(({ replicas }) => replicas < staying);
+  // A node that is about to join, or that the others have removed, has no replicas.
+  const owners = nodes.filter((node) => members.some(({ name }) => name === node.name));
+  const warning = keyspaces[0] && quorumWarningOf(owners, keyspaces[0].replicas);
   const add = (
     <button type="button" aria-disabled={isBusy} onClick={() => adding.run(() => press('nodes'))}>
       <Icon name="plus" />
@@ -43,6 +47,11 @@ export function Nodes({ state: { nodes, isAdding, isScaled }, members, keyspaces
             />
           ))}
         </ul>
+        {warning && (
+          <Notice tone={warning.tone}>
+            <strong>{warning.headline}</strong> {warning.advice}
+          </Notice>
+        )}
         <Failure error={adding.error} />
       </div>
     </Card>

@@ -95,7 +95,7 @@ function Load({ load, press }: Pick<TryItState, 'load'> & { readonly press: Pres
         <div class="load">
           <p class="muted">
             One client sends about 200 reads and writes a second to the keyspace{' '}
-            {succeeded > 0 ? <a href={linkTo({ view: 'keys', keyspace })}>{keyspace}</a> : keyspace}. Kill a node or
+            {succeeded > 0 ? <a href={linkTo({ view: 'keys', keyspace })}>{keyspace}</a> : keyspace}. Kill one node or
             hang its disk: requests go on, and hints wait for the node's return. In a cluster that was started with{' '}
             <code>--heal-after 20s</code>, the others restore its replicas.
           </p>

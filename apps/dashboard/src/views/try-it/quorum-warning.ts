@@ -1,0 +1,40 @@
+/**
+ * Warns before a button costs the quorum. It uses the starter's state, which shows a fault at once: the cluster needs
+ * seconds to notice one, and the next click comes sooner.
+ */
+import type { TryItNode } from '../../api/types.ts';
+import { formatNames, plural } from '../../base/format.ts';
+
+export interface QuorumWarning {
+  readonly tone: 'warning' | 'bad';
+  readonly headline: string;
+  readonly advice: string;
+}
+
+/**
+ * @param members the nodes that belong to the cluster
+ * @returns undefined if the quorum survives the next fault
+ */
+export function quorumWarningOf(members: readonly TryItNode[], replicas: number): QuorumWarning | undefined {
+  const faulty = members.filter(({ state, isDiskHung }) => state !== 'running' || isDiskHung === true);
+  const quorum = Math.floor(replicas / 2) + 1;
+  const spare = replicas - quorum - faulty.length;
+  if (spare > 0) return undefined;
+  const rule = `A quorum is ${quorum} of ${plural(replicas, 'replica')}.`;
+  const advice = faulty.length === 0 ? rule : `${rule} First ${formatNames(faulty.map(remedyFor))}.`;
+  // With more nodes than replicas, a key need not be on the faulty ones.
+  const isEveryKey = members.length <= replicas;
+  if (spare === 0) {
+    const headline = isEveryKey
+      ? 'The next fault costs the quorum.'
+      : 'The next fault can cost some keys their quorum.';
+    return { tone: 'warning', headline, advice };
+  }
+  const headline = isEveryKey ? 'The quorum is lost, so requests fail.' : 'Some keys may have lost their quorum.';
+  return { tone: 'bad', headline, advice };
+}
+
+function remedyFor({ name, state }: TryItNode): string {
+  if (state === 'running') return `resume the disk of ${name}`;
+  return state === 'starting' ? `wait for ${name}` : `start ${name}`;
+}
