@@ -11,7 +11,7 @@ rules:
   # It marks each volume with its member. A new pod gets an empty volume if the member of the old one has left.
   # A role cannot match names by a pattern, so volume-policy.yaml narrows this right.
   - { apiGroups: [''], resources: [persistentvolumeclaims], verbs: [list, patch, delete] }
-  # It reports why a pod does not start. Without this right it still scales.
+  # It reports why a pod does not start, and sees which pods wait for a machine. Without this right it still scales.
   - { apiGroups: [''], resources: [pods], verbs: [list] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1

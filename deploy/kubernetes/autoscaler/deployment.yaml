@@ -19,7 +19,7 @@ spec:
       containers:
         - name: autoscaler
           image: kv
-          # A new pod that has not joined after the timeout is withdrawn. Leave enough time to add a machine.
+          # A new pod that has not joined after the timeout is withdrawn. Leave enough time to add a machine, and 45 seconds for the init container.
           args: [scale, statefulset/kv, --timeout, 5m]
           env:
             - { name: KV_URL, value: 'kvs://kv-0.kv.default.svc,kv-1.kv.default.svc,kv-2.kv.default.svc' }

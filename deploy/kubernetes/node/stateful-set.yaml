@@ -40,6 +40,7 @@ spec:
           nodeTaintsPolicy: Honor
           labelSelector: { matchLabels: { app: kv } }
       # The node sees only one invitation: that of its pod, or else the one that the pods of its StatefulSet or all pods share.
+      # An additional pod may have taken the machine of a pod with data. So it waits before its first start: kv scale can withdraw it only until it joins.
       initContainers:
         - name: invitation
           image: kv
@@ -48,7 +49,15 @@ spec:
             - -c
             - |
               for name in "$POD_NAME" "${POD_NAME%-*}" any; do
-                [ -f "/invitations/$name.invitation" ] && exec cp -f "/invitations/$name.invitation" /chosen/invitation
+                [ -f "/invitations/$name.invitation" ] || continue
+                if [ "$name" != "$POD_NAME" ] && [ ! -f /data/.data/store/identity.json ]; then
+                  echo "$POD_NAME is new, and joins in 45 seconds"
+                  # As process 1, the shell would ignore the signal.
+                  trap 'exit 1' TERM
+                  sleep 45 &
+                  wait
+                fi
+                exec cp -f "/invitations/$name.invitation" /chosen/invitation
               done
               echo "the secrets kv-invitations and kv-more-invitations have no invitation for $POD_NAME" >&2
               exit 1
@@ -63,6 +72,7 @@ spec:
           volumeMounts:
             - { name: invitations, mountPath: /invitations, readOnly: true }
             - { name: chosen, mountPath: /chosen }
+            - { name: data, mountPath: /data, readOnly: true }
       containers:
         - name: kv
           image: kv

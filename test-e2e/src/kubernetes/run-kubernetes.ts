@@ -17,7 +17,8 @@ interface Run {
 const invitations = founders.map((pod) => `${pod}.invitation`);
 /** The delays are shorter than the defaults, to keep the run short. */
 const autoscaling = `KV_AUTOSCALE=3..4 KV_AUTOSCALE_OPERATIONS=${operationsPerNode} KV_AUTOSCALE_OUT_AFTER=10s KV_AUTOSCALE_IN_AFTER=15s`;
-const joinTimeout = '30s';
+/** A new pod waits 45 seconds in its init container. */
+const joinTimeout = '90s';
 
 const steps: readonly (readonly [title: string, step: (run: Run) => Promise<void>])[] = [
   ['the nodes are upgraded, and get anti-affinity', upgrade],

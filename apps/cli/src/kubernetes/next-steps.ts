@@ -10,10 +10,12 @@ export interface Pods extends Pick<Place, 'failedAt'> {
   readonly replicas: number;
   /** The numbers of the pods whose volume belongs to a member that has left. */
   readonly left: readonly number[];
-  /** The numbers of the pods that have not joined in time. */
+  /** The numbers of the pods that have not joined in time, or are in the way of a member. */
   readonly stuck?: readonly number[];
   /** The stuck pods that can hold no data of the cluster. */
   readonly withdrawable?: readonly number[];
+  /** The pods that may have a member which the answering node does not know. They stay, even if they are not wanted. */
+  readonly pinned?: readonly number[];
   /** True while it gets no new pods, because one has failed. */
   readonly isPaused?: boolean;
 }
@@ -45,7 +47,8 @@ export function nextSteps(found: readonly Pods[], size: ClusterSize): Step[] {
   if (short.length > 0) return short.map(({ set, needed }) => ({ type: 'start', set, replicas: needed }));
   const { members, wanted, decision } = size.scaling;
   if (decision?.acts !== true) return [];
-  const kept = (zone: Zone): number => (wanted > members ? zone.useful : zone.needed);
+  const kept = ({ useful, needed, pinned = [] }: Zone): number =>
+    Math.max(wanted > members ? useful : needed, ...pinned.map((pod) => pod + 1));
   const spare = zones.filter((zone) => zone.replicas > kept(zone));
   if (spare.length > 0) return spare.map((zone) => ({ type: 'end', set: zone.set, replicas: kept(zone) }));
   const leaver = wantsFewer(size) ? fullest(zones)?.last : undefined;

@@ -1,4 +1,11 @@
-/** Follows the pods of one StatefulSet from poll to poll: it reports those that do not start, and times those that are to join. */
+/**
+ * Follows the pods of one StatefulSet from poll to poll. It reports those that do not start, and finds the newcomers
+ * that are late, or in the way of a member.
+ *
+ * All pods of a StatefulSet have one priority, so a newcomer can take the machine that the pod of a member needs. It
+ * must be withdrawn before it joins, because no member can leave while another one is down. The init container in
+ * deploy/kubernetes/node/stateful-set.yaml delays the join for that.
+ */
 import { formatDuration } from '../terminal/units.ts';
 import type { PodStatus } from './pod-status.ts';
 
@@ -7,22 +14,42 @@ export interface SeenPod {
   readonly pod: number;
   /** `left`: the member that used its volume has left or was removed. */
   readonly role: 'member' | 'newcomer' | 'left';
-  /** `missing`: Kubernetes has no such pod. `unknown`: the pods cannot be listed. */
-  readonly status: PodStatus | 'missing' | 'unknown';
+  /** True if it has a member, and that is not alive. */
+  readonly isDown: boolean;
+  /** `missing`: Kubernetes has no such pod. `forbidden`: the Role does not allow to list pods. `unknown`: listing failed. */
+  readonly status: PodStatus | 'missing' | 'forbidden' | 'unknown';
 }
 
-/**
- * If the pod of a member waits for a machine, a newcomer that waits too could take its place. So the newcomer gets only
- * this time, which is enough for Kubernetes to create its volume.
- */
-const rivalTimeoutMs = 30_000;
+/** The numbers of the newcomers that should be withdrawn. */
+export interface Unwanted {
+  /** They have not joined in time. */
+  readonly late: readonly number[];
+  /** They may hold or take the machine that the pod of a member waits for. */
+  readonly rivals: readonly number[];
+}
+
+interface Newcomer {
+  /** When it was first seen. */
+  readonly since: number;
+  /**
+   * The pods of members that have waited since before it was created. If it got a machine at once, they could not use
+   * that machine, so it is not in their way.
+   */
+  passed: readonly number[];
+  /** True if Kubernetes gave a reason why it does not start, when it was last listed. */
+  hasProblem: boolean;
+}
+
+/** A pod that gets a machine at once joins within this time. */
+const ordinaryStartMs = 120_000;
 
 export class PodWatch {
   readonly #set: string;
   readonly #timeoutMs: number;
   readonly #say: (message: string) => void;
-  /** When each newcomer was first seen. */
-  readonly #since = new Map<number, number>();
+  readonly #newcomers = new Map<number, Newcomer>();
+  /** The pods of members that waited for a machine at the last poll. */
+  #waiting: readonly number[] = [];
   /** The reasons that were reported for each pod. A failing pod alternates between several. */
   readonly #reported = new Map<number, Set<string>>();
 
@@ -33,47 +60,71 @@ export class PodWatch {
     this.#say = say;
   }
 
-  /**
-   * @param pods all that the StatefulSet is to have, in their order
-   * @returns the numbers of the newcomers that have not joined in time
-   */
-  observe(pods: readonly SeenPod[], now: number): number[] {
+  /** @param pods all that the StatefulSet is to have, in their order */
+  observe(pods: readonly SeenPod[], now: number): Unwanted {
     this.forgetFrom(pods.length);
-    const memberWaits = pods.some((each) => each.role === 'member' && stateOf(each) === 'unscheduled');
-    const stuck: number[] = [];
+    const waitedBefore = this.#waiting;
+    const waiting = pods.filter((seen) => this.#waitsForMachine(seen)).map(({ pod }) => pod);
+    this.#waiting = waiting;
+    const late: number[] = [];
+    const rivals: number[] = [];
     for (const seen of pods) {
       const { pod, role, status } = seen;
-      if (typeof status === 'object' && (status.state === 'unscheduled' || status.state === 'failing')) {
-        this.#reportOnce(pod, status.reason, `does not start: ${status.description}`);
-      } else if (role === 'member' && stateOf(seen) === 'running') this.#reported.delete(pod);
+      const hasProblem = typeof status === 'object' && (status.state === 'unscheduled' || status.state === 'failing');
+      if (hasProblem) this.#reportOnce(pod, status.reason, `does not start: ${status.description}`);
+      else if (role === 'member' && stateOf(seen) === 'running') this.#reported.delete(pod);
       if (role !== 'newcomer') {
-        this.#since.delete(pod);
+        this.#newcomers.delete(pod);
         continue;
       }
-      if (!this.#since.has(pod)) this.#since.set(pod, now);
-      const isRival = memberWaits && stateOf(seen) === 'unscheduled';
-      const timeoutMs = isRival ? Math.min(rivalTimeoutMs, this.#timeoutMs) : this.#timeoutMs;
-      if (this.waitedMs(pod, now) < timeoutMs) continue;
-      stuck.push(pod);
-      const danger = isRival ? ', and could take the place of a pod with data' : '';
-      this.#reportOnce(pod, '', `has not joined after ${formatDuration(timeoutMs)}${danger}: ${this.#explain(seen)}`);
+      const newcomer = this.#newcomers.get(pod) ?? { since: now, passed: waitedBefore, hasProblem };
+      this.#newcomers.set(pod, newcomer);
+      if (status !== 'unknown') newcomer.hasProblem = hasProblem;
+      newcomer.passed = hasProblem ? [] : newcomer.passed.filter((member) => waiting.includes(member));
+      const hindered = waiting.find((member) => !newcomer.passed.includes(member));
+      if (hindered !== undefined) {
+        rivals.push(pod);
+        this.#reportOnce(
+          pod,
+          'rival',
+          `has not joined, and may be in the way of ${this.#set}-${hindered}, which has data`,
+        );
+      }
+      if (now - newcomer.since >= this.#timeoutMs) {
+        late.push(pod);
+        this.#reportOnce(
+          pod,
+          'late',
+          `has not joined after ${formatDuration(this.#timeoutMs)}: ${this.#explain(seen)}`,
+        );
+      }
     }
-    return stuck;
+    return { late, rivals };
   }
 
-  /** Returns 0 for a pod that is no newcomer. */
-  waitedMs(pod: number, now: number): number {
-    return now - (this.#since.get(pod) ?? now);
+  /** True for a newcomer whose start does not go as usual, even if it is not late yet. */
+  isTroubled(pod: number, now: number): boolean {
+    const newcomer = this.#newcomers.get(pod);
+    return newcomer !== undefined && (newcomer.hasProblem || now - newcomer.since >= ordinaryStartMs);
   }
 
   /** Forgets the pods from this number on, so that their successors start afresh. */
   forgetFrom(first: number): void {
-    for (const pods of [this.#since, this.#reported]) for (const pod of pods.keys()) if (pod >= first) pods.delete(pod);
+    for (const pods of [this.#newcomers, this.#reported]) {
+      for (const pod of pods.keys()) if (pod >= first) pods.delete(pod);
+    }
+  }
+
+  /** Without the status of its pod, every member that is down counts as waiting. */
+  #waitsForMachine({ pod, role, isDown, status }: SeenPod): boolean {
+    if (role !== 'member') return false;
+    if (status === 'unknown') return this.#waiting.includes(pod);
+    return typeof status === 'object' ? status.state === 'unscheduled' : isDown;
   }
 
   #explain({ pod, status }: SeenPod): string {
     if (status === 'missing') return `Kubernetes has not created it; see kubectl describe statefulset/${this.#set}`;
-    if (status === 'unknown') return `see kubectl describe pod/${this.#set}-${pod}`;
+    if (typeof status === 'string') return `see kubectl describe pod/${this.#set}-${pod}`;
     return status.state === 'running' ? `it runs; see kubectl logs ${this.#set}-${pod}` : status.description;
   }
 
@@ -84,6 +135,6 @@ export class PodWatch {
   }
 }
 
-export function stateOf({ status }: SeenPod): PodStatus['state'] | 'missing' | 'unknown' {
+export function stateOf({ status }: SeenPod): PodStatus['state'] | Extract<SeenPod['status'], string> {
   return typeof status === 'object' ? status.state : status;
 }

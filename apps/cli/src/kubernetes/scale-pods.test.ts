@@ -1,6 +1,6 @@
 /** `kv scale` with stand-ins on loopback: one for the API of Kubernetes, which speaks HTTPS, and one for a node. */
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo, Server } from 'node:net';
@@ -199,6 +199,13 @@ describe('the pods of a cluster', () => {
     ]);
   });
 
+  it('tell a missing permission from other errors', async () => {
+    pods = 'forbidden';
+    await expect(set.listPods(await set.readScale())).rejects.toMatchObject({ code: 'FORBIDDEN' });
+    writeFileSync(join(folder, 'token'), 'expired');
+    await expect(set.listVolumes()).rejects.toMatchObject({ code: 'FAILED' });
+  });
+
   it('are reported once, with the reason of Kubernetes, if they do not start', async () => {
     const condition = { type: 'PodScheduled', status: 'False', reason: 'Unschedulable', message: 'Insufficient cpu' };
     const pending = { phase: 'Pending', conditions: [condition] };
@@ -305,10 +312,11 @@ it('is asked where Kubernetes says, in a pod only', async () => {
 });
 
 it.each([
-  ['kv-a-0', 'kv-a-0'],
-  ['kv-a-17', 'kv-a'],
-  ['kv-17', 'any'],
-])('the manifest gives the pod %s the invitation %s', (pod, chosen) => {
+  ['kv-a-0', 'empty', 'kv-a-0', 0],
+  ['kv-a-17', 'empty', 'kv-a', 45],
+  ['kv-17', 'empty', 'any', 45],
+  ['kv-17', 'used', 'any', 0],
+])('the manifest gives the pod %s, whose volume is %s, the invitation %s after %i s', (pod, volume, chosen, delay) => {
   const manifest = readFileSync(
     new URL('../../../../deploy/kubernetes/node/stateful-set.yaml', import.meta.url),
     'utf8',
@@ -319,9 +327,14 @@ it.each([
   const folder = mkdtempSync(join(tmpdir(), 'kv-scale-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   for (const name of ['kv-a-0', 'kv-a', 'any']) writeFileSync(join(folder, `${name}.invitation`), name);
+  mkdirSync(join(folder, '.data/store'), { recursive: true });
+  if (volume === 'used') writeFileSync(join(folder, '.data/store/identity.json'), '{}');
+  writeFileSync(join(folder, 'sleep'), '#!/bin/sh\necho "slept $1"', { mode: 0o755 });
   const [program = '', ...args] = template.spec.initContainers[0]!.command.map((word) =>
-    word.replaceAll(/\/(invitations|chosen)\//g, `${folder}/`),
+    word.replaceAll(/\/(invitations|chosen|data)\//g, `${folder}/`),
   );
-  execFileSync(program, args, { env: { PATH: process.env['PATH'], POD_NAME: pod } });
+  const env = { PATH: `${folder}:${process.env['PATH']}`, POD_NAME: pod };
+  const output = execFileSync(program, args, { env, encoding: 'utf8' });
   expect(readFileSync(join(folder, 'invitation'), 'utf8')).toBe(chosen);
+  expect(Number(/slept (\d+)/.exec(output)?.[1] ?? 0)).toBe(delay);
 });

@@ -8,7 +8,7 @@ import { FailedPlaces } from '../scaling/places.ts';
 import { countAlive, membersIn, nextSteps, type Pods } from './next-steps.ts';
 import type { PodStatus } from './pod-status.ts';
 import { PodWatch, type SeenPod, stateOf } from './pod-watch.ts';
-import type { Scale, StatefulSet, Volume } from './stateful-set.ts';
+import { isForbidden, type Scale, type StatefulSet, type Volume } from './stateful-set.ts';
 
 export interface PodProviderOptions {
   /** How long a new pod may take to become a member. */
@@ -25,7 +25,7 @@ interface WatchedSet {
 interface FoundPods extends Pods, WatchedSet {
   readonly scale: Scale;
   readonly volumes: readonly Volume[];
-  /** Why the volumes are unknown. Pods still start and end, because the manifests of earlier releases give no right to list volumes. */
+  /** Why the volumes are unknown. Pods still start, and Roles before 0.4.0 give no right to list volumes. */
   readonly problem: Error | undefined;
 }
 
@@ -77,23 +77,36 @@ export class PodProvider implements Provider {
     const own = membersIn(api.name, size);
     const statuses = await this.#listPods(api, scale);
     const seen = Array.from({ length: scale.replicas }, (_, pod): SeenPod => {
-      const role = own.has(pod) ? 'member' : left.includes(pod) ? 'left' : 'newcomer';
-      return { pod, role, status: statuses === undefined ? 'unknown' : (statuses.get(pod) ?? 'missing') };
+      const member = own.get(pod);
+      const role = member ? 'member' : left.includes(pod) ? 'left' : 'newcomer';
+      const status = typeof statuses === 'string' ? statuses : (statuses.get(pod) ?? 'missing');
+      return { pod, role, isDown: member !== undefined && member.state !== 'alive', status };
     });
-    const stuck = watch.observe(seen, this.#now());
-    // A node that runs may be joining. A marked volume was used by a member that is not known to have left.
-    const mayHoldData = (each: SeenPod): boolean =>
-      stateOf(each) === 'running' || volumes.some(({ pod, mark }) => pod === each.pod && mark !== undefined);
-    const withdrawable = seen.filter((each) => stuck.includes(each.pod) && !mayHoldData(each)).map(({ pod }) => pod);
+    const { late, rivals } = watch.observe(seen, this.#now());
+    const stuck = [...new Set([...late, ...rivals])];
+    const markOf = (pod: number): string | undefined => volumes.find((volume) => volume.pod === pod)?.mark;
+    const isWithdrawable = (each: SeenPod): boolean => {
+      // A newcomer's marked volume was used by a member that is not known to have left.
+      const mayHoldData = problem !== undefined || markOf(each.pod) !== undefined;
+      if (mayHoldData || each.status === 'unknown') return false;
+      // A node that runs may be about to join. It has no data yet, and a rival must be stopped before it gets any.
+      return rivals.includes(each.pod) || (late.includes(each.pod) && stateOf(each) !== 'running');
+    };
+    const withdrawable = seen.filter(isWithdrawable).map(({ pod }) => pod);
+    // A Role without the right to list volumes must still scale in.
+    const areMarksUnknown = problem !== undefined && !isForbidden(problem);
+    const mayBeMember = ({ pod, role }: SeenPod): boolean =>
+      role === 'newcomer' && (areMarksUnknown || markOf(pod)?.startsWith(`${clusterOf(size)} `) === true);
+    const pinned = seen.filter(mayBeMember).map(({ pod }) => pod);
     const failedAt = this.#failed.observe(api.name, countAlive(own));
     // A pod that is not ready uses up the disruption budget. The pause lets drains and upgrades proceed.
     const isPaused = failedAt !== undefined && this.#now() - this.#failed.latestAt < this.#timeoutMs;
-    const pods = { set: api.name, replicas: scale.replicas, left, stuck, withdrawable, failedAt, isPaused };
+    const pods = { set: api.name, replicas: scale.replicas, left, stuck, withdrawable, pinned, failedAt, isPaused };
     return { ...pods, api, watch, scale, volumes, problem };
   }
 
-  /** Returns undefined if Kubernetes does not tell. The Role of 0.6.0 gives no right to list pods. */
-  async #listPods(api: StatefulSet, scale: Scale): Promise<ReadonlyMap<number, PodStatus> | undefined> {
+  /** The Role of 0.6.0 gives no right to list pods. */
+  async #listPods(api: StatefulSet, scale: Scale): Promise<ReadonlyMap<number, PodStatus> | 'forbidden' | 'unknown'> {
     try {
       const statuses = await api.listPods(scale);
       this.#unlisted.delete(api.name);
@@ -102,7 +115,7 @@ export class PodProvider implements Provider {
       const advice = 'scaling goes on, but cannot say why a pod does not start';
       if (this.#unlisted.size === 0) this.#say(`${advice}: ${(error as Error).message}`);
       this.#unlisted.add(api.name);
-      return undefined;
+      return isForbidden(error) ? 'forbidden' : 'unknown';
     }
   }
 
@@ -123,8 +136,8 @@ export class PodProvider implements Provider {
   async #end({ api, watch, scale, stuck = [] }: FoundPods, replicas: number): Promise<void> {
     await api.setReplicas(replicas, scale);
     const ended = Array.from({ length: scale.replicas - replicas }, (_, index) => replicas + index);
-    // The cluster wants a number for 15 minutes at most, so a longer timeout alone would never lead to another zone.
-    const failed = ended.filter((pod) => stuck.includes(pod) || watch.waitedMs(pod, this.#now()) >= defaultTimeoutMs);
+    // The demand may end before the timeout each time, so the timeout alone might never lead to another zone.
+    const failed = ended.filter((pod) => stuck.includes(pod) || watch.isTroubled(pod, this.#now()));
     watch.forgetFrom(replicas);
     if (failed.length > 0) this.#failed.add(api.name);
     const names = failed.map((pod) => `${api.name}-${pod}`).join(', ');

@@ -60,6 +60,11 @@ export function accountOfPod(environment: NodeJS.ProcessEnv): PodAccount {
   };
 }
 
+/** True if the account lacks a permission. Other errors of the API may be gone at the next poll. */
+export function isForbidden(error: unknown): boolean {
+  return error instanceof CommandError && error.code === 'FORBIDDEN';
+}
+
 export class StatefulSet {
   readonly name: string;
   readonly #account: PodAccount;
@@ -151,6 +156,6 @@ export class StatefulSet {
     if (answer.status < 300) return answer.body;
     if (answer.status === 404 && method === 'DELETE') return undefined;
     const { message = `status ${answer.status}` } = (answer.body ?? {}) as { readonly message?: string };
-    throw new CommandError(`Kubernetes refuses: ${message}`);
+    throw new CommandError(`Kubernetes refuses: ${message}`, answer.status === 403 ? 'FORBIDDEN' : 'FAILED');
   }
 }

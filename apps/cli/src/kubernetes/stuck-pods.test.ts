@@ -1,6 +1,7 @@
 /** Pods that do not start. The test plays Kubernetes, the cluster and the clock. */
 import { describe, expect, it } from 'vitest';
 import type { Member } from '../scaling/follow-cluster.ts';
+import { CommandError } from '../terminal/command-error.ts';
 import { type PodResource, statusOf } from './pod-status.ts';
 import { PodProvider } from './scale-pods.ts';
 import type { StatefulSet } from './stateful-set.ts';
@@ -14,12 +15,18 @@ const unschedulable: Status = {
 };
 const running: Status = { phase: 'Running', containerStatuses: [{ name: 'kv', state: { running: {} } }] };
 const waiting = (name: string, reason: string) => [{ name, state: { waiting: { reason } } }];
+const initializing: Status = { containerStatuses: waiting('kv', 'PodInitializing') };
+const imageMissing: Status = { containerStatuses: waiting('kv', 'ImagePullBackOff') };
+const crashing: Status = { containerStatuses: waiting('kv', 'CrashLoopBackOff') };
+const forbidden = new CommandError('Kubernetes refuses', 'FORBIDDEN');
+const outage = new CommandError('Kubernetes does not answer');
 const statusFrom = (status: Status) => statusOf({ metadata: { name: '' }, status });
 
 class World {
   now = 0;
   wanted = 4;
-  mayListPods = true;
+  /** The calls of the API that fail. */
+  errors: Partial<Record<'listPods' | 'listVolumes' | 'markVolume', Error>> = {};
   members: Member[] = [];
   /** By the name of the pod. Without an entry, the pod of a member runs, and any other one is unschedulable. */
   readonly statuses = new Map<string, Status | 'missing'>();
@@ -43,12 +50,20 @@ class World {
     this.members = [...others, { id: name, name, address: `${name}.kv.default.svc:7400`, state }];
   }
 
+  /** The pod of this member was deleted, and its successor has this status. */
+  displace(name: string, status: Status | 'missing' = unschedulable): void {
+    this.join(name, 'down');
+    this.statuses.set(name, status);
+  }
+
   /** Polls every ten seconds. */
   async elapse(ms: number): Promise<void> {
     for (const end = this.now + ms; this.now < end; this.now += 10_000) {
       const { members, wanted } = this;
       const scaling = { members: members.length, wanted, decision: { acts: true, because: 'load' } };
-      await this.#provider.follow({ clusterId: 'ours', epoch: 5, members, scaling }, () => expect.unreachable());
+      await this.#provider
+        .follow({ clusterId: 'ours', epoch: 5, members, scaling }, () => expect.unreachable())
+        .catch((error: unknown) => expect(Object.values(this.errors)).toContain(error));
     }
   }
 
@@ -65,7 +80,7 @@ class World {
         this.changes.push(`${Math.floor(this.now / minute)} ${name}=${replicas}`);
       },
       listPods: async () => {
-        if (!this.mayListPods) throw new Error('forbidden');
+        if (this.errors.listPods) throw this.errors.listPods;
         const entries = this.#podsOf(name).flatMap((pod) => {
           const isMember = this.members.some(({ id }) => id === `${name}-${pod}`);
           const status = this.statuses.get(`${name}-${pod}`) ?? (isMember ? running : unschedulable);
@@ -73,11 +88,16 @@ class World {
         });
         return new Map(entries);
       },
-      listVolumes: async () =>
-        [...this.marks].map(([pod, mark]) => {
+      listVolumes: async () => {
+        if (this.errors.listVolumes) throw this.errors.listVolumes;
+        return [...this.marks].map(([pod, mark]) => {
           return { name: pod, pod: Number(pod.split('-').at(-1)), version: '1', mark, isUnbound: false };
-        }),
-      markVolume: async (volume, mark) => void this.marks.set(volume.name, mark),
+        });
+      },
+      markVolume: async (volume, mark) => {
+        if (this.errors.markVolume) throw this.errors.markVolume;
+        this.marks.set(volume.name, mark);
+      },
       removeVolume: () => expect.unreachable(),
     };
     return api as StatefulSet;
@@ -107,7 +127,8 @@ describe('a new pod that does not join', () => {
   });
 
   it.each([true, false])('is tried in each zone in turn (may list pods: %s)', async (mayListPods) => {
-    const world = Object.assign(threeZones(), { mayListPods });
+    const world = threeZones();
+    if (!mayListPods) world.errors = { listPods: forbidden };
     world.join('a-0', 'down');
     await world.elapse(22 * minute);
     expect(world.changes).toEqual(['0 a=2', '5 a=1', '5 b=2', '10 b=1', '11 c=2', '16 c=1', '21 a=2']);
@@ -140,14 +161,58 @@ describe('a new pod that does not join', () => {
     expect(world.replicas).toEqual({ a: 2, b: 2, c: 1 });
   });
 
-  it('soon gives way to the Pending pod of a member, which stays', async () => {
+  it.each([
+    ['is unschedulable', 1, {}],
+    ['cannot be listed', 4, { listPods: forbidden }],
+  ])('leads to another zone if it %s during bursts of %i minutes', async (_, minutes, errors) => {
+    const world = Object.assign(threeZones(), { errors });
+    for (let burst = 0; burst < 3; burst += 1) {
+      world.wanted = 4;
+      await world.elapse(minutes * minute);
+      world.wanted = 3;
+      await world.elapse(minute / 2);
+    }
+    expect(world.changes.map((change) => change.split(' ')[1]).join(' ')).toBe('a=2 a=1 b=2 b=1 c=2 c=1');
+  });
+
+  it('does not count against its zone if the demand ends during an ordinary start', async () => {
+    const world = threeZones();
+    world.statuses.set('a-1', initializing);
+    for (const wanted of [4, 3, 4]) {
+      world.wanted = wanted;
+      await world.elapse(minute / 2);
+    }
+    expect(world.changes).toEqual(['0 a=2', '0 a=1', '1 a=2']);
+  });
+
+  it.each([
+    ['the volumes cannot be listed', { listVolumes: outage }],
+    ['the Role does not allow to list volumes', { listVolumes: forbidden }],
+    ['a volume cannot be marked', { markVolume: outage }],
+    ['the pods cannot be listed for a while', { listPods: outage }],
+  ])('stays while %s', async (_, errors) => {
     const world = new World({ kv: 3 });
-    world.join('kv-2', 'down');
-    world.statuses.set('kv-2', unschedulable);
+    world.errors = errors;
+    world.marks.set('kv-0', undefined);
+    world.statuses.set('kv-3', crashing);
     await world.elapse(7 * minute);
-    expect(world.changes).toEqual(['0 kv=4', '0 kv=3', '5 kv=4', '6 kv=3']);
-    expect(world.said).toContain('kv-2 does not start: Unschedulable: Insufficient cpu');
-    expect(world.said.join()).toContain('kv-3 has not joined after 30s, and could take the place of a pod with data');
+    expect(world.changes).toEqual(['0 kv=4']);
+    world.errors = {};
+    await world.elapse(minute);
+    expect(world.changes).toEqual(['0 kv=4', '7 kv=3']);
+  });
+
+  it.each([
+    ['stays if its volume has a member that the node does not know yet', 'ours/ x 9', {}, 4],
+    ['stays while the volumes cannot be listed', undefined, { listVolumes: outage }, 4],
+    ['ends if the Role does not allow to list volumes', undefined, { listVolumes: forbidden }, 3],
+  ])('and is no longer wanted %s', async (_, mark, errors, replicas) => {
+    const world = Object.assign(new World({ kv: 3 }), { errors });
+    world.marks.set('kv-3', mark);
+    await world.elapse(minute);
+    world.wanted = 3;
+    await world.elapse(minute);
+    expect(world.replicas).toEqual({ kv: replicas });
   });
 
   it('stays if a member has a higher number, and another pod starts in its place', async () => {
@@ -185,6 +250,82 @@ describe('a new pod that does not join', () => {
     world.join('kv-3', 'down');
     await world.elapse(10_000);
     expect(world.changes).toEqual(['0 kv=4', '5 kv=3', '6 kv=4']);
+  });
+});
+
+describe('while the pod of a member waits for a machine, a new pod', () => {
+  /** `kv-3` has been Pending for a minute. */
+  async function withPendingPod(errors: World['errors'] = {}): Promise<World> {
+    const world = Object.assign(new World({ kv: 3 }), { errors });
+    await world.elapse(minute);
+    return world;
+  }
+
+  it.each([
+    ['waits too', unschedulable, {}],
+    ['has taken the machine', initializing, {}],
+    ['has taken the machine, and lacks its image', imageMissing, {}],
+    ['has taken the machine, and runs', running, {}],
+    ['cannot be listed with the Role of 0.6.0', initializing, { listPods: forbidden }],
+  ])('is withdrawn at the second poll if it %s', async (_, status, errors) => {
+    const world = await withPendingPod(errors);
+    world.statuses.set('kv-3', status);
+    world.displace('kv-0');
+    await world.elapse(20_000);
+    expect(world.replicas).toEqual({ kv: 3 });
+    expect(world.said.join()).toContain('kv-3 has not joined, and may be in the way of kv-0, which has data');
+  });
+
+  it('is withdrawn if Kubernetes cannot create the pod of the member, as under a quota', async () => {
+    const world = await withPendingPod();
+    world.displace('kv-0', 'missing');
+    await world.elapse(20_000);
+    expect(world.replicas).toEqual({ kv: 3 });
+  });
+
+  it('is withdrawn if it was started later, had to wait too, and got the next machine', async () => {
+    const world = new World({ kv: 3 });
+    world.displace('kv-0');
+    await world.elapse(20_000);
+    world.statuses.set('kv-3', initializing);
+    await world.elapse(7 * minute);
+    expect(world.changes).toEqual(['0 kv=4', '0 kv=3', '5 kv=4']);
+  });
+
+  it.each([{}, { listPods: forbidden }])('stays if it gets a machine that the member could not use', async (errors) => {
+    const world = Object.assign(new World({ kv: 3 }), { errors });
+    world.displace('kv-0');
+    world.statuses.set('kv-3', initializing);
+    await world.elapse(minute);
+    world.errors = { listPods: outage };
+    await world.elapse(minute);
+    world.errors = errors;
+    await world.elapse(minute);
+    expect(world.changes).toEqual(['0 kv=4']);
+    world.displace('kv-1');
+    await world.elapse(20_000);
+    expect(world.replicas).toEqual({ kv: 3 });
+  });
+
+  it.each([
+    ['it has joined', (world: World) => world.join('kv-3')],
+    ['its volume is marked', (world: World) => world.marks.set('kv-3', 'ours/ x 9')],
+    ['the member gets a machine after one poll', (world: World) => world.statuses.set('kv-0', initializing)],
+  ])('stays if %s', async (_, arrange) => {
+    const world = await withPendingPod();
+    world.displace('kv-0');
+    await world.elapse(10_000);
+    arrange(world);
+    await world.elapse(minute);
+    expect(world.changes).toEqual(['0 kv=4']);
+  });
+
+  it('stays if it is in another zone', async () => {
+    const world = threeZones();
+    await world.elapse(minute);
+    world.displace('b-0');
+    await world.elapse(minute);
+    expect(world.changes).toEqual(['0 a=2']);
   });
 });
 
