@@ -1,30 +1,38 @@
 import { ReplicaSpeed } from '@kv/quorum/internal';
 
-/** How fast each member answers one kind of read. A request for values is heavy, and so is a repair; one for versions is light. */
-export class MemberSpeeds {
-  readonly #speeds = new Map<string, ReplicaSpeed>();
-  readonly #create: () => ReplicaSpeed;
+/** A repair counts as a request for a value. */
+export type Speeds = Readonly<Record<'value' | 'version', ReplicaSpeed>>;
 
-  constructor(create: () => ReplicaSpeed = () => new ReplicaSpeed()) {
+type CreateSpeed = (otherKind?: ReplicaSpeed) => ReplicaSpeed;
+
+/** How fast each member answers reads. */
+export class MemberSpeeds {
+  readonly #speeds = new Map<string, Speeds>();
+  readonly #create: CreateSpeed;
+
+  constructor(create: CreateSpeed = (otherKind) => new ReplicaSpeed(otherKind)) {
     this.#create = create;
   }
 
-  of(member: string): ReplicaSpeed {
-    let speed = this.#speeds.get(member);
-    if (speed === undefined) this.#speeds.set(member, (speed = this.#create()));
-    return speed;
+  of(member: string): Speeds {
+    let speeds = this.#speeds.get(member);
+    if (speeds !== undefined) return speeds;
+    const value = this.#create();
+    speeds = { value, version: this.#create(value) };
+    this.#speeds.set(member, speeds);
+    return speeds;
   }
 
   /** For comparing members. It is 0 for an unknown member, so that each one is tried. */
   usualMs(member: string, now: number): number {
-    const speed = this.of(member);
-    return Math.max(speed.expectedMs('light', now), speed.expectedMs('heavy', now));
+    const { value, version } = this.of(member);
+    return Math.max(value.expectedMs(now), version.expectedMs(now));
   }
 
   /** About the 99th percentile; undefined for a member that has not answered yet. */
   peakMs(member: string): number | undefined {
-    const speed = this.of(member);
-    const known = [speed.peakMs('light'), speed.peakMs('heavy')].filter((ms) => Number.isFinite(ms));
+    const { value, version } = this.of(member);
+    const known = [value.peakMs, version.peakMs].filter((ms) => Number.isFinite(ms));
     return known.length === 0 ? undefined : Math.max(...known);
   }
 

@@ -12,12 +12,12 @@ export class ClusterNodeOptions {
   readonly requestTimeoutMs: number = 5000;
   /**
    * A read that takes longer than the recent ones of healthy owners asks one more owner (a hedge). This option caps that
-   * delay. Shorter: lower tail latency, more load.
+   * delay, unless that owner has a queue. Shorter: lower tail latency, more load.
    */
   readonly hedgeAfterMs: number = 200;
   /**
    * The share of all reads that may hedge, 0 to 1. Higher: lower tail latency. Lower: less load on slow owners. Unless it is 0, a
-   * read may exceed it if its owner alone is stalled.
+   * read may exceed it if the other owner has no queue.
    */
   readonly hedgeShare: number = 0.05;
   /**

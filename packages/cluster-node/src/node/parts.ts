@@ -157,7 +157,7 @@ export class Parts extends PartsBase implements Basics {
   readonly handshake: Handshake = new Handshake(this.identity, this.codec, this.inputs.opened.founding);
   readonly upgrade: FormatUpgrade = new FormatUpgrade(this);
   readonly alarm: Alarm = new Alarm(this);
-  readonly latencies: MemberSpeeds = new MemberSpeeds(() => this.strategies.replicaSpeed());
+  readonly latencies: MemberSpeeds = new MemberSpeeds(this.strategies.replicaSpeed);
   readonly hedges: HedgeBudget = new HedgeBudget(this.options.hedgeShare);
   readonly backupBarrier: BackupBarrier = new BackupBarrier(this);
   readonly failures: StorageFailures = new StorageFailures(this);

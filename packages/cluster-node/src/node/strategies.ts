@@ -58,7 +58,7 @@ export class AllStrategies {
   readonly writeOperation: Factory<typeof WriteOperation> = (plan, version, startedAt) =>
     new WriteOperation(plan, version, startedAt);
   /** The rule by which gets choose their replicas, and hedge. */
-  readonly replicaSpeed = (): ReplicaSpeed => new ReplicaSpeed();
+  readonly replicaSpeed = (otherKind?: ReplicaSpeed): ReplicaSpeed => new ReplicaSpeed(otherKind);
   readonly purgeRound: Factory<typeof PurgeRound> = (...given) => new PurgeRound(...given);
   readonly watermarks: Factory<typeof Watermarks> = (...given) => new Watermarks(...given);
   readonly losses: Factory<typeof Losses> = (...given) => new Losses(...given);

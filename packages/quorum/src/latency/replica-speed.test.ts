@@ -1,25 +1,25 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { chooseReplica, ReplicaSpeed, type Weight } from './replica-speed.ts';
+import { chooseReplica, ReplicaSpeed } from './replica-speed.ts';
 
 /** A replica that has answered this many requests by the moment 0. */
-function replicaOf(latencyMs: number, answers = 200, weight: Weight = 'light') {
+function replicaOf(latencyMs: number, answers = 200) {
   const speed = new ReplicaSpeed();
-  for (let count = 0; count < answers; count++) answer(speed, latencyMs, 0, weight);
+  for (let count = 0; count < answers; count++) answer(speed, latencyMs, 0);
   return speed;
 }
 
-function answer(speed: ReplicaSpeed, latencyMs: number, now: number, weight: Weight = 'light') {
-  speed.asked(weight, now - latencyMs);
-  speed.answered(weight, now - latencyMs, now);
+function answer(speed: ReplicaSpeed, latencyMs: number, now: number) {
+  speed.asked(now - latencyMs);
+  speed.answered(now - latencyMs, now);
 }
 
 function ask(speed: ReplicaSpeed, requests: number, now: number) {
-  for (let count = 0; count < requests; count++) speed.asked('light', now);
+  for (let count = 0; count < requests; count++) speed.asked(now);
 }
 
-function choose(speeds: Record<string, ReplicaSpeed | undefined>, now: number, weight: Weight = 'light') {
-  return chooseReplica(Object.keys(speeds), (name) => speeds[name], weight, now);
+function choose(speeds: Record<string, ReplicaSpeed | undefined>, now: number) {
+  return chooseReplica(Object.keys(speeds), (name) => speeds[name], now);
 }
 
 /** Sends requests that all begin at once, and counts those of the first replica. */
@@ -43,11 +43,13 @@ describe('the choice of a replica', () => {
     expect(choose({ usual: replicaOf(usualMs), other: replicaOf(otherMs) }, 0)).toBe(chosen);
   });
 
-  it('compares only requests of the same weight', () => {
-    const usual = replicaOf(30, 200, 'heavy');
-    const other = replicaOf(30, 200, 'heavy');
-    for (let count = 0; count < 1000; count++) answer(other, 1, 0);
-    expect(choose({ usual, other }, 0, 'heavy')).toBe('usual');
+  it('compares latencies within one kind of request, but notices the silence of any kind', () => {
+    const [usual, other] = [replicaOf(30), replicaOf(30)];
+    const versions = new ReplicaSpeed(other);
+    for (let count = 0; count < 1000; count++) answer(versions, 1, 0);
+    expect(choose({ usual, other }, 0)).toBe('usual');
+    ask(new ReplicaSpeed(usual), 1, 0);
+    expect(choose({ usual, other }, 100)).toBe('other');
   });
 
   it('avoids a silent replica before any of its answers is slow', () => {
@@ -65,14 +67,14 @@ describe('the choice of a replica', () => {
   it('does not take a refusal for silence', () => {
     const speeds = { usual: replicaOf(1), other: replicaOf(1) };
     ask(speeds.usual, 1, 0);
-    speeds.usual.failed();
+    speeds.usual.failed(0);
     expect(choose(speeds, 100)).toBe('usual');
   });
 
   it('tries a slow replica again after a while, with one request', () => {
     const speeds = { first: replicaOf(60), other: replicaOf(1) };
     expect(burst(speeds, 1, 5000)).toBe(0);
-    speeds.other.answered('light', 5000, 5001);
+    speeds.other.answered(5000, 5001);
     expect(burst(speeds, 5, 15_000)).toBe(1);
   });
 
@@ -85,8 +87,7 @@ describe('the choice of a replica', () => {
     const speeds = { first: new ReplicaSpeed(), other: replicaOf(1, 1000) };
     const shares = [0, 1, 2, 3].map((now) => {
       const share = burst(speeds, 100, now);
-      for (let count = 0; count < 100; count++)
-        (count < share ? speeds.first : speeds.other).answered('light', now, now + 1);
+      for (let count = 0; count < 100; count++) (count < share ? speeds.first : speeds.other).answered(now, now + 1);
       return share;
     });
     expect(shares).toEqual([4, 8, 16, 32]);
@@ -105,23 +106,33 @@ describe('the choice of a replica', () => {
 
 describe('a request is late', () => {
   it('by the latencies of the quicker of its replica and the spare', () => {
-    expect(replicaOf(500).lateMs(replicaOf(2), 'light', 0)).toBe(6);
-    expect(replicaOf(2).lateMs(replicaOf(80), 'light', 0)).toBe(6);
-    expect(new ReplicaSpeed().lateMs(replicaOf(80), 'light', 0)).toBe(84);
-    expect(new ReplicaSpeed().lateMs(new ReplicaSpeed(), 'light', 0)).toBe(Infinity);
+    expect(replicaOf(500).lateMs(replicaOf(2), 0)).toBe(6);
+    expect(replicaOf(2).lateMs(replicaOf(80), 0)).toBe(6);
+    expect(new ReplicaSpeed().lateMs(replicaOf(80), 0)).toBe(84);
+    expect(new ReplicaSpeed().lateMs(new ReplicaSpeed(), 0)).toBe(Infinity);
   });
 
-  it('not while the spare has been silent for longer', () => {
-    const spare = replicaOf(2);
+  it('not while the requests at the spare wait as long', () => {
+    const [speed, spare] = [replicaOf(2), replicaOf(2)];
     ask(spare, 1, 0);
-    expect(replicaOf(2).lateMs(spare, 'light', 500)).toBe(504);
+    expect([9, 500].map((now) => speed.isLate(spare, 0, now))).toEqual([false, false]);
+  });
+
+  it('although the last answers of the spare were late, if it was frozen', () => {
+    const [speed, spare] = [replicaOf(2), replicaOf(2)];
+    answer(spare, 15_000, 15_000);
+    expect(speed.isLate(spare, 15_000, 15_010)).toBe(true);
+  });
+
+  it('by its own replica alone if the spare has not been used for long', () => {
+    expect(replicaOf(50).lateMs(replicaOf(2), 30_000)).toBe(54);
   });
 
   it('as soon as before, 128 answers after a freeze', () => {
     const speed = replicaOf(2);
     answer(speed, 15_000, 15_000);
     for (let count = 0; count < 128; count++) answer(speed, 2, 15_000);
-    expect(speed.lateMs(undefined, 'light', 0)).toBe(6);
+    expect(speed.lateMs(undefined, 0)).toBe(6);
   });
 
   it('seldom between healthy replicas, whatever the distribution of their latencies', () => {
@@ -137,7 +148,7 @@ describe('a request is late', () => {
         state = (state * 48_271) % 2_147_483_647;
         const latencyMs = shape(state / 2_147_483_647);
         const speed = speeds[now % 2]!;
-        if (latencyMs > speed.lateMs(speeds[1 - (now % 2)], 'light', now)) late += 1;
+        if (latencyMs > speed.lateMs(speeds[1 - (now % 2)], now)) late += 1;
         answer(speed, latencyMs, now);
       }
       expect(late).toBeLessThan(250);
@@ -146,27 +157,24 @@ describe('a request is late', () => {
   });
 });
 
-describe('a replica is stalled', () => {
-  it('if it is silent for too long while the spare is idle', () => {
-    const [speed, spare] = [replicaOf(1), replicaOf(1)];
+describe('a late request needs no budget', () => {
+  it.each([1, 80])('if the last answer of the spare, which is %i ms away, met no queue', (distanceMs) => {
+    const [speed, spare] = [replicaOf(1), replicaOf(distanceMs)];
     ask(speed, 60, 0);
-    expect([4, 5].map((now) => speed.isStalled(spare, 'light', 0, now))).toEqual([false, true]);
+    expect([4, 5].map((now) => speed.isStalled(spare, 0, now))).toEqual([false, true]);
   });
 
-  it('beside a spare with requests in flight only once that has answered far sooner', () => {
+  it('beside a spare with a queue only after it has waited far longer', () => {
     const [speed, spare] = [replicaOf(1), replicaOf(1)];
-    ask(speed, 60, 0);
-    ask(spare, 60, 0);
-    expect(speed.isStalled(spare, 'light', 0, 100)).toBe(false);
-    spare.answered('light', 0, 100);
-    expect(speed.isStalled(spare, 'light', 0, 110)).toBe(false);
-    expect(speed.isStalled(spare, 'light', 0, 210)).toBe(true);
-  });
-
-  it('not while it answers other requests', () => {
-    const [speed, spare] = [replicaOf(1), replicaOf(1)];
-    ask(speed, 60, 0);
-    speed.answered('light', 0, 99);
-    expect(speed.isStalled(spare, 'light', 0, 100)).toBe(false);
+    answer(spare, 121, 0);
+    const verdicts = [-350, -450, -850].map((askedAt) => [
+      speed.isLate(spare, askedAt, 0),
+      speed.isStalled(spare, askedAt, 0),
+    ]);
+    expect(verdicts).toEqual([
+      [false, false],
+      [true, false],
+      [true, true],
+    ]);
   });
 });

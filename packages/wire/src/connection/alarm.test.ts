@@ -39,7 +39,7 @@ it('wakes each sleeper on time with one timer, except those that were deleted or
   runTimers();
   expect(woken).toEqual([
     ['early', 50],
-    ['soon after', 55],
+    ['soon after', 52],
     ['late', 250],
     ['moved', 400],
   ]);

@@ -16,7 +16,7 @@ export interface AlarmPorts {
 
 const never = Number.POSITIVE_INFINITY;
 /** The minimum pause between two passes over all sleepers. A sleeper may be woken this much too late. */
-const pauseMs = 5;
+const pauseMs = 2;
 /**
  * The pause also grows by this much per sleeper, so that the passes take a small part of the time however many sleepers
  * there are.

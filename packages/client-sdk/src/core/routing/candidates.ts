@@ -2,7 +2,7 @@
 import { chooseReplica } from '@kv/quorum/internal';
 import type { Message } from '@kv/wire';
 import type { ClientPorts } from '../transport/ports.ts';
-import { weightOf } from '../transport/session.ts';
+import { hedgedKindOf } from '../transport/session.ts';
 import type { Sessions } from '../transport/sessions.ts';
 import type { Request } from './request.ts';
 import type { TopologyView } from './topology-view.ts';
@@ -24,8 +24,11 @@ export function candidatesFor(
   if (isPinned === true && replicas.length > 0) {
     return sessions.bestFirst(sessions.areOutOfReach(replicas) ? [...new Set([...replicas, ...seeds])] : replicas);
   }
-  const weight = weightOf(message);
-  const chosen = weight && chooseReplica(alternatives, sessions.speedOf, weight, ports.clock.monotonicMs());
+  const kind = hedgedKindOf(message);
+  const chosen =
+    kind === undefined
+      ? undefined
+      : chooseReplica(alternatives, (address) => sessions.speedOf(address, kind), ports.clock.monotonicMs());
   if (chosen === undefined || chosen === addresses[0]) return sessions.bestFirst(addresses);
   return sessions.bestFirst([chosen, ...addresses.filter((address) => address !== chosen)]);
 }

@@ -4,7 +4,7 @@
  * refused it.
  */
 import type { HedgeBudget } from '@kv/quorum';
-import { chooseReplica, type Weight } from '@kv/quorum/internal';
+import { chooseReplica, nextHedgeCheck } from '@kv/quorum/internal';
 import type { Alarm, Frame, Message, Sleeper } from '@kv/wire';
 import { waitShare } from '@kv/wire/internal';
 import type { ClientPorts, Timer } from '../transport/ports.ts';
@@ -12,9 +12,10 @@ import {
   type LossCause,
   type PendingRequest,
   type RequestHeader,
+  type RequestKind,
   type Session,
   type Waiter,
-  weightOf,
+  hedgedKindOf,
 } from '../transport/session.ts';
 import { isOverloaded, type Sessions } from '../transport/sessions.ts';
 import { closedError, KvError, messageOf, shedError } from '../values/errors.ts';
@@ -208,31 +209,31 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   }
 
   /** The replica for an early hedge. There is none once a node has refused or failed: then the backoff sets the pace. */
-  #spare(weight: Weight, now: number): string | undefined {
+  #spare(kind: RequestKind, now: number): string | undefined {
     const { queue, sessions, topology } = this.#dependencies;
     if (this.#lastError !== undefined) return undefined;
     // Under overload, a write with two attempts in flight would more often end as unknown.
     if (this.request.kind === 'write' && isOverloaded(queue, now)) return undefined;
     const { alternatives = [] } = topology().ownersNow(this.request.to);
     const spares = alternatives.filter((address) => this.#attempts.isUntried(address) && !sessions.isUnfit(address));
-    return chooseReplica(spares, sessions.speedOf, weight, now);
+    return chooseReplica(spares, (address) => sessions.speedOf(address, kind), now);
   }
 
   /** Applies the rule of `ReplicaSpeed`. Unlike {@link #hedgeIfSilent}, this finds no node unresponsive. */
   #hedgeIfLate(now: number): void {
     const { hedges, sessions } = this.#dependencies;
     const session = (this.#unsent ?? this.#sent?.at(-1))?.session;
-    const weight = weightOf(this.#message);
+    const kind = hedgedKindOf(this.#message);
     this.#lateAt = never;
-    if (session === undefined || weight === undefined) return;
-    const to = this.#spare(weight, now);
-    const spare = to === undefined ? undefined : sessions.with(to)?.speed;
+    if (session === undefined || kind === undefined) return;
+    const to = this.#spare(kind, now);
+    const spare = to === undefined ? undefined : sessions.with(to)?.speedAt(kind);
     if (spare === undefined) return;
     const { askedAt } = this.#silence;
-    const lateMs = session.speed.lateMs(spare, weight, now);
-    if (now < askedAt + lateMs) this.#lateAt = askedAt + lateMs;
-    else if (session.speed.isStalled(spare, weight, askedAt, now) || hedges.take()) this.#tryNext(to);
-    else this.#lateAt = now + lateMs;
+    const speed = session.speedAt(kind);
+    const isLate = speed.isLate(spare, askedAt, now);
+    if (speed.isStalled(spare, askedAt, now) || (isLate && hedges.take())) this.#tryNext(to);
+    else this.#lateAt = Math.max(nextHedgeCheck(askedAt, now), askedAt + speed.lateMs(spare, now));
   }
 
   #hedgeIfSilent(now: number): void {
@@ -276,13 +277,13 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   }
 
   /** The earliest time after which an attempt can be late, whichever replica is the spare by then. */
-  #lateMs({ speed }: Session, now: number): number {
-    const weight = weightOf(this.#message);
+  #lateMs(session: Session, now: number): number {
+    const kind = hedgedKindOf(this.#message);
     const { alternatives } = this.request.to;
-    if (weight === undefined || alternatives === undefined || alternatives.length < 2) return never;
+    if (kind === undefined || alternatives === undefined || alternatives.length < 2) return never;
     let lateMs = never;
     for (const address of alternatives)
-      lateMs = Math.min(lateMs, speed.lateMs(this.#dependencies.sessions.speedOf(address), weight, now));
+      lateMs = Math.min(lateMs, session.speedAt(kind).lateMs(this.#dependencies.sessions.speedOf(address, kind), now));
     return lateMs;
   }
 

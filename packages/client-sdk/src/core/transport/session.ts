@@ -3,7 +3,7 @@
  * window of bytes is unanswered, further requests wait here; the last frame may exceed the window. A request that waits
  * here has certainly not been applied, unlike one that waits in a socket.
  */
-import { ReplicaSpeed, type Weight } from '@kv/quorum/internal';
+import { ReplicaSpeed } from '@kv/quorum/internal';
 import {
   clockIn,
   encodeFrame,
@@ -100,25 +100,19 @@ export function greetingMsAt(address: string): number {
   return isWebSocketUrl(address) ? webSocketGreetingMs : defaultGreetingMs;
 }
 
-const weights: Partial<Record<Message['type'], Weight>> = {
-  get: 'light',
-  'get-siblings': 'light',
-  put: 'heavy',
-  delete: 'heavy',
-};
+export type RequestKind = number;
 
 /**
- * Gets and last-write-wins writes have a weight. Any replica can coordinate them, also two at once. And unlike a watch or a scan,
- * they take long only if their node is slow.
+ * Only gets and last-write-wins writes have a kind. Any replica can coordinate them, also two at once. And unlike a watch or a scan,
+ * they take long only if their node is slow. Each quorum is a kind of its own, because it may need distant replicas.
  */
-export function weightOf(message: Message | undefined): Weight | undefined {
-  return message && weights[message.type];
+export function hedgedKindOf(message: Message | undefined): RequestKind | undefined {
+  if (message?.type === 'get' || message?.type === 'get-siblings') return message.r ?? 0;
+  return message?.type === 'put' || message?.type === 'delete' ? -1 - (message.w ?? 0) : undefined;
 }
 
 export class Session {
   readonly address: string;
-  /** How fast the node answers the requests that have a {@link weightOf weight}. */
-  readonly speed: ReplicaSpeed = new ReplicaSpeed();
   /** When the node last refused a request as busy, in monotonic milliseconds. */
   busyAt: number = Number.NEGATIVE_INFINITY;
   readonly #handlers: SessionHandlers;
@@ -134,6 +128,7 @@ export class Session {
   readonly #unsent = new Set<PendingRequest>();
   /** The answers to requests that were sent and then abandoned. */
   readonly #owed = new OwedAnswers();
+  readonly #speeds = new Map<RequestKind, ReplicaSpeed>();
   #quickestMs = Number.POSITIVE_INFINITY;
   readonly #clock: Clock;
   #state: 'greeting' | 'open' | 'closed' = 'greeting';
@@ -180,6 +175,12 @@ export class Session {
     return this.isOpen && (this.#features & feature) === 0;
   }
 
+  speedAt(kind: RequestKind): ReplicaSpeed {
+    let speed = this.#speeds.get(kind);
+    if (speed === undefined) this.#speeds.set(kind, (speed = new ReplicaSpeed()));
+    return speed;
+  }
+
   get owesPing(): boolean {
     return this.#pingId !== undefined;
   }
@@ -219,7 +220,7 @@ export class Session {
       bytes: 0,
       deadline: undefined,
       sentAt: 0,
-      weight: undefined,
+      kind: undefined,
     };
     if (this.#state === 'open' && !this.#isFull) this.#send(pending, waiter);
     else this.#unsent.add(pending);
@@ -274,7 +275,7 @@ export class Session {
       const given = withoutRelease4(this.#features, withoutRelease5(this.#features, built));
       const message = this.#handlers.understoodWith?.(this.#features, given) ?? given;
       isScan = message.type === 'scan';
-      pending.weight = weightOf(message);
+      pending.kind = hedgedKindOf(message);
       const header = waiter.header(pending.operationId);
       const trace = header.traceparent && traceWith(this.#features, header.traceparent);
       frame = encodeTraced(header, message, trace, this.#link.framePool);
@@ -286,7 +287,7 @@ export class Session {
     pending.bytes = frame.length + overheadBytes;
     this.#sent.add(pending);
     this.#sentBytes += pending.bytes;
-    if (pending.weight !== undefined) this.speed.asked(pending.weight, pending.sentAt);
+    if (pending.kind !== undefined) this.speedAt(pending.kind).asked(pending.sentAt);
     // Decoding a page of a scan blocks the event loop, so the request for the next page must leave first.
     this.#link.send(frame, isScan);
   }
@@ -336,7 +337,7 @@ export class Session {
     if (pending === undefined) return;
     this.#sent.delete(pending);
     this.#sentBytes -= pending.bytes;
-    if (pending.weight !== undefined) this.speed.answered(pending.weight, pending.sentAt, this.#heardAt);
+    if (pending.kind !== undefined) this.speedAt(pending.kind).answered(pending.sentAt, this.#heardAt);
     this.#quickestMs = Math.min(this.#quickestMs, ageMs);
     this.#lagMs = Math.min(this.#lagMs, ageMs);
     if (pending.waiter === undefined) this.#owed.answered(pending.operationId);
@@ -387,7 +388,7 @@ export interface PendingRequest {
   /** The deadline that the node got, in monotonic milliseconds. */
   deadline: number | undefined;
   sentAt: number;
-  weight: Weight | undefined;
+  kind: RequestKind | undefined;
 }
 
 const refusals: ReadonlyMap<string, LossCause> = new Map([

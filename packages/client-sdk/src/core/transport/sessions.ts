@@ -4,7 +4,7 @@ import type { Hello } from '@kv/wire';
 import { KvError } from '../values/errors.ts';
 import type { ClientPorts, Timer } from './ports.ts';
 import { Reachability } from './reachability.ts';
-import { type LossCause, Session, type SessionHandlers } from './session.ts';
+import { type LossCause, type RequestKind, Session, type SessionHandlers } from './session.ts';
 
 /** A node counts as overloaded for this long after it has refused a request as busy. */
 const overloadedForMs = 3000;
@@ -105,8 +105,9 @@ export class Sessions {
   }
 
   /** Undefined for a node that has failed, or has no session. */
-  readonly speedOf = (address: string): ReplicaSpeed | undefined =>
-    this.#reachability.hasFailed(address) ? undefined : this.#sessions.get(address)?.speed;
+  speedOf(address: string, kind: RequestKind): ReplicaSpeed | undefined {
+    return this.#reachability.hasFailed(address) ? undefined : this.#sessions.get(address)?.speedAt(kind);
+  }
 
   /** As {@link Reachability.isUnreached}. */
   isUnreached(address: string): boolean {

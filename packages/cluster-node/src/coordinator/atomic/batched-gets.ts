@@ -82,9 +82,9 @@ export class BatchedGets {
       const timer = timers.set(waitMs, () => {
         this.#hasWaitedInVain = true;
         // So the gets prefer other owners.
-        const speed = latencies.of(to);
-        speed.asked('light', askedAt);
-        speed.answered('light', askedAt, clock.monotonicMs());
+        const speed = latencies.of(to).version;
+        speed.asked(askedAt);
+        speed.answered(askedAt, clock.monotonicMs());
         done();
       });
       const end = (): void => {

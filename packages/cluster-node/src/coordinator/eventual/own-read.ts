@@ -28,7 +28,7 @@ export class OwnRead implements PeerRequest<ReplicaRead> {
     { plan, startedAt, deadline, origin }: RequestContext<RequestPlan>,
   ): OwnRead | undefined {
     if (plan.needed !== 1 || !plan.replicas.includes(self) || health.own.slow) return undefined;
-    if (latencies.of(self).mayYield('heavy', startedAt)) return undefined;
+    if (latencies.of(self).value.mayYield(startedAt)) return undefined;
     const read = new OwnRead(self, plan, deadline, origin);
     peers.ask(read);
     return read;
@@ -80,9 +80,9 @@ export class OwnRead implements PeerRequest<ReplicaRead> {
     const { version, value } = held;
     hedges.earn();
     const now = clock.monotonicMs();
-    const speed = latencies.of(self);
-    speed.asked('heavy', now);
-    speed.answered('heavy', now, now);
+    const speed = latencies.of(self).value;
+    speed.asked(now);
+    speed.answered(now, now);
     const latencyMs = Math.max(0, now - startedAt);
     const answer = version === undefined ? ({ answer: 'absent' } as const) : ({ answer: 'held', version } as const);
     const answers: ReplicaAnswer[] = [{ replica: self, role: 'primary', ...answer, latencyMs }];

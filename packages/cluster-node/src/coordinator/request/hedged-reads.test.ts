@@ -75,8 +75,8 @@ describe('a hedged read', () => {
   it('asks one more replica when the awaited one takes longer than usual, at the latest after hedgeAfterMs', () => {
     const startedAt = time.monotonicMs();
     const { latencies, asked, read } = make(1, 10);
-    latencies.of('a').asked('light', startedAt - 40);
-    latencies.of('a').answered('light', startedAt - 40, startedAt);
+    latencies.of('a').version.asked(startedAt - 40);
+    latencies.of('a').version.answered(startedAt - 40, startedAt);
     const unusualMs = 44;
     read.others = () => ['not heard of yet'];
     read.start();
@@ -112,7 +112,7 @@ describe('a hedged read', () => {
     time.advance(1000);
     expect(read.lates).toBe(1);
     expect(counters.standIns).toBe(0);
-    expect(counters.standInsRefused).toBeGreaterThan(1);
+    expect(counters.standInsRefused).toBe(1);
     read.stop();
   });
 

@@ -3,8 +3,9 @@
  * {@link ReplicaSpeed}. All reads of a member share one budget for hedges.
  */
 import type { ReadResult, ReplicaPlan } from '@kv/quorum';
-import type { ReplicaSpeed, Weight } from '@kv/quorum/internal';
+import { nextHedgeCheck, type ReplicaSpeed } from '@kv/quorum/internal';
 import type { ReplicaWrite } from '@kv/wire';
+import type { Speeds } from '../../base/member-speeds.ts';
 import type { StoredRecord } from '../../base/record.ts';
 import { deadlinePassed } from '../../base/refusals.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
@@ -35,6 +36,7 @@ export abstract class ReadDriver<
   #hedgeAt: number | undefined;
   /** A read may exceed the hedge budget once, after half of its time. */
   #exceededBudget = false;
+  #wasRefused = false;
 
   override start(): void {
     this.#awaited = [];
@@ -50,21 +52,21 @@ export abstract class ReadDriver<
   }
 
   override answered(call: ReplicaCall, answer: Answer): void {
-    this.#endWait(call)?.answered(weightOf(call), call.askedAt, this.now());
+    this.#endWait(call)?.answered(call.askedAt, this.now());
     super.answered(call, answer);
   }
 
   override failed(call: ReplicaCall, failure: PeerFailure, reason: string): void {
     const speed = this.#endWait(call);
-    if (reason === deadlinePassed) speed?.answered(weightOf(call), call.askedAt, this.now());
-    else speed?.failed();
+    if (reason === deadlinePassed) speed?.answered(call.askedAt, this.now());
+    else speed?.failed(call.askedAt);
     super.failed(call, failure, reason);
   }
 
   protected override send(call: ReplicaCall): void {
     call.askedAt = this.now();
-    call.speed = this.dependencies.latencies.of(call.to);
-    call.speed.asked(weightOf(call), call.askedAt);
+    call.speed = this.dependencies.latencies.of(call.to)[kindOf(call)];
+    call.speed.asked(call.askedAt);
     this.#awaited.push(call);
     this.#asked.push(call.to);
     this.deliver(call);
@@ -108,17 +110,24 @@ export abstract class ReadDriver<
 
   #hedge(now: number): void {
     const { hedges, counters, options } = this.dependencies;
-    const delayMs = this.#hedgeDelayMs(now);
-    this.#hedgeAt = (this.#awaited.at(-1)?.askedAt ?? 0) + delayMs;
-    if (now < this.#hedgeAt) return;
-    const isFree = options.hedgeShare > 0 && this.#isStalled(now);
-    const isInBudget = !isFree && hedges.take();
-    // Without this hedge, a lost message could time out a read that the other owners can serve.
+    const spare = this.#spare();
+    const isStalled = (call: ReplicaCall): boolean =>
+      call.speed?.isStalled(spare?.[kindOf(call)], call.askedAt, now) === true;
+    const isLate = (call: ReplicaCall): boolean =>
+      call.speed?.isLate(spare?.[kindOf(call)], call.askedAt, now, options.hedgeAfterMs) === true;
+    const askedAt = this.#awaited.at(-1)?.askedAt ?? this.requestContext.startedAt;
     const halfTime = (this.requestContext.startedAt + this.requestContext.deadline) / 2;
+    const checkAt = Math.max(nextHedgeCheck(askedAt, now), askedAt + this.#hedgeDelayMs(now));
+    this.#hedgeAt = now < halfTime ? Math.min(checkAt, halfTime) : checkAt;
+    // Without one hedge beyond all limits, a lost message could time out a read that the other owners can serve.
+    const isLastChance = now >= halfTime && !this.#exceededBudget;
+    const isFree = options.hedgeShare > 0 && this.#awaited.some(isStalled);
+    if (!isFree && !isLastChance && !this.#awaited.some(isLate)) return;
+    const isInBudget = !isFree && hedges.take();
     const exceedsBudget = !isFree && !isInBudget;
-    if (exceedsBudget && (now < halfTime || this.#exceededBudget)) {
-      counters.standInsRefused += 1;
-      this.#hedgeAt = now < halfTime ? Math.min(now + delayMs, halfTime) : now + delayMs;
+    if (exceedsBudget && !isLastChance) {
+      counters.standInsRefused += Number(!this.#wasRefused);
+      this.#wasRefused = true;
       return;
     }
     const asked = this.#asked.length;
@@ -134,7 +143,7 @@ export abstract class ReadDriver<
   }
 
   /** The replica that a hedge would most likely ask: the next one, or else one that has answered. */
-  #spare(): ReplicaSpeed | undefined {
+  #spare(): Speeds | undefined {
     const { replicas } = this.plan;
     const spare =
       replicas.find((replica) => !this.#asked.includes(replica)) ??
@@ -142,24 +151,16 @@ export abstract class ReadDriver<
     return spare === undefined ? undefined : this.dependencies.latencies.of(spare);
   }
 
-  #isStalled(now: number): boolean {
-    const spare = this.#spare();
-    return (
-      spare !== undefined &&
-      this.#awaited.some((call) => call.speed?.isStalled(spare, weightOf(call), call.askedAt, now))
-    );
-  }
-
   /** The time after which the first of the awaited calls is late, but at most `hedgeAfterMs`. */
   #hedgeDelayMs(now: number): number {
     const spare = this.#spare();
     let delayMs = this.dependencies.options.hedgeAfterMs;
     for (const call of this.#awaited)
-      delayMs = Math.min(delayMs, call.speed?.lateMs(spare, weightOf(call), now) ?? delayMs);
+      delayMs = Math.min(delayMs, call.speed?.lateMs(spare?.[kindOf(call)], now) ?? delayMs);
     return delayMs;
   }
 }
 
-function weightOf({ message }: ReplicaCall): Weight {
-  return ('want' in message && message.want !== 'value') || message.type.endsWith('-compare') ? 'light' : 'heavy';
+function kindOf({ message }: ReplicaCall): keyof Speeds {
+  return ('want' in message && message.want !== 'value') || message.type.endsWith('-compare') ? 'version' : 'value';
 }

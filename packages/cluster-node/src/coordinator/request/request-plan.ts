@@ -4,7 +4,7 @@
  * it.
  */
 import { majority, reachableServers, type ReplicaPlan, type RequestedQuorum } from '@kv/quorum';
-import { chooseReplica, type ReplicaSpeed, type Weight } from '@kv/quorum/internal';
+import { chooseReplica, type ReplicaSpeed } from '@kv/quorum/internal';
 import { isCentreLevel, type KeyspaceMode, type TopologyKeyspace } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
@@ -309,17 +309,18 @@ export function quickestFirst(
   const { clock, latencies, membership, responsiveness } = parts;
   nearestFirst(plan, parts);
   const now = clock.monotonicMs();
-  const weightAt = (index: number): Weight => (index === 0 ? 'heavy' : 'light');
-  if (!plan.replicas.some((replica, index) => latencies.of(replica).mayYield(weightAt(index), now))) return;
+  const speedAt = (index: number, replica: string): ReplicaSpeed =>
+    latencies.of(replica)[index === 0 ? 'value' : 'version'];
+  if (!plan.replicas.some((replica, index) => speedAt(index, replica).mayYield(now))) return;
   const isFit = (replica: string): boolean =>
     replica !== plan.receiver &&
     membership.suspicionOf(replica) === 0 &&
     loadAt(responsiveness?.lagOf(replica) ?? 0) === 'calm';
   let rest = plan.replicas;
-  const speedOf = (replica: string): ReplicaSpeed | undefined =>
-    replica !== plan.askFirst && (replica === rest[0] || isFit(replica)) ? latencies.of(replica) : undefined;
   plan.replicas = plan.replicas.map((_, index) => {
-    const chosen = chooseReplica(rest, speedOf, weightAt(index), now) as string;
+    const speedOf = (replica: string): ReplicaSpeed | undefined =>
+      replica !== plan.askFirst && (replica === rest[0] || isFit(replica)) ? speedAt(index, replica) : undefined;
+    const chosen = chooseReplica(rest, speedOf, now) as string;
     rest = rest.filter((replica) => replica !== chosen);
     return chosen;
   });

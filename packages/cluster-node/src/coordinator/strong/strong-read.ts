@@ -13,6 +13,7 @@ import {
 } from '@kv/quorum';
 import type { RegisterValue } from '@kv/wire';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
+import { lookAgainMs } from '../../cluster/calls/responsiveness.ts';
 import { ReadDriver } from '../request/read-driver.ts';
 import type { Answer, ReplicaCall } from '../request/request-driver.ts';
 import type { StrongDependencies } from './dependencies.ts';
@@ -47,6 +48,16 @@ export class StrongRead extends ReadDriver<Effect, RegisterAnswer, StrongDepende
     this.#responders.clear();
     this.lateAt = now + patienceMs(this.dependencies, this.requestContext.deadline - now);
     return this.machine.start();
+  }
+
+  /** Asking the spare voter is a hedge, so only a silent voter makes the read skip the rule for hedges. */
+  protected override onLate(now: number): readonly Effect[] {
+    const { options, responsiveness } = this.dependencies;
+    const isSilent = (voter: string): boolean =>
+      this.isAwaited(voter) && responsiveness.isOverdue(voter, options.hedgeAfterMs);
+    if (this.#responders.size >= this.plan.needed || this.plan.replicas.some(isSilent)) return super.onLate(now);
+    this.lateAt = now + lookAgainMs;
+    return [];
   }
 
   protected execute(effect: Effect): void {

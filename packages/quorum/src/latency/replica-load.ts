@@ -1,0 +1,86 @@
+/** Estimates the load of one replica from one caller's requests. All moments are in monotonic milliseconds. */
+
+/** What is known of a replica counts half after this long. So a slow replica is tried again, and an unused one must prove itself again. */
+const usualHalfLifeMs = 3000;
+/** A replica may have this many requests in flight, and one more for each recent answer. */
+const initialWindow = 4;
+/** A replica that has been silent for this long is tried again, because its last requests may just be lost. */
+const maxSilenceMs = 10_000;
+/** A burst can delay answers by this much at a healthy replica, which has no queue afterwards. */
+const burstMs = 20;
+/** Each answer lowers the latest latency by at most this factor, because a busy replica gives a quick answer now and then. */
+const latestDecay = 0.8;
+/** A queue that an answer has shown counts half after this long. A longer silence is a freeze, and no queue. */
+const queueHalfLifeMs = 1000;
+
+const longAgo = Number.NEGATIVE_INFINITY;
+
+export class ReplicaLoad {
+  inFlight = 0;
+  /** The sum of the moments at which the requests in flight were sent. */
+  #askedAtSum = 0;
+  /** The first request since the last reply. */
+  #silentSince = longAgo;
+  #heardAt = longAgo;
+  /** The number of answers, each of which counts less as it ages. It is valid at `#heardAt`. */
+  #recentAnswers = 0;
+  /** The lowest latency so far. What a request takes beyond it is spent in queues. */
+  #distanceMs: number | undefined;
+  /** The highest latency of the last few answers. It is valid at `#heardAt`. */
+  #latestMs = 0;
+  /** The end of the last freeze. Requests from before it say nothing about the queues since. */
+  #resumedAt = longAgo;
+
+  asked(now: number): void {
+    this.inFlight += 1;
+    this.#askedAtSum += now;
+    if (now - this.#silentSince > maxSilenceMs) this.#silentSince = now;
+  }
+
+  answered(askedAt: number, now: number): void {
+    const latencyMs = now - askedAt;
+    if (now - Math.max(askedAt, this.#heardAt) > queueHalfLifeMs) this.#resumedAt = now;
+    this.ended(askedAt);
+    this.#latestMs = Math.max(askedAt < this.#resumedAt ? 0 : latencyMs, latestDecay * this.#latestMsAt(now));
+    this.#distanceMs = Math.min(latencyMs, this.#distanceMs ?? latencyMs);
+    this.#recentAnswers = this.#recentAnswers * fading(now - this.#heardAt) + 1;
+    this.#heardAt = now;
+  }
+
+  ended(askedAt: number): void {
+    this.inFlight -= 1;
+    this.#askedAtSum = this.inFlight === 0 ? 0 : this.#askedAtSum - askedAt;
+    this.#silentSince = longAgo;
+  }
+
+  silentMs(now: number): number {
+    const silentMs = now - this.#silentSince;
+    return silentMs > maxSilenceMs ? 0 : silentMs;
+  }
+
+  /** True if the replica has as many requests in flight as it has proved that it can take. */
+  isFull(now: number): boolean {
+    const excess = this.inFlight - initialWindow;
+    return excess >= 0 && excess >= this.#recentAnswers * fading(now - this.#heardAt);
+  }
+
+  /** How long the requests in flight have waited in the replica's queues. */
+  waitedMs(now: number): number {
+    const meanAgeMs = this.inFlight === 0 ? 0 : now - this.#askedAtSum / this.inFlight;
+    return Math.max(0, Math.max(meanAgeMs, this.silentMs(now)) - (this.#distanceMs ?? 0));
+  }
+
+  /** How long a further request would wait there, by those and by the last answers. */
+  queueMs(now: number): number {
+    return Math.max(0, Math.max(this.waitedMs(now), this.#latestMsAt(now) - (this.#distanceMs ?? 0)) - burstMs);
+  }
+
+  #latestMsAt(now: number): number {
+    return this.#latestMs * fading(now - this.#heardAt, queueHalfLifeMs);
+  }
+}
+
+/** The weight of what was learnt this long ago. */
+export function fading(ageMs: number, halfLifeMs: number = usualHalfLifeMs): number {
+  return Math.exp((-Math.LN2 * ageMs) / halfLifeMs);
+}
