@@ -78,6 +78,25 @@ it('a report has every list, and no control character of a key', () => {
   `);
 });
 
+it('shows the causes of slow requests, and the earlier ones of the last hour', () => {
+  const { receipt: _, ...request } = slow;
+  const scan: SlowRequest = {
+    ...{ ...request, key: 'jobs/', atMs: -2_000_000, operation: 'scan', outcome: 'page', durationMs: 3000 },
+    ...{ waitMs: 2000, bytes: 1e6, deletedKeys: 5000, slowestReplica: { name: 'node-3', latencyMs: 900 } },
+  };
+  const activity = { ...small, waitP99Ms: 2, slowRequestsOfHour: [scan, slow] };
+  const report = formatReport(activity).split('\n');
+  expect(report[0]).toMatch(/p99 wait 2.0ms$/);
+  expect(report.slice(-3).map((line) => line.replaceAll(/ +/g, ' '))).toEqual([
+    'slow in last hour keyspace outcome took wait at ago bytes',
+    'jobs/ default scan page 3.0s 2.0s node-1 35m 1.0 MB',
+    ' passed 5000 deleted keys · waited 900ms for node-3',
+  ]);
+  const view = new TopView(activity);
+  view.press('h');
+  expect(view.lines(size).filter((line) => /^(jobs|line)/.test(line))).toHaveLength(2);
+});
+
 it.each([24, 40, 200])('a window of %d rows shows the beginning of every list', (rows) => {
   const lines = new TopView(large).lines({ columns: 80, rows });
   expect(lines).toHaveLength(rows);

@@ -15,6 +15,19 @@ it('gives all reads and commits of a command the same deadline for retries', asy
   expect(deadlines).toEqual(Array(4).fill(deadlines[0]));
 });
 
+it('tells the store when a command arrived, although it waited for an earlier one', async () => {
+  const store: Store = new MemoryStore();
+  const reads = vi.spyOn(store, 'read');
+  const commits = vi.spyOn(store, 'commit');
+  const sentAt = performance.now();
+  await open(store).run('APPEND a x', 'MGET a b');
+  const [first, second] = reads.mock.calls.map(([, options]) => options?.arrivedAt);
+  expect(first).toBeGreaterThanOrEqual(sentAt);
+  expect(second).toBe(first);
+  // The read before it has counted the wait already.
+  expect(commits.mock.calls[0]?.[1]?.arrivedAt).toBeUndefined();
+});
+
 it('lets the commands for a hot key share their writes', async () => {
   const store = new MemoryStore();
   const commits = vi.spyOn(store, 'commit');
