@@ -159,6 +159,38 @@ describe('shedding', () => {
   });
 });
 
+describe('an atomic change that finds room, with less time than changes usually take,', () => {
+  /** Leaves 16 changes running, after many that took a second. The node is calm again, as it is between their rounds. */
+  function slowChanges(lateMs: number, timeoutMs: number): Call[] {
+    const earlier = Array.from({ length: 100 }, () => queue.resume(change()));
+    const running = calls(16, change());
+    calls(1, change(), { timeoutMs });
+    process.run(1000, lateMs);
+    for (const slot of earlier) slot();
+    process.run(400);
+    return running;
+  }
+
+  it('is refused while the node refuses others for lack of CPU time, and one with enough time starts', () => {
+    slowChanges(30, 1500);
+    expect(call(change('a'), { timeoutMs: 900 }).refusal).toBe('BUSY');
+    expect(started([call(change('b'), { timeoutMs: 5000 }), call(writeWork, { timeoutMs: 900 })])).toBe(2);
+  });
+
+  it.each([
+    ['if changes are only slow', 0, 1500],
+    ['if the node has refused none', 30, 60_000],
+  ])('starts %s', (_, lateMs, timeoutMs) => {
+    slowChanges(lateMs, timeoutMs);
+    expect(call(change('a'), { timeoutMs: 900 }).slot).toBeDefined();
+  });
+
+  it('starts if few changes run, so that the usual time can fall again', () => {
+    for (const { slot } of slowChanges(30, 1500)) slot?.();
+    expect(call(change('a'), { timeoutMs: 900 }).slot).toBeDefined();
+  });
+});
+
 describe('fairness', () => {
   it('starts reads and puts at once beside a crowd of transactions', () => {
     for (let own = 0; own < 1000; own += 1) call(change(`a${own}`, `b${own}`));

@@ -85,6 +85,11 @@ const reservedShare = 0.25;
  * of their CPU time goes to syncs and socket writes, which concurrent ones share. Higher: quiet clients wait longer.
  */
 const oneRoundFactor = 2;
+/**
+ * A request needs this multiple of its lane's usual time to start. Once the lane sheds, that time includes the overload.
+ * Higher: fewer unknown outcomes. Lower: fewer refusals of requests that would have succeeded.
+ */
+const timeMargin = { busy: 2, shedding: 1.5 } as const;
 
 export class WorkQueue implements Service {
   /** The cost of all requests in progress. */
@@ -144,7 +149,8 @@ export class WorkQueue implements Service {
   /** Returns undefined if the request must {@link wait}. */
   enter(work: Work): Slot | undefined {
     const lane = this.#lanes[work.lane];
-    return lane.waiting.size === 0 && this.#hasRoom(lane) && !this.#isCrowded(work) ? this.#occupy(work) : undefined;
+    const mayStart = lane.waiting.size === 0 && this.#hasRoom(lane) && !this.#isCrowded(work);
+    return mayStart && !this.#shedsChanges(work) ? this.#occupy(work) : undefined;
   }
 
   /** Counts work that must not wait, because an earlier part of it has run. */
@@ -158,9 +164,7 @@ export class WorkQueue implements Service {
     const { flow, timeoutMs, maxWaitMs = Number.POSITIVE_INFINITY } = terms;
     const lane = this.#lanes[work.lane];
     const queue = lane.queueOf(flow?.[0]);
-    // A request that starts with less time than this would probably end with an unknown outcome.
-    const neededMs = this.#load === 'calm' ? 0 : 2 * lane.usualMs;
-    const patienceMs = Math.min(waitShare * timeoutMs, timeoutMs - neededMs, maxWaitMs);
+    const patienceMs = Math.min(waitShare * timeoutMs, timeoutMs - this.#neededMs(work), maxWaitMs);
     if (patienceMs <= 0) return this.#refuse(queue, terms);
     const now = clock.monotonicMs();
     const waiter = { work, queue, deadline: now + timeoutMs, refuseAt: now + patienceMs, terms };
@@ -180,6 +184,25 @@ export class WorkQueue implements Service {
   #hasRoom(lane: Lane): boolean {
     const factor = this.#oneRoundRunning === this.running ? oneRoundFactor : 1;
     return this.running < factor * this.limit || lane.running < reservedShare * this.limit;
+  }
+
+  /** A request that starts with less time than this would probably end with an unknown outcome. */
+  #neededMs(work: Work): number {
+    const { usualMs } = this.#lanes[work.lane];
+    if (this.#shedsChanges(work)) return timeMargin.shedding * usualMs;
+    return this.#load === 'calm' ? 0 : timeMargin.busy * usualMs;
+  }
+
+  /**
+   * True while the lane of an atomic change refuses requests for lack of CPU time. Such a node is calm and has room now and then,
+   * while its changes are at other nodes. But a change takes several rounds, so it will meet the shortage again. The lane's
+   * reserved share is exempt, so that its usual time stays current.
+   */
+  #shedsChanges({ lane: name, keys }: Work): boolean {
+    const { running, queues } = this.#lanes[name];
+    if (keys === undefined || running < reservedShare * this.limit || !this.lacksProcessor) return false;
+    const now = this.#parts.clock.monotonicMs();
+    return [...queues.values()].some((queue) => queue.isShedding(now));
   }
 
   #isCrowded({ keys }: Work): boolean {
