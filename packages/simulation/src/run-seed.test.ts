@@ -143,6 +143,7 @@ describe('runSeed', () => {
     { seed: 1, cause: 'distance' },
     { seed: 743_105, cause: 'slow-processor' },
     ...inSoak({ seed: 743_065, cause: 'partition' }),
+    ...inSoak({ seed: 907_301, cause: 'partition' }),
     ...inSoak({ seed: 63, cause: 'slow-processor' }),
     ...inSoak({ seed: 610_003, cause: 'slow-processor' }),
     ...inSoak({ seed: 742_040, cause: 'slow-processor' }),

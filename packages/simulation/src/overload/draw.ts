@@ -40,8 +40,6 @@ export function drawLoad(seed: number): Load {
   const work = random.pick(workKinds.filter((kind) => !waitsLonger || kind !== 'shared'));
   const nodes = random.pick([3, 3, 4, 5]);
   const hasCrowd = random.chance(0.5) || waitsLonger || cause.kind === 'burst';
-  // On these CPUs an atomic change can take seconds, and one that runs into its deadline ends as unknown.
-  const writesOneKey = work === 'put' || work === 'strong-put';
   return {
     work,
     cause,
@@ -49,7 +47,7 @@ export function drawLoad(seed: number): Load {
     slowdown: random.integer(8, 12) * nodes,
     crowdSeconds: hasCrowd ? random.integer(3, 7) : 0,
     crowdClients: random.pick([1, 4, 16]),
-    timeoutMs: writesOneKey ? random.fork('timeout').pick([undefined, 5000]) : undefined,
+    timeoutMs: random.fork('timeout').pick([undefined, 5000]),
   };
 }
 
@@ -87,7 +85,8 @@ export function optionsOf(
     leaps: [],
     cluster: { ...drawn.cluster, ...timers, ...storage, nodes, partitions: 16, hintMaxAgeMs: 3_600_000, purge },
     keyspaces: drawn.keyspaces.map((each) => ({ ...each, replicas: 3, sloppy: each.name === 'eventual' })),
-    network: { ...defaultNetworkOptions, cutToleranceMs: 3000 },
+    // A real node gives up a connection attempt too, and drops its requests. They do not pile up for the whole partition.
+    network: { ...defaultNetworkOptions, cutToleranceMs: 3000, connectTimeoutMs: 2000 },
     disk: { ...defaultDiskOptions, stallChance: 0 },
   };
 }

@@ -2,6 +2,7 @@
  * The phase `hot-key`. Eight clients add to one strong counter after another, in bursts without `await`, so their writes
  * share requests. Each client adds to its own digit of the counter. A sum thus tells how much of each client's work it includes.
  */
+import { KvError } from '@kv/client-sdk/core';
 import { byKey } from '../checkers/by-key.ts';
 import type { Violation } from '../history/history.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
@@ -25,6 +26,8 @@ export interface CounterCall extends Pick<Call, 'startedAt' | 'endedAt' | 'outco
   readonly by: number;
   /** The counter after a successful call. */
   readonly sum?: number;
+  /** True if the call failed because the key had forgotten its request. */
+  readonly isForgotten?: boolean;
 }
 
 /** Resolves with the calls in call order, once all have ended. */
@@ -46,7 +49,7 @@ export async function addToHotCounters(
           .increment(key, start.by * base ** client, options)
           .then(
             (sum) => ({ outcome: 'succeeded', sum }) as const,
-            (error: unknown) => failureOf(error, false),
+            (error: unknown) => ({ ...failureOf(error, false), isForgotten: isForgotten(error) }),
           );
         return { ...start, ...end, endedAt: world.now };
       }),
@@ -54,6 +57,10 @@ export async function addToHotCounters(
     calls.push(...(await Promise.all(bursts)));
   }
   return calls;
+}
+
+function isForgotten(error: unknown): boolean {
+  return error instanceof KvError && (error.code === 'OPERATION_FORGOTTEN' || isForgotten(error.cause));
 }
 
 type Finding = Pick<Violation, 'check' | 'message'> | undefined;
@@ -66,6 +73,7 @@ export function checkHotCounters(calls: readonly CounterCall[], finalSums: Reado
       ...clients.map((own, digit) => checkTotal(own, digit, finalSums.get(key) ?? 0)),
       ...clients.map(checkCallOrder),
       checkOneOrder(history),
+      checkRemembered(history),
     ];
     const finding = findings.find((each) => each !== undefined);
     return finding === undefined ? [] : [{ ...finding, key, operations: [] }];
@@ -85,6 +93,12 @@ function checkTotal(own: readonly CounterCall[], client: number, finalSum: numbe
   if (added >= succeeded && added <= succeeded + unknown) return undefined;
   const message = `client ${client} added ${added}, after successes of ${succeeded} and unknown outcomes of ${unknown}`;
   return { check: 'counts-once', message };
+}
+
+/** A key has room for the last request of each of these clients, however many writes share it. */
+function checkRemembered(history: readonly CounterCall[]): Finding {
+  const { length } = history.filter((call) => call.isForgotten === true);
+  return length === 0 ? undefined : { check: 'knows-outcomes', message: `the key has forgotten ${length} calls` };
 }
 
 /** A sum includes the client's earlier successes, perhaps its earlier unknown outcomes, and none of its later calls. */

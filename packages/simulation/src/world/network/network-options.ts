@@ -21,6 +21,8 @@ export interface NetworkOptions {
   readonly reportsDeadPeers: boolean;
   /** For `stream` links: a longer cut breaks the connection. With `Infinity` the connection waits for ever. */
   readonly cutToleranceMs: number;
+  /** For `stream` links: a connection that is opened during a cut fails after this long, with its frames. Default: never. */
+  readonly connectTimeoutMs?: number | undefined;
 }
 
 export const defaultNetworkOptions: NetworkOptions = {

@@ -173,6 +173,19 @@ describe('stream links', () => {
     expect(b.heard).toEqual(['a:2']);
   });
 
+  it('fail to open during a cut, so that only the frames of the last attempt arrive after it', async () => {
+    const { world, a, b } = pair({ mode: 'stream', cutToleranceMs: 200, connectTimeoutMs: 200 });
+    const block = { kind: 'partition', holds: false } as const;
+    world.network.block(block, 'a', 'b');
+    for (const index of [1, 2, 3, 4, 5]) {
+      a.send('b', index);
+      await world.run(150);
+    }
+    world.network.lift(block);
+    await world.run(1000);
+    expect([a.lost, b.heard]).toEqual([['b', 'b'], ['a:5']]);
+  });
+
   it('report a peer that died, and never deliver to its next incarnation what was meant for it', async () => {
     const { world, a, b } = pair({ mode: 'stream', latencyMs: 10, jitterMs: 0 });
     a.send('b', 1);

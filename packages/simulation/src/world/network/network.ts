@@ -190,7 +190,19 @@ export class Network {
     const present = this.#connections.between(sender.address, to);
     if (present?.ends.includes(sender) === true) return present;
     const receiver = this.#endpoints.get(to);
-    return receiver?.listening === true ? this.#connections.connect(sender, receiver) : undefined;
+    if (receiver?.listening !== true) return undefined;
+    const connection = this.#connections.connect(sender, receiver);
+    this.#limitConnect(connection, this.#link(sender.address, to));
+    return connection;
+  }
+
+  #limitConnect(connection: Connection, { blocks }: Link): void {
+    const { connectTimeoutMs } = this.options;
+    const cut = [...blocks].find(({ holds }) => !holds);
+    if (cut === undefined || connectTimeoutMs === undefined) return;
+    this.#dependencies.scheduler.after(connectTimeoutMs, () => {
+      if (blocks.has(cut) && !connection.broken) this.#break(connection);
+    });
   }
 
   #break(connection: Connection): void {
