@@ -34,11 +34,8 @@ interface Paging {
 async function* pagesOf(store: Store, glob: Glob, memory: CommandMemory, paging: Paging = {}) {
   const { limit = maxPage, type } = paging;
   let { from } = paging;
-  // Later pages have not waited: the command was running.
-  let { arrivedAt } = memory;
   do {
-    const page = await store.scan(bytesOf(glob.prefix), from, limit, { ...requestOptions(memory), arrivedAt });
-    arrivedAt = undefined;
+    const page = await store.scan(bytesOf(glob.prefix), from, limit, requestOptions(memory));
     const types = type === undefined ? undefined : await typesIn(page, store, memory);
     const keys = page.keys.map(textOf).filter((key, index) => types?.[index] === type && glob.matches(key));
     yield { keys, next: page.next };

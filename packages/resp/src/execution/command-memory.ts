@@ -8,15 +8,16 @@ export const smallBytes: number = 16 * 1024;
 /** A part of a command's reservation that can be released before the command ends. */
 export class CommandMemory {
   readonly protocol: Protocol;
-  /** When the command reached the server, on the clock of `performance.now()`. */
-  readonly arrivedAt: number | undefined;
+  /** All parts of one command share it. */
+  #arrival: { at: number | undefined };
   readonly #reservation: Reservation;
   #bytes = 0;
 
+  /** @param arrivedAt when the command reached the server, on the clock of `performance.now()` */
   constructor(reservation: Reservation, protocol: Protocol, arrivedAt?: number) {
     this.#reservation = reservation;
     this.protocol = protocol;
-    this.arrivedAt = arrivedAt;
+    this.#arrival = { at: arrivedAt };
   }
 
   get tenant(): Tenant | undefined {
@@ -25,7 +26,16 @@ export class CommandMemory {
 
   /** Returns a new, empty part of the same reservation. */
   fork(): CommandMemory {
-    return new CommandMemory(this.#reservation, this.protocol, this.arrivedAt);
+    const part = new CommandMemory(this.#reservation, this.protocol);
+    part.#arrival = this.#arrival;
+    return part;
+  }
+
+  /** Returns the command's arrival for its first request only. Later keys and pages have not waited: the command was running. */
+  takeArrival(): number | undefined {
+    const { at } = this.#arrival;
+    this.#arrival.at = undefined;
+    return at;
   }
 
   /** Makes this part cover at least `bytes` in total. @throws ReplyError if there is no room */

@@ -12,8 +12,8 @@ export const giveUpAfterMs = 5000;
 const maxPauseMs = 32;
 
 /** Returns the options for the requests of a command that begins now. */
-export function requestOptions({ tenant, arrivedAt }: CommandMemory): RequestOptions & { readonly retryUntil: number } {
-  return { tenant, arrivedAt, retryUntil: performance.now() + giveUpAfterMs };
+export function requestOptions(memory: CommandMemory): RequestOptions & { readonly retryUntil: number } {
+  return { tenant: memory.tenant, arrivedAt: memory.takeArrival(), retryUntil: performance.now() + giveUpAfterMs };
 }
 
 interface TransactOptions {

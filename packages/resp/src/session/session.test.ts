@@ -28,6 +28,16 @@ it('tells the store when a command arrived, although it waited for an earlier on
   expect(commits.mock.calls[0]?.[1]?.arrivedAt).toBeUndefined();
 });
 
+it('counts the wait of a command once, however many keys it works on', async () => {
+  const store: Store = new MemoryStore();
+  const session = open(store);
+  await session.run('SET a 1', 'SET b 2', 'SET c 3');
+  const [scans, commits] = [vi.spyOn(store, 'scan'), vi.spyOn(store, 'commit')];
+  await session.run('FLUSHDB');
+  expect(scans.mock.calls[0]?.[3]?.arrivedAt).toBeGreaterThan(0);
+  expect(commits.mock.calls.map(([, options]) => options?.arrivedAt)).toEqual([undefined, undefined, undefined]);
+});
+
 it('lets the commands for a hot key share their writes', async () => {
   const store = new MemoryStore();
   const commits = vi.spyOn(store, 'commit');
