@@ -19,6 +19,8 @@ export class ReplicaLoad {
   inFlight = 0;
   /** The sum of the moments at which the requests in flight were sent. */
   #askedAtSum = 0;
+  /** When the latest request that has its answer was sent. */
+  #answeredUpTo = longAgo;
   /** The first request since the last reply. */
   #silentSince = longAgo;
   #heardAt = longAgo;
@@ -45,6 +47,7 @@ export class ReplicaLoad {
     this.#distanceMs = Math.min(latencyMs, this.#distanceMs ?? latencyMs);
     this.#recentAnswers = this.#recentAnswers * fading(now - this.#heardAt) + 1;
     this.#heardAt = now;
+    this.#answeredUpTo = Math.max(this.#answeredUpTo, askedAt);
   }
 
   ended(askedAt: number): void {
@@ -64,9 +67,11 @@ export class ReplicaLoad {
     return excess >= 0 && excess >= this.#recentAnswers * fading(now - this.#heardAt);
   }
 
-  /** How long the requests in flight have waited in the replica's queues. */
+  /** How long the requests in flight have waited in the replica's queues. A single one, or overtaken ones, may just be slow. */
   waitedMs(now: number): number {
-    const meanAgeMs = this.inFlight === 0 ? 0 : now - this.#askedAtSum / this.inFlight;
+    if (this.inFlight < 2) return 0;
+    const meanAskedAt = this.#askedAtSum / this.inFlight;
+    const meanAgeMs = meanAskedAt < this.#answeredUpTo - burstMs ? 0 : now - meanAskedAt;
     return Math.max(0, Math.max(meanAgeMs, this.silentMs(now)) - (this.#distanceMs ?? 0));
   }
 

@@ -71,6 +71,15 @@ describe('the choice of a replica', () => {
     expect(choose(speeds, 100)).toBe('usual');
   });
 
+  it('gives a replica that refuses no requests of others', () => {
+    const speeds = { usual: replicaOf(15), other: new ReplicaSpeed() };
+    ask(speeds.other, 1, 0);
+    speeds.other.failed(0);
+    expect(choose(speeds, 0)).toBe('usual');
+    answer(speeds.other, 1, 0);
+    expect(choose(speeds, 0)).toBe('other');
+  });
+
   it('tries a slow replica again after a while, with one request', () => {
     const speeds = { first: replicaOf(60), other: replicaOf(1) };
     expect(burst(speeds, 1, 5000)).toBe(0);
@@ -114,8 +123,15 @@ describe('a request is late', () => {
 
   it('not while the requests at the spare wait as long', () => {
     const [speed, spare] = [replicaOf(2), replicaOf(2)];
-    ask(spare, 1, 0);
+    ask(spare, 2, 0);
     expect([9, 500].map((now) => speed.isLate(spare, 0, now))).toEqual([false, false]);
+  });
+
+  it.each([1, 3])('although %i slow requests wait at a spare that has answered later ones', (requests) => {
+    const [speed, spare] = [replicaOf(2), replicaOf(2)];
+    ask(spare, requests, 0);
+    answer(spare, 2, 100);
+    expect(speed.isStalled(spare, 1000, 1010)).toBe(true);
   });
 
   it('although the last answers of the spare were late, if it was frozen', () => {

@@ -38,6 +38,8 @@ export class ReplicaSpeed {
   #heardAt = longAgo;
   /** The last request or answer. A request restores the faded mean, so a slow replica is tried with one request at a time. */
   #usedAt = longAgo;
+  /** True from a refusal until the next answer. */
+  #hasFailed = false;
 
   /** @param otherKind the speed of the same replica for requests that wait in the same queues */
   constructor(otherKind?: ReplicaSpeed) {
@@ -61,6 +63,7 @@ export class ReplicaSpeed {
     this.#meanMs += Math.max(sampleShare, 1 - fading(now - this.#heardAt)) * (latencyMs - this.#meanMs);
     this.#heardAt = now;
     this.#usedAt = now;
+    this.#hasFailed = false;
     this.#blockPeakMs = Math.max(this.#blockPeakMs, latencyMs);
     this.#peakMs = Math.max(this.#earlierPeakMs, this.#blockPeakMs);
     if ((this.#answersInBlock += 1) < answersPerBlock) return;
@@ -69,9 +72,10 @@ export class ReplicaSpeed {
     this.#answersInBlock = 0;
   }
 
-  /** A refusal or a lost link says nothing about speed. */
+  /** A refusal or a lost link says nothing about speed, but the replica takes no requests from others until it answers again. */
   failed(askedAt: number): void {
     this.#load.ended(askedAt);
+    this.#hasFailed = true;
   }
 
   /** The mean latency, or the time for which the replica has been silent if that is longer. It is 0 for an unknown replica. */
@@ -86,6 +90,7 @@ export class ReplicaSpeed {
 
   /** True if a request should go to this replica instead of its usual one. */
   overtakes(usual: ReplicaSpeed, now: number): boolean {
+    if (this.#hasFailed) return false;
     const [ownMs, usualMs] = [this.expectedMs(now), usual.expectedMs(now)];
     if (usual.#load.isFull(now) && !this.#load.isFull(now) && !isFarSlower(ownMs, usual.#peakMs)) return true;
     // Without the requests in flight, all the load of a busy cluster would swing from one replica to the next.

@@ -55,6 +55,8 @@ export interface RequestDriverDependencies {
 }
 
 const maxHeadStartMs = 100;
+/** A larger write is slower than the others at every node, and costly to repeat. */
+const maxHedgedBytes = 64 * 1024;
 const never = Number.POSITIVE_INFINITY;
 /** A node refuses a stamp that is too far ahead, or so old that an earlier write with it may be forgotten. */
 const stampRefusals: ReadonlySet<string> = new Set(['STAMP_TOO_FAR_AHEAD', 'OPERATION_FORGOTTEN', 'WRITE_TOO_OLD']);
@@ -263,6 +265,8 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     const session = this.#dependencies.sessions.with(to);
     if (session === undefined) return this.#fail(closedError());
     const now = this.#now();
+    // One early hedge is enough for one slow node. A request that is slow by itself must not go to all of them.
+    const isFirst = this.#sent === undefined;
     this.#dropUnsent();
     const pending = session.ask(this);
     if (this.#settled) return;
@@ -272,7 +276,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     }
     this.#pause?.cancel();
     this.#silence.asked(session, now);
-    this.#lateAt = now + this.#lateMs(session, now);
+    this.#lateAt = isFirst && this.request.bytes <= maxHedgedBytes ? now + this.#lateMs(session, now) : never;
     this.#dependencies.alarm.heed(this);
   }
 

@@ -49,6 +49,15 @@ it('one quick answer does not bring a slow node a burst of requests', async () =
   expect(slow.got('put').length - before).toBeLessThan(15);
 });
 
+it('a node that refuses at once gets only its own keys', async () => {
+  const cluster = new FakeCluster();
+  const values = (await cluster.connect()).keyspace();
+  for (const node of cluster.nodes.slice(1)) node.worksForMs = 15;
+  cluster.node(0).behaviour = refuse('BUSY');
+  for (let key = 0; key < 150; key++) await cluster.settle(values.get(`${key}`));
+  expect(cluster.node(0).got('get').length).toBeLessThan(70);
+});
+
 describe('beside a frozen node', () => {
   /** The client has used all nodes. `first` is the node that the key `a` goes to. */
   async function warmUp(centres: readonly string[] = []) {
@@ -101,6 +110,16 @@ describe('beside a frozen node', () => {
     expect(await tookMs(get)).toBeLessThan(20);
     await cluster.settle(put);
     expect(putVersions(cluster)).toHaveLength(1);
+  });
+
+  it.each([
+    [10, 2],
+    [2 ** 20, 1],
+  ])('a put of %i bytes that is slow at every node goes to %i of them', async (bytes, nodes) => {
+    const { cluster, values } = await warmUp();
+    for (const node of cluster.nodes) node.worksForMs = 40;
+    await cluster.settle(values.set('a', new Uint8Array(bytes)));
+    expect(putVersions(cluster)).toHaveLength(nodes);
   });
 
   it('no get hedges early to another data centre', async () => {

@@ -337,7 +337,9 @@ export class Session {
     if (pending === undefined) return;
     this.#sent.delete(pending);
     this.#sentBytes -= pending.bytes;
-    if (pending.kind !== undefined) this.speedAt(pending.kind).answered(pending.sentAt, this.#heardAt);
+    const speed = pending.kind === undefined ? undefined : this.speedAt(pending.kind);
+    if (frame.message.type === 'error') speed?.failed(pending.sentAt);
+    else speed?.answered(pending.sentAt, this.#heardAt);
     this.#quickestMs = Math.min(this.#quickestMs, ageMs);
     this.#lagMs = Math.min(this.#lagMs, ageMs);
     if (pending.waiter === undefined) this.#owed.answered(pending.operationId);
