@@ -3,6 +3,7 @@
  * ends, and a request that is refused costs little. At full speed a put with three copies takes about
  * 0.2 ms of the whole cluster, and an atomic change of two keys about 2 ms, as on real nodes.
  */
+import type { StorageEngine } from '@kv/lsm-storage/core';
 import type { Incarnation } from '../world/kernel/incarnation.ts';
 
 /** In milliseconds. */
@@ -48,6 +49,19 @@ export class NodeWork {
     const outbox = this.#outbox;
     this.#outbox = [];
     for (const leave of outbox) leave();
+  };
+}
+
+/** Storing a page of a move takes about four times as long as receiving it. */
+const storedKilobyteMs = 4 * costs.kilobyte;
+
+/** Makes the engine's batches cost CPU time. Otherwise the steps of a move are free, and no time slice is ever used up. */
+export function chargeBatches(engine: StorageEngine, incarnation: Incarnation): void {
+  const batch = engine.batch.bind(engine);
+  engine.batch = (operations) => {
+    const bytes = operations.reduce((sum, each) => sum + (each.type === 'put' ? each.value.length : 0), 0);
+    incarnation.spend((storedKilobyteMs * bytes) / 1024);
+    return batch(operations);
   };
 }
 

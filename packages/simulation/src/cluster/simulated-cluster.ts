@@ -19,6 +19,7 @@ export interface SimulatedClusterConfig {
   readonly clockSpreadMs: number;
   /** See `MachineOptions`. */
   readonly slowdown?: number | undefined;
+  readonly chargesBatches?: SimulatedNode['config']['chargesBatches'];
   readonly declaredDown?: SimulatedNode['config']['declaredDown'];
   readonly replacements: Replacements;
   readonly random: SeededRandom;
@@ -103,6 +104,7 @@ export class SimulatedCluster {
       jobWaitMs: options.jobWaitMs,
       replacements,
       declaredDown,
+      chargesBatches: this.#config.chargesBatches,
       ended: (ending, what, error) => this.#operator.attend(ending, what, error),
       ...(unattended && { knowsSpace: true, refused: (sender, error) => this.#tellRefusal(sender, error) }),
     });

@@ -26,7 +26,7 @@ import type { Endpoint } from '../world/network/endpoint.ts';
 import type { World } from '../world/world.ts';
 import { encodeGreeting, frameIn } from './greeted-frame.ts';
 import { GreetingChecker } from './greeting-checker.ts';
-import { NodeWork } from './node-work.ts';
+import { chargeBatches, NodeWork } from './node-work.ts';
 import { VirtualJobs } from './virtual-jobs.ts';
 
 /** The parts of a node that a planted bug may replace. */
@@ -59,6 +59,8 @@ export interface SimulatedNodeConfig {
   readonly declaredDown?: ((node: SimulatedNode, member: string) => void) | undefined;
   /** True if the node can query the free space of its disk. Default: it finds the disk full only when a write fails. */
   readonly knowsSpace?: boolean;
+  /** True if the batches of the storage engine cost CPU time, by their size. */
+  readonly chargesBatches?: boolean | undefined;
 }
 
 /** The size that a disk reports. The data of a run takes next to nothing of it. */
@@ -175,7 +177,7 @@ export class SimulatedNode {
   start(create: boolean = this.#joined !== undefined && !this.#hasBegun): void {
     const incarnation = this.machine.start();
     const { topology, nodeId, options, replacements } = this.config;
-    const strategies = this.#watched(replacements.strategies?.(defaultStrategies) ?? defaultStrategies);
+    const strategies = this.#watched(replacements.strategies?.(defaultStrategies) ?? defaultStrategies, incarnation);
     let connection: { readonly endpoint: Endpoint; readonly greeting: Uint8Array } | undefined;
     const work = new NodeWork(incarnation);
     this.#send = (address, frame) => {
@@ -276,10 +278,13 @@ export class SimulatedNode {
   }
 
   /** Wraps the strategies to capture the engine, the hint store and the losses that they create. */
-  #watched(strategies: Strategies): Strategies {
+  #watched(strategies: Strategies, incarnation: Incarnation): Strategies {
     return {
       ...strategies,
-      engine: (opened) => (this.#engine = strategies.engine?.(opened) ?? opened),
+      engine: (opened) => {
+        if (this.config.chargesBatches === true) chargeBatches(opened, incarnation);
+        return (this.#engine = strategies.engine?.(opened) ?? opened);
+      },
       hintStore: (...given) => (this.#hints = strategies.hintStore(...given)),
       losses: (engine) => (this.#losses = strategies.losses(engine)),
     };

@@ -42,6 +42,12 @@ export const backgroundGoesFirst: PlantedBug = {
   },
 };
 
+export const backgroundNeverYields: PlantedBug = {
+  name: 'background-never-yields',
+  wrong: 'starts every step of background work at once, however busy it is',
+  strategies: withGate(() => () => Promise.resolve()),
+};
+
 export const backgroundNeedsIdleCpu: PlantedBug = {
   name: 'background-needs-idle-cpu',
   wrong: 'guarantees background work no share of a busy CPU',

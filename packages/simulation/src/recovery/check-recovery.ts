@@ -1,23 +1,43 @@
 /** The rules of the scheduler of background work, checked in virtual time. */
 import type { Violation } from '../history/history.ts';
 import type { Call, PhaseFigures } from '../overload/calls.ts';
+import type { Backlog, RecoveryLoad } from './draw.ts';
 
 /** The longest times for a backlog, which takes the returning node up to 5 s of CPU time. */
-export const maxSeconds = { idle: 20, overloaded: 120 } as const;
+export const maxSeconds: Readonly<Record<Backlog, Readonly<Record<'idle' | 'overloaded', number>>>> = {
+  join: { idle: 20, overloaded: 30 },
+  hints: { idle: 20, overloaded: 60 },
+  repair: { idle: 20, overloaded: 120 },
+};
+/** At the speed of a real CPU. A node receives several pages of a move in that time, but cannot store them all. */
+const maxWaitMs = 10;
 /** The share of the best rate that requests keep. */
 const requestShare = 0.6;
 
-type Phases = Readonly<Record<'best' | 'idle' | 'overloaded', PhaseFigures>>;
+interface Phases {
+  readonly best: PhaseFigures;
+  readonly idle: PhaseFigures & { readonly longestWaitMs: number };
+  readonly overloaded: PhaseFigures;
+}
 
-export function checkRecovery({ best, idle, overloaded }: Phases, calls: readonly Call[]): Violation[] {
+export function checkRecovery(
+  { backlog, slowdown }: RecoveryLoad,
+  { best, idle, overloaded }: Phases,
+  calls: readonly Call[],
+): Violation[] {
+  const limits = maxSeconds[backlog];
   const violations: Violation[] = [];
   const violated = (check: string, message: string): void => void violations.push({ check, operations: [], message });
   const lastsLonger = ({ from, to }: PhaseFigures, seconds: number): boolean => to - from > 1000 * seconds;
-  if (lastsLonger(idle, maxSeconds.idle)) {
-    violated('uses-idle-capacity', `beside a few requests, a backlog took more than ${maxSeconds.idle} s`);
+  if (lastsLonger(idle, limits.idle)) {
+    violated('uses-idle-capacity', `beside a few requests, a backlog took more than ${limits.idle} s`);
   }
-  if (lastsLonger(overloaded, maxSeconds.overloaded)) {
-    violated('background-ends', `under overload, a backlog took more than ${maxSeconds.overloaded} s`);
+  if (lastsLonger(overloaded, limits.overloaded)) {
+    violated('background-ends', `under overload, a backlog took more than ${limits.overloaded} s`);
+  }
+  if (idle.longestWaitMs > maxWaitMs * slowdown) {
+    const waits = `${idle.longestWaitMs.toFixed(0)} ms, and this CPU allows ${maxWaitMs * slowdown} ms`;
+    violated('background-yields', `beside a few requests, background work kept a node from answering for ${waits}`);
   }
   if (overloaded.perSecond < requestShare * best.perSecond) {
     const rates = `${overloaded.perSecond.toFixed(1)} calls a second succeeded, and ${best.perSecond.toFixed(1)} without it`;

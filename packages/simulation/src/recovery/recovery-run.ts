@@ -21,6 +21,7 @@ import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { World } from '../world/world.ts';
 import { checkRecovery, maxSeconds } from './check-recovery.ts';
 import { drawRecovery, type RecoveryLoad, recoveryOptions } from './draw.ts';
+import { withLongestWait } from './longest-wait.ts';
 
 export interface RecoveryFigures extends RecoveryLoad {
   readonly phases: readonly PhaseFigures[];
@@ -58,6 +59,7 @@ export class RecoveryRun {
       disk: options.disk,
       clockSpreadMs: 0,
       slowdown: load.slowdown,
+      chargesBatches: true,
       replacements: bug ?? {},
       random: random.fork('cluster'),
       failed: (message) => this.violations.push({ check: 'node-failed', operations: [], message }),
@@ -100,7 +102,8 @@ export class RecoveryRun {
     });
 
     let newcomer = await this.#makeBacklog(kv);
-    const idle = await this.#inSurroundings(() => this.#recover('idle', newcomer));
+    const recoverIdle = (): Promise<PhaseFigures> => this.#inSurroundings(() => this.#recover('idle', newcomer));
+    const idle = await withLongestWait(world, () => this.#nodes, recoverIdle);
 
     newcomer = await this.#makeBacklog(kv);
     const overloaded = await this.#inSurroundings(async () => {
@@ -108,7 +111,7 @@ export class RecoveryRun {
       await world.run(durationsMs.warmUp);
       return this.#recover('overloaded', newcomer);
     });
-    this.violations.push(...checkRecovery({ best, idle, overloaded }, this.#callers.calls));
+    this.violations.push(...checkRecovery(this.#load, { best, idle, overloaded }, this.#callers.calls));
     return [];
   }
 
@@ -138,7 +141,7 @@ export class RecoveryRun {
       if (node === undefined || new Set(node.topology.state.owners).size < this.#nodes.length) return false;
       return this.#cluster.isStill && node.status().caughtUp && !this.#nodes.some(({ keepsHints }) => keepsHints);
     };
-    const giveUpAt = world.now + 1000 * maxSeconds[name];
+    const giveUpAt = world.now + 1000 * maxSeconds[this.#load.backlog][name];
     return this.#phase(name, async () => {
       while (!hasRecovered() && world.now <= giveUpAt) await world.run(durationsMs.poll);
     });
