@@ -20,7 +20,9 @@ const knownSeeds = readKnownSeeds();
 /** CI searches for these bugs, at least one in each scenario. The soak searches for all, and so does a renewal of the seeds. */
 const bugsOfCi = [
   'admits-everything',
+  'always-hedges',
   'background-goes-first',
+  'background-never-yields',
   'caught-up-for-ever',
   'caught-up-while-empty',
   'context-not-kept',
@@ -154,11 +156,20 @@ describe('runSeed', () => {
     expect([load?.cause.kind, violations]).toEqual([cause, []]);
   });
 
-  it.each([{ seed: 4, backlog: 'join' }, { seed: 12, backlog: 'hints' }, ...inSoak({ seed: 8, backlog: 'repair' })])(
-    'finds no violation in a recovery by $backlog, seed $seed',
+  it.each([
+    { seed: 4, backlog: 'join' },
+    { seed: 12, backlog: 'hints' },
+    { seed: 8, backlog: 'repair' },
+  ])('finds no violation in a recovery by $backlog, seed $seed', { tags: 'thorough' }, async ({ seed, backlog }) => {
+    expect(await runClean('recovery', seed)).toMatchObject({ load: { backlog }, violations: [] });
+  });
+
+  it.each([{ seed: 20, cause: 'slow-disk' }])(
+    'hides one node with the fault $cause from its callers, seed $seed',
     { tags: 'thorough' },
-    async ({ seed, backlog }) => {
-      expect(await runClean('recovery', seed)).toMatchObject({ load: { backlog }, violations: [] });
+    async ({ seed, cause }) => {
+      const { violations, load } = await runClean('latency', seed);
+      expect([load?.cause.kind, violations]).toEqual([cause, []]);
     },
   );
 

@@ -180,6 +180,7 @@ const simulations = [
   'overload',
   'recovery',
   'maintenance',
+  'latency',
 ];
 
 /** Each entry is the folder of a program, followed by its options. */

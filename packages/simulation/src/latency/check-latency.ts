@@ -48,9 +48,8 @@ export function durationOf({ startedAt, endedAt }: TimedCall): number {
   return endedAt - startedAt;
 }
 
-export function checkLatency(groups: readonly GroupFigures[], extra: ExtraRequests): Violation[] {
-  const findings = [...groups.flatMap(checkGroup), ...Object.entries(extra).flatMap(checkExtraRequests)];
-  return findings.map((finding) => ({ ...finding, operations: [] }));
+export function checkLatencies(groups: readonly GroupFigures[]): Violation[] {
+  return groups.flatMap(checkGroup).map((finding) => ({ ...finding, operations: [] }));
 }
 
 type Finding = Pick<Violation, 'check' | 'message'>;
@@ -69,10 +68,10 @@ function checkGroup({ route, kind, failed, healthyP99Ms, p99Ms, slowestMs }: Gro
   return findings;
 }
 
-function checkExtraRequests([state, counts]: readonly [string, RequestCounts]): Finding[] {
+export function checkExtraRequests(state: keyof ExtraRequests, counts: RequestCounts): Violation[] {
   const { needed, extraFromClients, extraToReplicas } = counts;
   if (extraShare(counts) <= maxExtraShare) return [];
   const extra = `${extraFromClients} more came from clients, and ${extraToReplicas} more went to replicas`;
   const message = `while all nodes were ${state}, the calls needed ${needed} requests; ${extra}`;
-  return [{ check: 'few-extra-requests', message }];
+  return [{ check: 'few-extra-requests', operations: [], message }];
 }

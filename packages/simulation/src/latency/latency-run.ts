@@ -17,7 +17,14 @@ import type { SeedSettings } from '../scenario/simulation.ts';
 import { awaitWithin, runUntil } from '../scenario/waits.ts';
 import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { World } from '../world/world.ts';
-import { checkLatency, durationOf, type ExtraRequests, type GroupFigures, groupFigures } from './check-latency.ts';
+import {
+  checkExtraRequests,
+  checkLatencies,
+  durationOf,
+  type ExtraRequests,
+  type GroupFigures,
+  groupFigures,
+} from './check-latency.ts';
 import { checkValues } from './check-values.ts';
 import { PinnedClient, SdkClient } from './clients.ts';
 import { Distances } from './distances.ts';
@@ -126,7 +133,7 @@ export class LatencyRun {
 
     this.#meter.start();
     const healthy = await this.#lightLoad(workload, durationsMs.healthy);
-    this.#extra = { healthy: this.#meter.count(healthy) };
+    this.#checkExtraRequests('healthy', healthy);
     this.#healthy = healthy.filter((call) => this.#isCovered(call));
 
     this.#meter.start();
@@ -134,6 +141,7 @@ export class LatencyRun {
     beginFault(this.#setup.cause, durationsMs.fault, world, victim, this.#distances);
     this.#besideFault = (await this.#lightLoad(workload, durationsMs.fault)).filter((call) => this.#isCovered(call));
     this.#slowest = this.#slowestOf(this.#besideFault);
+    this.violations.push(...checkLatencies(this.figures.groups));
 
     const hasCaughtUp = (): boolean => nodes.every(({ ready, keepsHints }) => ready && !keepsHints);
     await world.run(durationsMs.settle);
@@ -144,13 +152,10 @@ export class LatencyRun {
     beginCause(overload.cpus, world, nodes, victim);
     const crowd = (): Promise<void> => workload.crowd(overload.callers, world.now + durationsMs.overloaded);
     const overloaded = await callsDuring(workload, () => this.#await('the calls of the crowd did not end', crowd()));
-    this.#extra = { ...this.#extra, overloaded: this.#meter.count(overloaded) };
+    this.#checkExtraRequests('overloaded', overloaded);
 
     if (!finalReads.every(hasSucceeded)) throw new Error('a final read failed');
-    this.violations.push(
-      ...checkValues(this.options.keyspaces, workload.calls, finalReads),
-      ...checkLatency(this.figures.groups, this.#extra),
-    );
+    this.violations.push(...checkValues(this.options.keyspaces, workload.calls, finalReads));
     return [];
   }
 
@@ -173,6 +178,12 @@ export class LatencyRun {
       await this.world.run(durationMs);
       await runUntil(this.world, 'calls did not end', limits.workload, () => workload.underWay === 0);
     });
+  }
+
+  #checkExtraRequests(state: keyof ExtraRequests, calls: readonly TimedCall[]): void {
+    const counts = this.#meter.count(calls);
+    this.#extra = { ...this.#extra, [state]: counts };
+    this.violations.push(...checkExtraRequests(state, counts));
   }
 
   /** False if the healthy nearby replicas do not suffice: a strong get needs all three of them if two more are remote. */

@@ -3,6 +3,7 @@ import * as atomic from './atomic-bugs.ts';
 import * as caughtUp from './caught-up-bugs.ts';
 import * as eventual from './eventual-bugs.ts';
 import * as healing from './healing-bugs.ts';
+import * as hedging from './hedging-bugs.ts';
 import * as membership from './membership-bugs.ts';
 import * as mixed from './mixed-bugs.ts';
 import * as oneWrite from './one-write-bugs.ts';
@@ -39,6 +40,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...showing('overload', order),
   ...showing('recovery', scheduler),
   ...showing('maintenance', caughtUp),
+  ...showing('latency', hedging),
 ].sort((a, b) => (a.name < b.name ? -1 : 1));
 
 /** @param bugs a module that exports nothing else */

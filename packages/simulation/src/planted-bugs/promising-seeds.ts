@@ -5,6 +5,7 @@
 import type { KeyspaceOptions } from '../options/keyspace-options.ts';
 import { needsLeaps, purgesTombstones } from '../options/purge-options.ts';
 import { drawLoad, type Load, optionsOf } from '../overload/draw.ts';
+import { drawLatency, type LatencySetup, latencyOptions } from '../latency/draw.ts';
 import { drawMaintenance } from '../maintenance/draw.ts';
 import { drawRecovery, type RecoveryLoad, recoveryOptions } from '../recovery/draw.ts';
 import type { FaultEpisode } from '../scenario/fault-plan.ts';
@@ -17,7 +18,7 @@ import { plantedBug } from './all-planted-bugs.ts';
 type Drawn = Pick<Simulation, 'options' | 'plan'> &
   Partial<
     Pick<Simulation, 'copiesMove' | 'focus' | 'hasRenames' | 'splits'> &
-      Omit<ReturnType<typeof drawRun>, 'options'> & { load: Load; recovery: RecoveryLoad }
+      Omit<ReturnType<typeof drawRun>, 'options'> & { load: Load; recovery: RecoveryLoad; latency: LatencySetup }
   >;
 type Condition = (drawn: Drawn) => boolean;
 
@@ -150,6 +151,7 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'answers-what-it-lost': [rotsAtRest, readsFromRuns, hasNo('crash', 'wipe')],
   'background-floods': [load(({ cause, work }) => cause.kind === 'pause' && work === 'strong-put')],
   'background-has-fixed-rate': [({ recovery }) => recovery?.backlog === 'hints'],
+  'background-never-yields': [({ recovery }) => recovery?.backlog === 'join'],
   'context-not-kept': [keyspace('siblings', readsOneOfMany), operationsMeet, has('loss')],
   'copies-over-leftovers': halvesMove,
   'counts-hint-twice': [keyspace('eventual', ({ sloppy }) => sloppy), ownersMissWrites],
@@ -280,6 +282,10 @@ export function* promisingSeeds(
   const draw = (seed: number): Drawn => {
     if (scenario === 'overload') return { load: drawLoad(seed), options: optionsOf(seed, drawLoad(seed)), plan: [] };
     if (scenario === 'maintenance') return { options: drawMaintenance(seed).options, plan: [] };
+    if (scenario === 'latency') {
+      const latency = drawLatency(seed);
+      return { latency, options: latencyOptions(seed, latency), plan: [] };
+    }
     if (scenario === 'recovery') {
       const recovery = drawRecovery(seed);
       return { recovery, options: recoveryOptions(seed, recovery), plan: [] };
