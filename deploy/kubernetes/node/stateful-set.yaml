@@ -96,7 +96,8 @@ spec:
           # The next pod is evicted only when this one is healthy and has the writes that it missed.
           readinessProbe:
             httpGet: { path: '/readyz?caught-up&healthy', port: kv, scheme: HTTPS }
-            periodSeconds: 5
+            # Three failures must fit into KV_DRAIN: only this probe takes a node that has left out of the service.
+            periodSeconds: 2
             timeoutSeconds: 5
           volumeMounts:
             - { name: data, mountPath: /data }

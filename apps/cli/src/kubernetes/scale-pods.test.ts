@@ -338,3 +338,12 @@ it.each([
   expect(readFileSync(join(folder, 'invitation'), 'utf8')).toBe(chosen);
   expect(Number(/slept (\d+)/.exec(output)?.[1] ?? 0)).toBe(delay);
 });
+
+it('the manifest takes a node that has left out of the service before it stops listening', () => {
+  const file = new URL('../../../../deploy/kubernetes/node/stateful-set.yaml', import.meta.url);
+  const [{ env, readinessProbe }] = parse(readFileSync(file, 'utf8')).spec.template.spec.containers;
+  const drainSeconds = Number.parseInt(env.find(({ name }: { name: string }) => name === 'KV_DRAIN').value);
+  const { periodSeconds, failureThreshold = 3 } = readinessProbe;
+  const proxySeconds = 3;
+  expect(periodSeconds * failureThreshold + proxySeconds).toBeLessThanOrEqual(drainSeconds);
+});
