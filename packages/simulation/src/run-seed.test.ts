@@ -34,6 +34,7 @@ const bugsOfCi = [
   'no-sync-before-ack',
   'passes-send-queue',
   'serves-earlier-names',
+  'waits-for-slow-replica',
   'watch-reads-one-owner',
   'watchers-read-apart',
   'writes-over-intents',

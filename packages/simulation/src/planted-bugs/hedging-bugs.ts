@@ -1,6 +1,27 @@
-/** Bugs in the rule by which coordinators choose replicas and hedge. */
+/** Bugs in the rule by which coordinators choose replicas and hedge. One hedges too late, and the other too soon. */
 import { ReplicaSpeed } from '@kv/quorum/internal';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
+
+const minDelayMs = 10;
+
+/** The rule of release 0.6.0. */
+class JudgedByItself extends ReplicaSpeed {
+  override lateMs(): number {
+    return Math.max(minDelayMs, this.peakMs);
+  }
+
+  override isLate(_spare: ReplicaSpeed | undefined, askedAt: number, now: number, maxLateMs = Infinity): boolean {
+    return now >= askedAt + Math.min(this.lateMs(), maxLateMs);
+  }
+
+  override isStalled(): boolean {
+    return false;
+  }
+
+  override overtakes(): boolean {
+    return false;
+  }
+}
 
 class AlwaysLate extends ReplicaSpeed {
   override lateMs(): number {
@@ -11,6 +32,12 @@ class AlwaysLate extends ReplicaSpeed {
     return true;
   }
 }
+
+export const waitsForSlowReplica: PlantedBug = {
+  name: 'waits-for-slow-replica',
+  wrong: 'hedges only after the p99 of the slow replica itself, and only within its budget',
+  strategies: (defaults) => ({ ...defaults, replicaSpeed: (otherKind) => new JudgedByItself(otherKind) }),
+};
 
 export const alwaysHedges: PlantedBug = {
   name: 'always-hedges',
