@@ -341,8 +341,13 @@ it.each([
 
 it('the manifest takes a node that has left out of the service before it stops listening', () => {
   const file = new URL('../../../../deploy/kubernetes/node/stateful-set.yaml', import.meta.url);
-  const [{ env, readinessProbe }] = parse(readFileSync(file, 'utf8')).spec.template.spec.containers;
-  const drainSeconds = Number.parseInt(env.find(({ name }: { name: string }) => name === 'KV_DRAIN').value);
+  type Container = {
+    env: { name: string; value: string }[];
+    readinessProbe: { periodSeconds: number; failureThreshold?: number };
+  };
+  const { spec } = parse(readFileSync(file, 'utf8')) as { spec: { template: { spec: { containers: [Container] } } } };
+  const [{ env, readinessProbe }] = spec.template.spec.containers;
+  const drainSeconds = Number.parseInt(env.find(({ name }) => name === 'KV_DRAIN')!.value, 10);
   const { periodSeconds, failureThreshold = 3 } = readinessProbe;
   const proxySeconds = 3;
   expect(periodSeconds * failureThreshold + proxySeconds).toBeLessThanOrEqual(drainSeconds);

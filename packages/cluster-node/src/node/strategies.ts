@@ -107,6 +107,7 @@ type Later =
   | 'scheduler'
   | 'workQueue'
   | 'responsiveness'
+  | 'replicaSpeed'
   | 'caughtUp'
   | 'journals'
   | 'watches'
