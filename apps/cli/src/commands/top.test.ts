@@ -25,7 +25,7 @@ it('prints one report into a pipe, and as JSON', async () => {
     return /^bell\\x07 +default /m.test(out);
   });
   expect(out).toMatch(/^node-1 +\d/m);
-  expect(out).toMatch(/^ {2}1 of 1: node-1 applied \d/m);
+  expect(out).toMatch(/^ {2}(waited \S+ for node-1 · )?1 of 1: node-1 applied \d/m);
   const { members } = JSON.parse((await shell('top --json', { isTerminal: true })).out) as ClusterActivity;
   expect(members).toMatchObject([{ name: 'node-1', state: 'reported' }]);
 });

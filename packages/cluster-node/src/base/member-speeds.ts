@@ -1,7 +1,6 @@
 import { ReplicaSpeed } from '@kv/quorum/internal';
 
-/** A repair counts as a request for a value. */
-export type Speeds = Readonly<Record<'value' | 'version', ReplicaSpeed>>;
+export type Speeds = Readonly<Record<'value' | 'version' | 'repair', ReplicaSpeed>>;
 
 type CreateSpeed = (otherKind?: ReplicaSpeed) => ReplicaSpeed;
 
@@ -18,15 +17,15 @@ export class MemberSpeeds {
     let speeds = this.#speeds.get(member);
     if (speeds !== undefined) return speeds;
     const value = this.#create();
-    speeds = { value, version: this.#create(value) };
+    speeds = { value, version: this.#create(value), repair: this.#create(value) };
     this.#speeds.set(member, speeds);
     return speeds;
   }
 
   /** For comparing members. It is 0 for an unknown member, so that each one is tried. */
   usualMs(member: string, now: number): number {
-    const { value, version } = this.of(member);
-    return Math.max(value.expectedMs(now), version.expectedMs(now));
+    const { value, version, repair } = this.of(member);
+    return Math.max(value.expectedMs(now), version.expectedMs(now), repair.expectedMs(now));
   }
 
   /** About the 99th percentile; undefined for a member that has not answered yet. */

@@ -34,7 +34,9 @@ async function rot({ disk }: TestMember): Promise<void> {
 
 /** Answers of `c` alone, key by key. */
 async function readAll(): Promise<string[]> {
-  const outcomes = await Promise.all(names.map((name) => cluster.get(c, name, { r: 1, timeoutMs: 300 })));
+  const outcomes = await Promise.all(
+    names.map((name) => cluster.get(c, name, { r: 1, askFirst: c.id, timeoutMs: 300 })),
+  );
   return outcomes.map(({ outcome, receipt }) => {
     const own = receipt.replicas.find(({ replica }) => replica === c.id);
     return `${outcome} ${own?.reason ?? own?.answer ?? 'not asked'}`;

@@ -61,10 +61,14 @@ export class ReplicaLoad {
     return silentMs > maxSilenceMs ? 0 : silentMs;
   }
 
-  /** True if the replica has as many requests in flight as it has proved that it can take. */
+  /** True if the replica has as many requests in flight as it may have without further proof. */
   isFull(now: number): boolean {
-    const excess = this.inFlight - initialWindow;
-    return excess >= 0 && excess >= this.#recentAnswers * fading(now - this.#heardAt);
+    return this.inFlight >= initialWindow && !this.hasRoom(now, initialWindow);
+  }
+
+  /** True if the replica has lately answered more requests than it has in flight. */
+  hasRoom(now: number, extra = 0): boolean {
+    return this.inFlight < extra + this.#recentAnswers * fading(now - this.#heardAt);
   }
 
   /** How long the requests in flight have waited in the replica's queues. A single one, or overtaken ones, may just be slow. */

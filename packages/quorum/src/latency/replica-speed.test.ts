@@ -102,6 +102,10 @@ describe('the choice of a replica', () => {
     expect(shares).toEqual([4, 8, 16, 32]);
   });
 
+  it('gives no requests of a new replica to another new one', () => {
+    expect(burst({ first: new ReplicaSpeed(), other: new ReplicaSpeed() }, 60, 0)).toBe(60);
+  });
+
   it('does not send a burst to a distant replica only because the near one was unused', () => {
     expect(burst({ first: replicaOf(1, 1), other: replicaOf(80) }, 60, 0)).toBe(60);
   });

@@ -92,7 +92,7 @@ export class ReplicaSpeed {
   overtakes(usual: ReplicaSpeed, now: number): boolean {
     if (this.#hasFailed) return false;
     const [ownMs, usualMs] = [this.expectedMs(now), usual.expectedMs(now)];
-    if (usual.#load.isFull(now) && !this.#load.isFull(now) && !isFarSlower(ownMs, usual.#peakMs)) return true;
+    if (usual.#load.isFull(now) && this.#load.hasRoom(now) && !isFarSlower(ownMs, usual.#peakMs)) return true;
     // Without the requests in flight, all the load of a busy cluster would swing from one replica to the next.
     return isFarSlower(usualMs, ownMs) && this.#costAt(ownMs) < usual.#costAt(usualMs);
   }

@@ -26,11 +26,11 @@ export type ChangeDecision =
   | { readonly outcome: 'applied'; readonly version: Version; readonly count?: number }
   | { readonly outcome: 'conflict'; readonly version?: Version };
 
+/** `decisions` are those of the first changes: at least one. No attempt makes the others, so they need a new request. */
 export type OrderedChangesReply = {
   readonly type: 'ordered-changes-reply';
   readonly receipt: Receipt;
-} & /** `decisions` are those of the first changes: at least one. No attempt makes the others, so they need a new request. */
-(
+} & (
   | { readonly outcome: 'decided'; readonly decisions: readonly ChangeDecision[] }
   | { readonly outcome: 'unavailable'; readonly reason: ChangeFailure }
   | { readonly outcome: 'unknown'; readonly reason: ChangeFailure }

@@ -3,7 +3,15 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { ClusterActivity, ShownKey, SlowRequest } from '../../api/types.ts';
 import { type Bytes, bytesOf, fromBase64, showKey } from '../../base/bytes.ts';
-import { formatBytes, formatClock, formatCount, formatLatency, formatRate, formatShare, orDash } from '../../base/format.ts';
+import {
+  formatBytes,
+  formatClock,
+  formatCount,
+  formatLatency,
+  formatRate,
+  formatShare,
+  orDash,
+} from '../../base/format.ts';
 import { splitKeys } from '../../base/key-parts.ts';
 import { linkTo } from '../../base/route.ts';
 import type { ClusterViewProps } from '../../cluster/view-props.ts';

@@ -1,10 +1,11 @@
 import { setImmediate } from 'node:timers/promises';
 import { HedgeBudget, type ReplicaPlan } from '@kv/quorum';
 import { Alarm, decodeFrame, type Message } from '@kv/wire';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { createCounters } from '../../base/counters.ts';
 import { MemberSpeeds } from '../../base/member-speeds.ts';
 import { defaultOptions } from '../../base/options.ts';
+import { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
@@ -186,15 +187,22 @@ function isWaitedFor(message: Message): boolean {
 describe.each(reads)('%s', (_, read) => {
   it('hedges when an owner is slow, and later reads ask the other owner first', async () => {
     const [reader, [slow]] = await start();
-    const askedSlow: Message[] = [];
+    let askedSlow = 0;
     slow!.intercept = (frame) => {
-      const { message } = decodeFrame(frame);
-      if (isWaitedFor(message)) askedSlow.push(message);
+      if (isWaitedFor(decodeFrame(frame).message)) askedSlow += 1;
     };
     const failures = new Set(['unavailable', 'timed-out']);
-    for (let i = 0; i < 6; i += 1) expect(failures).not.toContain((await read(reader)).outcome);
-    expect(askedSlow).toHaveLength(1);
-    expect(reader.node!.counters.standIns).toBe(1);
+    const askedSlowFirst: boolean[] = [];
+    for (let i = 0; i < 6; i += 1) {
+      const ask = vi.spyOn(PeerRequests.prototype, 'ask');
+      expect(failures).not.toContain((await read(reader)).outcome);
+      askedSlowFirst.push(ask.mock.calls.find(([{ message }]) => isWaitedFor(message))?.[0].to === slow!.id);
+      ask.mockRestore();
+    }
+    expect(askedSlowFirst).toEqual([true, false, false, false, false, false]);
+    // A hedge may find out that its silence is more than one slow request.
+    expect(askedSlow).toBeLessThanOrEqual(2);
+    expect(reader.node!.counters.standIns).toBe(askedSlow);
   });
 
   it('does not hedge once other reads have used up the budget', { tags: 'thorough' }, async () => {

@@ -162,5 +162,6 @@ export abstract class ReadDriver<
 }
 
 function kindOf({ message }: ReplicaCall): keyof Speeds {
+  if (message.type === 'replica-write') return 'repair';
   return ('want' in message && message.want !== 'value') || message.type.endsWith('-compare') ? 'version' : 'value';
 }
