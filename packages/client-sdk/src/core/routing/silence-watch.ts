@@ -84,11 +84,11 @@ export class SilenceWatch {
   }
 
   /** How long the node may be silent, once it has had its ping. */
-  #limitMs(session: Session, { anyHeardAt, hedges, isOverloaded }: SilenceContext): number {
+  #limitMs(session: Session, { anyHeardAt, hedges, hedgesWhenLate, isOverloaded }: SilenceContext): number {
     const witness = this.#witness?.isOpen === true ? this.#witness : undefined;
     const isAlone = this.#ignoresPing(session) && Math.max(anyHeardAt, witness?.heardAt ?? 0) >= this.#pingedAt;
     const isWitnessSilent = witness !== undefined && witness.heardAt < this.#pingedAt;
-    const usualMs = isAlone && !isWitnessSilent ? delaysIfAlone * this.#delayMs : maxHedgeDelayMs;
+    const usualMs = isAlone && !isWitnessSilent && !hedgesWhenLate ? delaysIfAlone * this.#delayMs : maxHedgeDelayMs;
     const ownDelayMs = isOverloaded && !isAlone ? maxStarvedMs : session.delayMs;
     // Only an expensive request waits for a node that alone is starved. A cheap one would just miss its deadline there.
     const starvedMs = witnessFactor * Math.max((witness ?? session).delayMs, hedges === undefined ? ownDelayMs : 0);
