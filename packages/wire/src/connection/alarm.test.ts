@@ -16,10 +16,10 @@ function start() {
     alarm.add(it);
     return it;
   };
-  const runTimers = () => {
+  const runTimers = (lateMs = 0) => {
     for (let [timer] = timers; timer !== undefined; [timer] = timers) {
       timers.delete(timer);
-      now = timer.at;
+      now = timer.at + lateMs;
       timer.run();
     }
   };
@@ -55,5 +55,16 @@ it('looks less often at many', () => {
     ['early', 50],
     ['soon after', 70],
     ['late', 300],
+  ]);
+});
+
+it('looks less often while its timer fires late', () => {
+  const { woken, sleeper, runTimers } = start();
+  sleeper('early', 50);
+  sleeper('soon after', 61);
+  runTimers(10);
+  expect(woken).toEqual([
+    ['early', 60],
+    ['soon after', 75],
   ]);
 });

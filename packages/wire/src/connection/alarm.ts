@@ -17,6 +17,8 @@ export interface AlarmPorts {
 const never = Number.POSITIVE_INFINITY;
 /** The minimum pause between two passes over all sleepers. A sleeper may be woken this much too late. */
 const pauseMs = 2;
+/** The pause grows by the timer's own delay, up to this, because a process that lacks CPU time needs it for requests. */
+const busyPauseMs = 5;
 /**
  * The pause also grows by this much per sleeper, so that the passes take a small part of the time however many sleepers
  * there are.
@@ -58,10 +60,11 @@ export class Alarm {
   #ring(): void {
     // A timer may fire a fraction of a millisecond early.
     const now = Math.max(this.#ringsAt, this.#ports.clock.monotonicMs());
+    const timerDelayMs = now - this.#ringsAt;
     const isThere = (sleeper: Sleeper): boolean => this.#sleepers.get(sleeper.operationId) === sleeper;
     for (const sleeper of this.#sleepers.all()) if (isThere(sleeper) && sleeper.wakesAt <= now) sleeper.wake(now);
     const next = this.#sleepers.all().reduce((first, { wakesAt }) => Math.min(first, wakesAt), never);
-    const pause = Math.max(pauseMs, this.#sleepers.size * pauseForEachMs);
+    const pause = Math.max(Math.min(busyPauseMs, pauseMs + timerDelayMs), this.#sleepers.size * pauseForEachMs);
     this.#ringAt(next === never ? never : Math.max(next, now + pause));
   }
 }
