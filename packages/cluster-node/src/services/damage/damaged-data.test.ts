@@ -42,7 +42,11 @@ async function startAgain(member: TestMember): Promise<void> {
 async function answersOf(member: TestMember, keys: readonly string[] = names): Promise<Map<string, string>> {
   const answers = new Map<string, string>();
   for (const name of keys) {
-    const { outcome, receipt, ...rest } = await cluster.get(member, name, { r: 1, timeoutMs: 300 });
+    const { outcome, receipt, ...rest } = await cluster.get(member, name, {
+      r: 1,
+      askFirst: member.id,
+      timeoutMs: 300,
+    });
     const own = receipt.replicas.find(({ replica }) => replica === member.id);
     const text = own?.answer === 'held' && 'value' in rest ? new TextDecoder().decode(rest.value) : '';
     answers.set(name, `${own?.reason ?? own?.answer ?? 'not asked'} ${outcome} ${text.slice(0, 12)}`);
@@ -61,7 +65,7 @@ describe('a member with a corrupt disk', () => {
       for (const name of names) await cluster.put(a, name, name.repeat(60), { w: 3 });
       const whole = await answersOf(c);
       await corrupt(c, { ending: '.run', share });
-      for (const name of names) await cluster.get(c, name, { r: 1, timeoutMs: 300 });
+      for (const name of names) await cluster.get(c, name, { r: 1, askFirst: c.id, timeoutMs: 300 });
       await cluster.elapse(80_000);
       expect(await answersOf(c)).toEqual(whole);
       expect(lossesOf(c)).toBe(0);
@@ -78,7 +82,7 @@ describe('a member with a corrupt disk', () => {
     const whole = await answersOf(c);
     const counted = vi.spyOn(Repairer.prototype, 'isCounted').mockReturnValue(false);
     await corrupt(c, { ending: '.run', share: 0.5 });
-    for (const name of names) await cluster.get(c, name, { r: 1, timeoutMs: 300 });
+    for (const name of names) await cluster.get(c, name, { r: 1, askFirst: c.id, timeoutMs: 300 });
     await cluster.elapse(150_000);
     expect(lossesOf(c)).toBeGreaterThan(0);
     expect(c.logged).not.toContain('range-not-healed');
@@ -101,7 +105,7 @@ describe('a member with a corrupt disk', () => {
       throw new StorageError('IO_ERROR', 'the disk hiccuped');
     });
     await corrupt(c, { ending: '.run', share: 0.5 });
-    for (const name of names) await cluster.get(c, name, { r: 1, timeoutMs: 300 });
+    for (const name of names) await cluster.get(c, name, { r: 1, askFirst: c.id, timeoutMs: 300 });
     await cluster.elapse(90_000);
     expect(cuts).toHaveBeenCalled();
     cuts.mockRestore();
@@ -191,7 +195,12 @@ describe('a member with a corrupt disk, with siblings', () => {
     await corrupt(c, { ending: '.run', share: 0.5 });
     const outcomesAt = async (member: TestMember): Promise<string[]> => {
       const outcomes = names.map(async (name) => {
-        const { outcome, receipt } = await cluster.get(member, name, { keyspace: 'carts', r: 1, timeoutMs: 400 });
+        const { outcome, receipt } = await cluster.get(member, name, {
+          keyspace: 'carts',
+          r: 1,
+          askFirst: member.id,
+          timeoutMs: 400,
+        });
         const own = receipt.replicas.find(({ replica }) => replica === member.id);
         return `${own?.reason ?? own?.answer} ${outcome}`;
       });
@@ -206,7 +215,7 @@ describe('a member with a corrupt disk, with siblings', () => {
     await cluster.elapse(80_000);
     expect(lossesOf(c)).toBe(0);
     expect(new Set(await outcomesAt(c))).toEqual(new Set(['held siblings']));
-    const siblings = await cluster.get(c, names[lost]!, { keyspace: 'carts', r: 1 });
+    const siblings = await cluster.get(c, names[lost]!, { keyspace: 'carts', r: 1, askFirst: c.id });
     expect(siblings.outcome === 'siblings' && siblings.siblings.length).toBe(3);
   });
 });
@@ -223,7 +232,7 @@ describe('a scan while an owner has a corrupt disk', () => {
     cluster.heal();
     cluster.cut(b, c);
     for (const file of (await b.disk.list('')).filter((path) => path.endsWith('.run'))) await rotWhole(b, file);
-    for (const name of names) await cluster.get(b, name, { keyspace, r: 1, timeoutMs: 400 });
+    for (const name of names) await cluster.get(b, name, { keyspace, r: 1, askFirst: b.id, timeoutMs: 400 });
     await cluster.elapse(20_000);
     expect(lossesOf(b)).toBeGreaterThan(0);
     const found: string[] = [];
@@ -254,7 +263,8 @@ describe('corrupt hints', () => {
     expect(kept).toBeGreaterThan(5);
     for (const file of (await keeper.disk.list('')).filter((path) => path.endsWith('.run')))
       await rotWhole(keeper, file);
-    for (let number = 0; number < 60; number += 1) await cluster.get(keeper, `key ${number}`, { r: 1, timeoutMs: 400 });
+    for (let number = 0; number < 60; number += 1)
+      await cluster.get(keeper, `key ${number}`, { r: 1, askFirst: keeper.id, timeoutMs: 400 });
     await cluster.elapse(70_000);
     expect(keeper.logged).toContain('hints-dropped');
     await cluster.restart(away);
