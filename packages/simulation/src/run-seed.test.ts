@@ -165,7 +165,10 @@ describe('runSeed', () => {
     expect(await runClean('recovery', seed)).toMatchObject({ load: { backlog }, violations: [] });
   });
 
-  it.each([{ seed: 20, cause: 'slow-disk' }])(
+  it.each([
+    { seed: 20, cause: 'slow-disk' },
+    { seed: 23, cause: 'pauses' },
+  ])(
     'hides one node with the fault $cause from its callers, seed $seed',
     { tags: 'thorough' },
     async ({ seed, cause }) => {
