@@ -264,7 +264,7 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'tears-one-write': [losesPower],
   'tree-forgets-replaced': [repairs, staysWhole, ownersMissWrites],
   'trusts-own-clock': [keyspace('eventual', ({ ttlShare }) => ttlShare > 0)],
-  'waits-for-slow-replica': [({ latency }) => latency?.pageRoute === 'pinned' && latency.nodes === 5],
+  'waits-for-slow-replica': [({ latency }) => latency?.cause.kind === 'pauses' && latency.nodes === 3],
   'watch-tells-accepted': [hasThreeCopies],
 };
 
