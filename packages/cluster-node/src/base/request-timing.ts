@@ -2,7 +2,7 @@
 import type { Receipt, ReplicaAnswer } from '@kv/quorum';
 import type { AwaitedReplica } from '@kv/wire/internal';
 
-/** What the parts of a coordinator note about one request. Most requests need no notes, because their receipt has the facts. */
+/** Timing notes that a coordinator keeps for one request. Most requests need no notes, because their receipt has the facts. */
 export interface Timing {
   /** The time from the arrival of the request to its start, in milliseconds. */
   readonly waitMs?: number;

@@ -1,6 +1,6 @@
 /** Estimates the load of one replica from one caller's requests. All moments are in monotonic milliseconds. */
 
-/** What is known of a replica counts half after this long. So a slow replica is tried again, and an unused one must prove itself again. */
+/** The half-life of a replica's measurements. So a slow replica is tried again, and an unused one must prove itself again. */
 const usualHalfLifeMs = 3000;
 /** A replica may have this many requests in flight, and one more for each recent answer. */
 const initialWindow = 4;

@@ -25,7 +25,7 @@ const unknown = Number.POSITIVE_INFINITY;
 const longAgo = Number.NEGATIVE_INFINITY;
 
 /**
- * What one caller knows about the speed of one replica, for one kind of request. Each `asked` must be followed by one `answered`
+ * Tracks the latency of one replica, as one caller sees it, for one kind of request. Each `asked` must be followed by one `answered`
  * or `failed`.
  */
 export class ReplicaSpeed {

@@ -210,7 +210,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     this.#lateAt = never;
   }
 
-  /** The replica for an early hedge. There is none once a node has refused or failed: then the backoff sets the pace. */
+  /** Returns the replica for an early hedge. After a refusal or a lost link, the request backs off and does not hedge early. */
   #spare(kind: RequestKind, now: number): string | undefined {
     const { queue, sessions, topology } = this.#dependencies;
     if (this.#lastError !== undefined) return undefined;

@@ -1,4 +1,4 @@
-/** What a member tells about the time of its requests. */
+/** Tests the latencies and the causes of slow requests that a member reports. */
 import { setImmediate } from 'node:timers/promises';
 import { type ActivityReport, decodeFrame, features } from '@kv/wire';
 import type { ExplainedSample } from '@kv/wire/internal';

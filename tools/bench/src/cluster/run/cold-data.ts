@@ -15,7 +15,7 @@ let meanBytes: number | undefined;
 
 export interface ColdData {
   readonly documents: number;
-  /** Of all documents, as one of our nodes stores and caches them. */
+  /** The size of all documents, as one of our nodes stores and caches them. */
   readonly compressedBytes: number;
   readonly ourBudgetMib: number;
 }
