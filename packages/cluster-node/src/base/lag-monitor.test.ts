@@ -49,11 +49,20 @@ it('counts frames as new again even if its timer never fires, as under fake time
 it('is swamped late in a very long turn after other long ones, and not by a pause', () => {
   const process = new BusyProcess();
   process.pause(3000);
-  expect(process.lag.isSwamped).toBe(false);
+  expect(process.lag.isSwamped(400)).toBe(false);
   process.run(2100, 400);
-  expect(process.lag.isSwamped).toBe(false);
+  expect(process.lag.isSwamped(400)).toBe(false);
   process.pause(1100);
-  expect(process.lag.isSwamped).toBe(true);
+  expect(process.lag.isSwamped(400)).toBe(true);
   process.run(100);
-  expect(process.lag.isSwamped).toBe(false);
+  expect(process.lag.isSwamped(400)).toBe(false);
+});
+
+it('is swamped sooner by a node that does not lag itself', () => {
+  const process = new BusyProcess();
+  process.pause(600);
+  expect(process.lag.isSwamped(0)).toBe(false);
+  process.run(2100, 400);
+  process.pause(300);
+  expect([process.lag.isSwamped(0), process.lag.isSwamped(200)]).toEqual([true, false]);
 });

@@ -14,7 +14,7 @@ beforeEach(async () => {
 afterEach(() => cluster.close());
 
 const pausedFor = (ms: number) => () => vi.spyOn(LagMonitor.prototype, 'backlogAgeMs').mockReturnValue(ms);
-const swamped = () => vi.spyOn(LagMonitor.prototype, 'isSwamped', 'get').mockReturnValue(true);
+const swamped = () => vi.spyOn(LagMonitor.prototype, 'isSwamped').mockReturnValue(true);
 
 it.each([
   ['refuses a write that its pause has outlasted', pausedFor(3000), 'BUSY'],

@@ -144,7 +144,8 @@ function serve(parts: Parts, from: string, { header, message, traceparent }: Tra
   const { keyspaceId, epoch, operationId, deadlineMs, tenant } = header;
   if (hasExpiredInSocket(parts, header)) return reply(parts, from, operationId, expiredRefusal);
   // The other owners make quorums without a slow one, so nothing else limits its work. Its turns would grow until it is declared down.
-  if (keyspaceId !== 0 && deadlineMs !== 0 && parts.lag.isSwamped) return reply(parts, from, operationId, swamped);
+  if (keyspaceId !== 0 && deadlineMs !== 0 && parts.lag.isSwamped(parts.responsiveness.lagOf(from)))
+    return reply(parts, from, operationId, swamped);
   const deadline = deadlineMs === 0 ? Number.POSITIVE_INFINITY : clock.monotonicMs() + deadlineMs;
   const request = { from, keyspaceId, epoch, message, deadline, origin: { traceparent, tenant }, isRepair: false };
   const returnsValues = server.returnsValues(message);
