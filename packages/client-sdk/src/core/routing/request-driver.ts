@@ -133,8 +133,11 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     return candidatesFor(this.#dependencies, this.request, this.#message);
   }
 
+  /** Under overload, a write waits for a node that refuses it promptly. At a node that is behind, it would end as unknown. */
   isLastResort(address: string): boolean {
-    return this.#dependencies.sessions.isUnreached(address);
+    const { sessions, queue } = this.#dependencies;
+    if (sessions.isUnreached(address)) return true;
+    return this.request.kind === 'write' && isOverloaded(queue, this.#now()) && sessions.isBehind(address);
   }
 
   begin(): void {

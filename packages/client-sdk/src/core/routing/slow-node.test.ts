@@ -112,6 +112,22 @@ describe('beside a frozen node', () => {
     expect(putVersions(cluster)).toHaveLength(1);
   });
 
+  it('a put that the other nodes refuse avoids the node until it has caught up', async () => {
+    const { cluster, values, first } = await warmUp();
+    const serve = first.behaviour;
+    first.worksForMs = 700;
+    // A fake node would greet a new link at once, which then replaces the slow one.
+    cluster.route = () => 'dropped';
+    await cluster.settle(values.set('a', 1));
+    await cluster.time.pass(1000);
+    cluster.everywhere(refuse('BUSY'));
+    first.behaviour = serve;
+    const error = await cluster.failure(values.set('a', 2, { timeoutMs: 600 }));
+    expect(error).toMatchObject({ code: 'BUSY', outcome: 'rejected' });
+    first.worksForMs = 0;
+    expect((await cluster.settle(values.set('a', 3, { timeoutMs: 10_000 }))).outcome).toBe('applied');
+  });
+
   it.each([
     [10, 2],
     [2 ** 20, 1],

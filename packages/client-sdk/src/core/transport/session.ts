@@ -91,6 +91,9 @@ const windowBytes = 7 * 1024 * 1024;
 /** The bytes that a request is charged in the window, beside its frame. */
 const overheadBytes = 512;
 
+/** A write takes several iterations of a node's event loop. Where a ping waits longer than this, a write waits for seconds. */
+const maxPingWaitMs = 500;
+
 /** How long a node may take to accept a link and to say hello, unless `connect` has more time. */
 export const defaultGreetingMs = 2000;
 /** A WebSocket may cross a mobile network. And after many failures, browsers delay a new one by up to five seconds. */
@@ -140,6 +143,8 @@ export class Session {
   #pingedAt = 0;
   /** The round trip of the last ping, or of a quicker answer since. */
   #lagMs = 0;
+  /** When the last overdue ping was answered. */
+  #behindAt = Number.NEGATIVE_INFINITY;
 
   constructor(
     ports: ClientPorts,
@@ -197,7 +202,20 @@ export class Session {
 
   /** How long even a ping has lately waited at the node, because the node lacks processor time. */
   get delayMs(): number {
-    return Math.max(0, this.#lagMs - (Number.isFinite(this.#quickestMs) ? this.#quickestMs : 0));
+    return Math.max(0, this.#lagMs - this.#distanceMs);
+  }
+
+  /** True if a ping has waited too long at the node since this moment, or does so now. */
+  wasBehindSince(since: number): boolean {
+    return this.#behindAt > since || this.#isPingOverdue(this.#clock.monotonicMs());
+  }
+
+  #isPingOverdue(now: number): boolean {
+    return this.#pingId !== undefined && now - this.#pingedAt > maxPingWaitMs + this.#distanceMs;
+  }
+
+  get #distanceMs(): number {
+    return Number.isFinite(this.#quickestMs) ? this.#quickestMs : 0;
   }
 
   /**
@@ -327,6 +345,7 @@ export class Session {
       return;
     }
     if (frame.header.operationId === this.#pingId) {
+      if (this.#isPingOverdue(this.#heardAt)) this.#behindAt = this.#heardAt;
       this.#pingId = undefined;
       this.#lagMs = this.#heardAt - this.#pingedAt;
       return;

@@ -159,6 +159,12 @@ export class Sessions {
     );
   }
 
+  /** True if the node has failed, or has lately left even a ping waiting. */
+  isBehind(address: string): boolean {
+    const since = this.#ports.clock.monotonicMs() - overloadedForMs;
+    return this.#reachability.hasFailed(address) || this.#sessions.get(address)?.wasBehindSince(since) === true;
+  }
+
   foundSilent(address: string): void {
     this.#reachability.silent(address);
     this.checkLink(address);
