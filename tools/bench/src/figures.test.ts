@@ -3,11 +3,12 @@ import { expect, it } from 'vitest';
 
 const read = (path: string) => readFileSync(new URL(path, import.meta.url), 'utf8');
 
+const page = read('../README.md');
+const rows = page.split('\n').map((line) => line.split('|').map((cell) => cell.trim()));
+const readme = read('../../../README.md').replace(/\s+/g, ' ');
+
 /** The speeds of our store and of MongoDB in the manual's table of cold data. */
 function speedsOf(workload: string) {
-  const rows = read('../README.md')
-    .split('\n')
-    .map((line) => line.split('|').map((cell) => cell.trim()));
   const titles = rows.find((cells) => cells.includes('ours') && cells.includes('mongodb'))!;
   const row = rows.find((cells) => cells[1] === `\`${workload}\`` && cells[2]?.startsWith('10 kB'))!;
   return { ours: row[titles.indexOf('ours')], mongodb: row[titles.indexOf('mongodb')] };
@@ -15,7 +16,16 @@ function speedsOf(workload: string) {
 
 it('gives the README the figures that the table has for more data than memory', () => {
   const [writes, reads] = [speedsOf('put-cold'), speedsOf('get-cold')];
-  const readme = read('../../../README.md').replace(/\s+/g, ' ');
   expect(readme).toContain(`${writes.ours} durable writes and ${reads.ours} reads from one replica per second`);
   expect(readme).toContain(`MongoDB does ${writes.mongodb} and ${reads.mongodb}.`);
+});
+
+it('gives the README the sizes of that measurement', () => {
+  const [, compressed, budget] = /(\S+ MiB) after compression\. Our memory budget is (\S+ MiB)/.exec(page)!;
+  expect(readme).toContain(`${compressed} compressed, with a ${budget} memory budget`);
+});
+
+it('gives the README the latency of a healthy get', () => {
+  const [, , , p50, p99] = rows.find(([, condition, system]) => condition === 'healthy' && system === 'kv')!;
+  expect(readme).toContain(`a p50 of ${p50} ms and a p99 of ${p99} ms`);
 });
