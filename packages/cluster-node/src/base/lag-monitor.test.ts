@@ -46,23 +46,14 @@ it('counts frames as new again even if its timer never fires, as under fake time
   expect(process.lag.backlogAgeMs()).toBe(0);
 });
 
-it('is swamped late in a very long turn after other long ones, and not by a pause', () => {
+it('measures a long iteration after other long ones, but not a pause', () => {
   const process = new BusyProcess();
   process.pause(3000);
-  expect(process.lag.isSwamped(400)).toBe(false);
+  expect(process.lag.starvedIterationMs).toBe(0);
   process.run(2100, 400);
-  expect(process.lag.isSwamped(400)).toBe(false);
+  expect(process.lag.starvedIterationMs).toBeLessThan(1000);
   process.pause(1100);
-  expect(process.lag.isSwamped(400)).toBe(true);
+  expect(process.lag.starvedIterationMs).toBeGreaterThanOrEqual(1000);
   process.run(100);
-  expect(process.lag.isSwamped(400)).toBe(false);
-});
-
-it('is swamped sooner by a node that does not lag itself', () => {
-  const process = new BusyProcess();
-  process.pause(600);
-  expect(process.lag.isSwamped(0)).toBe(false);
-  process.run(2100, 400);
-  process.pause(300);
-  expect([process.lag.isSwamped(0), process.lag.isSwamped(200)]).toEqual([true, false]);
+  expect(process.lag.starvedIterationMs).toBeLessThan(100);
 });

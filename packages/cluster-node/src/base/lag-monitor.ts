@@ -28,11 +28,6 @@ const peakHalfLifeMs = 1500;
 const pauseFromMs = 1000;
 /** The longest time after a pause in which frames count as sent before or during it. */
 const maxCatchUpMs = 500;
-/**
- * A starved node works for another node until its iteration is this much longer than that node's. Higher: the changes that it
- * coordinates, which take several iterations, miss their deadlines. Lower: it misses more writes, which hints and repair must copy.
- */
-const maxExtraIterationMs = 200;
 
 interface Pause {
   readonly beganAt: number;
@@ -81,13 +76,9 @@ export class LagMonitor {
     this.#sampleIn(quickMs);
   }
 
-  /**
-   * True late in a very long iteration that follows other long ones: more work arrives than this node can do.
-   * @param senderLagMs the lag of the node that sends the work. If it lags too, the other replicas probably cannot do the work either
-   */
-  isSwamped(senderLagMs: number): boolean {
-    const limitMs = Math.min(pauseFromMs, maxExtraIterationMs + lagsPerIteration * senderLagMs);
-    return this.load === 'starved' && this.#overdueMs() >= limitMs;
+  /** How long the present iteration has taken at least, if it follows other long ones. Otherwise 0, since it may be a pause. */
+  get starvedIterationMs(): number {
+    return this.load === 'starved' ? this.#overdueMs() : 0;
   }
 
   /** How long the next sample is overdue. */

@@ -13,6 +13,7 @@ import {
 } from '@kv/wire';
 import { busy, refusal } from '../base/refusals.ts';
 import { expired, hasExpiredInSocket } from '../cluster/calls/expired-frames.ts';
+import { isSwamped } from '../cluster/calls/swamped.ts';
 import { isFormer } from '../cluster/topology/places.ts';
 import { forLastRelease } from './older-members.ts';
 import type { Parts } from './parts.ts';
@@ -143,9 +144,7 @@ function serve(parts: Parts, from: string, { header, message, traceparent }: Tra
   const { clock, follower, server } = parts;
   const { keyspaceId, epoch, operationId, deadlineMs, tenant } = header;
   if (hasExpiredInSocket(parts, header)) return reply(parts, from, operationId, expiredRefusal);
-  // The other owners make quorums without a slow one, so nothing else limits its work. Its turns would grow until it is declared down.
-  if (keyspaceId !== 0 && deadlineMs !== 0 && parts.lag.isSwamped(parts.responsiveness.lagOf(from)))
-    return reply(parts, from, operationId, swamped);
+  if (keyspaceId !== 0 && deadlineMs !== 0 && isSwamped(parts, from)) return reply(parts, from, operationId, swamped);
   const deadline = deadlineMs === 0 ? Number.POSITIVE_INFINITY : clock.monotonicMs() + deadlineMs;
   const request = { from, keyspaceId, epoch, message, deadline, origin: { traceparent, tenant }, isRepair: false };
   const returnsValues = server.returnsValues(message);

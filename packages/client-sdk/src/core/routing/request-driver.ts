@@ -133,11 +133,15 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     return candidatesFor(this.#dependencies, this.request, this.#message);
   }
 
-  /** Under overload, a write waits for a node that refuses it promptly. At a node that is behind, it would end as unknown. */
+  /**
+   * Under overload, a write waits for a node that refuses it promptly as busy. At a node that is behind, it would end as unknown. After
+   * any other error the write tries all nodes, because the prompt one may never take it.
+   */
   isLastResort(address: string): boolean {
     const { sessions, queue } = this.#dependencies;
     if (sessions.isUnreached(address)) return true;
-    return this.request.kind === 'write' && isOverloaded(queue, this.#now()) && sessions.isBehind(address);
+    if (this.request.kind !== 'write' || (this.#lastError?.code ?? 'BUSY') !== 'BUSY') return false;
+    return isOverloaded(queue, this.#now()) && sessions.isBehind(address);
   }
 
   begin(): void {

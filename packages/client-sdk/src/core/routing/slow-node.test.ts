@@ -128,6 +128,20 @@ describe('beside a frozen node', () => {
     expect((await cluster.settle(values.set('a', 3, { timeoutMs: 10_000 }))).outcome).toBe('applied');
   });
 
+  it.each(['NOT_READY', 'DISK_FULL'] as const)('a put goes to the node if the others answer %s', async (code) => {
+    const { cluster, values, first } = await warmUp();
+    const serve = first.behaviour;
+    first.worksForMs = 700;
+    cluster.route = () => 'dropped';
+    await cluster.settle(values.set('a', 1));
+    await cluster.time.pass(1000);
+    cluster.everywhere(refuse('BUSY'));
+    await cluster.failure(values.set('a', 2, { timeoutMs: 20 }));
+    cluster.everywhere(refuse(code));
+    first.behaviour = serve;
+    expect((await cluster.settle(values.set('a', 3, { timeoutMs: 1500 }))).outcome).toBe('applied');
+  });
+
   it.each([
     [10, 2],
     [2 ** 20, 1],
