@@ -4,7 +4,7 @@
  */
 import type { Receipt, Stamp, Version } from '@kv/quorum';
 import { longBytes } from '../layout/byte-strings.ts';
-import { list, mapped, type MessageLayouts, oneOf, optional, struct } from '../layout/composites.ts';
+import { list, mapped, type MessageLayouts, oneOf, optional, struct, trailing } from '../layout/composites.ts';
 import { contentType, key, meta, stamp, version } from '../layout/fields.ts';
 import { boolean, constant, finite, u48, u8 } from '../layout/scalars.ts';
 import { type BoundedAddition, boundedAddition, hasBounds, type SumBounds } from './bounds.ts';
@@ -46,6 +46,8 @@ export interface AtomicChange {
   /** Stamped by the client and the same for every try, so that the change is made once. */
   readonly operation: Version;
   readonly parts: readonly AtomicPart[];
+  /** True if an earlier try may have made the change. The node then starts it before new work. Only to nodes with the feature `release7`. */
+  readonly retry?: boolean;
 }
 
 /** `unavailable`: this try changed nothing and never will. `unknown`: it may have been made, or may still be made. */
@@ -189,7 +191,10 @@ const stepReply = oneOf<AtomicStepReply, 'outcome'>('outcome', {
 });
 
 export const atomicMessages: MessageLayouts<AtomicMessage> = {
-  'atomic-change': [120, { operation: version, parts: list(struct<AtomicPart>({ key, ...part }), maxAtomicKeys) }],
+  'atomic-change': [
+    120,
+    { operation: version, parts: list(struct<AtomicPart>({ key, ...part }), maxAtomicKeys), retry: trailing(boolean) },
+  ],
   'atomic-change-reply': [121, changeReply],
   'atomic-read': [122, { keys }],
   'atomic-read-reply': [123, { entries: list(entry, maxAtomicKeys) }],

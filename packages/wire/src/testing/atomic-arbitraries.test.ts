@@ -37,11 +37,14 @@ const ofChange = { type: is('atomic-change-reply'), receipt };
 const ofStep = { type: is('atomic-step-reply'), receipt };
 
 export const atomicMessages = {
-  'atomic-change': record({
-    type: is('atomic-change'),
-    operation: version,
-    parts: few(record({ key, condition }, { to })),
-  }),
+  'atomic-change': record(
+    {
+      type: is('atomic-change'),
+      operation: version,
+      parts: few(record({ key, condition }, { to })),
+    },
+    { retry: fc.boolean() },
+  ),
   'atomic-change-reply': fc.oneof(
     record({ ...ofChange, outcome: is('applied'), version }),
     record({ ...ofChange, outcome: is('conflict'), failed: few(u8) }),

@@ -1,3 +1,4 @@
+import { webFeatures } from '@kv/wire/internal';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { found, putVersions, refuse, writeReply } from '../../testing/fake-answers.ts';
 import { type Behaviour, FakeCluster, type FakeNode } from '../../testing/fake-cluster.ts';
@@ -85,6 +86,23 @@ describe('a write that is tried again', () => {
       expect(await countAskedNodes(10_000)).toBeGreaterThan(1);
     },
   );
+
+  it.each([
+    ['may have happened', 'break', 0, true],
+    ['was refused', 'BUSY', 0, undefined],
+    ['may have happened, but the nodes run 0.6.0', 'break', webFeatures.release7, undefined],
+  ] as const)('marks the retry of an atomic change only if it is in doubt: it %s', async (_, first, lacks, retry) => {
+    cluster.further.push({ ...cluster.topology().keyspaces[0]!, id: 2, name: 'strong', mode: 'strong', sloppy: false });
+    for (const node of cluster.nodes) node.features = 2 ** 31 - 1 - lacks;
+    const strong = (await cluster.connect()).keyspace('strong');
+    const marks: unknown[] = [];
+    cluster.everywhere((message, node) => {
+      marks.push('retry' in message ? message.retry : undefined);
+      return marks.length === 1 && first === 'break' ? first : refuse('BUSY')(message, node);
+    });
+    await cluster.failure(strong.atomic().set('a', 'x').commit({ timeoutMs: 500 }));
+    expect(marks.slice(0, 2)).toEqual([undefined, retry]);
+  });
 
   it('does not go from a busy node to one that has failed, where its outcome would be unknown', async () => {
     cluster.everywhere((message, node) => (firstAsked(node) ? 'break' : writeReply(cluster, 'applied')(message, node)));

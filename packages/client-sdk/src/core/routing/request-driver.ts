@@ -6,7 +6,7 @@
 import type { HedgeBudget } from '@kv/quorum';
 import { chooseReplica, nextHedgeCheck } from '@kv/quorum/internal';
 import type { Alarm, Frame, Message, Sleeper } from '@kv/wire';
-import { waitShare } from '@kv/wire/internal';
+import { waitShare, webFeatures } from '@kv/wire/internal';
 import type { ClientPorts, Timer } from '../transport/ports.ts';
 import {
   type LossCause,
@@ -326,6 +326,8 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     this.#unsent = undefined;
     this.#uncertain += 1;
     if (this.request.isPinned === true) this.#attempts.pinTo(pending.session.address);
+    if (this.#message.type === 'atomic-change' && this.#uncertain > 1 && !pending.session.lacks(webFeatures.release7))
+      return { ...this.#message, retry: true };
     if (this.#message.type !== 'put-sibling') return this.#message;
     if (this.#uncertain > 1) return { ...this.#message, retry: true };
     // A write that will not be retried needs no stamp, and without one the node may forward it to any replica.

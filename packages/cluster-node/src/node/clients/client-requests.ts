@@ -105,7 +105,7 @@ export const clientRequests: { readonly [Type in MessageType]?: ClientRequest<Ty
   'atomic-change': {
     kind: 'write',
     rights: ({ parts }, keyspace) => rightsOfParts(parts, keyspace),
-    work: ({ parts }, keyspaceId) => workOfParts(parts, keyspaceId),
+    work: ({ parts, retry }, keyspaceId) => workOfParts(parts, keyspaceId, retry),
     serve: serveAtomicChange,
   },
   'atomic-read': {

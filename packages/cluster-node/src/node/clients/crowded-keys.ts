@@ -6,6 +6,8 @@
 
 /** The running changes of one key. The next one should be at the owner when the key becomes free. */
 const maxRunning = 2;
+/** The same for a retry that is in doubt. A failed node leaves a few of them for most keys, but may leave hundreds for a hot one. */
+const maxRunningWithRetries = 16;
 
 interface Crowd<Waiter> {
   running: number;
@@ -21,6 +23,10 @@ export class CrowdedKeys<Waiter> {
 
   isAnyCrowded(keys: readonly string[]): boolean {
     return keys.some((key) => (this.#crowds.get(key)?.running ?? 0) >= maxRunning);
+  }
+
+  takesRetry(keys: readonly string[]): boolean {
+    return keys.every((key) => (this.#crowds.get(key)?.running ?? 0) < maxRunningWithRetries);
   }
 
   /** Lets the waiter wait for the most crowded of these keys. One of them must be crowded. */

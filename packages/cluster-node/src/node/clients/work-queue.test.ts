@@ -191,6 +191,23 @@ describe('an atomic change that finds room, with less time than changes usually 
   });
 });
 
+describe('the retry of a change that is in doubt', () => {
+  const retry = (...keys: string[]) => ({ ...change(...keys), isInDoubt: true });
+
+  it('starts before the new changes that wait, also for its key', () => {
+    for (let key = 0; key < 100; key += 1) calls(3, change(`${key}`));
+    expect(queue.waiting).toBeGreaterThan(0);
+    expect(call(retry('0')).slot).toBeDefined();
+  });
+
+  it('waits like a new change once 16 changes of its key run', () => {
+    const retries = calls(500, retry('hot'));
+    expect(started(retries)).toBe(16);
+    for (const each of retries) each.slot?.();
+    expect([started(retries), queue.running]).toEqual([500, 0]);
+  });
+});
+
 describe('fairness', () => {
   it('starts reads and puts at once beside a crowd of transactions', () => {
     for (let own = 0; own < 1000; own += 1) call(change(`a${own}`, `b${own}`));

@@ -30,6 +30,8 @@ export interface Work {
   readonly isOneRound?: boolean;
   /** True if it counts against the limit, but never waits. */
   readonly isUrgent?: boolean;
+  /** True for the retry of a change that may have begun elsewhere. A refusal would leave its outcome unknown, so it passes new work. */
+  readonly isInDoubt?: boolean;
 }
 
 export interface WaitTerms {
@@ -148,6 +150,7 @@ export class WorkQueue implements Service {
 
   /** Returns undefined if the request must {@link wait}. */
   enter(work: Work): Slot | undefined {
+    if (work.isInDoubt === true && this.#crowded.takesRetry(work.keys ?? [])) return this.#occupy(work);
     const lane = this.#lanes[work.lane];
     const mayStart = lane.waiting.size === 0 && this.#hasRoom(lane) && !this.#isCrowded(work);
     return mayStart && !this.#shedsChanges(work) ? this.#occupy(work) : undefined;

@@ -21,12 +21,13 @@ export function workOfKeys(count: number, keys?: readonly string[]): Work {
 }
 
 /** A change that only checks its keys holds none. */
-export function workOfParts(parts: readonly AtomicPart[], keyspaceId: number): Work {
+export function workOfParts(parts: readonly AtomicPart[], keyspaceId: number, isInDoubt = false): Work {
   const writes = parts.some(({ to }) => to !== undefined);
-  return workOfKeys(
+  const work = workOfKeys(
     parts.length,
     writes ? parts.map(({ key }) => nameOfKey({ partition: 0, keyspaceId, key })) : undefined,
   );
+  return isInDoubt ? { ...work, isInDoubt } : work;
 }
 
 /** The work of a command that is known only by its kind and its number of keys. */
