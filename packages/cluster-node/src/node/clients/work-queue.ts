@@ -91,7 +91,7 @@ const oneRoundFactor = 2;
  * A request needs this multiple of its lane's usual time to start. Once the lane sheds, that time includes the overload.
  * Higher: fewer unknown outcomes. Lower: fewer refusals of requests that would have succeeded.
  */
-const timeMargin = { busy: 2, shedding: 1.5 } as const;
+const timeMargin = 2;
 
 export class WorkQueue implements Service {
   /** The cost of all requests in progress. */
@@ -191,9 +191,8 @@ export class WorkQueue implements Service {
 
   /** A request that starts with less time than this would probably end with an unknown outcome. */
   #neededMs(work: Work): number {
-    const { usualMs } = this.#lanes[work.lane];
-    if (this.#shedsChanges(work)) return timeMargin.shedding * usualMs;
-    return this.#load === 'calm' ? 0 : timeMargin.busy * usualMs;
+    const isShort = this.#load !== 'calm' || this.#shedsChanges(work);
+    return isShort ? timeMargin * this.#lanes[work.lane].usualMs : 0;
   }
 
   /**
