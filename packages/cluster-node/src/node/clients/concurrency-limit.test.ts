@@ -30,6 +30,15 @@ describe('the concurrency limit', () => {
     expect(after(limit, 20, 'calm')).toBe(61);
   });
 
+  it('does not grow after a lag while no request ends, but does on a node that stays calm', () => {
+    const limit = new ConcurrencyLimit();
+    after(limit, 100, 'starved');
+    for (let sample = 0; sample < 20; sample += 1) limit.adjust('calm', limit.value, 'busy', true);
+    expect(limit.value).toBe(4);
+    limit.adjust('calm', limit.value, 'calm', true);
+    expect(limit.value).toBeGreaterThan(4);
+  });
+
   it('stays within twice the work that was in progress, or 32, or 16 on an idle node', () => {
     const limit = new ConcurrencyLimit();
     after(limit, 30, 'calm');

@@ -26,14 +26,15 @@ export class ConcurrencyLimit {
   /**
    * @param peak the most work that was in progress since the last call
    * @param peakLoad the highest load of this node in the last seconds
+   * @param isStalled true if requests run, and none has ended since the last call. Nothing then shows that the node can take more
    */
-  adjust(load: Load, peak: number, peakLoad: Load): void {
+  adjust(load: Load, peak: number, peakLoad: Load, isStalled = false): void {
     const staysCalm = load === 'calm' && peakLoad === 'calm';
     const scaled = factors[load] * this.value;
     // A limit that nobody uses was not tested, and the next burst may be of more expensive work.
     const ceiling = Math.max(staysCalm ? usualLimit / 2 : usualLimit, 2 * peak);
     if (load === 'starved' || staysCalm) this.value = Math.max(starvedLimit, scaled);
-    else if (this.value < usualLimit) this.value = Math.min(usualLimit, this.value + additiveStep);
+    else if (this.value < usualLimit) this.value = Math.min(usualLimit, this.value + (isStalled ? 0 : additiveStep));
     else this.value = Math.max(usualLimit, scaled);
     this.value = Math.min(ceiling, this.value);
   }

@@ -200,6 +200,12 @@ describe('the retry of a change that is in doubt', () => {
     expect(call(retry('0')).slot).toBeDefined();
   });
 
+  it('waits like a new change at a starved node', () => {
+    for (let key = 0; key < 100; key += 1) call(change(`${key}`));
+    process.run(1000, 100);
+    expect(call(retry('a')).slot).toBeUndefined();
+  });
+
   it('waits like a new change once 16 changes of its key run', () => {
     const retries = calls(500, retry('hot'));
     expect(started(retries)).toBe(16);

@@ -107,6 +107,8 @@ export class WorkQueue implements Service {
   #oneRoundRunning = 0;
   /** The highest value of `running` since the last sample. */
   #peak = 0;
+  /** True if a request has ended since the last sample. */
+  #hasEndedAny = false;
   #load: Load = 'calm';
   /** Guards against recursion: a request may end within the call that starts it. */
   #isStarting = false;
@@ -150,7 +152,7 @@ export class WorkQueue implements Service {
 
   /** Returns undefined if the request must {@link wait}. */
   enter(work: Work): Slot | undefined {
-    if (work.isInDoubt === true && this.#crowded.takesRetry(work.keys ?? [])) return this.#occupy(work);
+    if (this.#passesOthers(work)) return this.#occupy(work);
     const lane = this.#lanes[work.lane];
     const mayStart = lane.waiting.size === 0 && this.#hasRoom(lane) && !this.#isCrowded(work);
     return mayStart && !this.#shedsChanges(work) ? this.#occupy(work) : undefined;
@@ -207,6 +209,11 @@ export class WorkQueue implements Service {
     return [...queues.values()].some((queue) => queue.isShedding(now));
   }
 
+  /** If this node is starved too, the first node is probably only slow, and a second try would double the work. */
+  #passesOthers({ isInDoubt, keys = [] }: Work): boolean {
+    return isInDoubt === true && loadAt(this.#parts.lag.peakDelayMs) !== 'starved' && this.#crowded.takesRetry(keys);
+  }
+
   #isCrowded({ keys }: Work): boolean {
     return keys !== undefined && this.#crowded.isAnyCrowded(keys);
   }
@@ -231,6 +238,7 @@ export class WorkQueue implements Service {
       if (isOneRound === true) this.#oneRoundRunning -= cost;
       const tookMs = clock.monotonicMs() - startedAt;
       lane.usualMs += (tookMs - lane.usualMs) / 32;
+      this.#hasEndedAny = true;
       if (keys !== undefined) this.#crowded.leave(keys);
       if (keys !== undefined || this.waiting > 0) this.#startWaiting();
     };
@@ -312,8 +320,9 @@ export class WorkQueue implements Service {
     const now = clock.monotonicMs();
     const load = responsiveness.sampleLoad();
     this.#load = load;
-    this.#limit.adjust(load, this.#peak, loadAt(lag.peakDelayMs));
+    this.#limit.adjust(load, this.#peak, loadAt(lag.peakDelayMs), this.running > 0 && !this.#hasEndedAny);
     this.#peak = this.running;
+    this.#hasEndedAny = false;
     // A node can be starved although no request waits here: others send it the work, or it shares its CPU.
     this.#overload.record(load === 'starved' || (load === 'busy' && this.waiting > 0), now);
     for (const { queues } of Object.values(this.#lanes)) {
