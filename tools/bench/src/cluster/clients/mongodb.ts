@@ -10,7 +10,7 @@ interface RecordDocument {
 
 export class MongodbClient implements Client {
   readonly options: string =
-    'three members, a cache as large as our memory budget, w: majority and j: true, reads from the nearest member';
+    'three members, a cache of --memory-budget, w: majority and j: true, reads from the nearest member';
   readonly #client: MongoClient;
   readonly #records: Collection<RecordDocument>;
 
