@@ -77,6 +77,10 @@ export class Responsiveness {
     return this.#peers.get(member)?.isAsked === true && this.isSilent(member, forMs);
   }
 
+  isAnyOverdue(forMs: number): boolean {
+    return [...this.#peers.keys()].some((member) => this.isOverdue(member, forMs));
+  }
+
   /**
    * How long to wait for work that takes at most `baseMs` between calm nodes. Each of its rounds may wait for an
    * iteration of the event loop, here or at the peer.

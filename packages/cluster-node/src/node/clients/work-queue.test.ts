@@ -193,6 +193,10 @@ describe('an atomic change that finds room, with less time than changes usually 
 
 describe('the retry of a change that is in doubt', () => {
   const retry = (...keys: string[]) => ({ ...change(...keys), isInDoubt: true });
+  beforeEach(() => {
+    responsiveness.asked('frozen');
+    process.run(300);
+  });
 
   it('starts before the new changes that wait, also for its key', () => {
     for (let key = 0; key < 100; key += 1) calls(3, change(`${key}`));
@@ -200,9 +204,9 @@ describe('the retry of a change that is in doubt', () => {
     expect(call(retry('0')).slot).toBeDefined();
   });
 
-  it('waits like a new change at a starved node', () => {
+  it('waits like a new change while all nodes answer', () => {
     for (let key = 0; key < 100; key += 1) call(change(`${key}`));
-    process.run(1000, 100);
+    responsiveness.replied('frozen', 0);
     expect(call(retry('a')).slot).toBeUndefined();
   });
 

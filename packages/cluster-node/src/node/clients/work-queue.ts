@@ -92,6 +92,8 @@ const oneRoundFactor = 2;
  * Higher: fewer unknown outcomes. Lower: fewer refusals of requests that would have succeeded.
  */
 const timeMargin = 2;
+/** The SDK leaves a silent node after 225 ms or more, so this node has noticed the silence by then. */
+const silentAfterMs = 100;
 
 export class WorkQueue implements Service {
   /** The cost of all requests in progress. */
@@ -209,9 +211,11 @@ export class WorkQueue implements Service {
     return [...queues.values()].some((queue) => queue.isShedding(now));
   }
 
-  /** If this node is starved too, the first node is probably only slow, and a second try would double the work. */
+  /** If all nodes answer, the first node of a retry is only slow, and a second try would double the work. */
   #passesOthers({ isInDoubt, keys = [] }: Work): boolean {
-    return isInDoubt === true && loadAt(this.#parts.lag.peakDelayMs) !== 'starved' && this.#crowded.takesRetry(keys);
+    return (
+      isInDoubt === true && this.#parts.responsiveness.isAnyOverdue(silentAfterMs) && this.#crowded.takesRetry(keys)
+    );
   }
 
   #isCrowded({ keys }: Work): boolean {
