@@ -46,7 +46,7 @@ export interface AtomicChange {
   /** Stamped by the client and the same for every try, so that the change is made once. */
   readonly operation: Version;
   readonly parts: readonly AtomicPart[];
-  /** True if an earlier try may have made the change. The node then starts it before new work. Only to nodes with the feature `release7`. */
+  /** True if an earlier try may have made the change. The node may then start it before new work. Only to nodes with the feature `release7`. */
   readonly retry?: boolean;
 }
 

@@ -112,7 +112,8 @@ describe('beside a frozen node', () => {
     expect(putVersions(cluster)).toHaveLength(1);
   });
 
-  it('a put that the other nodes refuse avoids the node until it has caught up', async () => {
+  /** The client has seen `first` take 700 ms to answer a ping. All nodes now answer `BUSY`. */
+  async function fallBehind() {
     const { cluster, values, first } = await warmUp();
     const serve = first.behaviour;
     first.worksForMs = 700;
@@ -121,6 +122,11 @@ describe('beside a frozen node', () => {
     await cluster.settle(values.set('a', 1));
     await cluster.time.pass(1000);
     cluster.everywhere(refuse('BUSY'));
+    return { cluster, values, first, serve };
+  }
+
+  it('a put that the other nodes refuse avoids the node until it has caught up', async () => {
+    const { cluster, values, first, serve } = await fallBehind();
     first.behaviour = serve;
     const error = await cluster.failure(values.set('a', 2, { timeoutMs: 600 }));
     expect(error).toMatchObject({ code: 'BUSY', outcome: 'rejected' });
@@ -129,13 +135,7 @@ describe('beside a frozen node', () => {
   });
 
   it.each(['NOT_READY', 'DISK_FULL'] as const)('a put goes to the node if the others answer %s', async (code) => {
-    const { cluster, values, first } = await warmUp();
-    const serve = first.behaviour;
-    first.worksForMs = 700;
-    cluster.route = () => 'dropped';
-    await cluster.settle(values.set('a', 1));
-    await cluster.time.pass(1000);
-    cluster.everywhere(refuse('BUSY'));
+    const { cluster, values, first, serve } = await fallBehind();
     await cluster.failure(values.set('a', 2, { timeoutMs: 20 }));
     cluster.everywhere(refuse(code));
     first.behaviour = serve;

@@ -25,8 +25,7 @@ const maxExtraMs = 200;
 export function isSwamped({ lag, responsiveness, stateOf, topology }: SwampedParts, sender: string): boolean {
   const iterationMs = lag.starvedIterationMs;
   if (iterationMs >= maxIterationMs) return true;
-  if (iterationMs < maxExtraMs || iterationMs < maxExtraMs + lagsPerIteration * responsiveness.lagOf(sender))
-    return false;
+  if (iterationMs < maxExtraMs + lagsPerIteration * responsiveness.lagOf(sender)) return false;
   // Without one of the others, a quorum may need this member.
   return topology().state.members.every(({ id }) => stateOf(id) === 'alive');
 }

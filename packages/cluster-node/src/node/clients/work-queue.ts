@@ -211,7 +211,7 @@ export class WorkQueue implements Service {
     return [...queues.values()].some((queue) => queue.isShedding(now));
   }
 
-  /** If all nodes answer, the first node of a retry is only slow, and a second try would double the work. */
+  /** A retry passes new work only while some node is silent. Otherwise its first attempt probably still runs, and it would double the work. */
   #passesOthers({ isInDoubt, keys = [] }: Work): boolean {
     return (
       isInDoubt === true && this.#parts.responsiveness.isAnyOverdue(silentAfterMs) && this.#crowded.takesRetry(keys)
