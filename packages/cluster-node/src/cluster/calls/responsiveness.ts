@@ -77,8 +77,9 @@ export class Responsiveness {
     return this.#peers.get(member)?.isAsked === true && this.isSilent(member, forMs);
   }
 
-  isAnyOverdue(forMs: number): boolean {
-    return [...this.#peers.keys()].some((member) => this.isOverdue(member, forMs));
+  /** True if some member is {@link isOverdue} for `fromMs`, but not yet for `untilMs`. A member that is gone owes its reply for ever. */
+  hasAnyFallenSilent(fromMs: number, untilMs: number): boolean {
+    return [...this.#peers.keys()].some((member) => this.isOverdue(member, fromMs) && !this.isSilent(member, untilMs));
   }
 
   /**

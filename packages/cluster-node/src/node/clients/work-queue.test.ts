@@ -210,6 +210,12 @@ describe('the retry of a change that is in doubt', () => {
     expect(call(retry('a')).slot).toBeUndefined();
   });
 
+  it('waits like a new change once the silent node has been gone for long', () => {
+    process.run(30_000);
+    for (let key = 0; key < 100; key += 1) call(change(`${key}`));
+    expect(call(retry('a')).slot).toBeUndefined();
+  });
+
   it('waits like a new change once 16 changes of its key run', () => {
     const retries = calls(500, retry('hot'));
     expect(started(retries)).toBe(16);

@@ -94,6 +94,8 @@ const oneRoundFactor = 2;
 const timeMargin = 2;
 /** The SDK leaves a silent node after 225 ms or more, so this node has noticed the silence by then. */
 const silentAfterMs = 100;
+/** After this long a silence, clients have left the node, and the retries of the changes that it had have ended. */
+const goneAfterMs = 30_000;
 
 export class WorkQueue implements Service {
   /** The cost of all requests in progress. */
@@ -213,9 +215,8 @@ export class WorkQueue implements Service {
 
   /** A retry passes new work only while some node is silent. Otherwise its first attempt probably still runs, and it would double the work. */
   #passesOthers({ isInDoubt, keys = [] }: Work): boolean {
-    return (
-      isInDoubt === true && this.#parts.responsiveness.isAnyOverdue(silentAfterMs) && this.#crowded.takesRetry(keys)
-    );
+    if (isInDoubt !== true) return false;
+    return this.#parts.responsiveness.hasAnyFallenSilent(silentAfterMs, goneAfterMs) && this.#crowded.takesRetry(keys);
   }
 
   #isCrowded({ keys }: Work): boolean {
