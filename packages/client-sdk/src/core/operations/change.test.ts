@@ -185,6 +185,14 @@ describe('a write in a strong keyspace', () => {
     expect(changes().length).toBeGreaterThan(6);
   });
 
+  it('is rejected, and not sent again, if its node has used up the time and has done nothing', async () => {
+    cluster.everywhere(reply({ outcome: 'unavailable', reason: 'deadline', receipt: cluster.receipt(2, 0) }));
+    for (const node of cluster.nodes) node.worksForMs = 63;
+    const error = await cluster.failure(locks.set('a', 'x', { timeoutMs: 70 }));
+    expect(error).toMatchObject({ code: 'TIMEOUT', outcome: 'rejected' });
+    expect(changes()).toHaveLength(1);
+  });
+
   it('says so where no owner that is up has room on its disk', async () => {
     const replicas = cluster.nodes.map(({ id }, index) => {
       const rest = index === 0 ? { answer: 'down' as const } : { answer: 'refused' as const, reason: 'DISK_FULL' };

@@ -104,6 +104,17 @@ describe('a write that is tried again', () => {
     expect(marks.slice(0, 2)).toEqual([undefined, retry]);
   });
 
+  it('is not sent after its deadline if the process was blocked during the backoff', async () => {
+    cluster.everywhere(refuse('NOT_READY'));
+    const failing = values.set('a', 'x', { timeoutMs: 1000 }).catch((error: unknown) => error);
+    await cluster.time.pass(20);
+    const sent = putVersions(cluster).length;
+    cluster.time.stall(2000);
+    expect(await cluster.settle(failing)).toMatchObject({ outcome: 'rejected' });
+    await cluster.time.pass(10);
+    expect(putVersions(cluster)).toHaveLength(sent);
+  });
+
   it('does not go from a busy node to one that has failed, where its outcome would be unknown', async () => {
     cluster.everywhere((message, node) => (firstAsked(node) ? 'break' : writeReply(cluster, 'applied')(message, node)));
     await cluster.settle(values.set('a', 'x'));

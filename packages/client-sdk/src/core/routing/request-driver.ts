@@ -176,15 +176,20 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   }
 
   wake(now: number): void {
-    if (this.call.deadline <= now) this.#countBusyTime(false);
-    if (this.call.deadline <= now) this.#fail(this.#finalError ?? timeoutError(this.call.timeoutMs, this.history));
-    else if (this.#sendBy > now) {
+    this.#failIfOver(now);
+    if (this.#settled) return;
+    if (this.#sendBy > now) {
       this.#hedgeIfSilent(now);
       if (this.#lateAt <= now) this.#hedgeIfLate(now);
     } else {
       this.#sendBy = never;
       if (this.#isWaitingToSend) this.#fail(this.#dependencies.sessions.outage() ?? shedError);
     }
+  }
+
+  #failIfOver(now: number): void {
+    if (this.call.deadline <= now) this.#countBusyTime(false);
+    if (this.call.deadline <= now) this.#fail(this.#finalError ?? timeoutError(this.call.timeoutMs, this.history));
   }
 
   #tryNext(at?: string): void {
@@ -201,6 +206,8 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     this.#stopHedging();
     this.#pause?.cancel();
     this.#pause = this.#dependencies.ports.timers.set(forMs, () => {
+      // A busy process may run this timer after the deadline, and before the alarm.
+      this.#failIfOver(this.#now());
       if (isBusy && this.#sent?.some((pending) => this.#mayAnswer(pending)) === true) this.#backOff(forMs, true);
       else this.#tryNext();
     });
@@ -431,11 +438,17 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     const next = isBusy && this.request.kind === 'write' && this.#attempts.best();
     if (next && sessions.isUnfit(next)) this.#attempts.startOver();
     const backoffMs = this.#attempts.ended(pending.session.address, isBusy);
-    // Full disks will most likely refuse again, and an attempt that is in flight at the deadline would end as unknown.
-    const retryMs = backoffMs + Math.max(maxHeadStartMs, 2 * (this.#now() - pending.sentAt));
-    if (code === 'DISK_FULL' && this.#uncertain === 0 && this.#remainingMs < retryMs) return this.#fail(error);
+    if (this.#uncertain === 0 && this.#remainingMs < this.#retryNeedsMs(code, pending, backoffMs))
+      return this.#fail(error);
     const mayWait = isBusy && this.#uncertain === 0 && !this.#attempts.isAnyInFlight && !this.#settled;
     if (!mayWait || !queue.takesBack(this, pending.sentAt, () => this.#suspend())) this.#backOff(backoffMs, isBusy);
+  }
+
+  /** With less time left, another attempt would most likely fail too. If it were in flight at the deadline, a write would end as unknown. */
+  #retryNeedsMs(code: KvError['code'], { sentAt }: PendingRequest, backoffMs: number): number {
+    if (code === 'DISK_FULL') return backoffMs + Math.max(maxHeadStartMs, 2 * (this.#now() - sentAt));
+    // The node has used all the time but its head start.
+    return code === 'TIMEOUT' && this.request.kind === 'write' ? maxHeadStartMs : Number.NEGATIVE_INFINITY;
   }
 
   /**
