@@ -259,11 +259,10 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     // Two tries of an atomic change compete for all its keys.
     const hedges = this.#message?.type === 'atomic-change' ? undefined : this.#dependencies.hedges;
     const next = (to = this.#attempts.best()): Session | undefined => (to === undefined ? to : sessions.with(to));
-    const hedgesWhenLate = this.#lateAt !== never;
     const context = {
       anyHeardAt: sessions.heardAt,
       isOverloaded: isOverloaded(queue, now),
-      hedgesWhenLate,
+      isLate: this.#lateAt <= nextHedgeCheck(this.#silence.askedAt, now),
       hedges,
       next,
     };

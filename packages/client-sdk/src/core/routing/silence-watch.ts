@@ -13,8 +13,11 @@ export interface SilenceContext {
   readonly anyHeardAt: number;
   /** True if a node has lately refused a request as busy. */
   readonly isOverloaded: boolean;
-  /** True if the request will hedge by itself once it is late. */
-  readonly hedgesWhenLate: boolean;
+  /**
+   * True if the request is late by the rule of `ReplicaSpeed`, which then decides when it hedges. After a slow answer, that rule may
+   * find a request late only long after its node has frozen.
+   */
+  readonly isLate: boolean;
   /** Undefined if the request is too expensive to repeat on suspicion. */
   readonly hedges: HedgeBudget | undefined;
   /** Returns the session that a hedge would use. */
@@ -66,7 +69,7 @@ export class SilenceWatch {
       return undefined;
     }
     const isKnownSlow = context.isOverloaded || session.delayMs > this.#delayMs;
-    if (isEarly && (context.hedgesWhenLate || isKnownSlow || context.hedges?.take() !== true)) {
+    if (isEarly && (context.isLate || isKnownSlow || context.hedges?.take() !== true)) {
       this.#witness = context.next();
       this.#witness?.ping();
       session.ping();
@@ -84,11 +87,11 @@ export class SilenceWatch {
   }
 
   /** How long the node may be silent, once it has had its ping. */
-  #limitMs(session: Session, { anyHeardAt, hedges, hedgesWhenLate, isOverloaded }: SilenceContext): number {
+  #limitMs(session: Session, { anyHeardAt, hedges, isLate, isOverloaded }: SilenceContext): number {
     const witness = this.#witness?.isOpen === true ? this.#witness : undefined;
     const isAlone = this.#ignoresPing(session) && Math.max(anyHeardAt, witness?.heardAt ?? 0) >= this.#pingedAt;
     const isWitnessSilent = witness !== undefined && witness.heardAt < this.#pingedAt;
-    const usualMs = isAlone && !isWitnessSilent && !hedgesWhenLate ? delaysIfAlone * this.#delayMs : maxHedgeDelayMs;
+    const usualMs = isAlone && !isWitnessSilent && !isLate ? delaysIfAlone * this.#delayMs : maxHedgeDelayMs;
     const ownDelayMs = isOverloaded && !isAlone ? maxStarvedMs : session.delayMs;
     // Only an expensive request waits for a node that alone is starved. A cheap one would just miss its deadline there.
     const starvedMs = witnessFactor * Math.max((witness ?? session).delayMs, hedges === undefined ? ownDelayMs : 0);

@@ -83,6 +83,19 @@ describe('beside a frozen node', () => {
     expect(await tookMs(Promise.all(Array.from({ length: 90 }, (_, key) => values.get(`${key}`))))).toBeLessThan(40);
   });
 
+  it('gets leave the node within 250 ms, although all nodes have lately taken 800 ms', async () => {
+    const { cluster, values, first, tookMs } = await warmUp();
+    const burst = () => Promise.all(Array.from({ length: 90 }, (_, key) => values.get(`${key}`)));
+    const blocked = burst();
+    await cluster.time.pass(1);
+    cluster.time.stall(800);
+    await cluster.settle(blocked);
+    await cluster.time.pass(20);
+    for (let key = 0; key < 12; key++) await cluster.settle(values.get(`${key}`));
+    first.isDumb = true;
+    expect(await tookMs(burst())).toBeLessThan(250);
+  });
+
   it('a put is hedged with the same version, and the next one avoids the node', async () => {
     const { cluster, values, first, tookMs } = await warmUp();
     first.behaviour = () => 'silence';
