@@ -1,7 +1,7 @@
 /** A member that is far behind refuses the writes of other members, which make their quorums without it. */
 import { setImmediate } from 'node:timers/promises';
 import { decodeFrame } from '@kv/wire';
-import { afterEach, beforeEach, expect, it, type MockInstance, onTestFinished, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, type MockInstance, vi } from 'vitest';
 import { LagMonitor } from '../base/lag-monitor.ts';
 import { Responsiveness } from '../cluster/calls/responsiveness.ts';
 import { TestCluster } from '../testing/test-cluster.ts';
@@ -9,7 +9,8 @@ import type { TestMember } from '../testing/test-member.ts';
 
 let cluster: TestCluster;
 beforeEach(async () => {
-  cluster = await TestCluster.start({ turn: setImmediate, options: { repairIntervalMs: 3_600_000 } });
+  const keyspaces = [{ name: 'strong', replicas: 3, mode: 'strong' }] as const;
+  cluster = await TestCluster.start({ turn: setImmediate, keyspaces, options: { repairIntervalMs: 3_600_000 } });
   await cluster.elapse(500);
 });
 afterEach(() => cluster.close());
@@ -18,46 +19,59 @@ const pausedFor = (ms: number) => () => vi.spyOn(LagMonitor.prototype, 'backlogA
 const starvedFor = (ms: number) => () =>
   vi.spyOn(LagMonitor.prototype, 'starvedIterationMs', 'get').mockReturnValue(ms);
 
-/** Returns the answer of the last member to a write of the first. */
-async function answerOf(fallBehind: () => MockInstance) {
-  const [coordinator, , behind] = cluster.members as [TestMember, TestMember, TestMember];
+/** Returns the first answer of the last member to a write that the others coordinate. */
+async function answerOf(fallBehind: () => MockInstance, keyspace: 'default' | 'strong') {
+  const [coordinator, other, behind] = cluster.members as [TestMember, TestMember, TestMember];
   behind.intercept = (frame, from) => {
     const spy = fallBehind();
     behind.node?.receive(from, frame);
     spy.mockRestore();
   };
   const answers: string[] = [];
-  coordinator.intercept = (frame, from) => {
-    const { message } = decodeFrame(frame);
-    if (from === behind.id && message.type === 'error') answers.push(message.code);
-    if (from === behind.id && message.type === 'replica-write-reply') answers.push('stored');
-    coordinator.node?.receive(from, frame);
-  };
-  expect(await cluster.put(coordinator, 'key', 'value', { timeoutMs: 2000 })).toMatchObject({ outcome: 'applied' });
+  for (const member of [coordinator, other]) {
+    member.intercept = (frame, from) => {
+      const { message } = decodeFrame(frame);
+      if (from === behind.id && message.type === 'error') answers.push(message.code);
+      if (from === behind.id && /^(replica-write|prepare|accept|change)-reply$/.test(message.type))
+        answers.push('stored');
+      member.node?.receive(from, frame);
+    };
+  }
+  const write = keyspace === 'strong' ? cluster.change.bind(cluster) : cluster.put.bind(cluster);
+  expect(await write(coordinator, 'key', 'value', { timeoutMs: 2000 })).toMatchObject({ outcome: 'applied' });
   await cluster.elapse(50);
   return answers[0];
 }
 
 it.each([
-  ['refuses a write that its pause has outlasted', pausedFor(3000), 'BUSY'],
-  ['stores a write that had time for its pause', pausedFor(1000), 'stored'],
-  ['refuses a write 300 ms into an iteration, if it alone is starved', starvedFor(300), 'BUSY'],
-  ['stores a write earlier in the iteration', starvedFor(150), 'stored'],
-])('%s', async (_, fallBehind, expected) => {
-  expect(await answerOf(fallBehind)).toBe(expected);
+  ['refuses a write that its pause has outlasted', pausedFor(3000), 'default', 'BUSY'],
+  ['stores a write that had time for its pause', pausedFor(1000), 'default', 'stored'],
+  ['refuses a write a second into an iteration', starvedFor(1000), 'default', 'BUSY'],
+  ['stores a write 300 ms into an iteration, since it may need all owners', starvedFor(300), 'default', 'stored'],
+  ['refuses a strong write 300 ms into an iteration, if it alone is starved', starvedFor(300), 'strong', 'BUSY'],
+  ['stores a strong write earlier in the iteration', starvedFor(150), 'strong', 'stored'],
+] as const)('%s', async (_, fallBehind, keyspace, expected) => {
+  expect(await answerOf(fallBehind, keyspace)).toBe(expected);
 });
 
-it.each([
-  [300, 'stored'],
-  [1000, 'BUSY'],
-])('beside a coordinator that lags too, a write %i ms into an iteration gets the answer %s', async (ms, expected) => {
-  const lagOf = vi.spyOn(Responsiveness.prototype, 'lagOf').mockReturnValue(400);
-  onTestFinished(() => lagOf.mockRestore());
-  expect(await answerOf(starvedFor(ms))).toBe(expected);
-});
+describe('a strong write 300 ms into an iteration is stored', () => {
+  const isOther = (member: string) => member === cluster.members[1]!.id;
+  afterEach(() => void vi.restoreAllMocks());
 
-it('stores a write 300 ms into an iteration while another owner is down', async () => {
-  await cluster.kill(cluster.members[1]!);
-  await cluster.elapse(30_000);
-  expect(await answerOf(starvedFor(300))).toBe('stored');
+  it('while another owner lags too', async () => {
+    vi.spyOn(Responsiveness.prototype, 'lagOf').mockImplementation((member) => (isOther(member) ? 40 : 0));
+    expect(await answerOf(starvedFor(300), 'strong')).toBe('stored');
+  });
+
+  it('while another owner is silent', async () => {
+    vi.spyOn(Responsiveness.prototype, 'isOverdue').mockImplementation(isOther);
+    expect(await answerOf(starvedFor(300), 'strong')).toBe('stored');
+  });
+
+  it('while another owner is down', async () => {
+    await cluster.kill(cluster.members[1]!);
+    await cluster.elapse(30_000);
+    vi.spyOn(Responsiveness.prototype, 'isOverdue').mockReturnValue(false);
+    expect(await answerOf(starvedFor(300), 'strong')).toBe('stored');
+  });
 });

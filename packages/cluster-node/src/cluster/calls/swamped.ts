@@ -16,16 +16,22 @@ interface SwampedParts extends Uses<'lag'> {
 
 const maxIterationMs = 1000;
 /**
- * A member that alone is slow refuses once its iteration is this much longer than the sender's. Higher: the changes that it coordinates,
- * which take several iterations, miss their deadlines. Lower: it misses more writes, which hints and repair must copy.
+ * A member that alone is slow refuses rounds of strong keys once its iteration is this much longer than those of the others. Higher: the
+ * changes that it coordinates, which take several iterations, miss their deadlines. Lower: it misses more writes, which repair must copy.
  */
 const maxExtraMs = 200;
 
-/** True if this member must refuse a request of the sender. */
-export function isSwamped({ lag, responsiveness, stateOf, topology }: SwampedParts, sender: string): boolean {
+/** True if this member must refuse a request about the keyspace. */
+export function isSwamped({ lag, responsiveness, stateOf, topology }: SwampedParts, keyspaceId: number): boolean {
   const iterationMs = lag.starvedIterationMs;
   if (iterationMs >= maxIterationMs) return true;
-  if (iterationMs < maxExtraMs + lagsPerIteration * responsiveness.lagOf(sender)) return false;
-  // Without one of the others, a quorum may need this member.
-  return topology().state.members.every(({ id }) => stateOf(id) === 'alive');
+  // In other keyspaces, a request may need all owners.
+  if (iterationMs < maxExtraMs || topology().keyspaceById(keyspaceId)?.mode !== 'strong') return false;
+  // A majority may need this member unless all others are healthy.
+  return topology().state.members.every(
+    ({ id }) =>
+      stateOf(id) === 'alive' &&
+      !responsiveness.isOverdue(id, maxExtraMs) &&
+      iterationMs >= maxExtraMs + lagsPerIteration * responsiveness.lagOf(id),
+  );
 }
