@@ -59,9 +59,9 @@ const defaultTimeoutMs = 5000;
 const refreshEveryMs = 1000;
 /**
  * The share of requests that may hedge. Higher: more calls survive nodes that often stall. Lower: an overloaded cluster
- * gets less extra load.
+ * gets less extra load. The nodes hedge within budgets of their own, and the extra requests of both add up.
  */
-const hedgedShare = 0.05;
+const hedgedShare = 0.02;
 /**
  * A burst of calls can make all nodes seem unresponsive, and hedges then repeat its work. So this is far below the
  * initial send limit. Further requests at a frozen node hedge once a ping has shown that the next node answers.

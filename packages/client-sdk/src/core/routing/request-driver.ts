@@ -262,6 +262,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     const context = {
       anyHeardAt: sessions.heardAt,
       isOverloaded: isOverloaded(queue, now),
+      hedgesWhenLate: this.#lateAt !== never,
       isLate: this.#lateAt <= nextHedgeCheck(this.#silence.askedAt, now),
       hedges,
       next,

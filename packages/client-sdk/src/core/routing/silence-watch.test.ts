@@ -16,7 +16,14 @@ it.each([
   const starved = sessionWith(1000, 0);
   const next = sessionWith(nextDelayMs, 100);
   const hedges = kind === 'a put' ? ({ take: () => false } as HedgeBudget) : undefined;
-  const context = { anyHeardAt: next.heardAt, isOverloaded: true, isLate: false, hedges, next: () => next };
+  const context = {
+    anyHeardAt: next.heardAt,
+    isOverloaded: true,
+    hedgesWhenLate: false,
+    isLate: false,
+    hedges,
+    next: () => next,
+  };
   const watch = new SilenceWatch();
   watch.asked(starved, 0);
   let now = watch.checkAt;
@@ -30,7 +37,14 @@ it.each([
 ])('a node whose pings take %i ms is %s at the first check', (delayMs, expected) => {
   const session = sessionWith(delayMs, 0);
   const hedges = { take: () => true } as HedgeBudget;
-  const context = { anyHeardAt: 0, isOverloaded: false, isLate: false, hedges, next: () => undefined };
+  const context = {
+    anyHeardAt: 0,
+    isOverloaded: false,
+    hedgesWhenLate: false,
+    isLate: false,
+    hedges,
+    next: () => undefined,
+  };
   const watch = new SilenceWatch();
   watch.asked(session, 0);
   expect(watch.check(session, watch.checkAt, context)).toBe(expected);

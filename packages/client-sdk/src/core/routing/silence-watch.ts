@@ -13,10 +13,9 @@ export interface SilenceContext {
   readonly anyHeardAt: number;
   /** True if a node has lately refused a request as busy. */
   readonly isOverloaded: boolean;
-  /**
-   * True if the request is late by the rule of `ReplicaSpeed`, which then decides when it hedges. After a slow answer, that rule may
-   * find a request late only long after its node has frozen.
-   */
+  /** True if the request will hedge by itself once it is late, by the rule of `ReplicaSpeed`. */
+  readonly hedgesWhenLate: boolean;
+  /** True if it is late by that rule. After slow answers, a request may become late only long after its node has frozen. */
   readonly isLate: boolean;
   /** Undefined if the request is too expensive to repeat on suspicion. */
   readonly hedges: HedgeBudget | undefined;
@@ -69,7 +68,7 @@ export class SilenceWatch {
       return undefined;
     }
     const isKnownSlow = context.isOverloaded || session.delayMs > this.#delayMs;
-    if (isEarly && (context.isLate || isKnownSlow || context.hedges?.take() !== true)) {
+    if (isEarly && (context.hedgesWhenLate || isKnownSlow || context.hedges?.take() !== true)) {
       this.#witness = context.next();
       this.#witness?.ping();
       session.ping();
