@@ -33,9 +33,9 @@ describe('the concurrency limit', () => {
   it('does not grow after a lag while no request ends, but does on a node that stays calm', () => {
     const limit = new ConcurrencyLimit();
     after(limit, 100, 'starved');
-    for (let sample = 0; sample < 20; sample += 1) limit.adjust('calm', limit.value, 'busy', true);
+    for (let sample = 0; sample < 20; sample += 1) limit.adjust('calm', limit.value, 'busy', { isStalled: true });
     expect(limit.value).toBe(4);
-    limit.adjust('calm', limit.value, 'calm', true);
+    limit.adjust('calm', limit.value, 'calm', { isStalled: true });
     expect(limit.value).toBeGreaterThan(4);
   });
 

@@ -18,6 +18,18 @@ const factors: Readonly<Record<Load, number>> = { calm: 1.1, busy: 0.9, starved:
  * its work is at other nodes, and a factor would undo the cut before that work returns.
  */
 const additiveStep = 0.25;
+/**
+ * Replaces the calm factor for atomic changes, unless they end and the node has not lately lagged. Their cost shows only rounds later.
+ * Higher: the limit overshoots, and the changes hold their keys until they time out.
+ */
+const cautiousFactor = 1.01;
+
+interface Running {
+  /** True if requests run, and none has ended since the last sample. Nothing then shows that the node can take more. */
+  readonly isStalled?: boolean;
+  /** True if atomic changes are most of the work in progress. */
+  readonly isMostlyAtomic?: boolean;
+}
 
 export class ConcurrencyLimit {
   /** May have a fraction. */
@@ -26,11 +38,11 @@ export class ConcurrencyLimit {
   /**
    * @param peak the most work that was in progress since the last call
    * @param peakLoad the highest load of this node in the last seconds
-   * @param isStalled true if requests run, and none has ended since the last call. Nothing then shows that the node can take more
    */
-  adjust(load: Load, peak: number, peakLoad: Load, isStalled = false): void {
+  adjust(load: Load, peak: number, peakLoad: Load, { isStalled = false, isMostlyAtomic = false }: Running = {}): void {
     const staysCalm = load === 'calm' && peakLoad === 'calm';
-    const scaled = factors[load] * this.value;
+    const isCautious = isMostlyAtomic && load === 'calm' && this.value >= usualLimit && (isStalled || !staysCalm);
+    const scaled = (isCautious ? cautiousFactor : factors[load]) * this.value;
     // A limit that nobody uses was not tested, and the next burst may be of more expensive work.
     const ceiling = Math.max(staysCalm ? usualLimit / 2 : usualLimit, 2 * peak);
     if (load === 'starved' || staysCalm) this.value = Math.max(starvedLimit, scaled);

@@ -66,6 +66,13 @@ describe('the limit', () => {
     expect(started(puts)).toBe(65);
   });
 
+  it('grows slowly while no atomic change ends, because their cost shows only rounds later', () => {
+    for (let key = 0; key < 1000; key += 1) call(change(`${key}`));
+    process.run(600);
+    expect(queue.limit).toBeGreaterThan(35);
+    expect(queue.limit).toBeLessThan(50);
+  });
+
   it('grows past requests that wait for a disk or a distant member, and shrinks when it is not used', () => {
     const crowd = calls(4000, writeWork);
     process.run(1100);

@@ -325,7 +325,10 @@ export class WorkQueue implements Service {
     const now = clock.monotonicMs();
     const load = responsiveness.sampleLoad();
     this.#load = load;
-    this.#limit.adjust(load, this.#peak, loadAt(lag.peakDelayMs), this.running > 0 && !this.#hasEndedAny);
+    this.#limit.adjust(load, this.#peak, loadAt(lag.peakDelayMs), {
+      isStalled: this.running > 0 && !this.#hasEndedAny,
+      isMostlyAtomic: this.#lanes['atomic-change'].running > this.running / 2,
+    });
     this.#peak = this.running;
     this.#hasEndedAny = false;
     // A node can be starved although no request waits here: others send it the work, or it shares its CPU.
