@@ -4,13 +4,22 @@ import { type CopyKind, CopyLimit } from './copy-limit.ts';
 
 function setUp() {
   const time = { now: 0, busyMs: 0 };
-  const limit = new CopyLimit({ wallMs: () => 0, monotonicMs: () => time.now, busyMs: () => time.busyMs });
+  const pending = new Set<() => void>();
+  const limit = new CopyLimit(
+    { wallMs: () => 0, monotonicMs: () => time.now, busyMs: () => time.busyMs },
+    {
+      set(_, run) {
+        pending.add(run);
+        return { cancel: () => void pending.delete(run) };
+      },
+    },
+  );
   const copying: (() => void)[] = [];
   const submit = (kind: CopyKind, count: number) => {
     for (let copy = 0; copy < count; copy += 1)
       void limit.run(kind, () => new Promise<void>((end) => copying.push(end)));
   };
-  return { time, limit, copying, submit };
+  return { time, limit, copying, submit, pending };
 }
 
 it('copies double while the CPU has capacity, and halve while it is the bottleneck', async () => {
@@ -37,6 +46,21 @@ it.each([
   for (let request = 0; request < 32; request += 1) limit.requestStarted(1, load);
   await setImmediate();
   expect(copying.length - 1).toBe(expected);
+});
+
+it('without capacity, repairs get only their share while requests come, and go on when those end', async () => {
+  const { time, limit, copying, submit, pending } = setUp();
+  Object.assign(time, { now: 100, busyMs: 90 });
+  submit('repair', 500);
+  limit.requestStarted(4, 'calm');
+  await setImmediate();
+  for (const end of copying.splice(0)) end();
+  await setImmediate();
+  expect(copying).toHaveLength(0);
+
+  for (const run of pending) run();
+  await setImmediate();
+  expect(copying).toHaveLength(1);
 });
 
 it('requests save no credit for a later burst of copies', async () => {

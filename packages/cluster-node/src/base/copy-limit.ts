@@ -6,7 +6,7 @@
  * copies, however many are in flight. So the latency of a slow or distant node does not lower that share.
  */
 import type { Load } from './lag-monitor.ts';
-import type { Clock } from './ports.ts';
+import type { Clock, Timer, Timers } from './ports.ts';
 
 export type CopyKind = 'hint' | 'repair';
 
@@ -33,17 +33,22 @@ interface Waiter {
 
 export class CopyLimit {
   readonly #clock: Clock;
+  readonly #timers: Timers;
   readonly #waiting: Waiter[] = [];
   #limit = 1;
   #running = 0;
   /** The keys of requests that have started while copies waited, and have not paid for one yet. */
   #creditKeys = 0;
   #load: Load = 'calm';
+  #hasCapacity = true;
+  /** Runs while the requests have lately paid for a repair on a node without capacity. Even one unpaid repair at a time would fill its CPU. */
+  #onlyPaid: Timer | undefined;
   /** The clock's `monotonicMs` and `busyMs` at the last sample. */
   #sample = { at: 0, busyMs: 0 };
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, timers: Timers) {
     this.#clock = clock;
+    this.#timers = timers;
   }
 
   async run<Result>(kind: CopyKind, copy: () => Promise<Result>): Promise<Result> {
@@ -67,11 +72,18 @@ export class CopyLimit {
     this.#startWaiting();
   }
 
+  stop(): void {
+    this.#onlyPaid?.cancel();
+  }
+
   #startWaiting(): void {
     this.#adjust();
     for (let next = this.#waiting[0]; next !== undefined; next = this.#waiting[0]) {
       const price = keysPerCopy[next.kind][this.#load === 'calm' ? 'calm' : 'lagging'];
-      if (this.#running >= this.#limit && this.#creditKeys < price) return;
+      const isPaid = this.#creditKeys >= price;
+      const isRepair = next.kind === 'repair';
+      if (!isPaid && (this.#running >= this.#limit || (isRepair && this.#onlyPaid !== undefined))) return;
+      if (isPaid && isRepair && !this.#hasCapacity) this.#holdUnpaidRepairs();
       this.#creditKeys = Math.max(0, this.#creditKeys - price);
       this.#running += 1;
       this.#waiting.shift();
@@ -80,14 +92,22 @@ export class CopyLimit {
     this.#creditKeys = 0;
   }
 
+  #holdUnpaidRepairs(): void {
+    this.#onlyPaid?.cancel();
+    this.#onlyPaid = this.#timers.set(sampleMs, () => {
+      this.#onlyPaid = undefined;
+      this.#startWaiting();
+    });
+  }
+
   #adjust(): void {
     const at = this.#clock.monotonicMs();
     const elapsedMs = at - this.#sample.at;
     if (elapsedMs < sampleMs) return;
     const busyMs = this.#clock.busyMs?.() ?? 0;
-    const hasCapacity = busyMs - this.#sample.busyMs < maxUtilisation * elapsedMs;
+    this.#hasCapacity = busyMs - this.#sample.busyMs < maxUtilisation * elapsedMs;
     const isUsed = this.#running + this.#waiting.length > this.#limit;
-    this.#limit = hasCapacity && isUsed ? Math.min(maxCopies, 2 * this.#limit) : Math.max(1, this.#limit / 2);
+    this.#limit = this.#hasCapacity && isUsed ? Math.min(maxCopies, 2 * this.#limit) : Math.max(1, this.#limit / 2);
     this.#sample = { at, busyMs };
   }
 }

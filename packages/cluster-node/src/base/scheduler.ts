@@ -42,7 +42,7 @@ export class Scheduler {
 
   constructor(parts: SchedulerParts) {
     this.#parts = parts;
-    this.copies = new CopyLimit(parts.clock);
+    this.copies = new CopyLimit(parts.clock, parts.timers);
   }
 
   /**
@@ -75,6 +75,7 @@ export class Scheduler {
   }
 
   stop(): void {
+    this.copies.stop();
     this.#maxWait?.cancel();
     this.#deferred.length = 0;
   }
