@@ -57,3 +57,15 @@ it('measures a long iteration after other long ones, but not a pause', () => {
   process.run(100);
   expect(process.lag.starvedIterationMs).toBeLessThan(100);
 });
+
+it('remembers the longest iteration until the node is no longer starved', () => {
+  const process = new BusyProcess();
+  process.pause(3000);
+  process.run(500);
+  expect(process.lag.worstIterationMs).toBe(0);
+  process.run(6000, 1500);
+  process.run(10_000, 300);
+  expect(process.lag.worstIterationMs).toBeGreaterThan(1000);
+  process.run(10_000);
+  expect(process.lag.worstIterationMs).toBe(0);
+});

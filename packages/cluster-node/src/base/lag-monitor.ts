@@ -39,6 +39,8 @@ export class LagMonitor {
   delayMs = 0;
   /** The highest `delayMs` of the last seconds. A starved member is idle now and then, while its work is at other members. */
   peakDelayMs = 0;
+  /** The longest iteration since this node became starved, in milliseconds. It is 0 if the node has not been starved in the last seconds. */
+  worstIterationMs = 0;
   /** Called after each sample. Returns true to get the next one soon. */
   onSample: () => boolean = () => false;
   readonly #ports: { readonly clock: Clock; readonly timers: Timers };
@@ -117,6 +119,7 @@ export class LagMonitor {
     this.delayMs += newestShare * (Math.min(lateMs, this.#lastLateMs) - this.delayMs);
     const passedMs = lateMs + (this.#isQuick ? quickMs : relaxedMs);
     this.peakDelayMs = Math.max(this.delayMs, this.peakDelayMs * 0.5 ** (passedMs / peakHalfLifeMs));
+    this.worstIterationMs = this.peakDelayMs < starvedLagMs ? 0 : Math.max(this.worstIterationMs, lateMs);
     this.#lastLateMs = lateMs;
     this.#totalLateMs += lateMs;
     // The listener may use this monitor, so the next sample is set first.

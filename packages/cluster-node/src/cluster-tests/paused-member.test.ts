@@ -54,6 +54,15 @@ it.each([
   expect(await answerOf(fallBehind, keyspace)).toBe(expected);
 });
 
+it('refuses any write 300 ms into an iteration once an iteration has taken a second', async () => {
+  const fallBehind = () =>
+    vi.spyOn(LagMonitor.prototype, 'starvedIterationMs', 'get').mockImplementation(function (this: LagMonitor) {
+      this.worstIterationMs = 1000;
+      return 300;
+    });
+  expect(await answerOf(fallBehind, 'default')).toBe('BUSY');
+});
+
 describe('a strong write 300 ms into an iteration is stored', () => {
   const isOther = (member: string) => member === cluster.members[1]!.id;
   afterEach(() => void vi.restoreAllMocks());

@@ -16,8 +16,8 @@ interface SwampedParts extends Uses<'lag'> {
 
 const maxIterationMs = 1000;
 /**
- * A member that alone is slow refuses rounds of strong keys once its iteration is this much longer than those of the others. Higher: the
- * changes that it coordinates, which take several iterations, miss their deadlines. Lower: it misses more writes, which repair must copy.
+ * A member that alone is slow refuses once its iteration is this much longer than those of the others. Higher: the changes that it
+ * coordinates, which take several iterations, miss their deadlines. Lower: it misses more writes, which hints and repair must copy.
  */
 const maxExtraMs = 200;
 
@@ -25,8 +25,9 @@ const maxExtraMs = 200;
 export function isSwamped({ lag, responsiveness, stateOf, topology }: SwampedParts, keyspaceId: number): boolean {
   const iterationMs = lag.starvedIterationMs;
   if (iterationMs >= maxIterationMs) return true;
-  // In other keyspaces, a request may need all owners.
-  if (iterationMs < maxExtraMs || topology().keyspaceById(keyspaceId)?.mode !== 'strong') return false;
+  if (iterationMs < maxExtraMs) return false;
+  // Outside strong keyspaces a request may need all owners. So it is refused early only by a member that could not keep up anyway.
+  if (lag.worstIterationMs < maxIterationMs && topology().keyspaceById(keyspaceId)?.mode !== 'strong') return false;
   // A majority may need this member unless all others are healthy.
   return topology().state.members.every(
     ({ id }) =>
