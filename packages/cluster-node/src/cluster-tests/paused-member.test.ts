@@ -49,7 +49,7 @@ it.each([
   ['refuses a write a second into an iteration', starvedFor(1000), 'default', 'BUSY'],
   ['stores a write 300 ms into an iteration, since it may need all owners', starvedFor(300), 'default', 'stored'],
   ['refuses a strong write 300 ms into an iteration, if it alone is starved', starvedFor(300), 'strong', 'BUSY'],
-  ['stores a strong write earlier in the iteration', starvedFor(150), 'strong', 'stored'],
+  ['stores a strong write earlier in the iteration', starvedFor(50), 'strong', 'stored'],
 ] as const)('%s', async (_, fallBehind, keyspace, expected) => {
   expect(await answerOf(fallBehind, keyspace)).toBe(expected);
 });
@@ -68,7 +68,7 @@ describe('a strong write 300 ms into an iteration is stored', () => {
   afterEach(() => void vi.restoreAllMocks());
 
   it('while another owner lags too', async () => {
-    vi.spyOn(Responsiveness.prototype, 'lagOf').mockImplementation((member) => (isOther(member) ? 40 : 0));
+    vi.spyOn(Responsiveness.prototype, 'lagOf').mockImplementation((member) => (isOther(member) ? 80 : 0));
     expect(await answerOf(starvedFor(300), 'strong')).toBe('stored');
   });
 

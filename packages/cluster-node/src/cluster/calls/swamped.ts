@@ -19,7 +19,7 @@ const maxIterationMs = 1000;
  * A member that alone is slow refuses once its iteration is this much longer than those of the others. Higher: the changes that it
  * coordinates, which take several iterations, miss their deadlines. Lower: it misses more writes, which hints and repair must copy.
  */
-const maxExtraMs = 200;
+const maxExtraMs = 75;
 
 /** True if this member must refuse a request about the keyspace. */
 export function isSwamped({ lag, responsiveness, stateOf, topology }: SwampedParts, keyspaceId: number): boolean {
