@@ -39,7 +39,9 @@ export class PollClient {
         const { header, message } = decodeFrame(frameIn(packed));
         this.#open.get(header.operationId)?.(message);
       },
-      linkLost: () => undefined,
+      linkLost: (address) => {
+        if (address === this.#node) for (const answered of this.#open.values()) answered(undefined);
+      },
     });
   }
 
