@@ -81,7 +81,12 @@ export class ReplicaLoad {
 
   /** How long a further request would wait there, by those and by the last answers. */
   queueMs(now: number): number {
-    return Math.max(0, Math.max(this.waitedMs(now), this.#latestMsAt(now) - (this.#distanceMs ?? 0)) - burstMs);
+    return Math.max(this.waitedMs(now) - burstMs, this.queuedPart(this.#latestMsAt(now)));
+  }
+
+  /** The part of a latency that neither the distance nor a burst explains. */
+  queuedPart(latencyMs: number): number {
+    return Math.max(0, latencyMs - (this.#distanceMs ?? 0) - burstMs);
   }
 
   #latestMsAt(now: number): number {

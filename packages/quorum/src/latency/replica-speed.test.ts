@@ -184,6 +184,13 @@ describe('a late request needs no budget', () => {
     expect([4, 5].map((now) => speed.isStalled(spare, 0, now))).toEqual([false, true]);
   });
 
+  it('but not beside a spare that is usually slow, and has just given some quick answers', () => {
+    const [speed, spare] = [replicaOf(1), replicaOf(1)];
+    for (let count = 0; count < 50; count++) answer(spare, 500, 0);
+    for (let count = 0; count < 10; count++) answer(spare, 50, 0);
+    expect([speed.isLate(spare, -600, 0), speed.isStalled(spare, -600, 0)]).toEqual([true, false]);
+  });
+
   it('beside a spare with a queue only after it has waited far longer', () => {
     const [speed, spare] = [replicaOf(1), replicaOf(1)];
     answer(spare, 121, 0);

@@ -118,7 +118,9 @@ export class ReplicaSpeed {
   /** True if it may hedge without budget. */
   isStalled(spare: ReplicaSpeed | undefined, askedAt: number, now: number): boolean {
     if (spare === undefined || !this.isLate(spare, askedAt, now)) return false;
-    return now - askedAt >= 2 * queueFactor * spare.#load.queueMs(now);
+    // A few quick answers hide the queue of an overloaded spare, but not from its mean.
+    const meanQueueMs = spare.#load.queuedPart(spare.expectedMs(now));
+    return now - askedAt >= queueFactor * Math.max(2 * spare.#load.queueMs(now), meanQueueMs);
   }
 
   #costAt(latencyMs: number): number {
