@@ -41,6 +41,16 @@ describe('a hedged read', () => {
       return [];
     }
 
+    repairAt(to: string): void {
+      this.repair(to, {
+        type: 'replica-write',
+        partition: 1,
+        key: question.key,
+        meta: question.key,
+        value: question.key,
+      });
+    }
+
     stop(): void {
       this.machine.answered = true;
       this.run([]);
@@ -72,6 +82,22 @@ describe('a hedged read', () => {
     const read = new Reading(dependencies, { keyspaceId: 1, plan, planAgain: () => plan, ...times }, () => undefined);
     return { latencies, counters, hedges, asked, read };
   }
+
+  it('hedges its first read repair by the speed of the reads at the spare', () => {
+    const { latencies, asked, read } = make(0.05, 10, ['a', 'b']);
+    const startedAt = time.monotonicMs();
+    latencies.of('b').value.asked(startedAt - 1);
+    latencies.of('b').value.answered(startedAt - 1, startedAt);
+    read.others = () => (asked.length === 1 ? ['b'] : []);
+    read.begin = () => {
+      read.repairAt('a');
+      return [];
+    };
+    read.start();
+    time.advance(20);
+    read.stop();
+    expect(asked.map(([call]) => call.to)).toEqual(['a', 'b']);
+  });
 
   it('asks one more replica when the awaited one takes longer than usual, at the latest after hedgeAfterMs', () => {
     const startedAt = time.monotonicMs();

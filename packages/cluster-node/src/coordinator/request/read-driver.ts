@@ -112,9 +112,9 @@ export abstract class ReadDriver<
     const { hedges, counters, options } = this.dependencies;
     const spare = this.#spare();
     const isStalled = (call: ReplicaCall): boolean =>
-      call.speed?.isStalled(spare?.[kindOf(call)], call.askedAt, now) === true;
+      call.speed?.isStalled(measureOf(spare, call), call.askedAt, now) === true;
     const isLate = (call: ReplicaCall): boolean =>
-      call.speed?.isLate(spare?.[kindOf(call)], call.askedAt, now, options.hedgeAfterMs) === true;
+      call.speed?.isLate(measureOf(spare, call), call.askedAt, now, options.hedgeAfterMs) === true;
     const askedAt = this.#awaited.at(-1)?.askedAt ?? this.requestContext.startedAt;
     const halfTime = (this.requestContext.startedAt + this.requestContext.deadline) / 2;
     const checkAt = Math.max(nextHedgeCheck(askedAt, now), askedAt + this.#hedgeDelayMs(now));
@@ -156,7 +156,7 @@ export abstract class ReadDriver<
     const spare = this.#spare();
     let delayMs = this.dependencies.options.hedgeAfterMs;
     for (const call of this.#awaited)
-      delayMs = Math.min(delayMs, call.speed?.lateMs(spare?.[kindOf(call)], now) ?? delayMs);
+      delayMs = Math.min(delayMs, call.speed?.lateMs(measureOf(spare, call), now) ?? delayMs);
     return delayMs;
   }
 }
@@ -164,4 +164,11 @@ export abstract class ReadDriver<
 function kindOf({ message }: ReplicaCall): keyof Speeds {
   if (message.type === 'replica-write') return 'repair';
   return ('want' in message && message.want !== 'value') || message.type.endsWith('-compare') ? 'version' : 'value';
+}
+
+/** Read repairs are rare. Until one has gone to the spare, its reads are the measure: the first repair at a slow disk must hedge too. */
+function measureOf(spare: Speeds | undefined, call: ReplicaCall): ReplicaSpeed | undefined {
+  const kind = kindOf(call);
+  if (spare === undefined || kind !== 'repair' || Number.isFinite(spare.repair.peakMs)) return spare?.[kind];
+  return spare.value.peakMs < spare.version.peakMs ? spare.value : spare.version;
 }
