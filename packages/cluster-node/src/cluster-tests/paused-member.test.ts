@@ -4,6 +4,7 @@ import { decodeFrame } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it, type MockInstance, vi } from 'vitest';
 import { LagMonitor } from '../base/lag-monitor.ts';
 import { Responsiveness } from '../cluster/calls/responsiveness.ts';
+import { Health } from '../cluster/health/health.ts';
 import { TestCluster } from '../testing/test-cluster.ts';
 import type { TestMember } from '../testing/test-member.ts';
 
@@ -74,6 +75,14 @@ describe('a strong write 300 ms into an iteration is stored', () => {
 
   it('while another owner is silent', async () => {
     vi.spyOn(Responsiveness.prototype, 'isOverdue').mockImplementation(isOther);
+    expect(await answerOf(starvedFor(300), 'strong')).toBe('stored');
+  });
+
+  it.each([
+    ['is slow or hangs', { problems: [], slow: true }],
+    ['is full', { problems: ['no-room'] }],
+  ] as const)("while another owner's disk %s", async (_, health) => {
+    vi.spyOn(Health.prototype, 'of').mockImplementation((member) => (isOther(member) ? health : undefined));
     expect(await answerOf(starvedFor(300), 'strong')).toBe('stored');
   });
 
