@@ -11,7 +11,7 @@ const drawingMs = 16_000;
 const browser = await launchBrowser();
 const cluster = await startCluster(5);
 try {
-  const { page } = await openPage(browser, { viewport: { width: 1440, height: 748 } });
+  const { page } = await openPage(browser, { viewport: { width: 1440, height: 798 } });
   await page.goto(`${cluster.dashboard}/#/try-it`);
   await page.getByRole('button', { name: 'Start the load' }).click();
   await delay(drawingMs);
