@@ -2,7 +2,6 @@
  * The other owners make quorums without a slow member, so nothing limits the work that they send it. The iterations of its event loop
  * would grow until it is declared down. So it refuses their requests late in a long iteration.
  */
-import type { MemberHealth } from '../health/member-health.ts';
 import type { Uses } from '../../base/basics.ts';
 import { lagsPerIteration } from '../../base/lag-monitor.ts';
 import type { MemberState } from '../../base/member-state.ts';
@@ -10,7 +9,9 @@ import type { PlacedTopology } from '../topology/topology.ts';
 import type { Responsiveness } from './responsiveness.ts';
 
 interface SwampedParts extends Uses<'lag' | 'self'> {
-  readonly health: { of(member: string): MemberHealth | undefined };
+  readonly health: {
+    of(member: string): { readonly problems: readonly string[]; readonly slow?: boolean | undefined } | undefined;
+  };
   readonly responsiveness: Responsiveness;
   readonly topology: () => PlacedTopology;
   readonly stateOf: (member: string) => MemberState;
