@@ -187,6 +187,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     }
   }
 
+  /** Checks the deadline twice, because time at busy nodes may postpone it. */
   #failIfOver(now: number): void {
     if (this.call.deadline <= now) this.#countBusyTime(false);
     if (this.call.deadline <= now) this.#fail(this.#finalError ?? timeoutError(this.call.timeoutMs, this.history));

@@ -19,7 +19,7 @@ const factors: Readonly<Record<Load, number>> = { calm: 1.1, busy: 0.9, starved:
  */
 const additiveStep = 0.25;
 /**
- * Replaces the calm factor for atomic changes, unless they end and the node has not lately lagged. Their cost shows only rounds later.
+ * Replaces the calm factor for atomic changes after a recent lag, or while none ends. Their cost shows only rounds later.
  * Higher: the limit overshoots, and the changes hold their keys until they time out.
  */
 const cautiousFactor = 1.01;
