@@ -193,6 +193,13 @@ describe('a write in a strong keyspace', () => {
     expect(changes()).toHaveLength(1);
   });
 
+  it('is sent again if its node gives up early and has done nothing', async () => {
+    cluster.everywhere(reply({ outcome: 'unavailable', reason: 'deadline', receipt: cluster.receipt(2, 0) }));
+    for (const node of cluster.nodes) node.worksForMs = 57;
+    await cluster.failure(locks.set('a', 'x', { timeoutMs: 70 }));
+    expect(changes()).toHaveLength(2);
+  });
+
   it('says so where no owner that is up has room on its disk', async () => {
     const replicas = cluster.nodes.map(({ id }, index) => {
       const rest = index === 0 ? { answer: 'down' as const } : { answer: 'refused' as const, reason: 'DISK_FULL' };

@@ -3,25 +3,17 @@
  * judge. It never claims more than it knows: a write that one node may have applied is `unknown`, even if another
  * refused it.
  */
-import type { HedgeBudget } from '@kv/quorum';
-import { chooseReplica, nextHedgeCheck } from '@kv/quorum/internal';
+import { nextHedgeCheck } from '@kv/quorum/internal';
 import type { Alarm, Frame, Message, Sleeper } from '@kv/wire';
 import { waitShare, webFeatures } from '@kv/wire/internal';
 import type { ClientPorts, Timer } from '../transport/ports.ts';
-import {
-  type LossCause,
-  type PendingRequest,
-  type RequestHeader,
-  type RequestKind,
-  type Session,
-  type Waiter,
-  hedgedKindOf,
-} from '../transport/session.ts';
-import { isOverloaded, type Sessions } from '../transport/sessions.ts';
+import type { LossCause, PendingRequest, RequestHeader, Session, Waiter } from '../transport/session.ts';
+import { isOverloaded } from '../transport/sessions.ts';
 import { closedError, KvError, messageOf, shedError } from '../values/errors.ts';
 import { Attempts, type Candidates, hasLeft, maxHedgeDelayMs } from './attempts.ts';
 import { abortError, type CallContext } from './call-context.ts';
 import { candidatesFor } from './candidates.ts';
+import { EarlyHedge, type EarlyHedgeDependencies } from './early-hedge.ts';
 import { goneOr } from './keyspace-gone.ts';
 import {
   lostLinkError,
@@ -32,35 +24,32 @@ import {
   type Verdict,
   writeError,
 } from './request.ts';
-import type { Queued, SendQueue } from './send-queue.ts';
+import type { Queued } from './send-queue.ts';
 import { onAbort } from './signals.ts';
 import { SilenceWatch } from './silence-watch.ts';
-import type { TopologyView } from './topology-view.ts';
 import type { WriteClock } from './write-clock.ts';
 
 /** Shared by all requests of a client. */
-export interface RequestDriverDependencies {
+export interface RequestDriverDependencies extends EarlyHedgeDependencies {
   readonly ports: ClientPorts;
   readonly alarm: Alarm;
-  readonly queue: SendQueue;
-  /** Limits how many requests may hedge early. */
-  readonly hedges: HedgeBudget;
-  readonly sessions: Sessions;
   /** The addresses that the client was given. They may be the only ones that it can reach. */
   readonly seeds: readonly string[];
   /** The error for a client whose cluster is gone, if these addresses have all failed and another cluster answers at a seed. */
   readonly replaced: (tried: () => readonly string[]) => KvError | undefined;
   readonly clock: Pick<WriteClock, 'latest' | 'observed' | 'refusedAsAhead' | 'leadBy'>;
-  readonly topology: () => Pick<TopologyView, 'ownersNow'>;
 }
 
 const maxHeadStartMs = 100;
-/** A larger write is slower than the others at every node, and costly to repeat. */
-const maxHedgedBytes = 64 * 1024;
 const never = Number.POSITIVE_INFINITY;
 /** A node refuses a stamp that is too far ahead, or so old that an earlier write with it may be forgotten. */
 const stampRefusals: ReadonlySet<string> = new Set(['STAMP_TOO_FAR_AHEAD', 'OPERATION_FORGOTTEN', 'WRITE_TOO_OLD']);
 const strongWrites: ReadonlySet<string> = new Set(['change', 'ordered-changes', 'atomic-change']);
+
+/** How much sooner than the call an attempt times out at its node. */
+function headStartMs(remainingMs: number): number {
+  return Math.min(maxHeadStartMs, remainingMs / 10);
+}
 
 /** Runs the request once the send queue admits it. Rejects with a KvError, or KeyspaceGone. */
 export function runRequest<Result>(
@@ -96,8 +85,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   /** The backoff before the next attempt. */
   #pause: Timer | undefined;
   readonly #silence = new SilenceWatch();
-  /** When to check whether the latest attempt is late, and a quicker replica should get one too. */
-  #lateAt = never;
+  readonly #earlyHedge: EarlyHedge;
   /** A write fails if it is still unsent at this moment. */
   #sendBy = never;
   /** Shared by all attempts. Replaced only while no node can have applied it, so that a write never has two versions. */
@@ -126,6 +114,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     this.#resolve = resolve;
     this.refuse = reject;
     this.#attempts = new Attempts(this, dependencies.ports.random);
+    this.#earlyHedge = new EarlyHedge(dependencies, request);
     if (request.sharing !== undefined) request.sharing.progress = this;
   }
 
@@ -172,7 +161,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   }
 
   get wakesAt(): number {
-    return Math.min(this.call.deadline, this.#silence.checkAt, this.#lateAt, this.#sendBy);
+    return Math.min(this.call.deadline, this.#silence.checkAt, this.#earlyHedge.checkAt, this.#sendBy);
   }
 
   wake(now: number): void {
@@ -180,7 +169,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     if (this.#settled) return;
     if (this.#sendBy > now) {
       this.#hedgeIfSilent(now);
-      if (this.#lateAt <= now) this.#hedgeIfLate(now);
+      if (this.#earlyHedge.checkAt <= now) this.#hedgeIfLate(now);
     } else {
       this.#sendBy = never;
       if (this.#isWaitingToSend) this.#fail(this.#dependencies.sessions.outage() ?? shedError);
@@ -222,39 +211,23 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
 
   #stopHedging(): void {
     this.#silence.stop();
-    this.#lateAt = never;
+    this.#earlyHedge.stop();
   }
 
-  /** Returns the replica for an early hedge. After a refusal or a lost link, the request backs off and does not hedge early. */
-  #spare(kind: RequestKind, now: number): string | undefined {
-    const { queue, sessions, topology } = this.#dependencies;
-    if (this.#lastError !== undefined) return undefined;
-    // Under overload, a write with two attempts in flight would more often end as unknown.
-    if (this.request.kind === 'write' && isOverloaded(queue, now)) return undefined;
-    const { alternatives = [] } = topology().ownersNow(this.request.to);
-    const spares = alternatives.filter((address) => this.#attempts.isUntried(address) && !sessions.isUnfit(address));
-    return chooseReplica(spares, (address) => sessions.speedOf(address, kind), now);
-  }
-
-  /** Applies the rule of `ReplicaSpeed`. Unlike {@link #hedgeIfSilent}, this finds no node unresponsive. */
+  /** After a refusal or a lost link, the request backs off and does not hedge early. */
   #hedgeIfLate(now: number): void {
-    const { hedges, sessions } = this.#dependencies;
-    const session = (this.#unsent ?? this.#sent?.at(-1))?.session;
-    const kind = hedgedKindOf(this.#message);
-    this.#lateAt = never;
-    if (session === undefined || kind === undefined) return;
-    const to = this.#spare(kind, now);
-    const spare = to === undefined ? undefined : sessions.with(to)?.speedAt(kind);
-    if (spare === undefined) return;
-    const { askedAt } = this.#silence;
-    const speed = session.speedAt(kind);
-    const isLate = speed.isLate(spare, askedAt, now);
-    if (speed.isStalled(spare, askedAt, now) || (isLate && hedges.take())) this.#tryNext(to);
-    else this.#lateAt = Math.max(nextHedgeCheck(askedAt, now), askedAt + speed.lateMs(spare, now));
+    const session = this.#latestSession;
+    if (session === undefined || this.#lastError !== undefined) return this.#earlyHedge.stop();
+    const to = this.#earlyHedge.check(session, this.#message, this.#attempts, now);
+    if (to !== undefined) this.#tryNext(to);
+  }
+
+  get #latestSession(): Session | undefined {
+    return (this.#unsent ?? this.#sent?.at(-1))?.session;
   }
 
   #hedgeIfSilent(now: number): void {
-    const session = (this.#unsent ?? this.#sent?.at(-1))?.session;
+    const session = this.#latestSession;
     if (session === undefined || this.#silence.checkAt > now) return;
     const { sessions, queue } = this.#dependencies;
     // Two tries of an atomic change compete for all its keys.
@@ -263,8 +236,8 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     const context = {
       anyHeardAt: sessions.heardAt,
       isOverloaded: isOverloaded(queue, now),
-      hedgesWhenLate: this.#lateAt !== never,
-      isLate: this.#lateAt <= nextHedgeCheck(this.#silence.askedAt, now),
+      hedgesWhenLate: this.#earlyHedge.checkAt !== never,
+      isLate: this.#earlyHedge.checkAt <= nextHedgeCheck(this.#silence.askedAt, now),
       hedges,
       next,
     };
@@ -291,19 +264,9 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     }
     this.#pause?.cancel();
     this.#silence.asked(session, now);
-    this.#lateAt = isFirst && this.request.bytes <= maxHedgedBytes ? now + this.#lateMs(session, now) : never;
+    if (isFirst) this.#earlyHedge.asked(session, this.#message, now);
+    else this.#earlyHedge.stop();
     this.#dependencies.alarm.heed(this);
-  }
-
-  /** The earliest time after which an attempt can be late, whichever replica is the spare by then. */
-  #lateMs(session: Session, now: number): number {
-    const kind = hedgedKindOf(this.#message);
-    const { alternatives } = this.request.to;
-    if (kind === undefined || alternatives === undefined || alternatives.length < 2) return never;
-    let lateMs = never;
-    for (const address of alternatives)
-      lateMs = Math.min(lateMs, session.speedAt(kind).lateMs(this.#dependencies.sessions.speedOf(address, kind), now));
-    return lateMs;
   }
 
   /**
@@ -439,7 +402,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     const next = isBusy && this.request.kind === 'write' && this.#attempts.best();
     if (next && sessions.isUnfit(next)) this.#attempts.startOver();
     const backoffMs = this.#attempts.ended(pending.session.address, isBusy);
-    if (this.#uncertain === 0 && this.#remainingMs < this.#retryNeedsMs(code, pending, backoffMs))
+    if (this.#uncertain === 0 && this.#remainingMs <= this.#retryNeedsMs(code, pending, backoffMs))
       return this.#fail(error);
     const mayWait = isBusy && this.#uncertain === 0 && !this.#attempts.isAnyInFlight && !this.#settled;
     if (!mayWait || !queue.takesBack(this, pending.sentAt, () => this.#suspend())) this.#backOff(backoffMs, isBusy);
@@ -449,7 +412,9 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   #retryNeedsMs(code: KvError['code'], { sentAt }: PendingRequest, backoffMs: number): number {
     if (code === 'DISK_FULL') return backoffMs + Math.max(maxHeadStartMs, 2 * (this.#now() - sentAt));
     // The node has used all the time but its head start.
-    return code === 'TIMEOUT' && this.request.kind === 'write' ? maxHeadStartMs : Number.NEGATIVE_INFINITY;
+    return code === 'TIMEOUT' && this.request.kind === 'write'
+      ? headStartMs(this.call.deadline - sentAt)
+      : Number.NEGATIVE_INFINITY;
   }
 
   /**
@@ -522,7 +487,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   /** A little less than the call has left, so that the node's timeout, with its receipt, arrives before the client's. */
   #deadlineForNode(): number {
     const remaining = this.#remainingMs;
-    return Math.max(1, Math.floor(remaining - Math.min(maxHeadStartMs, remaining / 10)));
+    return Math.max(1, Math.floor(remaining - headStartMs(remaining)));
   }
 
   get #remainingMs(): number {
