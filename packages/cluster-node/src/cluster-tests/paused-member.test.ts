@@ -1,27 +1,40 @@
 /** A member that is far behind refuses the writes of other members, which make their quorums without it. */
 import { setImmediate } from 'node:timers/promises';
-import { decodeFrame } from '@kv/wire';
+import { decodeFrame, features } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it, type MockInstance, vi } from 'vitest';
 import { LagMonitor } from '../base/lag-monitor.ts';
+import { Handshake } from '../cluster/calls/handshake.ts';
+import { PeerRequests } from '../cluster/calls/peer-requests.ts';
 import { Responsiveness } from '../cluster/calls/responsiveness.ts';
 import { Health } from '../cluster/health/health.ts';
 import { TestCluster } from '../testing/test-cluster.ts';
 import type { TestMember } from '../testing/test-member.ts';
 
 let cluster: TestCluster;
+/** The lag that each member is believed to have. */
+let lagsMs: number[];
 beforeEach(async () => {
-  const keyspaces = [{ name: 'strong', replicas: 3, mode: 'strong' }] as const;
+  const keyspaces = [
+    { name: 'strong', replicas: 3, mode: 'strong' },
+    { name: 'pair', replicas: 2, mode: 'strong' },
+  ] as const;
   cluster = await TestCluster.start({ turn: setImmediate, keyspaces, options: { repairIntervalMs: 3_600_000 } });
   await cluster.elapse(500);
+  lagsMs = [0, 0, 30];
+  const lagOf = (member: string) => lagsMs[cluster.members.findIndex(({ id }) => id === member)] ?? 0;
+  vi.spyOn(Responsiveness.prototype, 'lagOf').mockImplementation(lagOf);
 });
-afterEach(() => cluster.close());
+afterEach(() => {
+  vi.restoreAllMocks();
+  return cluster.close();
+});
 
 const pausedFor = (ms: number) => () => vi.spyOn(LagMonitor.prototype, 'backlogAgeMs').mockReturnValue(ms);
 const starvedFor = (ms: number) => () =>
   vi.spyOn(LagMonitor.prototype, 'starvedIterationMs', 'get').mockReturnValue(ms);
 
-/** Returns the first answer of the last member to a write that the others coordinate. */
-async function answerOf(fallBehind: () => MockInstance, keyspace: 'default' | 'strong') {
+/** Makes the last member fall behind. Returns the list that collects its refusals, and its answers to writes. */
+function watchAnswers(fallBehind: () => MockInstance) {
   const [coordinator, other, behind] = cluster.members as [TestMember, TestMember, TestMember];
   behind.intercept = (frame, from) => {
     const spy = fallBehind();
@@ -38,8 +51,16 @@ async function answerOf(fallBehind: () => MockInstance, keyspace: 'default' | 's
       member.node?.receive(from, frame);
     };
   }
+  return answers;
+}
+
+/** Returns the first answer of the last member to a write that the others coordinate. */
+async function answerOf(fallBehind: () => MockInstance, keyspace: 'default' | 'strong', more: { w?: number } = {}) {
+  const answers = watchAnswers(fallBehind);
   const write = keyspace === 'strong' ? cluster.change.bind(cluster) : cluster.put.bind(cluster);
-  expect(await write(coordinator, 'key', 'value', { timeoutMs: 2000 })).toMatchObject({ outcome: 'applied' });
+  expect(await write(cluster.members[0]!, 'key', 'value', { timeoutMs: 2000, ...more })).toMatchObject({
+    outcome: 'applied',
+  });
   await cluster.elapse(50);
   return answers[0];
 }
@@ -48,28 +69,81 @@ it.each([
   ['refuses a write that its pause has outlasted', pausedFor(3000), 'default', 'BUSY'],
   ['stores a write that had time for its pause', pausedFor(1000), 'default', 'stored'],
   ['refuses a write a second into an iteration', starvedFor(1000), 'default', 'BUSY'],
-  ['stores a write 300 ms into an iteration, since it may need all owners', starvedFor(300), 'default', 'stored'],
+  ['stores a write 300 ms into an iteration', starvedFor(300), 'default', 'stored'],
   ['refuses a strong write 300 ms into an iteration, if it alone is starved', starvedFor(300), 'strong', 'BUSY'],
   ['stores a strong write earlier in the iteration', starvedFor(50), 'strong', 'stored'],
 ] as const)('%s', async (_, fallBehind, keyspace, expected) => {
   expect(await answerOf(fallBehind, keyspace)).toBe(expected);
 });
 
-it('refuses any write 300 ms into an iteration once an iteration has taken a second', async () => {
+describe('once an iteration has taken a second, 300 ms into another', () => {
   const fallBehind = () =>
     vi.spyOn(LagMonitor.prototype, 'starvedIterationMs', 'get').mockImplementation(function (this: LagMonitor) {
       this.worstIterationMs = 1000;
       return 300;
     });
-  expect(await answerOf(fallBehind, 'default')).toBe('BUSY');
+
+  it('refuses a write that the other owners can complete', async () => {
+    expect(await answerOf(fallBehind, 'default')).toBe('BUSY');
+  });
+
+  it('stores a write that needs all owners', async () => {
+    expect(await answerOf(fallBehind, 'default', { w: 3 })).toBe('stored');
+  });
+
+  it('answers a read that needs all owners', async () => {
+    const [coordinator] = cluster.members as [TestMember];
+    await cluster.put(coordinator, 'key', 'value', { w: 3 });
+    const answers = watchAnswers(fallBehind);
+    expect(await cluster.get(coordinator, 'key', { r: 3 })).toMatchObject({ receipt: { got: 3 } });
+    expect(answers).toEqual([]);
+  });
 });
 
 describe('a strong write 300 ms into an iteration is stored', () => {
   const isOther = (member: string) => member === cluster.members[1]!.id;
-  afterEach(() => void vi.restoreAllMocks());
 
-  it('while another owner lags too', async () => {
-    vi.spyOn(Responsiveness.prototype, 'lagOf').mockImplementation((member) => (isOther(member) ? 80 : 0));
+  it.each([
+    ['lags as much', 30],
+    ['lags more', 80],
+  ])('while another owner %s', async (_, lagMs) => {
+    lagsMs[1] = lagMs;
+    expect(await answerOf(starvedFor(300), 'strong')).toBe('stored');
+  });
+
+  it('if its keyspace has only two replicas', async () => {
+    const answers = watchAnswers(starvedFor(300));
+    for (const key of 'abcdefgh') {
+      const result = await cluster.change(cluster.members[0]!, key, 'value', { keyspace: 'pair' });
+      expect(result).toMatchObject({ outcome: 'applied' });
+    }
+    expect(new Set(answers)).toEqual(new Set(['stored']));
+  });
+
+  it('by a member of an earlier release', async () => {
+    vi.spyOn(Handshake.prototype, 'knowsFeature').mockImplementation((_, feature) => feature !== features.release7);
+    expect(await answerOf(starvedFor(300), 'strong')).toBe('stored');
+  });
+
+  it('at the second try, if the link to another owner is lost meanwhile', async () => {
+    const [coordinator, other] = cluster.members as [TestMember, TestMember];
+    const answers = watchAnswers(() => {
+      for (const member of [coordinator, other]) member.node?.linkLost(member === other ? coordinator.id : other.id);
+      return starvedFor(300)();
+    });
+    // The two healthy owners no longer hear each other.
+    for (const member of [coordinator, other]) {
+      const receive = member.intercept;
+      member.intercept = (frame, from) => void (from === cluster.members[2]!.id && receive?.(frame, from));
+    }
+    expect(await cluster.change(coordinator, 'key', 'value', { timeoutMs: 2000 })).toMatchObject({
+      outcome: 'applied',
+    });
+    expect(answers).toEqual(expect.arrayContaining(['BUSY', 'stored']));
+  });
+
+  it('while the send queue to another owner is full', async () => {
+    vi.spyOn(PeerRequests.prototype, 'isFull').mockImplementation(isOther);
     expect(await answerOf(starvedFor(300), 'strong')).toBe('stored');
   });
 

@@ -144,8 +144,7 @@ function serve(parts: Parts, from: string, { header, message, traceparent }: Tra
   const { clock, follower, server } = parts;
   const { keyspaceId, epoch, operationId, deadlineMs, tenant } = header;
   if (hasExpiredInSocket(parts, header)) return reply(parts, from, operationId, expiredRefusal);
-  if (keyspaceId !== 0 && deadlineMs !== 0 && isSwamped(parts, keyspaceId))
-    return reply(parts, from, operationId, swamped);
+  if (keyspaceId !== 0 && deadlineMs !== 0 && isSwamped(parts, header)) return reply(parts, from, operationId, swamped);
   const deadline = deadlineMs === 0 ? Number.POSITIVE_INFINITY : clock.monotonicMs() + deadlineMs;
   const request = { from, keyspaceId, epoch, message, deadline, origin: { traceparent, tenant }, isRepair: false };
   const returnsValues = server.returnsValues(message);

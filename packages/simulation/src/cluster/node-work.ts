@@ -11,7 +11,10 @@ const costs = { frame: 0.004, kilobyte: 0.002, memberFrame: 0.015, consensusFram
 
 /** See docs/formats/frame.md. */
 const typeAt = 4;
-const tenant = { marker: 170, bytes: 9 } as const;
+const prefixes = [
+  { marker: 169, bytes: 3 },
+  { marker: 170, bytes: 9 },
+] as const;
 const headerBytes = 33;
 const errorType = 2;
 const isConsensus = (type: number): boolean => (type >= 50 && type <= 57) || (type >= 120 && type <= 128);
@@ -70,7 +73,9 @@ function costOfBytes({ length }: Uint8Array): number {
 }
 
 function typeOf(frame: Uint8Array): number {
-  return frame[frame[typeAt] === tenant.marker ? typeAt + tenant.bytes : typeAt] ?? 0;
+  let at = typeAt;
+  for (const { marker, bytes } of prefixes) if (frame[at] === marker) at += bytes;
+  return frame[at] ?? 0;
 }
 
 function costOfWork(frame: Uint8Array): number {

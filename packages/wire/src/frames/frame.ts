@@ -3,7 +3,7 @@
  *
  *   u32 length · u8 type · u32 operationId · u64 epoch · u32 keyspaceId · u32 deadlineMs · u48 ms · u16 counter · body
  *
- * `length` counts the bytes after it. Between members a tenant may come before the type. See docs/formats/frame.md.
+ * `length` counts the bytes after it. Between members `refuseAfterMs` and a tenant may come before the type. See docs/formats/frame.md.
  */
 import type { Stamp } from '@kv/quorum';
 import { ByteReader } from '../bytes/byte-reader.ts';
@@ -45,6 +45,11 @@ export interface FrameHeader {
   readonly stamp: Stamp;
   /** In a request that a member makes for a client. Only to members with the feature `release4`. */
   readonly tenant?: Tenant | undefined;
+  /**
+   * In a request whose quorum other owners can complete. A starved receiver may refuse it once an iteration of its event loop has
+   * taken this many milliseconds; 16 bits. Only to members with the feature `release7`.
+   */
+  readonly refuseAfterMs?: number | undefined;
 }
 
 export interface Frame {
@@ -62,8 +67,10 @@ export const lengthFieldBytes = 4;
 
 /** Takes the place of the type, and announces a tenant. A wrapper like `traced` would copy every value once more. */
 const tenantCode = 170;
+/** Likewise announces `refuseAfterMs`, which comes before a tenant. */
+const refuseAfterCode = 169;
 
-type FixedHeader = Omit<FrameHeader, 'tenant'>;
+type FixedHeader = Omit<FrameHeader, 'tenant' | 'refuseAfterMs'>;
 
 const header = straight<FixedHeader>(
   struct<FixedHeader>({ operationId: u32, epoch: u64, keyspaceId: u32, deadlineMs: u32, stamp }),
@@ -103,14 +110,14 @@ export function encodeFrame(
 function writeFrame(to: ByteWriter, frameHeader: FrameHeader, message: Message, maxBytes: number): void {
   const { type, code, specification, codec } = formatOfType(message.type);
   try {
-    begin(to, frameHeader.tenant, code, maxBytes);
+    begin(to, frameHeader, code, maxBytes);
     header.codec.write(to, frameHeader);
     codec.write(to, message);
     end(to, maxBytes);
   } catch {
     // A straight codec only detects that something is wrong. The layout reports what and where.
     try {
-      begin(to, frameHeader.tenant, code, maxBytes);
+      begin(to, frameHeader, code, maxBytes);
       header.write(to, frameHeader);
       specification.write(to, message);
       end(to, maxBytes);
@@ -121,9 +128,13 @@ function writeFrame(to: ByteWriter, frameHeader: FrameHeader, message: Message, 
   }
 }
 
-function begin(to: ByteWriter, tenant: Tenant | undefined, code: number, maxBytes: number): void {
+function begin(to: ByteWriter, { refuseAfterMs, tenant }: FrameHeader, code: number, maxBytes: number): void {
   to.begin(lengthFieldBytes + maxBytes);
   to.u32(0);
+  if (refuseAfterMs !== undefined) {
+    to.u8(refuseAfterCode);
+    to.u16(refuseAfterMs);
+  }
   if (tenant !== undefined) {
     to.u8(tenantCode);
     to.u32(tenant.owner);
@@ -158,6 +169,14 @@ export function decodeFrameIn(bytes: Uint8Array, start: number, end: number, max
     throw malformed(`needed a frame of ${length} bytes after its length, got ${reader.remaining}`);
   }
   const code = reader.u8();
+  if (code !== refuseAfterCode) return readWithTenant(code);
+  const refuseAfterMs = reader.u16();
+  const frame = readWithTenant(reader.u8());
+  return { header: { ...frame.header, refuseAfterMs }, message: frame.message };
+}
+
+/** Reads what follows the code, which is a type or announces a tenant. */
+function readWithTenant(code: number): Frame {
   if (code !== tenantCode) return readFrame(code);
   const tenant = { owner: reader.u32(), connection: reader.u32() };
   const { header: fixed, message } = readFrame(reader.u8());

@@ -23,7 +23,7 @@ import { isVacant } from '../topology/places.ts';
 import type { PlacedTopology } from '../topology/topology.ts';
 import type { InboundRequest, Reply } from './handler.ts';
 import type { Handshake } from './handshake.ts';
-import type { Responsiveness } from './responsiveness.ts';
+import { type Quorum, refusalLimitMs, type SpareOwnerParts } from './swamped.ts';
 
 /** `refused` guarantees that the member did nothing. After `unreachable` it may have executed the request. */
 export type PeerFailure = 'refused' | 'unreachable';
@@ -34,6 +34,8 @@ export interface PeerRequest<Asking extends Question = Question>
     Partial<Pick<InboundRequest, 'epoch' | 'origin' | 'isRepair'>> {
   readonly to: string;
   readonly message: Asking;
+  /** The quorum that the reply counts towards. If other owners can complete it, a starved member may refuse the request early. */
+  readonly quorum?: Quorum | undefined;
   answered(answer: AnswerTo<Asking>): void;
   failed(failure: PeerFailure, reason: string): void;
 }
@@ -43,6 +45,8 @@ interface OpenRequest {
   readonly request: PeerRequest;
   /** In monotonic milliseconds. Absent for a relayed request. */
   readonly sentAt?: number;
+  /** True if the member was told that other owners suffice. */
+  readonly isSpare?: boolean;
   /** For a relayed request: the member that forwards it, and when it was sent there. */
   readonly relayed?: { readonly by: string; readonly at: number };
 }
@@ -67,8 +71,8 @@ interface LocalServer {
 const pingAfterMs = 25;
 
 interface PeerRequestsParts
-  extends Uses<'clock' | 'framePool' | 'options' | 'lag' | 'random' | 'self' | 'timers' | 'transport'> {
-  readonly responsiveness: Responsiveness;
+  extends SpareOwnerParts,
+    Uses<'clock' | 'framePool' | 'options' | 'random' | 'timers' | 'transport'> {
   readonly clocks: MemberClocks;
   readonly handshake: Handshake;
   readonly membership: { addressOf(member: string): string };
@@ -108,7 +112,11 @@ export class PeerRequests {
     }
     const reason = isVacant(to) ? 'NO_MEMBER' : 'key' in message && this.isFull(to) ? busy : undefined;
     if (reason !== undefined) return request.failed('refused', reason);
-    this.#sendRequest(request, message);
+    this.#sendRequest(request, message, this.#refusalLimitMs(request));
+  }
+
+  #refusalLimitMs({ to, quorum }: PeerRequest): number | undefined {
+    return quorum && refusalLimitMs(this.#parts, to, quorum);
   }
 
   /**
@@ -133,14 +141,14 @@ export class PeerRequests {
     this.#sendRequest(first, { coordinator: self, others, ...write, type: 'relayed-write' });
   }
 
-  #sendRequest(request: PeerRequest, message: Message): void {
+  #sendRequest(request: PeerRequest, message: Message, refuseAfterMs?: number): void {
     const { to, keyspaceId, epoch, deadline, origin } = request;
     const operationId = this.#open.nextId();
     const sentAt = this.#parts.clock.monotonicMs();
-    this.#open.add({ operationId, request, sentAt });
+    this.#open.add({ operationId, request, sentAt, isSpare: refuseAfterMs !== undefined });
     if ('key' in message || message.type === 'attempt-query') this.#parts.responsiveness.asked(to);
     const deadlineMs = Math.max(1, Math.ceil(deadline - sentAt));
-    this.send(to, message, { operationId, keyspaceId, epoch, deadlineMs, origin, isAsked: true });
+    this.send(to, message, { operationId, keyspaceId, epoch, deadlineMs, origin, refuseAfterMs, isAsked: true });
   }
 
   /**
@@ -196,7 +204,15 @@ export class PeerRequests {
   send(
     to: string,
     message: Message,
-    { operationId = 0, keyspaceId = 0, deadlineMs = 0, epoch, origin, isAsked = false }: SendOptions = {},
+    {
+      operationId = 0,
+      keyspaceId = 0,
+      deadlineMs = 0,
+      epoch,
+      origin,
+      refuseAfterMs,
+      isAsked = false,
+    }: SendOptions = {},
   ): void {
     const { transport, membership, clocks, topology, framePool, lag } = this.#parts;
     const address = membership.addressOf(to);
@@ -207,7 +223,15 @@ export class PeerRequests {
     // A reply has no deadline. Its field tells the asker this node's event-loop lag.
     const replies = isReply(message);
     const ms = replies ? Math.round(lag.delayMs) : deadlineMs;
-    const header = { operationId, keyspaceId, deadlineMs: ms, epoch: planned, stamp, tenant: origin?.tenant };
+    const header = {
+      operationId,
+      keyspaceId,
+      deadlineMs: ms,
+      epoch: planned,
+      stamp,
+      tenant: origin?.tenant,
+      refuseAfterMs,
+    };
     const frame = encodeTraced(header, message, origin?.traceparent, framePool);
     transport.send(to, address, frame, isAsked, replies);
   }
@@ -219,12 +243,16 @@ export class PeerRequests {
     this.#open.delete(open);
     const { request, sentAt } = open;
     if (sentAt !== undefined) this.#parts.responsiveness.answered(from, sentAt);
-    if (answer.type === 'error' || this.#parts.server.isReplyTo(request.message, answer)) end(request, answer);
+    // An owner that was to replace the member may have failed meanwhile.
+    const isRefusedAsSpare = open.isSpare === true && answer.type === 'error' && answer.code === busy;
+    if (isRefusedAsSpare && this.#refusalLimitMs(request) === undefined) this.ask(request);
+    else if (answer.type === 'error' || this.#parts.server.isReplyTo(request.message, answer)) end(request, answer);
     else request.failed('unreachable', 'MALFORMED');
     return true;
   }
 
   linkLost(member: string): void {
+    this.#parts.responsiveness.linkLost(member);
     this.#end(({ request }) => request.to === member, 'LINK_LOST');
     this.#resendDirectly(({ by }) => by === member);
   }

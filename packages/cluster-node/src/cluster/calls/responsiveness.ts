@@ -10,6 +10,8 @@ interface Peer {
   silentSince: number;
   /** True if it was {@link Responsiveness.asked} since the last reply. */
   isAsked: boolean;
+  /** True from the loss of the link until the next reply. */
+  hasLostLink: boolean;
   delayMs: number;
   /** When the latest request that it has answered was sent, in monotonic milliseconds. */
   readUpTo: number;
@@ -49,10 +51,21 @@ export class Responsiveness {
   replied(member: string, delayMs: number): void {
     const peer = this.#peerOf(member);
     peer.isAsked = false;
+    peer.hasLostLink = false;
     peer.silentSince = this.#lag.listenedMs();
     peer.delayMs = delayMs;
     this.#replies += 1;
     if (loadAt(delayMs) !== 'calm') this.#busyReplies += 1;
+  }
+
+  linkLost(member: string): void {
+    const peer = this.#peers.get(member);
+    if (peer !== undefined) peer.hasLostLink = true;
+  }
+
+  /** True if the member has not replied since its link was lost. It may have died, or restarted on another release. */
+  hasLostLink(member: string): boolean {
+    return this.#peers.get(member)?.hasLostLink === true;
   }
 
   /** Records that the member has answered a request which was sent at this time. */
@@ -131,7 +144,7 @@ export class Responsiveness {
     if (peer === undefined)
       this.#peers.set(
         member,
-        (peer = { silentSince: 0, isAsked: false, delayMs: 0, readUpTo: Number.NEGATIVE_INFINITY }),
+        (peer = { silentSince: 0, isAsked: false, hasLostLink: false, delayMs: 0, readUpTo: Number.NEGATIVE_INFINITY }),
       );
     return peer;
   }

@@ -1,43 +1,72 @@
 /**
  * The other owners make quorums without a slow member, so nothing limits the work that they send it. The iterations of its event loop
- * would grow until it is declared down. So it refuses their requests late in a long iteration.
+ * would grow until it is declared down. So it refuses their requests late in a long iteration. It refuses sooner where the
+ * coordinator has said that the other owners suffice.
  */
+import type { ReplicaPlan } from '@kv/quorum';
+import { features, type FrameHeader } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
-import { lagsPerIteration } from '../../base/lag-monitor.ts';
+import { lagsPerIteration, loadAt } from '../../base/lag-monitor.ts';
 import type { MemberState } from '../../base/member-state.ts';
 import type { PlacedTopology } from '../topology/topology.ts';
+import type { Handshake } from './handshake.ts';
 import type { Responsiveness } from './responsiveness.ts';
 
-interface SwampedParts extends Uses<'lag' | 'self'> {
+export interface Quorum extends Pick<ReplicaPlan, 'replicas' | 'needed'> {
+  /** The owner to which the range is being handed over. It may not serve yet. */
+  readonly receiver?: string | undefined;
+}
+
+export interface SpareOwnerParts extends Uses<'lag' | 'self'> {
+  readonly handshake: Handshake;
   readonly health: {
     of(member: string): { readonly problems: readonly string[]; readonly slow?: boolean | undefined } | undefined;
   };
+  readonly peers: { isFull(member: string): boolean };
   readonly responsiveness: Responsiveness;
-  readonly topology: () => PlacedTopology;
   readonly stateOf: (member: string) => MemberState;
+}
+
+interface SwampedParts extends Uses<'lag'> {
+  readonly topology: () => PlacedTopology;
 }
 
 const maxIterationMs = 1000;
 /**
- * A member that alone is slow refuses once its iteration is this much longer than those of the others. Higher: the changes that it
+ * A spare owner refuses once its iteration is this much longer than those of the owners that suffice. Higher: the changes that it
  * coordinates, which take several iterations, miss their deadlines. Lower: it misses more writes, which hints and repair must copy.
  */
 const maxExtraMs = 75;
 
-/** True if this member must refuse a request about the keyspace. */
-export function isSwamped(parts: SwampedParts, keyspaceId: number): boolean {
-  const { lag, self, topology } = parts;
-  const iterationMs = lag.starvedIterationMs;
-  if (iterationMs >= maxIterationMs) return true;
-  if (iterationMs < maxExtraMs) return false;
-  // Outside strong keyspaces a request may need all owners. So it is refused early only by a member that could not keep up anyway.
-  if (lag.worstIterationMs < maxIterationMs && topology().keyspaceById(keyspaceId)?.mode !== 'strong') return false;
-  return topology().state.members.every(({ id }) => id === self || isFarBetterOff(parts, id, iterationMs));
+/**
+ * Returns the `refuseAfterMs` of a coordinator's request to an owner, or undefined if the quorum may need that owner. Only healthy
+ * owners with less lag can replace it. So the quickest healthy owners, as many as the quorum needs, never get a limit.
+ */
+export function refusalLimitMs(parts: SpareOwnerParts, to: string, quorum: Quorum): number | undefined {
+  const { handshake, lag, responsiveness, self } = parts;
+  const itsLagMs = responsiveness.lagOf(to);
+  if (loadAt(itsLagMs) === 'calm' || quorum.needed >= quorum.replicas.length) return undefined;
+  if (responsiveness.hasLostLink(to) || !handshake.knowsFeature(to, features.release7)) return undefined;
+  const lagsMs = quorum.replicas
+    .filter((owner) => owner !== quorum.receiver && isHealthy(parts, owner))
+    .map((owner) => (owner === self ? lag.delayMs : responsiveness.lagOf(owner)))
+    .sort((a, b) => a - b);
+  const quorumLagMs = lagsMs[quorum.needed - 1];
+  if (quorumLagMs === undefined || quorumLagMs >= itsLagMs) return undefined;
+  return Math.min(maxIterationMs, Math.round(maxExtraMs + lagsPerIteration * quorumLagMs));
 }
 
-/** Unless this holds for all other members, a majority may need this one. */
-function isFarBetterOff({ health, responsiveness, stateOf }: SwampedParts, id: string, iterationMs: number): boolean {
-  const { problems = [], slow = false } = health.of(id) ?? {};
-  if (stateOf(id) !== 'alive' || problems.length > 0 || slow || responsiveness.isOverdue(id, maxExtraMs)) return false;
-  return iterationMs >= maxExtraMs + lagsPerIteration * responsiveness.lagOf(id);
+function isHealthy({ health, peers, responsiveness, stateOf }: SpareOwnerParts, owner: string): boolean {
+  const { problems = [], slow = false } = health.of(owner) ?? {};
+  if (stateOf(owner) !== 'alive' || problems.length > 0 || slow || peers.isFull(owner)) return false;
+  return !responsiveness.hasLostLink(owner) && !responsiveness.isOverdue(owner, maxExtraMs);
+}
+
+/** True if this member must refuse the request. */
+export function isSwamped({ lag, topology }: SwampedParts, { keyspaceId, refuseAfterMs }: FrameHeader): boolean {
+  const iterationMs = lag.starvedIterationMs;
+  if (iterationMs >= maxIterationMs) return true;
+  if (refuseAfterMs === undefined || iterationMs < refuseAfterMs) return false;
+  // Outside strong keyspaces a refused write comes back as a hint. That helps only a member that could not keep up anyway.
+  return lag.worstIterationMs >= maxIterationMs || topology().keyspaceById(keyspaceId)?.mode === 'strong';
 }

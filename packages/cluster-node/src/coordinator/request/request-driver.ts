@@ -220,6 +220,7 @@ export class ReplicaCall implements PeerRequest {
   readonly message: Question;
   readonly keyspaceId: number;
   readonly epoch: number;
+  readonly quorum: ReplicaPlan;
   readonly deadline: number;
   readonly origin: Origin | undefined;
   readonly attempt: number;
@@ -233,6 +234,7 @@ export class ReplicaCall implements PeerRequest {
     this.message = message;
     this.keyspaceId = driver.requestContext.keyspaceId;
     this.epoch = driver.plan.epoch;
+    this.quorum = driver.plan;
     this.deadline = deadline;
     this.origin = driver.requestContext.origin;
     this.attempt = driver.attempt;

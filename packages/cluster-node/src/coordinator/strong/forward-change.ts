@@ -185,6 +185,7 @@ class Forwarding implements Sleeper {
       to: this.#owner.id,
       keyspaceId,
       epoch: plan.epoch,
+      quorum: plan,
       message,
       origin,
       // Slightly earlier, so that the owner's own timeout reply arrives in time.

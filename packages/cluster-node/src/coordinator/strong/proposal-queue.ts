@@ -234,6 +234,7 @@ export class ProposalQueue {
         to,
         keyspaceId,
         epoch,
+        quorum: plan,
         deadline,
         origin,
         message: message.type === 'prepare' ? this.#prepareFor(message, deletes, own?.ballot) : message,

@@ -17,6 +17,16 @@ it('a traced request keeps its tenant', () => {
   expect(decodeTraced(encodeTraced(header, message, traceparent))).toEqual({ header, message, traceparent });
 });
 
+it.each([
+  ['a tenant', header],
+  ['the type', plain],
+])('refuseAfterMs comes between the length and %s', (_, rest) => {
+  const limited = { ...rest, refuseAfterMs: 0x0102 };
+  const frame = encodeFrame(limited, message);
+  expect(hex(frame.subarray(4))).toBe(`a90102${hex(encodeFrame(rest, message).subarray(4))}`);
+  expect(decodeFrame(frame)).toEqual({ header: limited, message });
+});
+
 it('a second tenant is refused', () => {
   const frame = encodeFrame(header, message);
   frame[13] = 0xaa;
