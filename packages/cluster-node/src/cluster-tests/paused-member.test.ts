@@ -22,7 +22,7 @@ beforeEach(async () => {
   await cluster.elapse(500);
   lagsMs = [0, 0, 30];
   const lagOf = (member: string) => lagsMs[cluster.members.findIndex(({ id }) => id === member)] ?? 0;
-  vi.spyOn(Responsiveness.prototype, 'lagOf').mockImplementation(lagOf);
+  vi.spyOn(Responsiveness.prototype, 'likelyLagOf').mockImplementation(lagOf);
 });
 afterEach(() => {
   vi.restoreAllMocks();

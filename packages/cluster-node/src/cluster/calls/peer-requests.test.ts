@@ -57,12 +57,13 @@ describe('PeerRequests', () => {
     } as unknown as Parts);
   }
 
-  function ask(to: string, deadline = 1000): number {
+  function ask(to: string, deadline = 1000, headStartMs = 0): number {
     peers.ask({
       to,
       keyspaceId: 3,
       message: question,
       deadline,
+      headStartMs,
       answered: (message) => ended.push(`${to} ${message.type}`),
       failed: (failure, reason) => ended.push(`${to} ${failure} ${reason}`),
     });
@@ -116,6 +117,13 @@ describe('PeerRequests', () => {
       header: { operationId, keyspaceId: 3, epoch: 9, deadlineMs: 600, stamp: { ms: 5, counter: 6 } },
       message: question,
     });
+  });
+
+  it('gives a member an earlier deadline, and still waits for its reply until its own', () => {
+    const operationId = ask('a', 1000, 300);
+    expect(decodeFrame(sent[0]!.frame).header.deadlineMs).toBe(700);
+    peers.sweep(999);
+    expect(peers.receiveReply('a', operationId, answer)).toBe(true);
   });
 
   it('delivers each reply once, to its request, and only from the member that was asked', () => {

@@ -36,6 +36,8 @@ export interface PeerRequest<Asking extends Question = Question>
   readonly message: Asking;
   /** The quorum that the reply counts towards. If other owners can complete it, a starved member may refuse the request early. */
   readonly quorum?: Quorum | undefined;
+  /** The member's own deadline is this many milliseconds earlier, so that its reply to a timeout still counts. Default 0. */
+  readonly headStartMs?: number;
   answered(answer: AnswerTo<Asking>): void;
   failed(failure: PeerFailure, reason: string): void;
 }
@@ -142,12 +144,12 @@ export class PeerRequests {
   }
 
   #sendRequest(request: PeerRequest, message: Message, refuseAfterMs?: number): void {
-    const { to, keyspaceId, epoch, deadline, origin } = request;
+    const { to, keyspaceId, epoch, deadline, origin, headStartMs = 0 } = request;
     const operationId = this.#open.nextId();
     const sentAt = this.#parts.clock.monotonicMs();
     this.#open.add({ operationId, request, sentAt, isSpare: refuseAfterMs !== undefined });
     if ('key' in message || message.type === 'attempt-query') this.#parts.responsiveness.asked(to);
-    const deadlineMs = Math.max(1, Math.ceil(deadline - sentAt));
+    const deadlineMs = Math.max(1, Math.ceil(deadline - headStartMs - sentAt));
     this.send(to, message, { operationId, keyspaceId, epoch, deadlineMs, origin, refuseAfterMs, isAsked: true });
   }
 

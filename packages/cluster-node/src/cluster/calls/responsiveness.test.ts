@@ -23,3 +23,24 @@ it('extends a timeout for any peer by the highest lag, and forgets that of one w
   responsiveness.replied('busy', 20);
   expect(responsiveness.timeoutFor(undefined, 0, 1)).toBe(80);
 });
+
+it('counts a peer as starved once its lag is twice that of this node and 50 ms more', () => {
+  const { lag } = new BusyProcess();
+  const responsiveness = new Responsiveness(lag);
+  lag.peakDelayMs = 20;
+  responsiveness.replied('busy', 89);
+  responsiveness.replied('starved', 90);
+  expect(['busy', 'starved'].map((peer) => responsiveness.isStarved(peer))).toEqual([false, true]);
+});
+
+it('estimates the lag of a peer from its silence while it owes a reply', () => {
+  const process = new BusyProcess();
+  const responsiveness = new Responsiveness(process.lag);
+  for (const peer of ['idle', 'asked']) responsiveness.replied(peer, 2);
+  responsiveness.asked('asked');
+  process.run(800);
+  expect(responsiveness.likelyLagOf('idle')).toBe(2);
+  expect(responsiveness.likelyLagOf('asked')).toBeCloseTo(200, -1);
+  responsiveness.replied('asked', 3);
+  expect(responsiveness.likelyLagOf('asked')).toBe(3);
+});

@@ -28,6 +28,9 @@ const recentMs = 1500;
 /** With three owners, the replies of one are half of all. So a single slow owner, which a quorum does not need, stays below this. */
 const busyShare = 0.6;
 
+/** Higher: changes wait at a slow owner until they time out. Lower: equally busy owners take over each other's keys, and outbid each other. */
+const starvedFactor = 2;
+
 export class Responsiveness {
   readonly #lag: LagMonitor;
   readonly #peers = new Map<string, Peer>();
@@ -111,7 +114,7 @@ export class Responsiveness {
 
   /** True if the peer lags far more than this node. Work that this node can do should not wait for it. */
   isStarved(peer: string): boolean {
-    return this.lagOf(peer) >= starvedLagMs + lagsPerIteration * this.#lag.peakDelayMs;
+    return this.lagOf(peer) >= starvedLagMs + starvedFactor * this.#lag.peakDelayMs;
   }
 
   /**
@@ -129,6 +132,13 @@ export class Responsiveness {
   /** The lag that the peer reported in its last reply, in milliseconds. */
   lagOf(peer: string): number {
     return this.#peers.get(peer)?.delayMs ?? 0;
+  }
+
+  /** Like {@link lagOf}, or higher while the peer owes a reply. A peer that has just become starved has not said so yet. */
+  likelyLagOf(member: string): number {
+    const peer = this.#peers.get(member);
+    if (peer?.isAsked !== true) return peer?.delayMs ?? 0;
+    return Math.max(peer.delayMs, (this.#lag.listenedMs() - peer.silentSince) / lagsPerIteration);
   }
 
   #lagWith(peer: string | undefined): number {

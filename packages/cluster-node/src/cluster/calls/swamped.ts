@@ -44,12 +44,12 @@ const maxExtraMs = 75;
  */
 export function refusalLimitMs(parts: SpareOwnerParts, to: string, quorum: Quorum): number | undefined {
   const { handshake, lag, responsiveness, self } = parts;
-  const itsLagMs = responsiveness.lagOf(to);
+  const itsLagMs = responsiveness.likelyLagOf(to);
   if (loadAt(itsLagMs) === 'calm' || quorum.needed >= quorum.replicas.length) return undefined;
   if (responsiveness.hasLostLink(to) || !handshake.knowsFeature(to, features.release7)) return undefined;
   const lagsMs = quorum.replicas
     .filter((owner) => owner !== quorum.receiver && isHealthy(parts, owner))
-    .map((owner) => (owner === self ? lag.delayMs : responsiveness.lagOf(owner)))
+    .map((owner) => (owner === self ? lag.delayMs : responsiveness.likelyLagOf(owner)))
     .sort((a, b) => a - b);
   const quorumLagMs = lagsMs[quorum.needed - 1];
   if (quorumLagMs === undefined || quorumLagMs >= itsLagMs) return undefined;
