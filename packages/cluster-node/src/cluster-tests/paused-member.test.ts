@@ -142,6 +142,20 @@ describe('a strong write 300 ms into an iteration is stored', () => {
     expect(answers).toEqual(expect.arrayContaining(['BUSY', 'stored']));
   });
 
+  it('while another owner refuses its requests', async () => {
+    const [coordinator, other] = cluster.members as [TestMember, TestMember];
+    watchAnswers(starvedFor(300));
+    other.intercept = (frame, from) => {
+      const spy = pausedFor(10_000)();
+      other.node?.receive(from, frame);
+      spy.mockRestore();
+    };
+    for (const key of 'abcdefgh')
+      expect(await cluster.change(coordinator, key, 'value', { timeoutMs: 2000 })).toMatchObject({
+        outcome: 'applied',
+      });
+  });
+
   it('while the send queue to another owner is full', async () => {
     vi.spyOn(PeerRequests.prototype, 'isFull').mockImplementation(isOther);
     expect(await answerOf(starvedFor(300), 'strong')).toBe('stored');

@@ -402,7 +402,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     const next = isBusy && this.request.kind === 'write' && this.#attempts.best();
     if (next && sessions.isUnfit(next)) this.#attempts.startOver();
     const backoffMs = this.#attempts.ended(pending.session.address, isBusy);
-    if (this.#uncertain === 0 && this.#remainingMs <= this.#retryNeedsMs(code, pending, backoffMs))
+    if (this.#uncertain === 0 && this.#remainingMs < this.#retryNeedsMs(code, pending, backoffMs))
       return this.#fail(error);
     const mayWait = isBusy && this.#uncertain === 0 && !this.#attempts.isAnyInFlight && !this.#settled;
     if (!mayWait || !queue.takesBack(this, pending.sentAt, () => this.#suspend())) this.#backOff(backoffMs, isBusy);
@@ -411,9 +411,9 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   /** With less time left, another attempt would most likely fail too. If it were in flight at the deadline, a write would end as unknown. */
   #retryNeedsMs(code: KvError['code'], { sentAt }: PendingRequest, backoffMs: number): number {
     if (code === 'DISK_FULL') return backoffMs + Math.max(maxHeadStartMs, 2 * (this.#now() - sentAt));
-    // The node has used all the time but its head start.
+    // The node has used all the time but its head start. Its deadline was rounded down to a millisecond.
     return code === 'TIMEOUT' && this.request.kind === 'write'
-      ? headStartMs(this.call.deadline - sentAt)
+      ? headStartMs(this.call.deadline - sentAt) + 1
       : Number.NEGATIVE_INFINITY;
   }
 

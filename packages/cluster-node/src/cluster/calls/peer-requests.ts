@@ -244,7 +244,8 @@ export class PeerRequests {
     if (open === undefined || open.request.to !== from) return false;
     this.#open.delete(open);
     const { request, sentAt } = open;
-    if (sentAt !== undefined) this.#parts.responsiveness.answered(from, sentAt);
+    if (sentAt !== undefined)
+      this.#parts.responsiveness.answered(from, sentAt, request.quorum && answer.type === 'error');
     // An owner that was to replace the member may have failed meanwhile.
     const isRefusedAsSpare = open.isSpare === true && answer.type === 'error' && answer.code === busy;
     if (isRefusedAsSpare && this.#refusalLimitMs(request) === undefined) this.ask(request);

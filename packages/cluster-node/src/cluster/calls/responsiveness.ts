@@ -12,6 +12,8 @@ interface Peer {
   isAsked: boolean;
   /** True from the loss of the link until the next reply. */
   hasLostLink: boolean;
+  /** True if it has refused the last request whose reply counted towards a quorum. */
+  isRefusing: boolean;
   delayMs: number;
   /** When the latest request that it has answered was sent, in monotonic milliseconds. */
   readUpTo: number;
@@ -28,7 +30,7 @@ const recentMs = 1500;
 /** With three owners, the replies of one are half of all. So a single slow owner, which a quorum does not need, stays below this. */
 const busyShare = 0.6;
 
-/** Higher: changes wait at a slow owner until they time out. Lower: equally busy owners take over each other's keys, and outbid each other. */
+/** Higher: changes wait at a slow owner until they time out. Lower: equally busy members outbid each other, and abort each other's attempts. */
 const starvedFactor = 2;
 
 export class Responsiveness {
@@ -71,10 +73,21 @@ export class Responsiveness {
     return this.#peers.get(member)?.hasLostLink === true;
   }
 
-  /** Records that the member has answered a request which was sent at this time. */
-  answered(member: string, sentAt: number): void {
+  /**
+   * Records that the member has answered a request which was sent at this time.
+   * @param isRefusal undefined if the reply counts towards no quorum
+   */
+  answered(member: string, sentAt: number, isRefusal?: boolean): void {
     const peer = this.#peerOf(member);
     peer.readUpTo = Math.max(peer.readUpTo, sentAt);
+    peer.isRefusing = isRefusal ?? peer.isRefusing;
+  }
+
+  /** True if a quorum should not count on the member: it has lost its link, has refused, or is {@link isOverdue}. */
+  isUnreliable(member: string, overdueMs: number): boolean {
+    return (
+      this.hasLostLink(member) || this.#peers.get(member)?.isRefusing === true || this.isOverdue(member, overdueMs)
+    );
   }
 
   /** True if the member has read the frames that were sent to it at this time. A link keeps their order. */
@@ -154,7 +167,14 @@ export class Responsiveness {
     if (peer === undefined)
       this.#peers.set(
         member,
-        (peer = { silentSince: 0, isAsked: false, hasLostLink: false, delayMs: 0, readUpTo: Number.NEGATIVE_INFINITY }),
+        (peer = {
+          silentSince: 0,
+          isAsked: false,
+          hasLostLink: false,
+          isRefusing: false,
+          delayMs: 0,
+          readUpTo: Number.NEGATIVE_INFINITY,
+        }),
       );
     return peer;
   }

@@ -59,7 +59,7 @@ export function refusalLimitMs(parts: SpareOwnerParts, to: string, quorum: Quoru
 function isHealthy({ health, peers, responsiveness, stateOf }: SpareOwnerParts, owner: string): boolean {
   const { problems = [], slow = false } = health.of(owner) ?? {};
   if (stateOf(owner) !== 'alive' || problems.length > 0 || slow || peers.isFull(owner)) return false;
-  return !responsiveness.hasLostLink(owner) && !responsiveness.isOverdue(owner, maxExtraMs);
+  return !responsiveness.isUnreliable(owner, maxExtraMs);
 }
 
 /** True if this member must refuse the request. */

@@ -14,13 +14,12 @@ import type { PlannedChange } from './plan-change.ts';
 const stamp: Version = { ms: 7, counter: 0, actor: 'a'.repeat(32) };
 
 /** The second owner of a key stamps a change, and forwards it to the first owner. */
-function forwarded(timeoutMs = 5000, owners = new OwnerRecords(), ownerLagMs = 0) {
+function forwarded(timeoutMs = 5000, owners = new OwnerRecords()) {
   const time = new VirtualTime();
   const asked: PeerRequest[] = [];
   const made: (StampedChange & { mayBeMade: boolean })[] = [];
   const lag = new LagMonitor({ clock: time, timers: time });
   const [responsiveness, hedges] = [new Responsiveness(lag), new HedgeBudget(0.05)];
-  responsiveness.replied('first', ownerLagMs);
   responsiveness.asked('first');
   const dependencies = {
     responsiveness,
@@ -57,12 +56,8 @@ function forwarded(timeoutMs = 5000, owners = new OwnerRecords(), ownerLagMs = 0
   return { time, stamped, made, anew, results, own, lag, responsiveness, hedges, question: asked[0]! };
 }
 
-it.each([
-  [2000, 0, 200],
-  [2000, 40, 320],
-  [600, 40, 200],
-])('of %i ms, an owner with a lag of %i ms leaves %i ms for its reply', (timeoutMs, lagMs, headStartMs) => {
-  expect(forwarded(timeoutMs, undefined, lagMs).question).toMatchObject({ deadline: timeoutMs, headStartMs });
+it('waits for the first owner until the deadline, and leaves a tenth of the time for its reply', () => {
+  expect(forwarded(2000).question).toMatchObject({ deadline: 2000, headStartMs: 200 });
 });
 
 describe('a change that the first owner of its key does not make', () => {

@@ -11,7 +11,6 @@ import {
   type Sleeper,
 } from '@kv/wire';
 import { failedForDiskSpace, type OrderedChanges, type RegisterConfirm } from '@kv/wire/internal';
-import { lagsPerIteration } from '../../base/lag-monitor.ts';
 import { noteAwaited } from '../../base/request-timing.ts';
 import type { ChangeResult } from '../../base/requests.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
@@ -175,12 +174,6 @@ class Forwarding implements Sleeper {
     return this.#timeoutMs <= this.#totalMs / 2;
   }
 
-  /** The owner counts its time from when it reads the change. That may take an iteration of its event loop, and its reply another. */
-  get #headStartMs(): number {
-    const delayMs = 2 * lagsPerIteration * this.#dependencies.responsiveness.lagOf(this.#owner.id);
-    return Math.max(this.#totalMs / 10, Math.min(delayMs, this.#totalMs / 3));
-  }
-
   start(): void {
     const { alarm, hedges, peers } = this.#dependencies;
     const { keyspaceId, plan, deadline, origin } = this.#job.request;
@@ -196,7 +189,7 @@ class Forwarding implements Sleeper {
       message,
       origin,
       deadline,
-      headStartMs: this.#headStartMs,
+      headStartMs: this.#totalMs / 10,
       answered: (reply) => this.#answered(reply, message),
       failed: (failure, reason) => this.#failed(failure, reason),
     });
