@@ -15,6 +15,12 @@ export function kindIn(topology: Topology, { keyspaceId }: Range): KeyspaceKind 
   return keyspace && kindOf(keyspace);
 }
 
+/** Returns the owner to which the range is being handed over, if any. It may not serve yet. */
+export function receiverIn(topology: PlacedTopology, range: Range): string | undefined {
+  const step = topology.moveOf(range)?.step;
+  return step?.phase === 'handing-over' ? step.to : undefined;
+}
+
 /**
  * Reads for repair and rebalance yield to client requests, except during a handover, when the range's requests wait for
  * these reads.

@@ -8,11 +8,13 @@ import { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import type { MemberState } from '../../base/member-state.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
+import { emptyElastic } from '../../cluster/topology/next-ring.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
+import { planOfRound } from '../strong/strong-request.ts';
 import { nearestFirst, PartitionPlans } from './request-plan.ts';
 
 const turn = () => setImmediate();
@@ -66,6 +68,23 @@ describe('the plan of a partition', () => {
     const { plans } = plansOf();
     expect(haveOneShape(plans.of(keyspace, 3), plans.of(keyspace, 4))).toBe(true);
   });
+
+  it.each([
+    ['copying', [0, 1, 2], undefined],
+    ['handing-over', [3, 1, 2], ids[3]],
+  ] as const)(
+    'names the receiver only during a handover, as the plan of a round does: %s',
+    (phase, owners, receiver) => {
+      const step = { kind: 'relieve', phase, since: 2, from: 0, to: 3 } as const;
+      const range = { partition: 5, keyspaceId: 1 };
+      const elastic = { ...emptyElastic, moving: [{ ...range, owners, step }] };
+      const topology = new RingTopology({ ...state, epoch: 2, elastic });
+      const { plans, go } = plansOf();
+      go(topology);
+      expect(plans.of(keyspace, 5).receiver).toBe(receiver);
+      expect(planOfRound(topology, { ...range, key: Uint8Array.of(1) }).receiver).toBe(receiver);
+    },
+  );
 
   it('is made anew when the epoch changes', () => {
     const { plans, go } = plansOf();

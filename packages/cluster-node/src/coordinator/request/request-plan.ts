@@ -19,6 +19,7 @@ import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { centresOf, groupByRemoteCentre, ownersInDataCentre } from '../../cluster/topology/data-centres.ts';
 import { sharedMachines } from '../../cluster/topology/machines.ts';
+import { receiverIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology, Topology } from '../../cluster/topology/topology.ts';
 import { checkKey, checkMode, checkQuorum, refuseQuorum } from './request-checks.ts';
 
@@ -200,8 +201,7 @@ export class PartitionPlans {
         ? topology.owners(keyspace, partition)
         : ownersInDataCentre(centre, topology, keyspace, partition);
     const { epoch } = topology;
-    const { phase, to } = topology.moveOf({ partition, keyspaceId: keyspace.id })?.step ?? {};
-    const receiver = phase === 'handing-over' ? to : undefined;
+    const receiver = receiverIn(topology, { partition, keyspaceId: keyspace.id });
     const down = replicas.filter((owner) => membership.stateOf(owner) === 'down');
     const remoteGroups = groupByRemoteCentre(this.home, topology, replicas);
     const maxFallbacks = Math.min(fallbacksPerReplica * replicas.length, maxAnswers - 2 * replicas.length);

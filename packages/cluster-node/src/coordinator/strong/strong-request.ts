@@ -2,6 +2,7 @@
 import { majority } from '@kv/quorum';
 import { partitioningOf } from '../../base/partitioning.ts';
 import type { RecordKey } from '../../base/range.ts';
+import { receiverIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { knownKeyspace, type RequestPlan } from '../request/request-plan.ts';
 import type { StrongRequest } from './dependencies.ts';
@@ -27,7 +28,7 @@ export function planOfRound(topology: PlacedTopology, requested: RecordKey): Req
     fallbacks: undefined,
     machineOf: undefined,
     coordinator: undefined,
-    receiver: undefined,
+    receiver: receiverIn(topology, recordKey),
     remoteGroups: undefined,
     needed: majority(replicas.length),
     others: undefined,

@@ -1,0 +1,48 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import { LagMonitor } from '../../base/lag-monitor.ts';
+import { VirtualTime } from '../../testing/virtual-time.ts';
+import type { Handshake } from './handshake.ts';
+import { Responsiveness } from './responsiveness.ts';
+import { refusalLimitMs, type SpareOwnerParts } from './swamped.ts';
+
+describe('the refusal limit of a starved owner', () => {
+  const quorum = { replicas: ['self', 'other', 'starved'], needed: 2 };
+  let parts: SpareOwnerParts;
+
+  beforeEach(() => {
+    const time = new VirtualTime();
+    const lag = new LagMonitor({ clock: time, timers: time });
+    parts = {
+      self: 'self',
+      lag,
+      handshake: { knowsFeature: () => true } as unknown as Handshake,
+      health: { of: () => undefined },
+      peers: { isFull: () => false },
+      responsiveness: new Responsiveness(lag),
+      stateOf: () => 'alive',
+    };
+    parts.responsiveness.replied('starved', 300);
+  });
+
+  it.each([
+    [0, 75],
+    [20, 155],
+    [299, 1000],
+    [300, undefined],
+  ])('follows the lag of the owner that replaces it: %s ms give %s', (lagMs, limitMs) => {
+    parts.responsiveness.replied('other', lagMs);
+    expect(refusalLimitMs(parts, 'starved', quorum)).toBe(limitMs);
+  });
+
+  it('is absent if the quorum would need the receiver of a handover', () => {
+    expect(refusalLimitMs(parts, 'starved', { ...quorum, receiver: 'other' })).toBeUndefined();
+    expect(refusalLimitMs(parts, 'starved', { ...quorum, receiver: 'other', needed: 1 })).toBe(75);
+  });
+
+  it('is absent from the loss of its link until its next reply, because it may now run an earlier release', () => {
+    parts.responsiveness.linkLost('starved');
+    expect(refusalLimitMs(parts, 'starved', quorum)).toBeUndefined();
+    parts.responsiveness.replied('starved', 300);
+    expect(refusalLimitMs(parts, 'starved', quorum)).toBe(75);
+  });
+});
