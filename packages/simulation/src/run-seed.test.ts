@@ -146,6 +146,7 @@ describe('runSeed', () => {
     { seed: 1, cause: 'distance' },
     { seed: 743_105, cause: 'slow-processor' },
     { seed: 824_266, cause: 'slow-processor' },
+    { seed: 838_019, cause: 'slow-processor' },
     ...inSoak({ seed: 743_065, cause: 'partition' }),
     ...inSoak({ seed: 907_301, cause: 'partition' }),
     ...inSoak({ seed: 63, cause: 'slow-processor' }),
@@ -155,6 +156,8 @@ describe('runSeed', () => {
     ...inSoak({ seed: 801_001, cause: 'slow-processor' }),
     ...inSoak({ seed: 830_017, cause: 'slow-processor' }),
     ...inSoak({ seed: 835_006, cause: 'slow-processor' }),
+    ...inSoak({ seed: 922_253, cause: 'slow-processor' }),
+    ...inSoak({ seed: 926_578, cause: 'slow-processor' }),
   ])('finds no violation under overload by $cause, seed $seed', { tags: 'thorough' }, async ({ seed, cause }) => {
     const { violations, load } = await runClean('overload', seed);
     expect([load?.cause.kind, violations]).toEqual([cause, []]);

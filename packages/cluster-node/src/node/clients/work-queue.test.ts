@@ -126,6 +126,19 @@ describe('a request that waits', () => {
     expect([http, frame]).toEqual([{ refusal: 'BUSY' }, { refusal: 'BUSY' }]);
   });
 
+  it.each([
+    ['is refused at its turn if a busy node has slowed down so much that it would time out', 30, 'BUSY'],
+    ['starts at its turn on a calm node, however slow the others were', 0, undefined],
+  ])('%s', (_, lateMs, refusal) => {
+    const running = Array.from({ length: 8 }, () => queue.resume(change('a')));
+    process.run(2000, lateMs);
+    const short = call(change('a'), { timeoutMs: 2000 });
+    const long = call(change('a'), { timeoutMs: 5000 });
+    expect(queue.waiting).toBe(2);
+    for (const slot of running) slot();
+    expect([short.refusal, started([long])]).toEqual([refusal, 1]);
+  });
+
   it('is refused when the member stops', () => {
     const last = calls(33, changeWork).at(-1);
     queue.stop();
@@ -148,6 +161,18 @@ describe('a request that waits', () => {
 });
 
 describe('shedding', () => {
+  it('counts as a lack of CPU time on a busy node, although the refusals keep the queue empty', () => {
+    const slow = queue.resume(changeWork);
+    process.run(2000, 30);
+    slow();
+    expect(calls(100, changeWork, { timeoutMs: 100 }).at(-1)?.refusal).toBe('BUSY');
+    expect([queue.waiting, queue.lacksProcessor]).toEqual([0, false]);
+    process.run(100, 30);
+    expect(queue.lacksProcessor).toBe(true);
+    process.run(2500, 30);
+    expect(queue.lacksProcessor).toBe(false);
+  });
+
   it('refuses more of the work that has waited too long, but not that of other lanes or owners', () => {
     calls(2000, writeWork, { flow: [1] });
     process.run(1400, 30);

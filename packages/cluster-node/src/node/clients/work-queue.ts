@@ -92,6 +92,8 @@ const oneRoundFactor = 2;
  * Higher: fewer unknown outcomes. Lower: fewer refusals of requests that would have succeeded.
  */
 const timeMargin = 2;
+/** The weight of each request in its lane's usual time, as for TCP's round-trip time (RFC 6298). Few requests end under overload. */
+const newTimeWeight = 1 / 8;
 /** The SDK leaves a silent node after 225 ms or more, so this node has noticed the silence by then. */
 const silentAfterMs = 100;
 /** After this long a silence, clients have left the node, and the retries of the changes that it had have ended. */
@@ -113,6 +115,8 @@ export class WorkQueue implements Service {
   #peak = 0;
   /** True if a request has ended since the last sample. */
   #hasEndedAny = false;
+  /** True if a request was refused since the last sample. */
+  #hasRefusedAny = false;
   #load: Load = 'calm';
   /** Guards against recursion: a request may end within the call that starts it. */
   #isStarting = false;
@@ -242,7 +246,7 @@ export class WorkQueue implements Service {
       this.running -= cost;
       if (isOneRound === true) this.#oneRoundRunning -= cost;
       const tookMs = clock.monotonicMs() - startedAt;
-      lane.usualMs += (tookMs - lane.usualMs) / 32;
+      lane.usualMs += newTimeWeight * (tookMs - lane.usualMs);
       this.#hasEndedAny = true;
       if (keys !== undefined) this.#crowded.leave(keys);
       if (keys !== undefined || this.waiting > 0) this.#startWaiting();
@@ -284,12 +288,15 @@ export class WorkQueue implements Service {
 
   #start(waiter: Waiter): void {
     const now = this.#parts.clock.monotonicMs();
-    if (now > waiter.refuseAt) return this.#expire(waiter);
+    const { work } = waiter;
+    const leftMs = waiter.deadline - now;
+    // The lane may have slowed down since the request arrived.
+    if (now > waiter.refuseAt || leftMs < this.#neededMs(work)) return this.#expire(waiter);
     const terms = this.#end(waiter, true);
     if (terms === undefined) return;
-    const slot = this.#occupy(waiter.work);
+    const slot = this.#occupy(work);
     try {
-      terms.start(slot, Math.ceil(waiter.deadline - now));
+      terms.start(slot, Math.ceil(leftMs));
     } catch (error) {
       slot();
       if (!(error instanceof RequestError)) throw error;
@@ -316,6 +323,7 @@ export class WorkQueue implements Service {
     const { clock, counters } = this.#parts;
     queue.refused(waitShare * timeoutMs, clock.monotonicMs());
     counters.busyRefusals += 1;
+    this.#hasRefusedAny = true;
     refuse(overloaded);
   }
 
@@ -331,8 +339,10 @@ export class WorkQueue implements Service {
     });
     this.#peak = this.running;
     this.#hasEndedAny = false;
+    const hasExcessWork = this.waiting > 0 || this.#hasRefusedAny;
+    this.#hasRefusedAny = false;
     // A node can be starved although no request waits here: others send it the work, or it shares its CPU.
-    this.#overload.record(load === 'starved' || (load === 'busy' && this.waiting > 0), now);
+    this.#overload.record(load === 'starved' || (load === 'busy' && hasExcessWork), now);
     for (const { queues } of Object.values(this.#lanes)) {
       for (const [owner, queue] of queues) {
         for (const waiter of queue.all) if (now > waiter.refuseAt) this.#expire(waiter);
