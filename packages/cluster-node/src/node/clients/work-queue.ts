@@ -92,7 +92,10 @@ const oneRoundFactor = 2;
  * Higher: fewer unknown outcomes. Lower: fewer refusals of requests that would have succeeded.
  */
 const timeMargin = 2;
-/** The weight of each request in its lane's usual time, as for TCP's round-trip time (RFC 6298). Few requests end under overload. */
+/**
+ * The weight of each request in its lane's usual time, as for TCP's round-trip time (RFC 6298). Lower: the average shows a slowdown
+ * too late, because few requests end under overload. Higher: a few timeouts make the lane refuse its waiting requests.
+ */
 const newTimeWeight = 1 / 8;
 /** The SDK leaves a silent node after 225 ms or more, so this node has noticed the silence by then. */
 const silentAfterMs = 100;
