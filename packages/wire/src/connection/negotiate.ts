@@ -19,6 +19,7 @@ export const webFeatures = {
   release5: 16_777_216,
   release6: 33_554_432,
   release7: 67_108_864,
+  release8: 134_217_728,
 } as const;
 
 const otherFeatures = {
@@ -69,6 +70,7 @@ const otherFeatures = {
  * - `release5` knows all that release 0.5.0 added.
  * - `release6` knows all that release 0.6.0 added.
  * - `release7` knows all that release 0.7.0 added.
+ * - `release8` knows all that release 0.8.0 added.
  */
 export const features: typeof webFeatures & typeof otherFeatures = /* @__PURE__ */ Object.assign(
   {},
