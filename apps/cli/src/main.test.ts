@@ -18,6 +18,7 @@ it.each([
   ['0.4.0', 50],
   ['0.5.0', 51],
   ['0.6.0', 51],
+  ['0.7.0', 51],
 ])('has every command and option of release %s', (release, count) => {
   const [, section = ''] =
     /^\[kv\]\n([^[]+)/m.exec(read(`../../../tools/workspace/release-${release}/names.txt`)) ?? [];

@@ -13,7 +13,7 @@ import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { expectNewCallsWork } from './new-calls.ts';
 import { unpackRelease } from './release.ts';
 
-it('serves the clients of 0.1.0 to 0.5.0, and restores what their commands back up', { timeout: 300_000 }, async () => {
+it('serves the clients of 0.1.0 to 0.6.0, and restores what their commands back up', { timeout: 300_000 }, async () => {
   await using folder = await makeTemporaryFolder();
   await using running = await startCluster();
   const env = { ...process.env, KV_URL: running.connection };
@@ -21,7 +21,7 @@ it('serves the clients of 0.1.0 to 0.5.0, and restores what their commands back 
   const commands: string[] = [];
   const clients: LoadClient[] = [];
   try {
-    for (const name of ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0']) {
+    for (const name of ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0']) {
       await mkdir(join(folder.path, name));
       const { connect, command } = await unpackRelease(name, join(folder.path, name));
       clients.push({ name, client: await connect(`${running.connection}?timeout=60000ms`) });

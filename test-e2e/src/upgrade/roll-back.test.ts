@@ -1,4 +1,4 @@
-/** This release has no stored format that 0.6.0 lacks, so a cluster can return to 0.6.0 after the upgrade has ended. */
+/** This release has no stored format that 0.7.0 lacks, so a cluster can return to 0.7.0 after the upgrade has ended. */
 // @module-tag thorough
 import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
@@ -13,11 +13,11 @@ import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { expectNewCallsWork } from './new-calls.ts';
 import { install, presentProgram, unpackRelease } from './release.ts';
 
-it('rolls a cluster of this release back to 0.6.0 under load, and 0.6.0 restores what this release backs up', {
+it('rolls a cluster of this release back to 0.7.0 under load, and 0.7.0 restores what this release backs up', {
   timeout: 300_000,
 }, async () => {
   await using folder = await makeTemporaryFolder();
-  const release = await unpackRelease('0.6.0', folder.path);
+  const release = await unpackRelease('0.7.0', folder.path);
   const program = join(folder.path, 'node.js');
   await install(presentProgram, program);
   const data = join(folder.path, 'data');
