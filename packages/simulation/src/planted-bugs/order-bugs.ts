@@ -21,7 +21,7 @@ export const passesSendQueue: PlantedBug = {
   name: 'passes-send-queue',
   wrong: 'has a client that gives the place of a refused request to a new call, ahead of those that wait',
   async connect(ports, target) {
-    const cluster = clusterAt(ports, target, LeakySendQueue);
+    const cluster = clusterAt(ports, target, { Queue: LeakySendQueue });
     await cluster.connect();
     return new KvClient(cluster);
   },

@@ -1,7 +1,6 @@
 /** The client that `connect` and `createClient` return. It opens keyspaces. */
 import { atSeeds } from '../routing/placement.ts';
 import { onRing } from '../routing/ring-placement.ts';
-import type { SendQueue } from '../routing/send-queue.ts';
 import type { ClusterInfo } from '../routing/topology-view.ts';
 import type { Observer } from '../telemetry/observer.ts';
 import { understoodWith } from '../transport/older-nodes.ts';
@@ -14,7 +13,7 @@ import { checkTimeout } from '../values/options.ts';
 import type { SchemaInput, SchemaOutput, StandardSchema } from '../values/standard-schema.ts';
 import type { IsAltered, Stored } from '../values/stored.ts';
 import type { ClusterView } from './calls.ts';
-import { Cluster } from './cluster.ts';
+import { Cluster, type ReplacedParts } from './cluster.ts';
 import type { KeyspaceOptions } from './keyspace-options.ts';
 import { Keyspace } from './keyspace.ts';
 import { Keyspaces } from './keyspaces.ts';
@@ -132,12 +131,12 @@ const portMethods = {
   transport: ['open'],
 };
 
-export function clusterAt(ports: ClientPorts, given: string | ConnectOptions, Queue?: typeof SendQueue): Cluster {
+export function clusterAt(ports: ClientPorts, given: string | ConnectOptions, replaced?: ReplacedParts): Cluster {
   for (const [port, methods] of Object.entries(portMethods)) {
     const implementation = Object(ports?.[port as keyof ClientPorts]) as Record<string, unknown>;
     for (const method of methods) checkFunction(`ports.${port}.${method}`, implementation[method]);
   }
   const target = parseTarget(given);
   const place = target.nodes.some(isWebSocketUrl) ? atSeeds : onRing;
-  return new Cluster(ports, target, { place, understoodWith, Queue });
+  return new Cluster(ports, target, { place, understoodWith, ...replaced });
 }

@@ -28,6 +28,7 @@ import { KeyspaceSeeker } from '../routing/keyspace-seeker.ts';
 import { LazyContact } from '../routing/lazy-contact.ts';
 import type { Place } from '../routing/placement.ts';
 import { type RequestDriverDependencies, runRequest } from '../routing/request-driver.ts';
+import { RequestOutcome } from '../routing/request-outcome.ts';
 import type { QueuePorts } from '../routing/queue-wait.ts';
 import { SendQueue } from '../routing/send-queue.ts';
 import { type Fetched, type FetchOptions, fetchTopology } from '../routing/topology-fetch.ts';
@@ -35,9 +36,10 @@ import { type ClusterInfo, TopologyView } from '../routing/topology-view.ts';
 import { WriteClock } from '../routing/write-clock.ts';
 import { Observers } from '../telemetry/observer.ts';
 import { helloOf, hex } from '../transport/client-hello.ts';
+import type { PeerHandlers } from '../transport/peer.ts';
+import { Peers } from '../transport/peers.ts';
 import type { ClientPorts, Transport } from '../transport/ports.ts';
 import { type NodeClock, OtherCluster } from '../transport/session.ts';
-import { Sessions, type SessionsHandlers } from '../transport/sessions.ts';
 import { isPrivate, type Target } from '../transport/target.ts';
 import { conditionIn } from '../values/conditions.ts';
 import { atCaller, closedError, KvError } from '../values/errors.ts';
@@ -48,10 +50,14 @@ import { CallTracker, type ClusterView, type TrackedCall } from './calls.ts';
 type ChangedCluster = ClusterInfo & { readonly behind: readonly string[] };
 
 /** The parts that differ between the builds for Node and for the web. */
-interface BuildParts extends Pick<SessionsHandlers, 'understoodWith'> {
+interface BuildParts extends Pick<PeerHandlers, 'understoodWith'>, ReplacedParts {
   readonly place: Place;
-  /** The simulator replaces this class to plant a bug. */
-  readonly Queue?: typeof SendQueue | undefined;
+}
+
+/** The simulator replaces these classes to plant bugs. */
+export interface ReplacedParts {
+  readonly Queue?: typeof SendQueue;
+  readonly Outcome?: typeof RequestOutcome;
 }
 
 const defaultTimeoutMs = 5000;
@@ -80,7 +86,7 @@ export class Cluster implements ClusterView {
   readonly #ports: ClientPorts;
   readonly #target: Target;
   readonly #place: Place;
-  readonly #sessions: Sessions;
+  readonly #peers: Peers;
   readonly #clock: WriteClock;
   readonly #callClock: CallClock;
   readonly #queue: SendQueue;
@@ -108,7 +114,8 @@ export class Cluster implements ClusterView {
   readonly #callDependencies: KeyspaceCallDependencies;
   readonly #lockCallDependencies: KeyspaceCallDependencies;
 
-  constructor(ports: ClientPorts, target: Target, { place, understoodWith, Queue = SendQueue }: BuildParts) {
+  constructor(ports: ClientPorts, target: Target, parts: BuildParts) {
+    const { place, understoodWith, Queue = SendQueue, Outcome = RequestOutcome } = parts;
     const drawId = (): string => hex(ports.random.bytes(16));
     this.#ports = ports;
     this.dateOffsetMs = ports.dateOffsetMs;
@@ -129,15 +136,15 @@ export class Cluster implements ClusterView {
       ahead: () =>
         this.#ahead !== undefined && this.#ahead.epoch > this.topology.epoch ? this.#ahead.address : undefined,
       connect: (call) => this.#contact.make(call),
-      isClosed: () => this.#sessions.isClosed,
+      isClosed: () => this.#peers.isClosed,
       fetchTopology: (address, options) => this.#fetch(address, options),
       replaced: (tried) => this.#replaced(tried),
     });
     const queuePorts: QueuePorts = {
       clock: ports.clock,
       timers: ports.timers,
-      heardAt: () => this.#sessions.heardAt,
-      outage: () => this.#sessions.outage(),
+      heardAt: () => this.#peers.heardAt,
+      outage: () => this.#peers.outage(),
       settledAt: () => Math.max(this.#queue.settledAt, this.#lockQueue.settledAt),
     };
     this.#callClock = new CallClock(ports, timeoutMs);
@@ -150,7 +157,7 @@ export class Cluster implements ClusterView {
       ports: queuePorts,
       sendQueue: this.#queue,
       run: (request, call) => runRequest(this.#requests, request, call),
-      canShare: () => this.#sessions.allHave(webFeatures.release7),
+      canShare: () => this.#peers.allHave(webFeatures.release7),
     };
     this.#writes = new KeyQueues(ordering);
     this.#callDependencies = {
@@ -161,7 +168,7 @@ export class Cluster implements ClusterView {
     const { clock, timers, random } = ports;
     const transport: Transport = { open: (address, handlers) => ports.transport.open(address, handlers, target.tls) };
     const linked: ClientPorts = { clock, timers, random, transport };
-    this.#sessions = new Sessions(linked, {
+    this.#peers = new Peers(linked, {
       hello: (address) => {
         // The topology may name nodes on other machines. Without TLS, others could read the token on its way there.
         const isSafe = target.tls !== undefined || isPrivate(address);
@@ -170,12 +177,13 @@ export class Cluster implements ClusterView {
       },
       understoodWith,
       checkHello: (theirs, address) => this.#checkHello(theirs, address),
-      heard: (address, header, clock) => this.#heard(address, header, clock),
+      heard: ({ address }, header, clock) => this.#heard(address, header, clock),
       lost: () => (this.#isStale = true),
       avoided: (address, reason) => this.#reportNode(address, reason),
     });
     this.#requests = {
-      ...{ ports, alarm: new Alarm(ports), queue: this.#queue, sessions: this.#sessions, clock: this.#clock },
+      ...{ ports, alarm: new Alarm(ports), queue: this.#queue, peers: this.#peers, clock: this.#clock },
+      Outcome,
       hedges: new HedgeBudget(hedgedShare, maxHedgeBurst),
       topology: this.#callDependencies.topology,
       seeds: target.nodes,
@@ -190,7 +198,6 @@ export class Cluster implements ClusterView {
     };
     this.watching = {
       ...this.#requests,
-      sessions: this.#sessions,
       seeker: this.#seeker,
       topology: () => this.topology,
       stamp: () => this.#clock.latest,
@@ -305,23 +312,23 @@ export class Cluster implements ClusterView {
   /** Fails the requests in flight. Idempotent. */
   close(): void {
     this.#closed.abort();
-    this.#sessions.close();
+    this.#peers.close();
     this.#queue.close();
     this.#lockQueue.close();
   }
 
   async #refreshFromAny(): Promise<TopologyState> {
-    const sessions = this.#sessions;
+    const peers = this.#peers;
     const known = this.topology.addresses;
-    const open = known.filter((address) => sessions.isOpen(address));
-    const addresses = sessions.bestFirst([...new Set([...open, ...this.#target.nodes, ...known])]);
+    const open = known.filter((address) => peers.at(address).isOpen);
+    const addresses = peers.bestFirst([...new Set([...open, ...this.#target.nodes, ...known])]);
     const failures: string[] = [];
     for (const address of addresses) {
       const fetched = await this.#fetch(address, { spread: true });
       if (fetched.failure === undefined) return fetched.state;
       failures.push(`${address} (${fetched.failure})`);
     }
-    if (sessions.isClosed) throw closedError();
+    if (peers.isClosed) throw closedError();
     const unreachable = new KvError('UNREACHABLE', `no node answered with the topology: ${failures.join(', ')}`);
     throw this.#replaced(() => addresses) ?? unreachable;
   }
@@ -362,7 +369,7 @@ export class Cluster implements ClusterView {
   /** Fetches the topology in the background, over any open session. */
   #refreshSoon(): void {
     const now = this.#ports.clock.monotonicMs();
-    const session = this.#sessions.anyOpen();
+    const session = this.#peers.anyOpen();
     if (session === undefined || now < this.#refreshedAt + refreshEveryMs) return;
     this.#refreshedAt = now;
     this.#isStale = false;
@@ -373,11 +380,11 @@ export class Cluster implements ClusterView {
     const { timers } = this.#ports;
     const stamp = (): Stamp => this.#clock.latest;
     const learn = (state: TopologyState): void => this.#learn(state);
-    return fetchTopology({ timers, sessions: this.#sessions, stamp, learn }, address, options);
+    return fetchTopology({ timers, peers: this.#peers, stamp, learn }, address, options);
   }
 
   #replaced(tried: () => readonly string[]): KvError | undefined {
-    const address = this.#sessions.foreignSeed(this.#target.nodes, tried);
+    const address = this.#peers.foreignSeed(this.#target.nodes, tried);
     if (address === undefined) return undefined;
     const found = `another cluster answers at ${address}, and no node of cluster ${this.topology.clusterId} does`;
     return new KvError(

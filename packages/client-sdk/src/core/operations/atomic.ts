@@ -1,6 +1,7 @@
 /** Builds the requests for atomic changes and reads of several keys, and interprets their replies. */
 import { formatVersion } from '@kv/quorum';
 import {
+  type AtomicChange,
   type AtomicChangeReply,
   type AtomicPart,
   type AtomicWrite,
@@ -8,8 +9,8 @@ import {
   maxAtomicKeys,
   type Message,
 } from '@kv/wire';
-import { hasBounds } from '@kv/wire/internal';
-import type { Judge, Request, Verdict } from '../routing/request.ts';
+import { hasBounds, webFeatures } from '@kv/wire/internal';
+import type { Judge, Request, RetryRules, Verdict } from '../routing/request.ts';
 import type { Route } from '../routing/topology-view.ts';
 import type { WriteTime } from '../routing/write-clock.ts';
 import { KvError } from '../values/errors.ts';
@@ -53,6 +54,14 @@ export function lowestKey(keys: readonly Uint8Array[]): Uint8Array {
   });
 }
 
+const atomicRules: RetryRules = {
+  isStrong: true,
+  // Two attempts compete for all keys of the change.
+  isCostly: true,
+  adapt: (message, { isRetry, session }) =>
+    isRetry && !session.lacks(webFeatures.release7) ? { ...(message as AtomicChange), retry: true } : message,
+};
+
 /** The answer is a conflict as an error to throw, because the request driver retries on errors of its own. */
 export function atomicChangeRequest(
   clock: WriteTime,
@@ -71,6 +80,7 @@ export function atomicChangeRequest(
   };
   return {
     kind: 'write',
+    rules: atomicRules,
     to,
     bytes: checkedBytes(parts),
     message: (): Message => {

@@ -44,6 +44,7 @@ export interface KeyChange extends Written {
 export const changes: WriteKind<KeyChange, ChangeAnswer> = {
   message: changeMessage,
   judge: (message, nameOf) => (message.type === 'change-reply' ? verdictOf(message, nameOf) : noAnswer(message)),
+  rules: { isStrong: true },
 };
 
 /** @param operation identifies the change, and is the same in every attempt */

@@ -136,6 +136,7 @@ function mayConcernOneWrite(error: unknown): boolean {
 /** One request of the driver, with all its attempts. A reply may leave its last changes for the next request. */
 class SharedRequest implements Request<void>, Sharing {
   readonly kind = 'write';
+  readonly rules: Request<void>['rules'] = changes.rules;
   readonly to: Request<void>['to'];
   readonly bytes: number;
   readonly sharing: Sharing = this;

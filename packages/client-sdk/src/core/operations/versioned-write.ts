@@ -1,6 +1,7 @@
 /** Writes in eventual keyspaces: each has a version, by which replicas order it. */
 import type { Version } from '@kv/quorum';
 import type { Delete, Put, PutSibling } from '@kv/wire';
+import type { AttemptFacts } from '../routing/request.ts';
 import type { Route } from '../routing/topology-view.ts';
 import type { WriteResult } from '../values/receipt.ts';
 import { type EncodedValue, plain } from '../values/value.ts';
@@ -22,8 +23,16 @@ export const siblingWrites: WriteKind<VersionedWrite, WriteResult> = {
   message: putSibling,
   judge: judgeWrite,
   // A replica of the key makes the write itself. A retry at this replica is the same write; at another one it would be a second write.
-  isPinned: true,
+  rules: { isPinned: true, adapt: (message, attempt) => siblingAttempt(message as PutSibling, attempt) },
 };
+
+function siblingAttempt(message: PutSibling, { isRetry, recognisesRetry }: AttemptFacts): PutSibling {
+  if (isRetry) return { ...message, retry: true };
+  if (recognisesRetry) return message;
+  // A write that will not be retried needs no stamp, and without one the node may forward it to any replica.
+  const { version: _, ...unstamped } = message;
+  return unstamped;
+}
 
 function putOrDelete(write: VersionedWrite, version: Version, expiry: Expiry, { needed: w }: Route): Put | Delete {
   const { key, value, sloppy } = write;

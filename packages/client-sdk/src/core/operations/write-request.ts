@@ -4,7 +4,7 @@
  */
 import type { Version } from '@kv/quorum';
 import type { ChangeTo, Message, Put } from '@kv/wire';
-import type { Judge, Request } from '../routing/request.ts';
+import type { Judge, Request, RetryRules } from '../routing/request.ts';
 import type { Route } from '../routing/topology-view.ts';
 import type { WriteTime } from '../routing/write-clock.ts';
 import type { EncodedValue } from '../values/value.ts';
@@ -27,7 +27,7 @@ export type Expiry = Pick<Put, 'deadline'>;
 export interface WriteKind<Write extends Written, Result> {
   readonly message: (write: Write, version: Version, expiry: Expiry, route: Route) => Message;
   readonly judge: Judge<Result>;
-  readonly isPinned?: boolean;
+  readonly rules?: RetryRules;
 }
 
 export class WriteRequest<Write extends Written, Result> implements Request<Result> {
@@ -50,8 +50,8 @@ export class WriteRequest<Write extends Written, Result> implements Request<Resu
     return key.length + (isValue(value) ? value.bytes.length : 0);
   }
 
-  get isPinned(): boolean | undefined {
-    return this.#kind.isPinned;
+  get rules(): RetryRules | undefined {
+    return this.#kind.rules;
   }
 
   get judge(): Judge<Result> {

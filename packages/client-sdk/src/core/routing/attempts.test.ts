@@ -2,8 +2,28 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Attempts } from './attempts.ts';
 
-const attemptsAt = (candidates: readonly string[], random = 1): Attempts =>
-  new Attempts({ candidates: () => candidates }, { next: () => random, bytes: () => new Uint8Array(0) });
+/** Begins and ends attempts as the request driver does. */
+function attemptsAt(candidates: readonly string[], random = 1) {
+  const open = new Set<string>();
+  const attempts = new Attempts(
+    { candidates: () => candidates, isTryingAt: (node) => open.has(node) },
+    { next: () => random, bytes: () => new Uint8Array(0) },
+  );
+  return {
+    next() {
+      const to = attempts.best();
+      if (to === undefined) return undefined;
+      attempts.count(to);
+      open.add(to);
+      return to;
+    },
+    ended(at: string, isBusy = false) {
+      open.delete(at);
+      return attempts.backoffMs(isBusy);
+    },
+    exclude: (at: string) => attempts.exclude(at),
+  };
+}
 
 describe('Attempts', () => {
   it('fails over at once in the first round, and then doubles the pause with each round up to 500 ms', () => {

@@ -1,17 +1,15 @@
 /**
  * Decides which node a request tries next, and when: the best of the nodes with the fewest attempts. The first failover
  * is immediate, unless the node was busy. Later rounds back off with jitter, so that the clients of a cluster in
- * trouble do not retry in step. If a node is only silent, the request hedges: it tries the next node while the first
- * may still answer. No node has two attempts at the same time.
- *
- * This class is synchronous. The request driver sends, waits, and reports how each attempt ended.
+ * trouble do not retry in step. No node has two attempts at the same time.
  */
 import type { Random } from '../transport/ports.ts';
-import type { PendingRequest } from '../transport/session.ts';
 
 export interface Candidates {
   /** The addresses that are known now, the best first. */
   candidates(): readonly string[];
+  /** True if an attempt at this node has not ended. */
+  isTryingAt(candidate: string): boolean;
   /** True for an address that the client tries only while it is already trying all others. Default: always false. */
   isLastResort?(candidate: string): boolean;
 }
@@ -25,25 +23,6 @@ export function backoffMs(round: number, random: Random): number {
   return Math.min(maxBackoffMs, minBackoffMs * 2 ** (round - 1)) * (0.5 + random.next() / 2);
 }
 
-/** Higher: a silent node costs more of a call's time. Lower: short pauses, as for garbage collection, cause hedges. */
-const minHedgeDelayMs = 75;
-export const maxHedgeDelayMs = 1000;
-
-/**
- * How long a node may be silent before the request hedges. The delay ignores the call's timeout, because a signal may
- * abort at any time. It doubles with each silent node, because the request itself may be slow.
- * @param quickestMs the shortest round trip to the node, if one is known
- */
-export function hedgeDelayMs(quickestMs: number, silentNodes: number): number {
-  const distanceMs = Number.isFinite(quickestMs) ? 2 * quickestMs : 0;
-  return Math.min(maxHedgeDelayMs, (minHedgeDelayMs + distanceMs) * 2 ** silentNodes);
-}
-
-/** True if the attempt was sent. */
-export function hasLeft({ operationId }: PendingRequest): boolean {
-  return operationId > 0;
-}
-
 /** Added to the attempt count of a last resort. No request makes this many attempts. */
 const lastResort = 2 ** 32;
 
@@ -52,7 +31,6 @@ export class Attempts {
   readonly #random: Random;
   /** Undefined before the first attempt. */
   #tried: Tried[] | undefined;
-  #only: string | undefined;
   /** The number of attempts that found a busy node. */
   #busy = 0;
 
@@ -61,21 +39,8 @@ export class Attempts {
     this.#random = random;
   }
 
-  get isAnyInFlight(): boolean {
-    return this.#tried?.some(({ isInFlight }) => isInFlight) === true;
-  }
-
-  isInFlight(candidate: string): boolean {
-    return this.#triedAt(candidate)?.isInFlight === true;
-  }
-
   isUntried(candidate: string): boolean {
     return this.#triedAt(candidate) === undefined;
-  }
-
-  /** Restricts later attempts to this node. `undefined` lifts the restriction. */
-  pinTo(candidate: string | undefined): void {
-    this.#only = candidate;
   }
 
   /** Forgets how often each node was tried, so that the next attempt goes to the best one that is not excluded. */
@@ -87,29 +52,16 @@ export class Attempts {
   exclude(candidate: string): boolean {
     const tried = this.#triedAt(candidate);
     if (tried !== undefined) tried.times = Number.POSITIVE_INFINITY;
-    return this.#candidates.some((each) => this.#triedAt(each)?.times !== Number.POSITIVE_INFINITY);
+    return this.#known.candidates().some((each) => this.#triedAt(each)?.times !== Number.POSITIVE_INFINITY);
   }
 
-  /** Begins an attempt, and returns its node. By default that is the best one, or undefined while every node has an attempt in flight. */
-  next(to: string | undefined = this.best()): string | undefined {
-    if (to === undefined) return undefined;
+  /** Counts an attempt at this node. */
+  count(to: string): void {
     const tried = this.#triedAt(to);
-    if (tried !== undefined) {
-      tried.times += 1;
-      tried.isInFlight = true;
-      return to;
-    }
-    const first = { at: to, times: 1, isInFlight: true };
+    if (tried !== undefined) tried.times += 1;
     // Most requests make one attempt, and `push` would reserve memory for many.
-    if (this.#tried === undefined) this.#tried = [first];
-    else this.#tried.push(first);
-    return to;
-  }
-
-  /** Records that an attempt is no longer in flight. */
-  dropped(at: string): void {
-    const tried = this.#triedAt(at);
-    if (tried !== undefined) tried.isInFlight = false;
+    else if (this.#tried === undefined) this.#tried = [{ at: to, times: 1 }];
+    else this.#tried.push({ at: to, times: 1 });
   }
 
   /** The last attempt at this node does not count against it, for example because its link was dead. */
@@ -119,26 +71,21 @@ export class Attempts {
   }
 
   /**
-   * Records that an attempt ended without settling the request. Returns the backoff in milliseconds.
-   * @param isBusy the node is overloaded; the others soon would be too, if all clients failed over at once
+   * Returns the milliseconds to wait after an attempt has ended without a result. The first pass over the nodes has no backoff.
+   * @param isBusy the node is overloaded. The others soon would be too if all clients failed over at once, so this counts as a round
    */
-  ended(at: string, isBusy = false): number {
-    this.dropped(at);
-    if (isBusy) this.#busy += 1;
-    return this.#waitMs(isBusy);
+  backoffMs(isBusy: boolean): number {
+    const round = isBusy ? (this.#busy += 1) : (this.#triedAt(this.best())?.times ?? 0);
+    return round === 0 ? 0 : backoffMs(round, this.#random);
   }
 
-  get #candidates(): readonly string[] {
-    return this.#only === undefined ? this.#known.candidates() : [this.#only];
-  }
-
-  /** The node that {@link next} would return. */
+  /** The node for the next attempt. Undefined while every node has an attempt that has not ended. */
   best(): string | undefined {
     let best: string | undefined;
     let fewest = Number.POSITIVE_INFINITY;
-    for (const candidate of this.#candidates) {
-      const { times, isInFlight } = this.#triedAt(candidate) ?? untried;
-      if (isInFlight || times >= fewest) continue;
+    for (const candidate of this.#known.candidates()) {
+      const times = this.#triedAt(candidate)?.times ?? 0;
+      if (times >= fewest || this.#known.isTryingAt(candidate)) continue;
       const rank = this.#known.isLastResort?.(candidate) === true ? times + lastResort : times;
       if (rank >= fewest) continue;
       best = candidate;
@@ -150,18 +97,9 @@ export class Attempts {
   #triedAt(candidate: string | undefined): Tried | undefined {
     return this.#tried?.find(({ at }) => at === candidate);
   }
-
-  /** The first pass over the nodes has no backoff. Each attempt at a busy node counts as a round. */
-  #waitMs(isBusy: boolean): number {
-    const round = isBusy ? this.#busy : (this.#triedAt(this.best())?.times ?? 0);
-    return round === 0 ? 0 : backoffMs(round, this.#random);
-  }
 }
 
 interface Tried {
   readonly at: string;
   times: number;
-  isInFlight: boolean;
 }
-
-const untried = { times: 0, isInFlight: false };

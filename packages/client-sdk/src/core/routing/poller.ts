@@ -7,9 +7,9 @@
  */
 import type { Stamp } from '@kv/quorum';
 import { type Message, nameOfBytes } from '@kv/wire';
+import type { Peers } from '../transport/peers.ts';
 import type { ClientPorts } from '../transport/ports.ts';
 import type { Session } from '../transport/session.ts';
-import type { Sessions } from '../transport/sessions.ts';
 import { closedError, KvError, messageOf } from '../values/errors.ts';
 import { backoffMs } from './attempts.ts';
 import { abortError, CallContext } from './call-context.ts';
@@ -20,7 +20,7 @@ import type { Route, TopologyView } from './topology-view.ts';
 
 export interface PollerDependencies {
   readonly ports: Pick<ClientPorts, 'clock' | 'timers' | 'random'>;
-  readonly sessions: Pick<Sessions, 'with' | 'bestFirst' | 'foundSilent' | 'checkLink'>;
+  readonly peers: Pick<Peers, 'at' | 'bestFirst'>;
   readonly seeker: Pick<KeyspaceSeeker, 'idOf' | 'seek'>;
   readonly stamp: () => Stamp;
   readonly topology: () => TopologyView;
@@ -79,7 +79,7 @@ export class Poller {
 
   /** @throws KvError for a failure that no retry can mend */
   async ask<Reply extends PollReply>(poll: Poll<Reply>): Promise<[Reply, Route]> {
-    const { ports, sessions, replaced } = this.#dependencies;
+    const { ports, peers, replaced } = this.#dependencies;
     /** The last id that a node did not know. */
     let gone: number | undefined;
     let rejections = 0;
@@ -90,7 +90,7 @@ export class Poller {
       throwIfAborted(poll);
       if (failures > 0 && poll.mayRetry?.() === false) throw abortError({ signal: undefined });
       if (route === undefined) continue;
-      const session = sessions.with((this.#address ??= this.#choose(route) as string));
+      const session = peers.at((this.#address ??= this.#choose(route) as string)).connect();
       if (session === undefined) throw closedError();
       const verdict = await this.#send(session, route, poll);
       if (verdict.type === 'settled') return [this.#heard(verdict.result, route, poll.signal), route];
@@ -122,7 +122,7 @@ export class Poller {
   }
 
   #choose({ addresses }: Route, except?: string): string | undefined {
-    const candidates = this.#dependencies.sessions.bestFirst(addresses).filter((address) => address !== except);
+    const candidates = this.#dependencies.peers.bestFirst(addresses).filter((address) => address !== except);
     if (candidates.every((address) => this.#tried.has(address))) this.#tried.clear();
     return candidates.find((address) => !this.#tried.has(address));
   }
@@ -153,7 +153,7 @@ export class Poller {
 
   /** Looks for another node that can read the key. A node drops the watcher of such a probe, because nobody polls it again. */
   async #probe(key: Uint8Array, route: Route, signal: AbortSignal | undefined): Promise<void> {
-    const { ports, sessions } = this.#dependencies;
+    const { ports, peers } = this.#dependencies;
     const stall = this.#stall;
     const keys = { add: [key], remove: [] };
     const message = { type: 'watch', watcher: 0, sequence: 1, received: 0, ...keys, waitMs: rereadMs } as const;
@@ -164,7 +164,7 @@ export class Poller {
     });
     for (let probes = 0; probes < probedNodes && stall && stall === this.#stall && !signal?.aborted; probes += 1) {
       const address = this.#choose(route, this.#address);
-      const session = address === undefined ? undefined : sessions.with(address);
+      const session = address === undefined ? undefined : peers.at(address).connect();
       if (session === undefined) return;
       this.#tried.add(session.address);
       const verdict = await this.#send(session, route, { message, judge, signal });
@@ -175,7 +175,7 @@ export class Poller {
   }
 
   #send<Reply>(session: Session, { epoch, keyspaceId }: Route, poll: Poll<Reply>): Promise<Verdict<Reply>> {
-    const { ports, sessions, stamp } = this.#dependencies;
+    const { ports, peers, stamp } = this.#dependencies;
     const { message, signal } = poll;
     const deadlineMs = message.waitMs + answerWithinMs;
     return new Promise((resolve) => {
@@ -191,13 +191,13 @@ export class Poller {
       };
       const forgetSignal = onAbort(signal, () => giveUp({ type: 'refused', error: abortError({ signal }) }));
       const foundSilent = (): void => {
-        sessions.foundSilent(session.address);
+        peers.at(session.address).foundSilent();
         giveUp(tryAgain(new KvError('TIMEOUT', `${session.address} did not answer in time`)));
       };
       const timer = ports.timers.set(deadlineMs, foundSilent);
       let suspicion = ports.timers.set(message.waitMs + pingAfterMs, () => {
         const { heardAt, quickestMs } = session;
-        sessions.checkLink(session.address);
+        peers.at(session.address).checkLink();
         suspicion = ports.timers.set(Math.min(answerWithinMs, 2 * (pingAfterMs + quickestMs)), () => {
           if (session.heardAt === heardAt) foundSilent();
         });

@@ -4,7 +4,7 @@
  */
 import type { Version } from '@kv/quorum';
 import type { Message } from '@kv/wire';
-import type { LossCause } from '../transport/session.ts';
+import type { LossCause, Session } from '../transport/session.ts';
 import { KvError } from '../values/errors.ts';
 import type { NameOf } from '../values/receipt.ts';
 import type { Destination } from './topology-view.ts';
@@ -14,11 +14,7 @@ export interface Request<Result> {
   readonly to: Destination;
   /** The size of its key and value. */
   readonly bytes: number;
-  /**
-   * True if only the first node can recognise a retry of this write. Once it may have arrived there, no other node is
-   * tried. Default: every node recognises a retry.
-   */
-  readonly isPinned?: boolean | undefined;
+  readonly rules?: RetryRules | undefined;
   /** Present if the request carries the writes of several calls. */
   readonly sharing?: Sharing;
   readonly judge: Judge<Result>;
@@ -28,6 +24,26 @@ export interface Request<Result> {
    * stamps. If this throws, the request fails with the same error.
    */
   message(): Message;
+}
+
+/** How the retries of a kind of write differ from those of a last-write-wins write. */
+export interface RetryRules {
+  /** True if only the first node can recognise a retry. Once the write may have arrived there, no other node is tried. */
+  readonly isPinned?: boolean;
+  /** True if a strong key recognises a retry by its timestamp. The key remembers only its latest writes. */
+  readonly isStrong?: boolean;
+  /** True if two attempts at the same time do harm, so that the write is not repeated on suspicion. */
+  readonly isCostly?: boolean;
+  /** Returns the message for one attempt. */
+  readonly adapt?: (message: Message, attempt: AttemptFacts) => Message;
+}
+
+export interface AttemptFacts {
+  /** True if a node may have applied an earlier attempt. */
+  readonly isRetry: boolean;
+  /** False if the node may pass a retry on to another replica. */
+  readonly recognisesRetry: boolean;
+  readonly session: Pick<Session, 'lacks'>;
 }
 
 export interface Sharing {
@@ -67,7 +83,7 @@ export function lostLinkError(address: string, reason: string, cause: LossCause 
   return new KvError(code, `the link to ${address} was lost: ${reason}`);
 }
 
-export function writeError(error: KvError, { isInDoubt, last }: RequestHistory): KvError {
+export function writeError(error: KvError, { isInDoubt, last }: Pick<RequestHistory, 'isInDoubt' | 'last'>): KvError {
   const { code, message, receipt, cause } = error;
   if (!isInDoubt) return new KvError(code, message, { outcome: 'rejected', receipt, cause });
   if (code === 'ABORTED') return new KvError(code, message, { outcome: 'unknown', receipt, cause });

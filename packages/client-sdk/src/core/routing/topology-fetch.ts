@@ -1,14 +1,14 @@
 /** Asks one node for the topology. */
 import type { Stamp } from '@kv/quorum';
 import type { Message, TopologyState } from '@kv/wire';
+import type { Peers } from '../transport/peers.ts';
 import type { Timers } from '../transport/ports.ts';
 import { greetingMsAt } from '../transport/session.ts';
-import type { Sessions } from '../transport/sessions.ts';
 import { messageOf } from '../values/errors.ts';
 
 export interface TopologyFetchDependencies {
   readonly timers: Timers;
-  readonly sessions: Pick<Sessions, 'with' | 'checkLink'>;
+  readonly peers: Pick<Peers, 'at'>;
   readonly stamp: () => Stamp;
   /** Throws if the client cannot use the topology. */
   readonly learn: (state: TopologyState) => void;
@@ -61,9 +61,9 @@ function ask(
   address: string,
   options: FetchOptions,
 ): Promise<Message | Fetched> {
-  const { timers, sessions, stamp } = dependencies;
+  const { timers, peers, stamp } = dependencies;
   const { withinMs = 0, ofVoters = false, spread = false } = options;
-  const session = sessions.with(address, Math.max(withinMs, greetingMsAt(address)));
+  const session = peers.at(address).connect(Math.max(withinMs, greetingMsAt(address)));
   if (session === undefined) return Promise.resolve({ failure: 'the client was closed' });
   const header = { epoch: 0, keyspaceId: ofVoters ? noKeyspaceId : 0, deadlineMs: 0 };
   const answerMs = Math.max(withinMs, greetingMsAt(address) + afterGreetingMs);
@@ -73,7 +73,7 @@ function ask(
       deadline.cancel();
       resolve(result);
     };
-    const suspicion = timers.set(suspectAfterMs, () => sessions.checkLink(address));
+    const suspicion = timers.set(suspectAfterMs, () => peers.at(address).checkLink());
     const deadline = timers.set(answerMs, () => {
       session.forget(pending);
       end({ failure: `no answer in ${answerMs} ms` });

@@ -18,7 +18,6 @@ import {
 import { webFeatures } from '@kv/wire/internal';
 import { messageOf } from '../values/errors.ts';
 import { checkRelease7, traceWith, type understoodWith, withoutRelease4, withoutRelease5 } from './older-nodes.ts';
-import { graceMs, OwedAnswers } from './owed-answers.ts';
 import type { ClientPorts, Clock, Link, Timer } from './ports.ts';
 import { isWebSocketUrl } from './web-socket-url.ts';
 
@@ -94,6 +93,9 @@ const overheadBytes = 512;
 /** A write takes several iterations of a node's event loop. Where a ping waits longer than this, a write waits for seconds. */
 const maxPingWaitMs = 500;
 
+/** A node answers every request by its deadline, even an abandoned one. A paused node resumes where it stopped, so it gets this much more. */
+const graceMs = 10_000;
+
 /** How long a node may take to accept a link and to say hello, unless `connect` has more time. */
 export const defaultGreetingMs = 2000;
 /** A WebSocket may cross a mobile network. And after many failures, browsers delay a new one by up to five seconds. */
@@ -129,8 +131,8 @@ export class Session {
   #sentBytes = 0;
   /** The unsent requests, in order. Invariant of an open session: empty unless the window is full. */
   readonly #unsent = new Set<PendingRequest>();
-  /** The answers to requests that were sent and then abandoned. */
-  readonly #owed = new OwedAnswers();
+  /** No abandoned request is overdue before this moment. It is a lower bound: an answer does not raise it. */
+  #noneOverdueUntil = Number.POSITIVE_INFINITY;
   readonly #speeds = new Map<RequestKind, ReplicaSpeed>();
   #quickestMs = Number.POSITIVE_INFINITY;
   readonly #clock: Clock;
@@ -202,7 +204,7 @@ export class Session {
 
   /** How long even a ping has lately waited at the node, because the node lacks processor time. */
   get delayMs(): number {
-    return Math.max(0, this.#lagMs - this.#distanceMs);
+    return Math.max(0, this.#lagMs - this.distanceMs);
   }
 
   /** True if a ping has waited too long at the node since this moment, or does so now. */
@@ -211,10 +213,11 @@ export class Session {
   }
 
   #isPingOverdue(now: number): boolean {
-    return this.#pingId !== undefined && now - this.#pingedAt > maxPingWaitMs + this.#distanceMs;
+    return this.#pingId !== undefined && now - this.#pingedAt > maxPingWaitMs + this.distanceMs;
   }
 
-  get #distanceMs(): number {
+  /** As {@link quickestMs}, but 0 before the first round trip. */
+  get distanceMs(): number {
     return Number.isFinite(this.#quickestMs) ? this.#quickestMs : 0;
   }
 
@@ -223,10 +226,14 @@ export class Session {
    * for {@link graceMs}. The operating system may need a quarter of an hour to notice that a node is gone.
    */
   get isStuck(): boolean {
-    // Every request checks this, and nearly always nothing is owed. Then the clock need not be read.
-    if (!this.#owed.areAny) return false;
+    // Every request checks this, and thousands of answers may be owed. So it walks them only when one may be overdue.
+    if (this.#noneOverdueUntil === Number.POSITIVE_INFINITY) return false;
     const now = this.#clock.monotonicMs();
-    return (this.#isFull || now - this.#heardAt > graceMs) && this.#owed.isOverdue(now);
+    if (now <= this.#noneOverdueUntil || !(this.#isFull || now - this.#heardAt > graceMs)) return false;
+    this.#noneOverdueUntil = Number.POSITIVE_INFINITY;
+    for (const { waiter, deadline = now } of this.#sent.all())
+      if (waiter === undefined) this.#noneOverdueUntil = Math.min(this.#noneOverdueUntil, deadline + graceMs);
+    return now > this.#noneOverdueUntil;
   }
 
   /** Sends a request as soon as the node has said hello and the window has room. The session must not be closed. */
@@ -251,9 +258,10 @@ export class Session {
    */
   forget(pending: PendingRequest): void {
     this.#unsent.delete(pending);
-    if (this.#sent.get(pending.operationId) !== pending) return;
     pending.waiter = undefined;
-    this.#owed.add(pending.operationId, pending.deadline ?? this.#clock.monotonicMs());
+    if (this.#sent.get(pending.operationId) !== pending) return;
+    pending.deadline ??= this.#clock.monotonicMs();
+    this.#noneOverdueUntil = Math.min(this.#noneOverdueUntil, pending.deadline + graceMs);
   }
 
   /** Asks for something that a node answers at once. The answer only moves {@link heardAt}: it does not show that the node serves. */
@@ -361,7 +369,7 @@ export class Session {
     else speed?.answered(pending.sentAt, this.#heardAt);
     this.#quickestMs = Math.min(this.#quickestMs, ageMs);
     this.#lagMs = Math.min(this.#lagMs, ageMs);
-    if (pending.waiter === undefined) this.#owed.answered(pending.operationId);
+    if (this.#sent.size === 0) this.#noneOverdueUntil = Number.POSITIVE_INFINITY;
     if (this.#unsent.size > 0) this.#sendUnsent();
     if (isUnauthenticated && !this.#isOutdated) {
       this.#isOutdated = true;
@@ -391,7 +399,6 @@ export class Session {
     const lost = [...sent, ...this.#unsent];
     this.#sent.clear();
     this.#unsent.clear();
-    this.#owed.clear();
     this.#handlers.closed(reason, cause);
     for (const pending of lost) pending.waiter?.lost(reason, cause, pending);
   }
@@ -406,7 +413,7 @@ export interface PendingRequest {
   operationId: number;
   /** The bytes that it takes of the window. */
   bytes: number;
-  /** The deadline that the node got, in monotonic milliseconds. */
+  /** The deadline that the node got, or else the moment when the request was abandoned, in monotonic milliseconds. */
   deadline: number | undefined;
   sentAt: number;
   kind: RequestKind | undefined;

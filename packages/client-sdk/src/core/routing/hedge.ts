@@ -1,0 +1,168 @@
+/**
+ * Decides when a request goes to another node while its last attempt may still be answered. There are two reasons:
+ *
+ * - The attempt is _late_, by the rule of `ReplicaSpeed`. This covers gets and last-write-wins writes, which are cheap to repeat.
+ * - Its node is _unresponsive_. This covers every request. A node that answers other requests is busy, not unresponsive. It may also
+ *   be silent because all requests of this client wait there. So a budget limits early verdicts. Without it, the request pings its node
+ *   and the next one, and leaves early only if the next one answers far sooner.
+ *
+ * All moments are in monotonic milliseconds.
+ */
+import type { HedgeBudget } from '@kv/quorum';
+import { chooseReplica, nextHedgeCheck } from '@kv/quorum/internal';
+import { isOverloaded } from '../transport/peer.ts';
+import type { Peers } from '../transport/peers.ts';
+import type { RequestKind, Session } from '../transport/session.ts';
+import type { Attempts } from './attempts.ts';
+import type { Request } from './request.ts';
+import type { SendQueue } from './send-queue.ts';
+import type { TopologyView } from './topology-view.ts';
+
+/** Shared by all requests of a client. */
+export interface HedgeDependencies {
+  readonly queue: SendQueue;
+  readonly hedges: HedgeBudget;
+  readonly peers: Peers;
+  readonly topology: () => Pick<TopologyView, 'ownersNow'>;
+}
+
+/** A larger write is slower than the others at every node, and costly to repeat. */
+const maxHedgedBytes = 64 * 1024;
+/** Higher: a silent node costs more of a call's time. Lower: short pauses, as for garbage collection, cause hedges. */
+const minHedgeDelayMs = 75;
+export const maxHedgeDelayMs = 1000;
+/** A node that alone ignores a ping is unresponsive after this many hedge delays. */
+const delaysIfAlone = 3;
+/** The node also gets this multiple of the next node's delay: if all nodes are starved, the next one may answer first by chance. */
+const witnessFactor = 4;
+const maxStarvedMs = 2 * maxHedgeDelayMs;
+const never = Number.POSITIVE_INFINITY;
+
+export class Hedge {
+  readonly #dependencies: HedgeDependencies;
+  readonly #request: Request<unknown>;
+  readonly #attempts: Attempts;
+  /** The session of the last attempt. */
+  #session: Session | undefined;
+  #kind: RequestKind | undefined;
+  #askedAt = 0;
+  #lateCheckAt = never;
+  #silenceCheckAt = never;
+  /** How long the node may be silent before the first check. */
+  #delayMs = 0;
+  #pingedAt = never;
+  /** The other session that was pinged. */
+  #witness: Session | undefined;
+  #silentNodes = 0;
+
+  constructor(dependencies: HedgeDependencies, request: Request<unknown>, attempts: Attempts) {
+    this.#dependencies = dependencies;
+    this.#request = request;
+    this.#attempts = attempts;
+  }
+
+  /** When to call {@link isUnresponsive} and {@link spareIfLate} next. */
+  get checkAt(): number {
+    return Math.min(this.#lateCheckAt, this.#silenceCheckAt);
+  }
+
+  /**
+   * Watches a new attempt in place of the last one.
+   * @param kind undefined if the attempt must not hedge for being late
+   */
+  watch(session: Session, kind: RequestKind | undefined, now: number): void {
+    this.#session = session;
+    this.#kind = kind;
+    this.#askedAt = now;
+    this.#pingedAt = this.#lateCheckAt = never;
+    this.#witness = undefined;
+    // The delay ignores the call's timeout, because a signal may abort at any time. It doubles with each unresponsive node, because the
+    // request itself may be slow.
+    this.#delayMs = Math.min(maxHedgeDelayMs, (minHedgeDelayMs + 2 * session.distanceMs) * 2 ** this.#silentNodes);
+    this.#silenceCheckAt = now + this.#delayMs;
+    const { bytes, to } = this.#request;
+    if (kind === undefined || bytes > maxHedgedBytes || to.alternatives === undefined || to.alternatives.length < 2)
+      return;
+    // The first check is at the earliest time at which the attempt can be late, whichever replica is the spare by then.
+    const speed = session.speedAt(kind);
+    for (const address of to.alternatives) {
+      const lateMs = speed.lateMs(this.#dependencies.peers.at(address).speedAt(kind), now);
+      this.#lateCheckAt = Math.min(this.#lateCheckAt, now + lateMs);
+    }
+  }
+
+  stop(): void {
+    this.#lateCheckAt = this.#silenceCheckAt = never;
+  }
+
+  /** Returns the replica to hedge to now, if there is one. */
+  spareIfLate(now: number, hasFailed: boolean): string | undefined {
+    const { hedges, queue, peers, topology } = this.#dependencies;
+    const [session, kind, askedAt] = [this.#session, this.#kind, this.#askedAt];
+    if (this.#lateCheckAt > now || session === undefined || kind === undefined) return undefined;
+    this.#lateCheckAt = never;
+    // Under overload, a write with two attempts in flight would more often end as unknown.
+    if (hasFailed || (this.#request.kind === 'write' && isOverloaded(queue, now))) return undefined;
+    const { alternatives = [] } = topology().ownersNow(this.#request.to);
+    const spares = alternatives.filter((address) => this.#attempts.isUntried(address) && !peers.at(address).isUnfit);
+    const to = chooseReplica(spares, (address) => peers.at(address).speedAt(kind), now);
+    const spare = to === undefined ? undefined : peers.at(to).connect()?.speedAt(kind);
+    if (spare === undefined) return undefined;
+    const speed = session.speedAt(kind);
+    if (speed.isStalled(spare, askedAt, now) || (speed.isLate(spare, askedAt, now) && hedges.take())) return to;
+    this.#lateCheckAt = Math.max(nextHedgeCheck(askedAt, now), askedAt + speed.lateMs(spare, now));
+    return undefined;
+  }
+
+  /** True if the request must leave its node. All requests then avoid that node. */
+  isUnresponsive(now: number): boolean {
+    const { hedges, peers, queue } = this.#dependencies;
+    const session = this.#session;
+    if (this.#silenceCheckAt > now || session === undefined) return false;
+    const isEarly = this.#pingedAt === never && this.#delayMs < maxHedgeDelayMs;
+    const limitMs = isEarly ? this.#delayMs : this.#limitMs(session, now);
+    const leftMs = Math.max(this.#askedAt, session.heardAt) + limitMs - now;
+    if (leftMs > 0) {
+      // The answer of another node may lower the limit.
+      this.#silenceCheckAt = now + Math.max(1, this.#ignoresPing(session) ? Math.min(leftMs, this.#delayMs) : leftMs);
+      return false;
+    }
+    const peer = peers.at(session.address);
+    const isKnownSlow = isOverloaded(queue, now) || session.delayMs > this.#delayMs;
+    const isCostly = this.#request.rules?.isCostly === true;
+    if (isEarly && (this.#lateCheckAt !== never || isKnownSlow || isCostly || !hedges.take())) {
+      const next = this.#attempts.best();
+      this.#witness = next === undefined ? undefined : peers.at(next).connect();
+      this.#witness?.ping();
+      session.ping();
+      this.#pingedAt = now;
+      this.#silenceCheckAt = now + (delaysIfAlone - 1) * this.#delayMs;
+      peer.checkLink();
+      return false;
+    }
+    this.#silenceCheckAt = never;
+    this.#silentNodes += 1;
+    peer.foundSilent();
+    return true;
+  }
+
+  #ignoresPing({ heardAt }: Session): boolean {
+    return this.#pingedAt !== never && heardAt <= this.#pingedAt;
+  }
+
+  /** How long the node may be silent, once it has had its ping. */
+  #limitMs(session: Session, now: number): number {
+    const { peers, queue } = this.#dependencies;
+    const witness = this.#witness?.isOpen === true ? this.#witness : undefined;
+    const isAlone = this.#ignoresPing(session) && Math.max(peers.heardAt, witness?.heardAt ?? 0) >= this.#pingedAt;
+    const isWitnessSilent = witness !== undefined && witness.heardAt < this.#pingedAt;
+    // After slow answers, a request may become late only long after its node has frozen.
+    const isLate = this.#lateCheckAt <= nextHedgeCheck(this.#askedAt, now);
+    const usualMs = isAlone && !isWitnessSilent && !isLate ? delaysIfAlone * this.#delayMs : maxHedgeDelayMs;
+    const ownDelayMs = isOverloaded(queue, now) && !isAlone ? maxStarvedMs : session.delayMs;
+    // Only a costly request waits for a node that alone is starved. A cheap one would just miss its deadline there.
+    const isCostly = this.#request.rules?.isCostly === true;
+    const starvedMs = witnessFactor * Math.max((witness ?? session).delayMs, isCostly ? ownDelayMs : 0);
+    return Math.min(maxHedgeDelayMs, usualMs) + Math.min(maxStarvedMs, starvedMs);
+  }
+}
