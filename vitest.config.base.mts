@@ -50,3 +50,6 @@ export const base: ViteUserConfig = {
 
 /** Options of Node for tests that make much short-lived garbage and measure no memory. They save about 8 % of the processor time. */
 export const fewCollections = ['--min-semi-space-size=32', '--max-semi-space-size=32', '--single-threaded-gc'];
+
+/** Settings for a project whose files must not run in parallel. At the root, Vitest can run such projects only in a group of their own. */
+export const oneFileAtATime = { fileParallelism: false, sequence: { groupOrder: 1 } };

@@ -1,5 +1,5 @@
 import { mergeConfig } from 'vitest/config';
-import { base } from '../../vitest.config.base.mts';
+import { base, oneFileAtATime } from '../../vitest.config.base.mts';
 
 /** Node starts with these, and some packages have files for bundlers under `module`, which Node cannot load. */
 const conditions = base.ssr?.resolve?.conditions?.filter((condition) => condition !== 'module');
@@ -7,5 +7,5 @@ const conditions = base.ssr?.resolve?.conditions?.filter((condition) => conditio
 // One file after the other: each starts nodes on ports that it found free.
 export default mergeConfig(
   { ...base, ssr: { resolve: { conditions } } },
-  { test: { exclude: ['README.md'], fileParallelism: false } },
+  { test: { exclude: ['README.md'], ...oneFileAtATime } },
 );
