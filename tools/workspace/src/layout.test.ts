@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { relativeLinks } from './markdown-links.ts';
+import { quotedTitles, relativeLinks } from './markdown-links.ts';
 import { listFiles, root } from './repository.ts';
 
 const files = listFiles().filter((path) => existsSync(join(root, path)));
@@ -61,7 +61,26 @@ describe('the documentation', () => {
     });
     expect(broken).toEqual([]);
   });
+
+  it('quotes only titles that the linked tests have', () => {
+    const quotes = documents.flatMap((document) =>
+      quotedTitles(read(document)).map((quote) => ({ document, ...quote })),
+    );
+    const outdated = quotes.flatMap(({ document, quoted, path }) => {
+      const test = join(dirname(document), path);
+      if (existsSync(join(root, test)) && testTitles(read(test)).some((title) => title.includes(quoted))) return [];
+      return [`${document} quotes "${quoted}", but no title in ${test} contains that. Quote the present title.`];
+    });
+    expect(quotes).not.toEqual([]);
+    expect(outdated).toEqual([]);
+  });
 });
+
+/** The titles of tests and their groups. With `each`, the title is the argument of a second call. */
+function testTitles(source: string): string[] {
+  const calls = source.matchAll(/(?:\b(?:describe|it|test)(?:\.\w+)*|\))\(\s*(['"`])((?:\\.|(?!\1).)*)\1/g);
+  return [...calls].map(([, , title = '']) => title);
+}
 
 /** Anchors as GitHub makes them of headings. */
 function headingAnchors(markdown: string): string[] {

@@ -9,3 +9,9 @@ export function relativeLinks(markdown: string): { path: string; anchor: string 
       return { path: decodeURIComponent(path), anchor };
     });
 }
+
+/** The places where a Markdown text says `"part of a title" in [name](file.test.ts)`. */
+export function quotedTitles(markdown: string): { quoted: string; path: string }[] {
+  const quotes = markdown.matchAll(/["“]([^"“”]+)["”]\s+in\s+\[[^\]]+\]\(([^)\s]+\.test\.tsx?)\)/g);
+  return [...quotes].map(([, quoted = '', path = '']) => ({ quoted: quoted.replace(/\s+/g, ' '), path }));
+}
