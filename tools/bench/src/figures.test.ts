@@ -16,13 +16,14 @@ function speedsOf(workload: string) {
 
 it('gives the README the figures that the table has for more data than memory', () => {
   const [writes, reads] = [speedsOf('put-cold'), speedsOf('get-cold')];
-  expect(readme).toContain(`${writes.ours} durable writes and ${reads.ours} reads from one replica per second`);
-  expect(readme).toContain(`MongoDB does ${writes.mongodb} and ${reads.mongodb}.`);
+  expect(readme).toContain(`| durable writes | ${writes.ours} | ${writes.mongodb} |`);
+  expect(readme).toContain(`| reads from one replica | ${reads.ours} | ${reads.mongodb} |`);
 });
 
 it('gives the README the sizes of that measurement', () => {
   const [, compressed, budget] = /(\S+ MiB) after compression\. Our memory budget is (\S+ MiB)/.exec(page)!;
-  expect(readme).toContain(`${compressed} compressed, with a ${budget} memory budget`);
+  expect(readme).toContain(`(${compressed} compressed)`);
+  expect(readme).toContain(`${budget} memory budget`);
 });
 
 it('gives the README the latency of a healthy get', () => {
