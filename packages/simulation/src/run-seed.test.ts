@@ -46,11 +46,11 @@ const cleanRuns = new Map<string, Promise<SeedResult>>();
 /**
  * Runs a seed without a bug, once for all tests.
  *
- * @param asFor a bug whose settings the run gets: it then has no watchers, no bank and no splits unless that bug needs them
+ * @param asFor a bug whose settings the run gets: it then has no watchers, no bank, no splits and no SDK clients unless that bug needs them
  */
 function runClean(scenario: ScenarioName, seed: number, asFor?: PlantedBug): Promise<SeedResult> {
   const bug = asFor && harmless(asFor);
-  const name = `${scenario} ${seed} ${bug?.name} ${bug?.needsSplits} ${bug?.needsOneCopy}`;
+  const name = `${scenario} ${seed} ${bug?.name} ${bug?.needsSplits} ${bug?.needsOneCopy} ${bug?.createClient?.name}`;
   const result = cleanRuns.get(name) ?? runSeed({ scenario, seed, bug });
   cleanRuns.set(name, result);
   return result;
@@ -61,7 +61,8 @@ describe('runSeed', () => {
     for (const seed of [387, ...inSoak(6, 7, 16, 81)]) {
       const { violations, counts, virtualMs } = await runClean('mixed', seed);
       expect(violations, `seed ${seed}`).toEqual([]);
-      expect(counts.operations).toBe(300);
+      // The bursts of the SDK clients come on top of the 300 planned operations.
+      expect(counts.operations).toBeGreaterThan(300);
       expect(virtualMs).toBeGreaterThan(60_000);
     }
   });

@@ -1,5 +1,6 @@
 /** Runs all checks of an eventual keyspace on a finished history. */
 import type { History, StoredCopy, Violation } from '../history/history.ts';
+import { eventualCallOrder } from './call-order.ts';
 import { convergence } from './convergence.ts';
 import { honestOutcomes } from './honest-outcomes.ts';
 import { monotoneReads } from './monotone-reads.ts';
@@ -17,6 +18,7 @@ export function checkHistory(given: History, copies: readonly StoredCopy[]): Vio
     ...readAfterWrite(history),
     ...monotoneReads(history),
     ...ownWritesWin(history),
+    ...eventualCallOrder(history.writes),
     ...honestOutcomes(history),
     ...timeToLive(history),
     ...convergence(history, copies),

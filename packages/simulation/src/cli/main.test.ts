@@ -32,7 +32,8 @@ describe('npm run simulate', () => {
     const complaints = errors.replaceAll(/^.*1\/1 seeds, 0 violations.*\n/gm, '');
     expect({ code, complaints }).toEqual({ code: 0, complaints: '' });
     const report = JSON.parse(output) as Report;
-    expect(report).toMatchObject({ scenario: 'eventual', seeds: 1, violations: 0, hashMismatches: 0, operations: 300 });
+    expect(report).toMatchObject({ scenario: 'eventual', seeds: 1, violations: 0, hashMismatches: 0 });
+    expect(report.operations).toBeGreaterThan(300);
     expect(report.plantedBugs).toMatchObject({ planted: 0, found: 0, medianSeeds: null });
     expect(Object.keys(report.faults)).toHaveLength(26);
   });

@@ -31,6 +31,9 @@ export interface OperationIntent {
   readonly sloppy?: boolean;
   /** An atomic change or read of several keys, in place of `key`. */
   readonly atomic?: Pick<AtomicChange, 'parts'> | Pick<AtomicRead, 'keys'>;
+  /** For a call of the SDK: its own timeout, and the time after which its signal aborts. */
+  readonly timeoutMs?: number;
+  readonly abortAfterMs?: number;
 }
 
 /** A client's last read of a key in a keyspace with siblings. */
@@ -59,6 +62,10 @@ export interface OperationResult {
   readonly restamped?: Version | undefined;
   /** True once the client's clock has given up a version that no node knew any more. Its stamps may be lower. */
   readonly isUnordered?: boolean;
+  /** The deadline that the SDK sent with a value, in milliseconds since 1970. */
+  readonly deadline?: number;
+  /** Set if a node of another data centre answered at `local-quorum`: that data centre, and the majority of its replicas. */
+  readonly elsewhere?: { readonly centre: string; readonly quorum: number };
   readonly value?: Uint8Array;
   /** The sum after an increment. */
   readonly count?: number;

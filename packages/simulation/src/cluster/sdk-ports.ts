@@ -8,6 +8,9 @@ import type { World } from '../world/world.ts';
 import { encodeGreeting, encodeHello, frameIn } from './greeted-frame.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 
+/** The time after which a hello that met a blocked link is sent again, as TCP would. */
+const resendAfterMs = 200;
+
 /** The machine must be running. */
 export function sdkPorts(
   world: World,
@@ -32,9 +35,11 @@ export function sdkPorts(
       [...cluster.nodes.values()].find(({ config, ready }) => ready && config.address === address);
     // Virtual nodes answer no hello, because each of their frames carries one.
     const answerHello = (): void => {
+      if (endpoint.closed) return;
+      if (world.network.isBlocked(endpoint.address, address)) return void timers.set(resendAfterMs, answerHello);
       const node = servingNode()?.node;
       if (node === undefined) lose();
-      else if (!endpoint.closed) handlers.received(encodeHello(node.hello('node')));
+      else handlers.received(encodeHello(node.hello('node')));
     };
     timers.set(0, () => endpoint.closed || handlers.opened());
     return {

@@ -11,6 +11,10 @@ interface OperationRecord {
   readonly startedAt: number;
   /** The time at which the client got the result, or `Infinity` if it never did. */
   readonly endedAt: number;
+  /** For a call of the SDK: a number that grows in the order of the calls. */
+  readonly call?: number;
+  /** The data centre of the coordinator at `local-quorum`, if it is not that of the client. */
+  readonly centre?: string;
 }
 
 /** `unknown`: it may have happened, now or later. */
@@ -200,6 +204,11 @@ export interface Violation {
 /** True if `later` began after `earlier` had ended. */
 export function isAfter(later: OperationRecord, earlier: OperationRecord): boolean {
   return later.startedAt > earlier.endedAt;
+}
+
+/** True if one SDK client made both calls, and `earlier` first. */
+export function isCalledBefore(earlier: OperationRecord, later: OperationRecord): boolean {
+  return earlier.client === later.client && (earlier.call ?? Infinity) < (later.call ?? -Infinity);
 }
 
 /** True for a write whose client was told that W replicas hold it, or something newer, durably. */

@@ -1,6 +1,6 @@
 /**
- * An eventual keyspace with copies in two data centres. Each client uses only nodes in its own data centre, at
- * `local-quorum`. There it gets the guarantees of a separate keyspace.
+ * An eventual keyspace with copies in two data centres. Clients use the nodes in their own data centre, at
+ * `local-quorum`; the SDK also the others if those fail. Each data centre gives the guarantees of a separate keyspace.
  */
 import { majority } from '@kv/quorum';
 import { checkHistory } from '../checkers/check-history.ts';
@@ -8,7 +8,7 @@ import { monotoneReads } from '../checkers/monotone-reads.ts';
 import { withPurgedTombstones } from '../checkers/purged-tombstones.ts';
 import { readAfterWrite } from '../checkers/read-after-write.ts';
 import { wholeScans } from '../checkers/whole-scans.ts';
-import type { KeyspaceHistory, Violation } from '../history/history.ts';
+import type { KeyspaceHistory, ReadRecord, Violation, WriteRecord } from '../history/history.ts';
 import { centreOf, type DataCentre, dataCentres, homeOf } from '../options/data-centres.ts';
 import { eventual } from './eventual.ts';
 import type { KeyspaceKind } from './keyspace-kind.ts';
@@ -48,7 +48,7 @@ export const centres: KeyspaceKind = {
 function localPromises(given: KeyspaceHistory, centre: DataCentre): Violation[] {
   const { forgetsAfterMs, keyspace } = given;
   const history = forgetsAfterMs === undefined ? given : withPurgedTombstones(given, forgetsAfterMs);
-  const isLocal = ({ id }: { readonly id: string }): boolean => homeOf(id) === centre;
+  const isLocal = (record: ReadRecord | WriteRecord): boolean => (record.centre ?? homeOf(record.id)) === centre;
   const local = {
     replicas: keyspace.centres?.[centre] ?? 0,
     writes: history.writes.filter(isLocal),

@@ -1,5 +1,6 @@
 /** A linearizable keyspace with compare-and-set. It has few keys, so that operations contend. */
 import { absentSince } from '../checkers/absent-since.ts';
+import { strongCallOrder } from '../checkers/call-order.ts';
 import { counting } from '../checkers/counting.ts';
 import { linearizability } from '../checkers/linearizability/linearizability.ts';
 import { readsOfScans } from '../checkers/reads-of-scans.ts';
@@ -54,7 +55,8 @@ export const strong: KeyspaceKind = {
     const values = [...history.operations, ...scanned].filter((record) => !isCount(record));
     // Scans return only the fingerprint of a counter, so they are left out of its check.
     const unnoticed = history.forgetsAfterMs === undefined ? absentSince(history.operations) : [];
-    return [...linearizability(values), ...counting(history.operations.filter(isCount)), ...unnoticed];
+    const miscounted = counting(history.operations.filter(isCount));
+    return [...strongCallOrder(history.operations), ...linearizability(values), ...miscounted, ...unnoticed];
   },
 };
 

@@ -3,13 +3,13 @@
  * N, or at N − 1 if a damaged disk cannot answer.
  */
 import { describeAnswer } from '../cluster/client-operation.ts';
-import type { SimulatedClient } from '../cluster/simulated-client.ts';
+import type { RealClient } from '../cluster/real-client.ts';
 import { keysOf, type KeyspaceOptions } from '../options/keyspace-options.ts';
 import type { World } from '../world/world.ts';
 import type { Recorder } from './recorder.ts';
 import { kindOf } from './scenarios.ts';
 
-type FinalReader = Pick<SimulatedClient, 'begin' | 'name'>;
+type FinalReader = Pick<RealClient, 'begin' | 'name'>;
 
 export interface FinalReadsDependencies {
   readonly world: World;

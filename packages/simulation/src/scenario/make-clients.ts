@@ -1,5 +1,7 @@
 /** The clients that work in every run. */
+import type { createClientWith } from '@kv/client-sdk/core';
 import { majority } from '@kv/quorum';
+import { RealClient } from '../cluster/real-client.ts';
 import { ScanClient } from '../cluster/scan-client.ts';
 import { SimulatedClient } from '../cluster/simulated-client.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
@@ -15,17 +17,43 @@ export interface ClientsDependencies {
   readonly random: SeededRandom;
 }
 
+export type Client = SimulatedClient | RealClient;
+
+export interface Sdk {
+  readonly create: typeof createClientWith;
+  /** The addresses of the nodes that will join. The SDK gets them as seeds, because all founders may leave while it is idle. */
+  readonly joiners: readonly string[];
+}
+
+/** @param sdk makes half of the clients. Without it, all are imitations */
 export function makeClients(
   { world, cluster, random }: ClientsDependencies,
   options: ScenarioOptions,
-): SimulatedClient[] {
-  const { workload, clockSpreadMs } = options;
+  sdk?: Sdk,
+): Client[] {
+  const { workload, clockSpreadMs, keyspaces } = options;
   const { tryTimeoutMs, timeoutMs } = workload;
   const clocks = random.fork('client-clocks');
   const old = random.fork('old-clients');
-  return Array.from({ length: workload.clients }, (_, index) => {
-    const name = `client-${index + 1}`;
+  const names = Array.from({ length: workload.clients }, (_, index) => `client-${index + 1}`);
+  const real = random
+    .fork('real-clients')
+    .shuffled(names)
+    .slice(0, Math.ceil(names.length / 2));
+  return names.map((name) => {
     const machine = world.machine(name, { clockAheadMs: clocks.between(-clockSpreadMs, clockSpreadMs) });
+    if (sdk !== undefined && real.includes(name)) {
+      const draws = random.fork(name);
+      const seeds = [...draws.shuffled(cluster.addressesFor(name)), ...sdk.joiners];
+      return new RealClient(world, machine, {
+        cluster,
+        keyspaces,
+        seeds,
+        timeoutMs,
+        random: draws,
+        create: sdk.create,
+      });
+    }
     return new SimulatedClient(world, machine, {
       get nodes() {
         return cluster.addressesFor(name);

@@ -1,5 +1,5 @@
 /** A bug that is injected into every node or client, to prove that the checkers would find it. */
-import type { connectWith } from '@kv/client-sdk/core';
+import { type connectWith, createClientWith } from '@kv/client-sdk/core';
 import type { Replacements } from '../cluster/simulated-node.ts';
 import { type KeyspaceKindName, type ScenarioName, scenarios } from './scenarios.ts';
 
@@ -29,6 +29,8 @@ export interface PlantedBug extends Replacements {
     | 'latency';
   /** Makes the SDK clients of `overload` and `latency`. */
   readonly connect?: typeof connectWith;
+  /** Makes the SDK clients of the scenarios with `hasSdk`. */
+  readonly createClient?: typeof createClientWith;
   /** True if the bug shows only where partitions split. */
   readonly needsSplits?: boolean;
   /** True if the bug shows only where keys have one copy. */
@@ -40,9 +42,19 @@ export function scenarioOf(bug: PlantedBug): ScenarioName {
   return bug.within ?? 'eventual';
 }
 
-/** Replaces nothing in the nodes, but gives a run the same settings as `bug` does. */
-export function harmless({ within, needsSplits = false, needsOneCopy = false }: PlantedBug): PlantedBug {
-  return { name: 'none', wrong: 'does nothing wrong', ...(within && { within }), needsSplits, needsOneCopy };
+/** Replaces nothing, but gives a run the same settings as `bug` does. */
+export function harmless({ within, createClient, needsSplits = false, needsOneCopy = false }: PlantedBug): PlantedBug {
+  const settings = { ...(within && { within }), ...(createClient && { createClient: createClientWith }) };
+  return { name: 'none', wrong: 'does nothing wrong', ...settings, needsSplits, needsOneCopy };
+}
+
+/**
+ * Returns the function that makes the SDK clients of a run, if it has any. A run with a bug in the nodes has none, so that its
+ * known seed outlives a change of the SDK.
+ */
+export function sdkOf(scenario: ScenarioName, bug: PlantedBug | undefined): typeof createClientWith | undefined {
+  if (scenarios[scenario].hasSdk !== true) return undefined;
+  return bug === undefined ? createClientWith : bug.createClient;
 }
 
 /** A run with another planted bug has no bank, which would only make the search for that bug slower. */

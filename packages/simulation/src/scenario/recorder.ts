@@ -32,6 +32,8 @@ export interface BegunOperation {
   readonly startedAt: number;
   /** The version that the client stamped its write with. */
   readonly version: Version | undefined;
+  /** For a call of the SDK: a number that grows in the order of the calls. The SDK stamps a write only when it sends it. */
+  readonly call?: number;
   /**
    * For a write with a time to live: true if the client set the deadline. `clockHeardAt` is when it heard the clock
    * that it used.
@@ -153,12 +155,15 @@ export class Recorder {
       const { keyspace, writes, reads, operations, siblingOperations } = this.#recordsOf(intent);
       const time = keyspace.mode === 'strong' ? undefined : this.#timeSince(startedAt);
       const deadline = deadlineOf(operation, result, asked, time);
+      const { call } = operation;
+      const { elsewhere } = result;
+      const ofSdk = { ...(call !== undefined && { call }), ...(elsewhere && { centre: elsewhere.centre }) };
       if (intent.siblings !== undefined)
         siblingOperations.push({ ...siblingRecord(operation, result, endedAt), ...deadline, time });
-      else if (keyspace.mode === 'strong') operations.push(strongRecord(operation, result, endedAt));
+      else if (keyspace.mode === 'strong') operations.push({ ...strongRecord(operation, result, endedAt), ...ofSdk });
       else if (intent.kind === 'get')
-        reads.push({ ...readRecord(operation, result, endedAt), ...this.#bounds(operation), time });
-      else writes.push({ ...writeRecord(operation, result, endedAt, seen), ...deadline });
+        reads.push({ ...readRecord(operation, result, endedAt), ...this.#bounds(operation), ...ofSdk, time });
+      else writes.push({ ...writeRecord(operation, result, endedAt, seen), ...deadline, ...ofSdk });
       this.#see(operation, result, keyspace.mode === 'strong');
       if (!operation.final) this.#count(operation, result);
     };
@@ -237,7 +242,7 @@ function readRecord(operation: BegunOperation, result: OperationResult, endedAt:
     startedAt,
     endedAt,
     kind: 'get',
-    r: quorumOf(intent),
+    r: result.elsewhere?.quorum ?? quorumOf(intent),
     strict,
     outcome: outcome === 'found' || outcome === 'absent' ? outcome : 'failed',
     version,
@@ -249,7 +254,7 @@ function readRecord(operation: BegunOperation, result: OperationResult, endedAt:
 
 function writeRecord(
   operation: BegunOperation,
-  { outcome, version, winner, restamped, isUnordered = false, strict = true }: OperationResult,
+  { outcome, version, winner, restamped, elsewhere, isUnordered = false, strict = true }: OperationResult,
   endedAt: number,
   seen: Version | undefined,
 ): WriteRecord {
@@ -262,13 +267,13 @@ function writeRecord(
     endedAt,
     kind: intent.kind === 'delete' ? 'delete' : 'put',
     value: intent.value === undefined ? undefined : fingerprint(intent.value),
-    w: quorumOf(intent),
+    w: elsewhere?.quorum ?? quorumOf(intent),
     strict,
     version: restamped ?? operation.version ?? version,
     outcome: writeOutcome(outcome),
     ...(intent.ttlMs !== undefined && { ttlMs: intent.ttlMs }),
     ...(winner !== undefined && { winner }),
-    ordered: operation.version !== undefined && !isUnordered,
+    ordered: (operation.version ?? operation.call) !== undefined && !isUnordered,
     seen,
   };
 }
@@ -279,10 +284,11 @@ function writeRecord(
  */
 function deadlineOf(
   { intent: { ttlMs }, fixesDeadline }: BegunOperation,
-  { outcome }: OperationResult,
+  { outcome, deadline }: OperationResult,
   begun: ClockBounds | undefined,
   ended: ClockBounds | undefined,
 ): Pick<WriteRecord, 'deadline'> {
+  if (deadline !== undefined) return { deadline: { lowestMs: deadline, highestMs: deadline } };
   if (ttlMs === undefined || begun === undefined || ended === undefined) return {};
   const isTold = outcome === 'applied' || outcome === 'superseded';
   const latest = fixesDeadline === true ? begun.highestMs : isTold ? ended.highestMs : Number.POSITIVE_INFINITY;

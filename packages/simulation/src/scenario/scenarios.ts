@@ -17,6 +17,8 @@ export interface Scenario {
   readonly keyspaces: readonly KeyspaceKindName[];
   /** Without faults no operation may fail. */
   readonly faults: boolean;
+  /** True if half of the clients are the real SDK. A run with a planted bug has them only if the bug is in the SDK. */
+  readonly hasSdk?: boolean;
   /** The share of seeds with watchers, see `watches/`. */
   readonly watched?: number;
   /** True if one member sends watchers no signals while there are faults, see `watches/watch-witness.ts`. */
@@ -74,12 +76,13 @@ export const scenarioNames = [
 export type ScenarioName = (typeof scenarioNames)[number];
 
 export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
-  eventual: { keyspaces: ['eventual'], faults: true },
-  strong: { keyspaces: ['strong'], faults: true },
-  siblings: { keyspaces: ['siblings'], faults: true },
+  eventual: { keyspaces: ['eventual'], faults: true, hasSdk: true },
+  strong: { keyspaces: ['strong'], faults: true, hasSdk: true },
+  siblings: { keyspaces: ['siblings'], faults: true, hasSdk: true },
   mixed: {
     keyspaces: ['eventual', 'strong', 'siblings'],
     faults: true,
+    hasSdk: true,
     moving: 0.1,
     splitting: 0.2,
     watched: 0.5,
@@ -92,6 +95,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   membership: {
     keyspaces: ['eventual', 'strong', 'siblings'],
     faults: true,
+    hasSdk: true,
     moving: 1,
     splitting: 0.6,
     watched: 0.5,
@@ -99,7 +103,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     hasRareUses: true,
     hasFocus: true,
   },
-  centres: { keyspaces: ['centres'], faults: true },
+  centres: { keyspaces: ['centres'], faults: true, hasSdk: true },
   recovery: { keyspaces: ['eventual'], faults: true },
   maintenance: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
   latency: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },

@@ -5,9 +5,9 @@
 import { Bank, drawBankKeyspace } from '../bank/bank.ts';
 import { type Availability, availabilityOf, checkAvailability } from '../checkers/availability.ts';
 import { checkDisks } from '../checkers/check-disks.ts';
+import { RealClient } from '../cluster/real-client.ts';
 import type { ScanClient } from '../cluster/scan-client.ts';
-import type { SimulatedClient } from '../cluster/simulated-client.ts';
-import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
+import { addressOfNode, SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { readStoredCopies } from '../cluster/stored-copies.ts';
 import type { KeyspaceHistory, StoredCopy, Violation } from '../history/history.ts';
 import { configOf, keysOf, type KeyspaceOptions } from '../options/keyspace-options.ts';
@@ -27,12 +27,12 @@ import { drawFocus, type Focus, withFocus } from './focus.ts';
 import { sendLateRequest } from './late-requests.ts';
 import { limits } from './limits.ts';
 import { drawLockKeyspace, Lockers } from './lockers.ts';
-import { makeClients, makeScanners } from './make-clients.ts';
+import { type Client, makeClients, makeScanners } from './make-clients.ts';
 import { MembershipChanges, type Risks } from './membership-changes.ts';
 import { Nemesis } from './nemesis.ts';
 import { drawCopies } from './one-copy.ts';
 import { calmed, type ScenarioOptions, toleratesLoss, watched, withAbsentSince } from './options.ts';
-import { bankShareOf, type PlantedBug, splitShareOf } from './planted-bug.ts';
+import { bankShareOf, type PlantedBug, sdkOf, splitShareOf } from './planted-bug.ts';
 import { Probes } from './probes.ts';
 import { Recorder } from './recorder.ts';
 import { Renames } from './renames.ts';
@@ -78,7 +78,7 @@ export class Simulation {
   readonly #random: SeededRandom;
   readonly #cluster: SimulatedCluster;
   readonly #believed: BelievedClocks;
-  readonly #clients: readonly SimulatedClient[];
+  readonly #clients: readonly Client[];
   readonly #scanners: readonly ScanClient[];
   readonly #lockers: Lockers | undefined;
   readonly #renames: Renames | undefined;
@@ -149,7 +149,9 @@ export class Simulation {
     this.#watchers =
       witness &&
       new Watchers({ ...shared, random: random.fork('watchers'), witness, hasSilentMember }, options.keyspaces);
-    this.#clients = makeClients({ ...shared, random }, options);
+    const create = sdkOf(scenario, bug);
+    const joiners = this.#membership?.names.map((name) => addressOfNode(name)) ?? [];
+    this.#clients = makeClients({ ...shared, random }, options, create && { create, joiners });
     this.#scanners = makeScanners({ ...shared, random }, options);
     this.#probes = focus === 'kills' ? new Probes({ ...shared, random: random.fork('probes') }) : undefined;
     const staysAvailable = focus === 'kills' && !copiesMove;
@@ -194,7 +196,8 @@ export class Simulation {
 
   /** The violations that are certain before the run has ended. */
   get witnessed(): readonly Violation[] {
-    const observers = [this.#witnesses, this.#lockers, this.#renames, this.splits];
+    const real = this.#clients.filter((client) => client instanceof RealClient);
+    const observers = [this.#witnesses, this.#lockers, this.#renames, this.splits, ...real];
     return [...this.#violations, ...observers.flatMap((observer) => observer?.violations ?? [])];
   }
 

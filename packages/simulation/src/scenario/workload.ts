@@ -1,6 +1,6 @@
 /**
  * The clients' operations in a run. Each client runs its operations one at a time, at times drawn in advance, on keys
- * that it shares with the others.
+ * that it shares with the others. An SDK client follows some writes with a burst of further ones, see `sdk-calls.ts`.
  */
 import {
   describeAnswer,
@@ -9,26 +9,27 @@ import {
   type OperationIntent,
   type OperationResult,
 } from '../cluster/client-operation.ts';
-import type { SimulatedClient } from '../cluster/simulated-client.ts';
-import type { PlannedIntent } from '../keyspaces/keyspace-kind.ts';
+import { RealClient } from '../cluster/real-client.ts';
+import type { OperationTarget, PlannedIntent } from '../keyspaces/keyspace-kind.ts';
 import { keysOf, type KeyspaceOptions } from '../options/keyspace-options.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
+import type { Client } from './make-clients.ts';
 import type { WorkloadOptions } from './options.ts';
-import type { Recorder } from './recorder.ts';
+import type { BegunOperation, Recorder } from './recorder.ts';
 import { kindOf } from './scenarios.ts';
+import { planCalls } from './sdk-calls.ts';
 
 export interface WorkloadDependencies {
   readonly world: World;
   readonly recorder: Recorder;
-  readonly clients: readonly SimulatedClient[];
+  readonly clients: readonly Client[];
   readonly random: SeededRandom;
   /** True while a fault is active. */
   readonly faultActive: () => boolean;
 }
 
-interface PlannedOperation {
-  readonly id: string;
+interface PlannedOperation extends OperationTarget {
   /** Virtual milliseconds from the workload's beginning; it begins later when its client is busy. */
   readonly at: number;
   readonly intent: PlannedIntent;
@@ -39,6 +40,7 @@ export class Workload {
   readonly #keyspaces: readonly KeyspaceOptions[];
   readonly #options: WorkloadOptions;
   #left: number;
+  #sdkCalls = 0;
 
   constructor(dependencies: WorkloadDependencies, keyspaces: readonly KeyspaceOptions[], options: WorkloadOptions) {
     this.#dependencies = dependencies;
@@ -62,37 +64,60 @@ export class Workload {
     for (const client of clients) this.#next(client, plans.get(client.name) ?? [], this.#dependencies.world.now);
   }
 
-  /** Begins an operation now, and records it. The client must not be busy. */
-  perform(client: SimulatedClient, id: string, planned: PlannedIntent, done: (result: OperationResult) => void): void {
+  /** Begins an operation now, and records it. An imitation must not be busy. */
+  perform(client: Client, id: string, planned: PlannedIntent, done: (result: OperationResult) => void): void {
     const { world, recorder, faultActive } = this.#dependencies;
     const intent = this.#intentOf(client, planned);
-    const version = client.begin(intent, (result) => {
+    const terms = this.#begin(client, intent, (result) => {
       world.trace.record(world.now, 'answer', describeAnswer(id, result), result.value);
       end(result, world.now);
       done(result);
     });
-    const duringFaults = faultActive();
+    const begun = { id, client: client.name, intent, startedAt: world.now, final: false, duringFaults: faultActive() };
+    const end = recorder.begin({ ...begun, ...terms });
+  }
+
+  #begin(
+    client: Client,
+    intent: OperationIntent,
+    done: (result: OperationResult) => void,
+  ): Pick<BegunOperation, 'version' | 'call' | 'fixesDeadline' | 'clockHeardAt'> {
+    if (client instanceof RealClient) {
+      client.begin(intent, done);
+      return { version: undefined, call: (this.#sdkCalls += 1) };
+    }
+    const version = client.begin(intent, done);
     const { fixesDeadline, clockHeardAt } = client;
-    const begun = {
-      ...{ id, client: client.name, intent, startedAt: world.now, version, final: false, duringFaults },
-      ...{ fixesDeadline, ...(clockHeardAt !== undefined && { clockHeardAt }) },
-    };
-    const end = recorder.begin(begun);
+    return { version, fixesDeadline, ...(clockHeardAt !== undefined && { clockHeardAt }) };
   }
 
   /** Begins the first remaining operation at its time, and the next one after it has ended. */
-  #next(client: SimulatedClient, plan: readonly PlannedOperation[], startedAt: number): void {
+  #next(client: Client, plan: readonly PlannedOperation[], startedAt: number): void {
     const [operation, ...rest] = plan;
     if (operation === undefined) return;
     this.#dependencies.world.scheduler.at(startedAt + operation.at, () => {
-      this.perform(client, operation.id, operation.intent, () => {
+      const done = (): void => {
         this.#left -= 1;
         this.#next(client, rest, startedAt);
-      });
+      };
+      if (client instanceof RealClient) this.#performCalls(client, operation, done);
+      else this.perform(client, operation.id, operation.intent, done);
     });
   }
 
-  #intentOf({ name }: SimulatedClient, { condition, context, ...intent }: PlannedIntent): OperationIntent {
+  /** Calls `done` when the operation and its burst have ended. */
+  #performCalls(client: RealClient, { intent, ...target }: PlannedOperation, done: () => void): void {
+    const { world, random } = this.#dependencies;
+    const calls = planCalls(random.fork(`calls/${target.id}`), intent, target, this.#options);
+    let running = calls.length;
+    for (const call of calls) {
+      const perform = (): void => this.perform(client, call.id, call.intent, () => (running -= 1) === 0 && done());
+      if (call.afterMs === 0) perform();
+      else world.scheduler.after(call.afterMs, perform);
+    }
+  }
+
+  #intentOf({ name }: Client, { condition, context, ...intent }: PlannedIntent): OperationIntent {
     const { recorder } = this.#dependencies;
     if (context !== undefined) return siblingIntent(intent, context, recorder.known(name, intent));
     if (condition === undefined) return intent;
@@ -107,8 +132,7 @@ export class Workload {
 function siblingIntent(intent: OperationIntent, context: 'seen' | 'blind', known: KnownSiblings): OperationIntent {
   const siblings = context === 'seen' ? known : nothingKnown;
   if (intent.kind !== 'delete' || siblings.context !== undefined) return { ...intent, siblings };
-  const { keyspaceId, key, quorum, stamped } = intent;
-  return { kind: 'get', keyspaceId, key, quorum, stamped, siblings: nothingKnown };
+  return { ...intent, kind: 'get', siblings: nothingKnown };
 }
 
 function planOperations(
@@ -123,7 +147,7 @@ function planOperations(
     const plan = plans.get(client) ?? [];
     const id = `${client}-${plan.length + 1}`;
     const target = { keyspace, key, id, valueBytes: options.valueBytes };
-    plan.push({ id, at, intent: kindOf(keyspace).plan(random, target) });
+    plan.push({ ...target, at, intent: kindOf(keyspace).plan(random, target) });
   }
   return plans;
 }

@@ -5,7 +5,6 @@
 import type { Frame } from '@kv/wire';
 import { checkDisks } from '../checkers/check-disks.ts';
 import { isPartOf, nameOfRange } from '../history/range-names.ts';
-import type { SimulatedClient } from '../cluster/simulated-client.ts';
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { readStoredCopies } from '../cluster/stored-copies.ts';
 import { isAcknowledged, type KeyspaceHistory, type StoredCopy, type Violation } from '../history/history.ts';
@@ -14,7 +13,7 @@ import { purgesTombstones } from '../options/purge-options.ts';
 import type { FaultEpisode } from '../scenario/fault-plan.ts';
 import { FinalReads } from '../scenario/final-reads.ts';
 import { limits } from '../scenario/limits.ts';
-import { makeClients } from '../scenario/make-clients.ts';
+import { type Client, makeClients } from '../scenario/make-clients.ts';
 import type { ScenarioOptions } from '../scenario/options.ts';
 import { Recorder } from '../scenario/recorder.ts';
 import type { SeedSettings } from '../scenario/simulation.ts';
@@ -44,7 +43,7 @@ export class UnattendedRun {
   readonly plan: readonly FaultEpisode[] = [];
   readonly #random: SeededRandom;
   readonly #cluster: SimulatedCluster;
-  readonly #clients: readonly SimulatedClient[];
+  readonly #clients: readonly Client[];
   readonly #witnesses: Witnesses;
   readonly #truth: Truth;
   readonly #servers: Servers;

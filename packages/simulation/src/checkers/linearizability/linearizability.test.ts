@@ -29,6 +29,14 @@ describe('linearizability', () => {
   const first = put(0);
   const second = put(10);
 
+  it('lets the overlapping writes of one SDK client take effect only in call order', () => {
+    const [earlier, later] = [put(0, { endedAt: 9, call: 1 }), put(1, { endedAt: 8, call: 2 })];
+    expect(linearizability([later, earlier, get(20, later)])).toEqual([]);
+    expect(linearizability([later, earlier, get(20, earlier)])).toHaveLength(1);
+    expect(linearizability([later, { ...earlier, client: 'd' }, get(20, earlier)])).toEqual([]);
+    expect(linearizability([later, { ...earlier, outcome: 'unknown' }, get(20, earlier)])).toEqual([]);
+  });
+
   it.each<[string, StrongRecord[]]>([
     ['nothing', []],
     ['a read of what was written', [first, get(20, first)]],

@@ -1,12 +1,18 @@
 /**
  * Checks that a strong keyspace behaves as if operations ran one at a time, each at one moment between its start and
  * its end. An operation of unknown outcome takes effect at any time after its start, or never. A rejected one never
- * does. One whose condition failed reports the current state.
+ * does. One whose condition failed reports the current state. The applied writes of one SDK client take effect in call order.
  *
  * Each key is checked separately, because linearizability is a local property (Herlihy and Wing 1990).
  */
 import { formatVersion, type Version } from '@kv/quorum';
-import { describe, type StrongRecord, type Violation, type WriteCondition } from '../../history/history.ts';
+import {
+  describe,
+  isCalledBefore,
+  type StrongRecord,
+  type Violation,
+  type WriteCondition,
+} from '../../history/history.ts';
 import { byKey } from '../by-key.ts';
 import { defaultMaxConfigurations, findOrder } from './find-order.ts';
 import { type RegisterAction, type RegisterCondition, registerModel, type RegisterState } from './register-model.ts';
@@ -51,13 +57,28 @@ function describeStates(states: readonly RegisterState[]): string {
 function operationsOf(records: readonly StrongRecord[]): RegisterOperation[] {
   const versions = versionsOfValues(records);
   const unseen = new UnseenWrites(records);
-  return records.flatMap((record) => {
+  const operations = records.flatMap((record): RegisterOperation[] => {
     const action = actionOf(record, versions);
     if (action === undefined) return [];
     const { startedAt, outcome } = record;
     if (outcome !== 'unknown') return [{ record, action, startedAt, endedAt: record.endedAt }];
     return [{ record, action: unseen.shared(action), startedAt, endedAt: Infinity }];
   });
+  return inCallOrder(operations);
+}
+
+/** Lets each applied write follow the earlier ones of its client that overlap it. */
+function inCallOrder(operations: readonly RegisterOperation[]): RegisterOperation[] {
+  const isOrdered = ({ record }: RegisterOperation): boolean =>
+    record.outcome === 'applied' && record.call !== undefined;
+  const ordered: RegisterOperation[] = [];
+  for (const write of operations.filter(isOrdered).sort((a, b) => (a.record.call ?? 0) - (b.record.call ?? 0))) {
+    const follows = ordered.filter(
+      ({ record }) => isCalledBefore(record, write.record) && overlaps(record, write.record),
+    );
+    ordered.push({ ...write, follows });
+  }
+  return [...operations.filter((operation) => !isOrdered(operation)), ...ordered];
 }
 
 /** Writes of unknown outcome that no client observed share one action if they have the same condition. */

@@ -1,7 +1,7 @@
 /** One direction between two addresses, with its own random stream, frame order and blocks. */
 import type { FaultKind } from '../kernel/fault-log.ts';
 import type { SeededRandom } from '../kernel/seeded-random.ts';
-import type { NetworkNoise, NetworkOptions } from './network-options.ts';
+import type { LinkMode, NetworkNoise, NetworkOptions } from './network-options.ts';
 
 /** Keeps frames from passing a link. Several blocks may cover one link, and each is lifted separately. */
 export interface Block {
@@ -29,7 +29,12 @@ export class Link {
   readonly to: string;
   /** The link's name in the trace. */
   readonly name: string;
-  readonly blocks: Set<Block> = new Set();
+  readonly mode: LinkMode;
+  readonly blocks: Set<Block>;
+  /** For the link of a port: the link of its host, whose blocks and noise it shares. */
+  readonly ofHost: Link | undefined;
+  /** For the link of a host: those of its ports. */
+  readonly ofPorts: Link[] = [];
   /** Overrides the network's noise. */
   noise: NetworkNoise | undefined;
   /** Added to the latency of every frame. */
@@ -42,10 +47,14 @@ export class Link {
   #lastArrival = 0;
 
   /** @param random the network's stream, from which the link forks its own */
-  constructor(from: string, to: string, random: SeededRandom) {
+  constructor(from: string, to: string, random: SeededRandom, mode: LinkMode, ofHost?: Link) {
     this.from = from;
     this.to = to;
     this.name = `${from}>${to}`;
+    this.mode = mode;
+    this.blocks = new Set(ofHost?.blocks);
+    this.ofHost = ofHost;
+    ofHost?.ofPorts.push(this);
     this.#random = random.fork(this.name);
   }
 
@@ -54,7 +63,7 @@ export class Link {
   }
 
   /** Draws the same count of numbers whatever the noise is, so that switching one fault off leaves the others alone. */
-  drawFate({ latencyMs, jitterMs, mode }: NetworkOptions, noise: NetworkNoise): Fate {
+  drawFate({ latencyMs, jitterMs }: NetworkOptions, noise: NetworkNoise): Fate {
     const lost = this.#random.chance(noise.loss);
     const jitter = this.#random.exponential(jitterMs);
     const delayed = this.#random.chance(noise.delay);
@@ -62,7 +71,7 @@ export class Link {
     const overtaken = this.#random.chance(noise.reordering);
     const doubled = this.#random.chance(noise.duplication);
     const late = this.#random.exponential(lateMs);
-    const datagram = mode === 'datagram';
+    const datagram = this.mode === 'datagram';
     return {
       lost,
       delayed,

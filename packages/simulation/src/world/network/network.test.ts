@@ -226,6 +226,35 @@ describe('stream links', () => {
   });
 });
 
+describe('the port of a host', () => {
+  function portAndPeer() {
+    const { world, b } = pair({ mode: 'datagram', cutToleranceMs: Infinity });
+    world.network.addHost('a');
+    return { world, port: new Listener(world, 'a:1'), b };
+  }
+
+  it.each(['before', 'after'])('waits for a block of its host that began %s its first frame', async (when) => {
+    const { world, port, b } = portAndPeer();
+    const block = { kind: 'partition', holds: false } as const;
+    if (when === 'before') world.network.block(block, 'a', 'b');
+    port.send('b', 1);
+    if (when === 'after') world.network.block(block, 'a', 'b');
+    await world.run(1000);
+    expect(b.heard).toEqual([]);
+    world.network.lift(block);
+    await world.run(100);
+    expect(b.heard).toEqual(['a:1:1']);
+  });
+
+  it('loses its connection by the noise of its host, also among datagram links', async () => {
+    const { world, port, b } = portAndPeer();
+    world.network.setNoise('a', 'b', { ...quietNetwork, loss: 1 });
+    port.send('b', 1);
+    await world.run(100);
+    expect([port.lost, b.heard]).toEqual([['b'], []]);
+  });
+});
+
 describe('a paused machine', () => {
   it('hears in a burst what arrived meanwhile', async () => {
     const { world, a, b } = pair({ mode: 'datagram' });

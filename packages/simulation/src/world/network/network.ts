@@ -42,6 +42,7 @@ export class Network {
   readonly #links: Link[] = [];
   /** By the sender's address, then by the receiver's. */
   readonly #linksFrom = new Map<string, Map<string, Link>>();
+  readonly #hosts = new Set<string>();
   readonly #connections = new Connections();
   readonly #taps: FrameTap[] = [];
   readonly #memory = new SocketMemory();
@@ -60,6 +61,14 @@ export class Network {
     return endpoint;
   }
 
+  /**
+   * Makes every address `host:port` one end of a TCP connection of this host. Its links are streams in any mode, and the blocks
+   * and the noise of `host` apply to them.
+   */
+  addHost(host: string): void {
+    this.#hosts.add(host);
+  }
+
   /** Closes the endpoint. Its peers are notified if `reportsDeadPeers` is set. */
   detach(endpoint: Endpoint): void {
     endpoint.closed = true;
@@ -74,9 +83,9 @@ export class Network {
     const bytes = this.#memory.receive(...parts);
     for (const tap of this.#taps) tap(sender.address, to, bytes);
     const link = this.#link(sender.address, to);
-    const fate = link.drawFate(this.options, link.noise ?? this.noise);
-    const connection = this.#connectionFor(sender, to);
-    if (this.options.mode === 'stream' && connection === undefined) {
+    const fate = link.drawFate(this.options, link.noise ?? link.ofHost?.noise ?? this.noise);
+    const connection = link.mode === 'stream' ? this.#connectionFor(sender, to) : undefined;
+    if (link.mode === 'stream' && connection === undefined) {
       this.#reportDeadPeer(sender, link);
       return;
     }
@@ -86,6 +95,11 @@ export class Network {
   /** Bytes that were sent and wait for a block to be lifted. */
   queuedBytes(from: string, to: string): number {
     return this.#link(from, to).heldBytes;
+  }
+
+  /** True if a block stops the frames between two addresses in either direction. */
+  isBlocked(a: string, b: string): boolean {
+    return this.#link(a, b).blocked || this.#link(b, a).blocked;
   }
 
   onSend(tap: FrameTap): void {
@@ -105,11 +119,15 @@ export class Network {
   /** Blocks the direction `from` → `to`. */
   block(block: Block, from: string, to: string): void {
     const link = this.#link(from, to);
+    for (const each of [link, ...link.ofPorts]) this.#block(block, each);
+  }
+
+  #block(block: Block, link: Link): void {
     link.blocks.add(block);
     const { cutToleranceMs } = this.options;
-    if (this.options.mode !== 'stream' || block.holds || cutToleranceMs === Infinity) return;
+    if (link.mode !== 'stream' || block.holds || cutToleranceMs === Infinity) return;
     this.#dependencies.scheduler.after(cutToleranceMs, () => {
-      const connection = this.#connections.between(from, to);
+      const connection = this.#connections.between(link.from, link.to);
       if (link.blocks.has(block) && link.held.length > 0 && connection !== undefined) this.#break(connection);
     });
   }
@@ -186,7 +204,6 @@ export class Network {
   }
 
   #connectionFor(sender: Endpoint, to: string): Connection | undefined {
-    if (this.options.mode === 'datagram') return undefined;
     const present = this.#connections.between(sender.address, to);
     if (present?.ends.includes(sender) === true) return present;
     const receiver = this.#endpoints.get(to);
@@ -227,12 +244,19 @@ export class Network {
   }
 
   #link(from: string, to: string): Link {
-    const links = this.#linksFrom.get(from) ?? new Map<string, Link>();
-    const known = links.get(to);
+    const known = this.#linksFrom.get(from)?.get(to);
     if (known !== undefined) return known;
-    const link = new Link(from, to, this.#dependencies.random);
+    const [fromHost, toHost] = [this.#hostOf(from), this.#hostOf(to)];
+    const ofHost = fromHost === from && toHost === to ? undefined : this.#link(fromHost, toHost);
+    const link = new Link(from, to, this.#dependencies.random, ofHost ? 'stream' : this.options.mode, ofHost);
     this.#links.push(link);
-    this.#linksFrom.set(from, links.set(to, link));
+    this.#linksFrom.set(from, (this.#linksFrom.get(from) ?? new Map<string, Link>()).set(to, link));
     return link;
+  }
+
+  /** Returns the address itself unless it is a port of an added host. */
+  #hostOf(address: string): string {
+    const [host = ''] = address.split(':');
+    return this.#hosts.has(host) ? host : address;
   }
 }

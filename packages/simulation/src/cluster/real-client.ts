@@ -1,0 +1,195 @@
+/**
+ * A client that makes its operations with the real SDK, any number of them at once. It also checks that each call ends
+ * by its own timeout or signal, and fails only in a way that a fault explains.
+ */
+import { type CallOptions, type createClientWith, type Keyspace, type KvClient, KvError } from '@kv/client-sdk/core';
+import { formatVersion, majority, parseVersion, type Version } from '@kv/quorum';
+import { textOf } from '../history/fingerprint.ts';
+import type { Violation } from '../history/history.ts';
+import { homeOf } from '../options/data-centres.ts';
+import type { KeyspaceOptions } from '../options/keyspace-options.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
+import type { Machine } from '../world/machine.ts';
+import type { VirtualTimers } from '../world/timers.ts';
+import type { World } from '../world/world.ts';
+import type { OperationIntent, OperationResult } from './client-operation.ts';
+import { sdkPorts } from './sdk-ports.ts';
+import { SdkTap } from './sdk-tap.ts';
+import type { SimulatedCluster } from './simulated-cluster.ts';
+
+export interface RealClientConfig {
+  readonly cluster: Pick<SimulatedCluster, 'nodes' | 'topology'>;
+  readonly keyspaces: readonly KeyspaceOptions[];
+  /** The addresses that the client is given. It connects at its first call. */
+  readonly seeds: readonly string[];
+  /** The default timeout of its calls. */
+  readonly timeoutMs: number;
+  readonly random: SeededRandom;
+  readonly create: typeof createClientWith;
+}
+
+/** The errors that are not retryable, and that a correct program may still get. */
+const expectedCodes: ReadonlySet<string> = new Set(['ABORTED', 'CONFLICT', 'SUM_UNKNOWN', 'TOO_MANY_SIBLINGS']);
+
+/** One timer wakes all requests of a client, and pauses for a few milliseconds between its passes. */
+const graceMs = 10;
+
+export class RealClient {
+  readonly name: string;
+  readonly violations: Violation[] = [];
+  readonly #config: RealClientConfig;
+  readonly #machine: Machine;
+  readonly #timers: VirtualTimers;
+  readonly #tap: SdkTap;
+  readonly #kv: KvClient;
+
+  constructor(world: World, machine: Machine, config: RealClientConfig) {
+    const { cluster, seeds, timeoutMs, random, create } = config;
+    this.name = machine.name;
+    this.#config = config;
+    this.#machine = machine;
+    machine.start();
+    this.#timers = machine.timers();
+    world.network.addHost(machine.name);
+    this.#tap = new SdkTap(sdkPorts(world, cluster, machine, random));
+    this.#kv = create(this.#tap.ports, { nodes: seeds, timeoutMs });
+  }
+
+  /** Makes the call now, or when the machine's pause ends. Only one delete of a key may run at a time, see {@link SdkTap}. */
+  begin(intent: OperationIntent, done: (result: OperationResult) => void): void {
+    this.#machine.incarnation?.run(() => void this.#perform(intent).then(done));
+  }
+
+  async #perform(intent: OperationIntent): Promise<OperationResult> {
+    const { timeoutMs, abortAfterMs } = intent;
+    const abort = abortAfterMs === undefined ? undefined : new AbortController();
+    const timers = [
+      ...(abortAfterMs === undefined ? [] : [this.#timers.set(abortAfterMs, () => abort?.abort())]),
+      ...[timeoutMs, abortAfterMs].flatMap((ms) => (ms === undefined ? [] : this.#expectEnd(intent, ms))),
+    ];
+    const lastSent = this.#tap.follow(intent);
+    const result = await this.#call(intent, { timeoutMs, signal: abort?.signal }).catch((error: unknown) =>
+      this.#failure(intent, error),
+    );
+    for (const timer of timers) timer.cancel();
+    const sent = lastSent();
+    return {
+      ...result,
+      version: result.version ?? sent?.version,
+      ...(sent?.deadline !== undefined && { deadline: sent.deadline }),
+      ...(this.#tap.mayHaveGivenUpVersions && { isUnordered: true }),
+      ...this.#coordination(intent),
+    };
+  }
+
+  /** After a pause all overdue timers fire at once, so the grace has a timer of its own. */
+  #expectEnd(intent: OperationIntent, withinMs: number): { cancel(): void } {
+    let timer = this.#timers.set(withinMs, () => {
+      timer = this.#timers.set(graceMs, () => this.#violated(intent, `did not end within ${withinMs.toFixed(1)} ms`));
+    });
+    return { cancel: () => timer.cancel() };
+  }
+
+  #call(intent: OperationIntent, limits: CallOptions): Promise<OperationResult> {
+    const { kind, level, quorum, sloppy, siblings } = intent;
+    const { name, mode } = this.#keyspaceOf(intent);
+    const keyspace = this.#kv.keyspace(name, { raw: true });
+    const options = { ...limits, sloppy, ...(level ? { level } : { [kind === 'get' ? 'r' : 'w']: quorum }) };
+    if (intent.adds === true) return increment(keyspace, intent, limits);
+    if (kind !== 'get') return write(keyspace, intent, options, mode === 'strong');
+    return siblings ? readSiblings(keyspace, intent, options) : read(keyspace, intent, options, mode === 'strong');
+  }
+
+  #failure(intent: OperationIntent, error: unknown): OperationResult {
+    const known = error instanceof KvError ? error : undefined;
+    const isExpected = known !== undefined && (known.retryable || expectedCodes.has(known.code));
+    if (!isExpected) this.#violated(intent, `failed with ${known?.code ?? 'a defect'}: ${String(error)}`);
+    if (intent.kind === 'get') return { outcome: 'failed', version: undefined };
+    if (known?.outcome === undefined) this.#violated(intent, `failed without an outcome: ${String(error)}`);
+    const version = known?.version === undefined ? undefined : parseVersion(known.version);
+    if (known?.code !== 'CONFLICT') return { outcome: known?.outcome ?? 'unknown', version };
+    return { outcome: 'conflict', version: version?.ms === 0 ? undefined : version };
+  }
+
+  /** The SDK leaves its data centre when the nodes there fail. `local-quorum` then means the other one. */
+  #coordination(intent: OperationIntent): Pick<OperationResult, 'elsewhere'> {
+    const { members } = this.#config.cluster.topology;
+    const centre = members.find(({ address }) => address === this.#tap.lastAnswerFrom)?.dataCentre;
+    if (intent.level === undefined || centre === undefined || centre === homeOf(this.name)) return {};
+    return { elsewhere: { centre, quorum: majority(this.#keyspaceOf(intent).centres?.[centre] ?? 0) } };
+  }
+
+  #keyspaceOf({ keyspaceId }: OperationIntent): KeyspaceOptions {
+    const keyspace = this.#config.keyspaces.find(({ id }) => id === keyspaceId);
+    if (keyspace === undefined) throw new TypeError(`there is no keyspace ${keyspaceId}`);
+    return keyspace;
+  }
+
+  #violated({ kind, key }: OperationIntent, what: string): void {
+    this.violations.push({ check: 'sdk-calls', key, operations: [], message: `a ${kind} of ${this.name} ${what}` });
+  }
+}
+
+type Bytes = Keyspace<Uint8Array>;
+
+async function read(
+  keyspace: Bytes,
+  { key }: OperationIntent,
+  options: CallOptions,
+  isStrong: boolean,
+): Promise<OperationResult> {
+  const entry = await keyspace.getEntry(key, options);
+  const { mode, repairs } = entry.receipt;
+  const counted = { strict: mode === 'strict', lasting: repairs.held >= repairs.needed };
+  if (entry.found) return { outcome: 'found', version: parseVersion(entry.version), value: entry.value, ...counted };
+  const version = isStrong || entry.version === undefined ? undefined : parseVersion(entry.version);
+  return { outcome: 'absent', version, ...counted };
+}
+
+async function readSiblings(keyspace: Bytes, { key }: OperationIntent, options: CallOptions): Promise<OperationResult> {
+  const { siblings, context, receipt } = await keyspace.getSiblings(key, options);
+  return {
+    outcome: siblings.length === 0 ? 'absent' : 'found',
+    version: undefined,
+    values: siblings.map(({ value }) => value),
+    strict: receipt.mode === 'strict',
+    // A context is opaque, and returns only to the client that read it.
+    ...(context !== undefined && { context: new TextEncoder().encode(context) }),
+  };
+}
+
+async function write(
+  keyspace: Bytes,
+  { key, value, ttlMs, condition, siblings }: OperationIntent,
+  given: CallOptions,
+  isStrong: boolean,
+): Promise<OperationResult> {
+  const options = {
+    ...given,
+    ...(siblings?.context && { context: textOf(siblings.context) }),
+    ...(condition?.type === 'version' && { ifMatch: formatVersion(condition.version) }),
+    ...(condition?.type === 'absent' && { ifAbsent: true }),
+  };
+  const written = await (value === undefined
+    ? keyspace.delete(key, options)
+    : keyspace.set(key, value, { ...options, ttlMs }));
+  const version = parseVersion(written.version);
+  return {
+    outcome: written.outcome,
+    version: isStrong && value === undefined ? withoutAbsentMark(version) : version,
+    strict: written.receipt.mode === 'strict',
+    ...(written.winner !== undefined && { winner: parseVersion(written.winner) }),
+  };
+}
+
+async function increment(keyspace: Bytes, { key }: OperationIntent, options: CallOptions): Promise<OperationResult> {
+  return { outcome: 'applied', version: undefined, count: await keyspace.increment(key, 1, options) };
+}
+
+/**
+ * The SDK replaces the second half of the actor in the version of a strong delete. The checkers need a version that is not
+ * above the tombstone's.
+ */
+function withoutAbsentMark({ actor, ...stamp }: Version): Version {
+  return { ...stamp, actor: actor.slice(0, actor.length / 2).padEnd(actor.length, '0') };
+}

@@ -1,0 +1,31 @@
+import { describe, expect, it } from 'vitest';
+import { SeededRandom } from '../world/kernel/seeded-random.ts';
+import { drawKeyspaces, kindOf } from './scenarios.ts';
+import { planCalls } from './sdk-calls.ts';
+
+describe('the calls of the SDK', () => {
+  const plans = Array.from({ length: 100 }, (_, seed) => new SeededRandom(seed)).flatMap((random) =>
+    drawKeyspaces('mixed', random, { nodes: 3, links: 'stream' }).map((drawn) => {
+      const keyspace = { ...drawn, absentSinceShare: 0.5 };
+      const target = { keyspace, key: 'k', id: 'client-1-1', valueBytes: 10 };
+      return planCalls(random, kindOf(keyspace).plan(random, target), target, { timeoutMs: 1000 });
+    }),
+  );
+  const intents = plans.flat().map(({ intent }) => intent);
+
+  it('have timeouts, signals, and bursts in one turn and over time', () => {
+    expect(intents.some(({ timeoutMs }) => timeoutMs !== undefined)).toBe(true);
+    expect(intents.some(({ abortAfterMs }) => abortAfterMs !== undefined)).toBe(true);
+    const longBursts = plans.filter((calls) => calls.length > 9);
+    expect(new Set(longBursts.map((calls) => calls.at(-1)?.afterMs === 0))).toEqual(new Set([true, false]));
+  });
+
+  it('ask for nothing that only the imitation can do', () => {
+    expect(intents.filter(({ stamped, condition }) => !stamped || condition === 'absent-since')).toEqual([]);
+  });
+
+  it('have at most one delete in a burst', () => {
+    const deletes = plans.map((calls) => calls.filter(({ intent }) => intent.kind === 'delete').length);
+    expect(Math.max(...deletes)).toBe(1);
+  });
+});

@@ -1,0 +1,51 @@
+/** Turns a planned operation into calls of the SDK: with timeouts, signals, and bursts of writes that are not awaited. */
+import type { OperationTarget, PlannedIntent } from '../keyspaces/keyspace-kind.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
+import type { WorkloadOptions } from './options.ts';
+import { kindOf } from './scenarios.ts';
+
+export interface PlannedCall {
+  readonly id: string;
+  /** Virtual milliseconds after the first call. The calls with 0 are made in one turn of the event loop. */
+  readonly afterMs: number;
+  readonly intent: PlannedIntent;
+}
+
+/** The share of writes that further writes to their key follow. */
+const burstShare = 0.25;
+/** The numbers of further writes. The longest backlog makes the SDK skip writes. */
+const burstLengths = [1, 1, 2, 2, 3, 5, 12];
+const timeoutShare = 0.15;
+const signalShare = 0.1;
+
+/** A burst has at most one delete, because the frames of two could not be told apart. */
+export function planCalls(
+  random: SeededRandom,
+  first: PlannedIntent,
+  target: OperationTarget,
+  { timeoutMs }: Pick<WorkloadOptions, 'timeoutMs'>,
+): PlannedCall[] {
+  const calls = [{ id: target.id, afterMs: 0, intent: asCall(random, first, timeoutMs) }];
+  const length = first.kind !== 'get' && random.chance(burstShare) ? random.pick(burstLengths) : 0;
+  const gapMs = random.chance(0.5) ? 0 : random.logBetween(0.5, 200);
+  for (let number = 1, afterMs = 0; number <= length; number += 1) {
+    const id = `${target.id}+${number}`;
+    const hasDelete = calls.some(({ intent }) => intent.kind === 'delete');
+    const keyspace = { ...target.keyspace, readShare: 0, ...(hasDelete && { deleteShare: 0 }) };
+    const intent = kindOf(keyspace).plan(random, { ...target, keyspace, id });
+    afterMs += gapMs * random.next();
+    calls.push({ id, afterMs, intent: asCall(random, intent, timeoutMs) });
+  }
+  return calls;
+}
+
+/** The SDK stamps every write, and has no condition `absent-since`. */
+function asCall(random: SeededRandom, intent: PlannedIntent, defaultMs: number): PlannedIntent {
+  return {
+    ...intent,
+    stamped: true,
+    ...(intent.condition === 'absent-since' && { condition: 'absent' }),
+    ...(random.chance(timeoutShare) && { timeoutMs: Math.ceil(random.logBetween(2, 2 * defaultMs)) }),
+    ...(random.chance(signalShare) && { abortAfterMs: random.logBetween(0.1, defaultMs) }),
+  };
+}
