@@ -283,6 +283,7 @@ export class Session {
     let blocks = false;
     let encoded: ReplyBuffer;
     try {
+      // The first command in a database may create it, so the store opens only after the command is authorized.
       const opening = job.isLocal ? undefined : store.open?.(demand.kind, this.#host.guard?.mayCreate?.(store));
       blocks = isBarrier || opening !== undefined;
       this.#isBehindBarrier = blocks;

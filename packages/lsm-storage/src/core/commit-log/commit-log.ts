@@ -9,6 +9,7 @@
  * The newest segment is preallocated. If each group is synced and groups are small, the log writes zeros ahead of them:
  * a sync of overwritten bytes has no new blocks or length to persist, and takes half the time. For large groups the
  * data dominates, so the log only extends the file. Either way zeros follow the last frame, and sealing truncates them.
+ * Node has no `fallocate`. It would help little, because the first write to a reserved block changes metadata too.
  */
 
 import { isIoError, isShortage, StorageError } from '../base/errors.ts';
