@@ -1,6 +1,7 @@
-/** `npm run e2e -- kill`, `faults`, `fuzz`, `slow`, `elastic`, `centres`, `autoscaling`, `unattended` or `kubernetes`: the long form of the end-to-end tests, with their figures; `sample`: data for one. */
+/** `npm run e2e -- kill`, `faults`, `fuzz`, `slow`, `elastic`, `centres`, `autoscaling`, `unattended`, `kubernetes` or `clients`: the long form of the end-to-end tests, with their figures; `sample`: data for one. */
 import { autoscalingCommand } from './autoscaling/command.ts';
 import { centresCommand } from './centres/command.ts';
+import { clientsCommand } from './client-comparison/command.ts';
 import { elasticCommand } from './elastic/command.ts';
 import { faultsCommand } from './faults/command.ts';
 import { fuzzCommand } from './fuzz/command.ts';
@@ -22,6 +23,7 @@ const commands: Readonly<Record<string, (args: readonly string[]) => Promise<num
   autoscaling: autoscalingCommand,
   unattended: unattendedCommand,
   kubernetes: kubernetesCommand,
+  clients: clientsCommand,
   sample: sampleCommand,
 };
 const usage = [
@@ -35,6 +37,7 @@ const usage = [
   '       npm run e2e -- autoscaling [--quick]',
   '       npm run e2e -- unattended [--port N]',
   '       npm run e2e -- kubernetes [--programs <folder for downloads>]',
+  '       npm run e2e -- clients [--only <part of a name>] [--seed 1] [--cache <file>]',
   '       npm run e2e -- sample --program <main.js of a release> [--backup <its kv.js>] --to <folder>',
   '       npm run e2e -- sample --application <version of a release> --to <folder>',
 ].join('\n');

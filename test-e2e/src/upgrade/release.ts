@@ -4,7 +4,7 @@ import { mkdir, rename, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
-import type { connect } from '@kv/client-sdk';
+import type { connect, connectWith } from '@kv/client-sdk';
 import type * as collections from '@kv/collections';
 import { workspace } from '../bundled-command.ts';
 
@@ -17,6 +17,8 @@ export interface Release {
   /** The main script of its node. */
   readonly program: string;
   readonly connect: typeof connect;
+  /** Takes the clock and the network from its caller. */
+  readonly connectWith: typeof connectWith;
   /** The script of its command `kv`, which has `backup` and `restore` since 0.2.0. */
   readonly command: string;
   /** Rejects for a release before 0.4.0. */
@@ -46,12 +48,13 @@ export async function unpackRelease(version: string, folder: string): Promise<Re
   // Packages of others are looked for in each folder above.
   await symlink(fileURLToPath(new URL('../../../node_modules', import.meta.url)), join(folder, 'node_modules'));
   const load = <T>(file: string): Promise<T> => import(pathToFileURL(join(programs, file)).href) as Promise<T>;
-  const client = await load<Pick<Release, 'connect'>>('client.js');
+  const client = await load<Pick<Release, 'connect' | 'connectWith'>>('client.js');
   const command = join(programs, 'kv.mjs');
   await writeFile(command, commandScript(version));
   return {
     program: join(programs, 'node.js'),
     connect: client.connect,
+    connectWith: client.connectWith,
     command,
     loadCollections: () => load('collections.js'),
   };
