@@ -483,6 +483,17 @@ describe('frames', () => {
     });
   });
 
+  it('limit the size of the values that a get returns, in both kinds of keyspace', async () => {
+    for (const text of ['one', 'two']) await ask({ type: 'put-sibling', key, content: content(text) });
+    await ask({ type: 'put', key, ...content('onetwo') }, { keyspaceId: 1 });
+    const within = async (maxBytes: number) => [
+      await ask({ type: 'get-siblings', key, deadlines: true, maxBytes }),
+      await ask({ type: 'get', key, want: 'value', maxBytes }, { keyspaceId: 1 }),
+    ];
+    expect(await within(6)).toMatchObject([{ type: 'siblings' }, { found: 'found' }]);
+    expect(await within(5)).toMatchObject([{ code: 'ANSWER_TOO_LARGE' }, { code: 'ANSWER_TOO_LARGE' }]);
+  });
+
   it('of one conflict rule are refused in a keyspace of the other', async () => {
     const refused = { type: 'error', code: 'NOT_SUPPORTED' };
     expect(await ask({ type: 'get', key, want: 'value' })).toMatchObject(refused);

@@ -290,6 +290,8 @@ describe('the frozen bytes', () => {
       `01 000102030405 0006 ${'0f'.repeat(16)} 01 0002 00 01 0000000000000001 01 01 00 00 00 00 00000000`,
     ],
     [{ type: 'get-siblings', key, r: 2 }, '0001 6b 01 02'],
+    [{ type: 'get-siblings', key, deadlines: true, maxBytes: 65_536 }, '0001 6b 00 01 00010000'],
+    [{ type: 'get', key, want: 'value', maxBytes: 65_536 }, '0001 6b 00 01 00 00010000'],
     [
       {
         type: 'siblings',
@@ -523,7 +525,12 @@ describe('decoding refuses', () => {
     ['MALFORMED', 'needed 4 more bytes, got 0', new Uint8Array(0)],
     ['MALFORMED', 'needed a frame of 35 bytes after its length, got 34', frame.subarray(0, -1)],
     ['MALFORMED', 'needed a frame of 35 bytes after its length, got 36', Uint8Array.of(...frame, 0)],
-    ['MALFORMED', 'get: needed the end, got 1 more bytes', Uint8Array.of(0, 0, 0, 36, ...frame.subarray(4), 0)],
+    [
+      'MALFORMED',
+      'get: needed the end, got 1 more bytes',
+      Uint8Array.of(0, 0, 0, 40, ...frame.subarray(4), 0, 0, 0, 9, 0),
+    ],
+    ['MALFORMED', 'get.maxBytes: needed 4 more bytes, got 1', Uint8Array.of(0, 0, 0, 36, ...frame.subarray(4), 0)],
     ['MALFORMED', 'needed a frame of at least 29 bytes, got one of 28', Uint8Array.of(0, 0, 0, 28)],
     [
       'FRAME_TOO_LARGE',

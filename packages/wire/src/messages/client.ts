@@ -3,7 +3,7 @@ import type { Receipt, Version } from '@kv/quorum';
 import { longBytes, text } from '../layout/byte-strings.ts';
 import { type MessageLayouts, oneOf, optional, struct, trailing } from '../layout/composites.ts';
 import { type Content, content, contentType, key, meta, readVersion, version, writeVersion } from '../layout/fields.ts';
-import { boolean, choice, constant, u48, u8 } from '../layout/scalars.ts';
+import { boolean, choice, constant, u32, u48, u8 } from '../layout/scalars.ts';
 import { type Draft, has, isGiven, straight } from '../layout/straight.ts';
 import { readReceipt, receipt, writeReceipt } from './receipt.ts';
 import { type Want, want } from './want.ts';
@@ -17,6 +17,8 @@ export interface Get {
   readonly want: Want;
   /** True if fallbacks may be counted; the keyspace's default if absent. */
   readonly sloppy?: boolean;
+  /** The node refuses a larger value as `ANSWER_TOO_LARGE`; 32 bits. Only to nodes with the feature `release8`. */
+  readonly maxBytes?: number;
 }
 
 export type GetReply =
@@ -94,7 +96,14 @@ export interface ReadFailed {
 export type ClientMessage = Get | GetReply | Put | Delete | WriteReply | ReadFailed;
 
 const get = straight<Get>(
-  struct<Get>({ type: constant('get'), key, r: optional(u8), want, sloppy: optional(boolean) }),
+  struct<Get>({
+    type: constant('get'),
+    key,
+    r: optional(u8),
+    want,
+    sloppy: optional(boolean),
+    maxBytes: trailing(u32),
+  }),
   {
     read(from) {
       const its = key.read(from);
@@ -102,6 +111,7 @@ const get = straight<Get>(
       const message: Draft<Get> = { type: 'get', key: its, want: want.read(from) };
       if (r !== undefined) message.r = r;
       if (has(from)) message.sloppy = boolean.read(from);
+      if (from.remaining > 0) message.maxBytes = from.u32();
       return message;
     },
     write(to, message) {
@@ -109,6 +119,7 @@ const get = straight<Get>(
       if (isGiven(to, message.r)) to.u8(message.r);
       want.write(to, message.want);
       if (isGiven(to, message.sloppy)) boolean.write(to, message.sloppy);
+      if (message.maxBytes !== undefined) to.u32(message.maxBytes);
     },
   },
 );

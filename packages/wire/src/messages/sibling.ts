@@ -7,7 +7,7 @@ import { shortBytes, text } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
 import { type Content, content, key, version } from '../layout/fields.ts';
 import { decode, encode } from '../layout/layout.ts';
-import { boolean, choice, u16, u48, u8 } from '../layout/scalars.ts';
+import { boolean, choice, u16, u32, u48, u8 } from '../layout/scalars.ts';
 import { receipt } from './receipt.ts';
 import { maxContextBytes } from './sibling-context.ts';
 
@@ -53,6 +53,8 @@ export interface GetSiblings {
   readonly r?: number;
   /** True if the reply should include deadlines. Only to nodes with the feature `mortalSiblings`. */
   readonly deadlines?: boolean;
+  /** As in a `get`, for all siblings together. It needs `deadlines`. */
+  readonly maxBytes?: number;
 }
 
 export interface FoundSibling extends SiblingContent {
@@ -134,7 +136,7 @@ const retry = trailing(boolean);
 export const siblingMessages: MessageLayouts<SiblingMessage> = {
   'sibling-write': [60, { partition: u16, key, version, context, content: given, w: u8, deadline: trailing(u48) }],
   'sibling-write-reply': [61, { outcome, version, siblings: optional(u16), reason, receipt }],
-  'get-siblings': [62, { key, r: optional(u8), deadlines: trailing(boolean) }],
+  'get-siblings': [62, { key, r: optional(u8), deadlines: trailing(boolean), maxBytes: trailing(u32) }],
   siblings: [63, { version: optional(version), siblings: found, context, receipt, deadlines }],
   'put-sibling': [64, { key, version: optional(version), context, content: given, w: optional(u8), expiry, retry }],
 };

@@ -384,7 +384,7 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
     { tracestate: printable },
   ),
   'range-dirty': record({ type: fc.constant('range-dirty'), partition: u16, intendedOwner: uuid }),
-  get: record({ type: fc.constant('get'), key, want }, { r: u8, sloppy: fc.boolean() }),
+  get: record({ type: fc.constant('get'), key, want }, { r: u8, sloppy: fc.boolean(), maxBytes: u32 }),
   'get-reply': fc.oneof(
     record({ type: fc.constant('get-reply' as const), found: fc.constant('absent' as const), receipt }, { meta }),
     record({ type: fc.constant('get-reply' as const), found: fc.constant('found' as const), meta, receipt }, { value }),
@@ -541,7 +541,10 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
     },
     { siblings: u16, reason: text(64) },
   ),
-  'get-siblings': record({ type: fc.constant('get-siblings'), key }, { r: u8, deadlines: fc.boolean() }),
+  'get-siblings': record(
+    { type: fc.constant('get-siblings'), key },
+    { r: u8, deadlines: fc.boolean(), maxBytes: u32 },
+  ).map((get) => ('maxBytes' in get ? { deadlines: true, ...get } : get)),
   siblings: record(
     { type: fc.constant('siblings'), siblings: fc.array(foundSibling, few), receipt },
     { version, context: contextBytes, deadlines: fc.array(u48, few) },

@@ -44,7 +44,7 @@ export interface OrderTerms {
 
 export interface KeyQueuesDependencies {
   readonly ports: QueuePorts;
-  readonly sendQueue: Pick<SendQueue, 'reserve' | 'lastWriteMs'>;
+  readonly sendQueue: Pick<SendQueue, 'reserve' | 'writeMs'>;
   readonly run: RunRequest;
   /** False while the client is connected to a node that takes only one change in a request. */
   readonly canShare: () => boolean;
@@ -61,6 +61,10 @@ interface KeyQueue {
   succeededKinds?: Set<string>;
   /** Set while writes to the key fail because it is unavailable, in monotonic milliseconds. */
   failingSince?: number | undefined;
+  /** True from a write that the owners left undecided until they answer one. */
+  needsProbe?: boolean;
+  /** Aborted when no call waits for the key any more. */
+  awaited?: AbortController;
 }
 
 /** An entry in the doubly linked list of a key. */
@@ -103,7 +107,9 @@ export class KeyQueues {
     else queue.first = next;
     if (next) next.previous = previous;
     else queue.last = previous;
-    if (!queue.first) this.#queues.delete(queue.name);
+    if (queue.first) return;
+    this.#queues.delete(queue.name);
+    queue.awaited?.abort();
   }
 }
 
@@ -185,6 +191,8 @@ export class Ticket {
       const isUnavailable = failure?.retryable && failure.code !== 'BUSY' && !this.#call?.hasOwnTimeout;
       for (const { queue } of places) {
         queue.failingSince = isUnavailable ? (queue.failingSince ?? clock.monotonicMs()) : undefined;
+        if (failure && wasUndecided(failure)) queue.needsProbe = true;
+        else if (result !== undefined || failure?.code === 'CONFLICT') queue.needsProbe = false;
       }
       if (result !== undefined || failure?.outcome === 'unknown')
         this.#endBlindWrite(result as WriteResult | undefined);
@@ -230,7 +238,7 @@ export class Ticket {
     const started = new Promise<unknown>((resolve, reject) => {
       const over = (error?: KvError): void => {
         this.#wait = undefined;
-        const hasTime = call.resume(ports.clock.monotonicMs(), bytes === undefined ? 0 : sendQueue.lastWriteMs);
+        const hasTime = call.resume(ports.clock.monotonicMs(), bytes === undefined ? 0 : sendQueue.writeMs);
         const failure = this.#superseded ? undefined : (error ?? (hasTime ? undefined : late()));
         // The send queue charges a shared request only for the writes that it sends.
         if (!failure && change && this.#shared)
@@ -265,8 +273,10 @@ export class Ticket {
   #share(first: Place): boolean {
     const backlogs = this.#backlogsToShare(first);
     const { queue, group } = first;
-    if (backlogs.flat().every((place) => place === first || (group !== undefined && place.group === group)))
-      return false;
+    const savesNothing = backlogs
+      .flat()
+      .every((place) => place === first || (group !== undefined && place.group === group));
+    if (backlogs.length === 0 || (savesNothing && !queue.needsProbe)) return false;
     queue.running += 1;
     const changes = backlogs.map((backlog) => {
       const change = new SharedChange();
@@ -279,7 +289,9 @@ export class Ticket {
       return change;
     });
     const { run, ports } = this.#queues.dependencies;
-    void sendTogether(changes, run, ports).then(() => {
+    const awaited = queue.needsProbe ? (queue.awaited ??= new AbortController()).signal : undefined;
+    void sendTogether(changes, { run, ports, awaited }).then((isAnswered) => {
+      if (isAnswered) queue.needsProbe = false;
       queue.running -= 1;
       this.#advance([first]);
     });
@@ -291,7 +303,7 @@ export class Ticket {
     const backlogs: Place[][] = [];
     const keyspaceId = first.ticket.#terms.change?.to.keyspaceId;
     if (keyspaceId === undefined || !first.next) return backlogs;
-    const maxChanges = this.#queues.dependencies.canShare() ? maxOrderedChanges : 1;
+    const maxChanges = this.#queues.dependencies.canShare() && !first.queue.needsProbe ? maxOrderedChanges : 1;
     let bytes = 0;
     let place: Place | undefined = first;
     while (place?.ticket.isWaiting && place.ticket.#terms.change?.to.keyspaceId === keyspaceId) {
@@ -347,6 +359,11 @@ export class Ticket {
     }
     if (result) for (const ticket of passed.reverse()) ticket.#wait?.enter();
   }
+}
+
+/** A timeout has a receipt if a node has waited for the owners in vain. */
+function wasUndecided({ code, receipt }: KvError): boolean {
+  return code === 'WRITE_UNKNOWN' || (code === 'TIMEOUT' && receipt !== undefined);
 }
 
 function lower(version: Version, other: Version | undefined): Version {

@@ -177,6 +177,84 @@ describe('the waiting writes of a strong key', () => {
   });
 });
 
+/** The nodes answer no write before this time is over. */
+function stallFor(ms: number): void {
+  const endsAt = cluster.time.now + ms;
+  cluster.everywhere((message, node) => {
+    node.worksForMs = Math.max(roundTripMs, endsAt - cluster.time.now);
+    requests.push(changesIn(message).map(labelOf));
+    return serve(message, node);
+  });
+}
+
+describe('in an outage', () => {
+  const silence: Behaviour = () => 'silence';
+  const undecided: Behaviour = () => ({
+    type: 'change-reply',
+    outcome: 'unavailable',
+    reason: 'deadline',
+    receipt: cluster.receipt(2, 1),
+  });
+
+  /** Charges the key 20 times a second, and returns the outcomes. */
+  async function keepCharging(count: number, options: object): Promise<string[]> {
+    const calls = times(count, async (n) => {
+      await new Promise<void>((resume) => cluster.time.set(50 * n, resume));
+      return charge(n + 1, options);
+    });
+    return outcomes(calls);
+  }
+  const countOf = (all: string[], outcome: string) => all.filter((each) => each.endsWith(outcome)).length;
+
+  it.each([
+    [{ timeoutMs: 1000 }, 60, 4],
+    [{}, 200, 3],
+  ])('only one write in each timeout ends as unknown, with the options %o', async (options, count, unknown) => {
+    cluster.everywhere(silence);
+    const ended = await keepCharging(count, options);
+    expect([countOf(ended, 'unknown'), countOf(ended, 'rejected')]).toEqual([unknown, count - unknown]);
+  });
+
+  it('few writes end as unknown if the nodes use up their time and reject them', async () => {
+    cluster.everywhere(undecided);
+    for (const node of cluster.nodes) node.worksForMs = 900;
+    cluster.route = () => 'dropped';
+    expect(countOf(await keepCharging(60, { timeoutMs: 1000 }), 'unknown')).toBeLessThanOrEqual(5);
+  });
+
+  it('the writes that have time left at its end succeed, and share requests again', async () => {
+    stallFor(1600);
+    const ended = await keepCharging(40, { timeoutMs: 1000 });
+    expect(new Set(ended.slice(15))).toEqual(new Set(['ok']));
+    expect(Math.max(...requests.map(({ length }) => length))).toBeGreaterThan(10);
+  });
+
+  it('a probe ends when no write waits for it', async () => {
+    cluster.everywhere(silence);
+    await keepCharging(3, { timeoutMs: 1000 });
+    const sent = () => cluster.nodes.flatMap((node) => node.got('change')).length;
+    const before = sent();
+    cluster.everywhere(serve);
+    for (const node of cluster.nodes) cluster.stop(node);
+    for (const node of cluster.nodes) node.isUp = true;
+    await cluster.time.pass(2000);
+    expect(sent()).toBe(before);
+  });
+});
+
+it.each([0, 30])(
+  'waiting writes succeed after a stall of over half their time, beside %i other writes',
+  async (others) => {
+    await outcomes([strong.set('k', 0)]);
+    stallFor(4000);
+    const calls = [
+      ...times(others, (n) => strong.set(`other-${n}`, n)),
+      ...times(5, (n) => strong.set('k', n, { timeoutMs: 7000 })),
+    ];
+    expect(new Set(await outcomes(calls))).toEqual(new Set(['ok']));
+  },
+);
+
 describe('a shared request', () => {
   it('is repeated with the same stamps and no further write after a lost reply', async () => {
     let later: Promise<number> | undefined;

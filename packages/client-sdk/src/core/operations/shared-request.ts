@@ -3,6 +3,10 @@
  * to no caller: it runs while any of them waits, and each leaves at its own timeout or signal.
  *
  * The key remembers the request as a whole. So while a node may have applied it, only the same message is sent again.
+ *
+ * Each write that is sent in an outage may end as unknown. So after a write that the owners left undecided, the next request is a
+ * _probe_: it has one change, gets a whole timeout, and outlasts its caller. The other writes wait for its answer, and are rejected if
+ * their time ends first.
  */
 import type { Change, Message } from '@kv/wire';
 import { CallContext } from '../routing/call-context.ts';
@@ -16,6 +20,7 @@ import {
   type Verdict,
   writeError,
 } from '../routing/request.ts';
+import { onAbort } from '../routing/signals.ts';
 import { KvError } from '../values/errors.ts';
 import type { NameOf } from '../values/receipt.ts';
 import { type ChangeAnswer, changeRepliesIn, changes } from './change.ts';
@@ -107,20 +112,34 @@ export class SharedChange {
   }
 }
 
-/** Resolves when all callers have their outcomes. Never rejects. */
-export async function sendTogether(all: readonly SharedChange[], run: RunRequest, ports: QueuePorts): Promise<void> {
+interface Sending {
+  readonly run: RunRequest;
+  readonly ports: QueuePorts;
+  /** Set for a probe. It is aborted when no call waits for the key any more. */
+  readonly awaited: AbortSignal | undefined;
+}
+
+/** Resolves when all callers have their outcomes, with true if the key has answered the last request. Never rejects. */
+export async function sendTogether(all: readonly SharedChange[], sending: Sending): Promise<boolean> {
+  const { run, ports, awaited } = sending;
+  let isAnswered = false;
   for (let open = withCallers(all); open.length > 0; open = withCallers(open)) {
-    const request = new SharedRequest(open);
+    const request = new SharedRequest(open, awaited);
+    const forgetSignal = onAbort(awaited, () => request.endIfUnwanted());
     try {
       await run(request, request.callAt(ports.clock.monotonicMs()));
+      isAnswered = true;
     } catch (error) {
+      isAnswered = false;
       for (const change of withCallers(open)) {
         if (!mayConcernOneWrite(error)) change.reject(error);
-        else if (request.isDivisible) await sendTogether([change], run, ports);
+        else if (request.isDivisible) await sendTogether([change], sending);
         else change.refuseSent(error);
       }
     }
+    forgetSignal();
   }
+  return isAnswered;
 }
 
 function withCallers(changes: readonly SharedChange[]): SharedChange[] {
@@ -144,9 +163,11 @@ class SharedRequest implements Request<void>, Sharing {
   progress: RequestProgress = { history: unsent, waitedUntil: Infinity };
   /** In the order of the latest message. */
   #changes: readonly SharedChange[];
+  readonly #awaited: Sending['awaited'];
   readonly #unwanted = new AbortController();
 
-  constructor(changes: readonly SharedChange[]) {
+  constructor(changes: readonly SharedChange[], awaited: Sending['awaited']) {
+    this.#awaited = awaited;
     const requests = changes.map(({ last }) => last.request);
     this.#changes = changes;
     this.to = (requests.at(-1) as Request<ChangeAnswer>).to;
@@ -163,7 +184,7 @@ class SharedRequest implements Request<void>, Sharing {
   callAt(now: number): CallContext {
     const calls = this.#changes.flatMap(({ callers }) => [...callers].map(({ call }) => call));
     const leftMs = ({ deadline, hasOwnTimeout, timeoutMs }: CallContext): number =>
-      Math.ceil(Math.max(deadline - now, hasOwnTimeout ? 0 : timeoutMs));
+      Math.ceil(Math.max(deadline - now, hasOwnTimeout && this.#awaited === undefined ? 0 : timeoutMs));
     const longestMs = calls.reduce((longest, call) => Math.max(longest, leftMs(call)), 0);
     const timeoutMs = calls.every(({ hasOwnTimeout }) => hasOwnTimeout) ? longestMs : undefined;
     const traceparent = calls.find((call) => call.traceparent !== undefined)?.traceparent;
@@ -172,7 +193,12 @@ class SharedRequest implements Request<void>, Sharing {
 
   callerLeft(): void {
     this.isOutdated = true;
-    if (withCallers(this.#changes).length === 0) this.#unwanted.abort();
+    this.endIfUnwanted();
+  }
+
+  endIfUnwanted(): void {
+    const isProbing = this.#awaited?.aborted === false && this.progress.history.isInDoubt;
+    if (!isProbing && withCallers(this.#changes).length === 0) this.#unwanted.abort();
   }
 
   message(): Message {

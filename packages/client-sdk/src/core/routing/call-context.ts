@@ -8,7 +8,7 @@ import { onAbort } from './signals.ts';
 /** The longest wait while nodes only refuse. Higher: a call outlasts longer overloads. Lower: its caller learns of them sooner. */
 const maxQueuedMs = 60_000;
 
-/** A write starts only with this multiple of the time that the last one took. With less, it may end as unknown. */
+/** A write starts only with this multiple of the time that writes take. With less, it may end as unknown. */
 const writeTimeFactor = 2;
 
 export class CallContext {
@@ -49,12 +49,12 @@ export class CallContext {
 
   /**
    * Records the end of a wait for earlier writes. The send queue may then take its share of the time that is left.
-   * @param lastWriteMs the round trip of a recent write
+   * @param usualMs how long a write takes now
    * @returns false if too little time is left for a write
    */
-  resume(now: number, lastWriteMs: number): boolean {
+  resume(now: number, usualMs: number): boolean {
     const leftMs = this.#deadline - now;
-    const writeMs = Math.min(this.#neededMs, writeTimeFactor * lastWriteMs);
+    const writeMs = Math.min(this.#neededMs, writeTimeFactor * usualMs);
     this.#neededMs = Math.min(this.#neededMs, Math.max(writeMs, (1 - waitShare) * leftMs));
     return leftMs >= writeMs;
   }

@@ -10,6 +10,8 @@
  */
 import type { HedgeBudget } from '@kv/quorum';
 import { chooseReplica, nextHedgeCheck } from '@kv/quorum/internal';
+import type { Message } from '@kv/wire';
+import { webFeatures } from '@kv/wire/internal';
 import { isOverloaded } from '../transport/peer.ts';
 import type { Peers } from '../transport/peers.ts';
 import type { RequestKind, Session } from '../transport/session.ts';
@@ -26,7 +28,10 @@ export interface HedgeDependencies {
   readonly topology: () => Pick<TopologyView, 'ownersNow'>;
 }
 
-/** A larger write is slower than the others at every node, and costly to repeat. */
+/**
+ * The most bytes that an early hedge may send or fetch. A larger value is late at every node, and a second copy only takes the bandwidth
+ * of the first.
+ */
 const maxHedgedBytes = 64 * 1024;
 /** Higher: a silent node costs more of a call's time. Lower: short pauses, as for garbage collection, cause hedges. */
 const minHedgeDelayMs = 75;
@@ -37,6 +42,12 @@ const delaysIfAlone = 3;
 const witnessFactor = 4;
 const maxStarvedMs = 2 * maxHedgeDelayMs;
 const never = Number.POSITIVE_INFINITY;
+
+/** Returns the message for an early hedge. The client does not know the size of a value before it has it, so the node checks that. */
+export function asEarlyHedge(message: Message, session: Session): Message {
+  const isGet = message.type === 'get' || message.type === 'get-siblings';
+  return isGet && !session.lacks(webFeatures.release8) ? { ...message, maxBytes: maxHedgedBytes } : message;
+}
 
 export class Hedge {
   readonly #dependencies: HedgeDependencies;

@@ -17,7 +17,7 @@ import { closedError, KvError, messageOf, shedError } from '../values/errors.ts'
 import { Attempts, type Candidates } from './attempts.ts';
 import { abortError, type CallContext } from './call-context.ts';
 import { candidatesFor } from './candidates.ts';
-import { Hedge, type HedgeDependencies, maxHedgeDelayMs } from './hedge.ts';
+import { asEarlyHedge, Hedge, type HedgeDependencies, maxHedgeDelayMs } from './hedge.ts';
 import { goneOr } from './keyspace-gone.ts';
 import {
   lostLinkError,
@@ -80,6 +80,8 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   #sent: PendingRequest[] | undefined;
   /** The attempt that waits until its link is open and has room. There is at most one. */
   #unsent: PendingRequest | undefined;
+  /** True if the latest attempt is an early hedge. */
+  #isEarlyHedge = false;
   #beganAt = 0;
   /** The milliseconds that the call had left when the request began. */
   #timeMs = 0;
@@ -177,7 +179,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
       this.#tryNext();
     }
     const spare = this.#hedge.spareIfLate(now, this.#outcome.lastError !== undefined);
-    if (spare !== undefined) this.#send(spare);
+    if (spare !== undefined) this.#send(spare, true);
   }
 
   /** Checks the deadline twice, because time at busy nodes may postpone it. */
@@ -192,7 +194,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     if (to !== undefined) this.#send(to);
   }
 
-  #send(to: string): void {
+  #send(to: string, isEarlyHedge = false): void {
     const session = this.#dependencies.peers.at(to).connect();
     if (session === undefined) return this.#fail(closedError());
     // Choosing and dialling can close a stuck session, and so end this request.
@@ -202,6 +204,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     this.#pause?.cancel();
     this.#attempts.count(to);
     this.#outcome.began(to);
+    this.#isEarlyHedge = isEarlyHedge;
     // One early hedge is enough for one slow node. A request that is slow by itself must not go to all of them.
     this.#hedge.watch(session, this.#sent === undefined ? hedgedKindOf(this.#message) : undefined, now);
     const pending = session.ask(this);
@@ -240,6 +243,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     this.#outcome.sent(session.address);
     if (this.#sent === undefined) this.#sent = [pending];
     else this.#sent.push(pending);
+    if (this.#isEarlyHedge) return asEarlyHedge(this.#message, session);
     if (rules?.adapt === undefined) return this.#message;
     return rules.adapt(this.#message, { isRetry, recognisesRetry: this.#recognisesRetry(session.address), session });
   }
@@ -261,6 +265,8 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   }
 
   answered({ message }: Frame, pending: PendingRequest): void {
+    if (message.type === 'error' && message.code === 'ANSWER_TOO_LARGE' && pending.kind !== undefined)
+      return this.#hedgeWasTooLarge(pending);
     let verdict: Verdict<Result>;
     try {
       verdict = this.request.judge(message, this.request.to.nameOf);
@@ -268,13 +274,24 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
       return this.#foundUnreadable(cause, pending);
     }
     if (verdict.type !== 'settled') return this.#ended(pending, verdict);
-    const { clock, queue } = this.#dependencies;
+    const { clock, peers, queue } = this.#dependencies;
     const { observed, result } = verdict;
     if (observed !== undefined) clock.observed(observed);
     queue.settledAt = this.#now();
-    if (this.request.kind === 'write') queue.lastWriteMs = queue.settledAt - pending.sentAt;
+    if (this.request.kind === 'write') queue.wrote(pending.sentAt, queue.settledAt, peers.quickestMs);
     this.#finish(() => this.#resolve(result));
     if (this.#sent?.[0] !== pending) this.#checkSilentLinks();
+  }
+
+  /** The request goes on as if it had not hedged. */
+  #hedgeWasTooLarge({ session: { address } }: PendingRequest): void {
+    this.#outcome.withdrawn(address);
+    this.#attempts.forgive(address);
+    if (this.#unsent !== undefined) return;
+    const open = this.#sent?.findLast(({ session }) => this.isTryingAt(session.address));
+    if (open === undefined) return this.#tryNext();
+    this.#hedge.watch(open.session, undefined, open.sentAt);
+    this.#dependencies.alarm.heed(this);
   }
 
   /** Requests now avoid a node that a hedge has overtaken, so they would not find out that its link is dead. */
@@ -313,6 +330,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
         this.#dependencies.clock.refusedAsAhead();
       this.#buildMessage();
     }
+    this.request.sharing?.endIfUnwanted();
     this.#retry(pending, error);
   }
 

@@ -91,7 +91,7 @@ export class RequestOutcome {
     attempt.state = 'in-flight';
   }
 
-  /** No byte of the attempt has left the client, and none will. */
+  /** The attempt has certainly had no effect, and says nothing about the request: it was never sent, or was a hedge that its node declined. */
   withdrawn(node: string): void {
     this.#end(node, () => 'harmless');
   }

@@ -51,6 +51,8 @@ export interface Sharing {
   readonly isOutdated: boolean;
   /** The driver sets it, so that each call can watch its own timeout, and report its outcome if it ends early. */
   progress: RequestProgress;
+  /** The driver calls it before each retry. It may abort the request. */
+  endIfUnwanted(): void;
 }
 
 export interface RequestProgress {

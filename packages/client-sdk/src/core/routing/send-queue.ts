@@ -47,8 +47,10 @@ export class SendQueue {
   settledAt: number = Number.NEGATIVE_INFINITY;
   /** When a node last refused a request as busy. */
   busyAt: number = Number.NEGATIVE_INFINITY;
-  /** The round trip of the last write that got its result, in milliseconds. */
-  lastWriteMs = 0;
+  /** How long a write takes now, in milliseconds. */
+  writeMs = 0;
+  #lastWriteMs: number | undefined;
+  #lastWriteAt = Number.NEGATIVE_INFINITY;
   readonly #ports: QueuePorts;
   readonly #waiting = { read: new WaitQueue<QueueWait>(), write: new WaitQueue<QueueWait>() };
   /** The requests that a node has refused. They go before the others of their kind. */
@@ -98,6 +100,18 @@ export class SendQueue {
     this.#bytesInFlight -= queued.request.bytes;
     this.#wait(queued, this.#takenBack);
     return true;
+  }
+
+  /**
+   * Records the result of a write. {@link writeMs} is the quicker of the last two writes that did not overlap. A stall delays all writes
+   * in flight, but says nothing about the next ones.
+   * @param quickestMs the shortest round trip to any node, which takes the place of the write before the first
+   */
+  wrote(sentAt: number, now: number, quickestMs: number): void {
+    if (sentAt < this.#lastWriteAt) return;
+    this.writeMs = Math.min(this.#lastWriteMs ?? quickestMs, now - sentAt);
+    this.#lastWriteMs = now - sentAt;
+    this.#lastWriteAt = now;
   }
 
   /** Records the end of an admitted request. */

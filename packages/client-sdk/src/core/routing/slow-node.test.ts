@@ -1,6 +1,7 @@
+import { features } from '@kv/wire';
 import { describe, expect, it } from 'vitest';
 import { found, putVersions, refuse, writeReply } from '../../testing/fake-answers.ts';
-import { FakeCluster } from '../../testing/fake-cluster.ts';
+import { type Behaviour, FakeCluster } from '../../testing/fake-cluster.ts';
 
 /** Returns the share of the puts that the first node gets from 16 callers. */
 async function shareOfFirst(worksForMs: number, centres: readonly string[] = []) {
@@ -60,8 +61,9 @@ it('a node that refuses at once gets only its own keys', async () => {
 
 describe('beside a frozen node', () => {
   /** The client has used all nodes. `first` is the node that the key `a` goes to. */
-  async function warmUp(centres: readonly string[] = []) {
+  async function warmUp(centres: readonly string[] = [], release8: number = features.release8) {
     const cluster = new FakeCluster();
+    for (const node of cluster.nodes) node.features |= release8;
     for (const [index, node] of cluster.nodes.entries()) node.dataCentre = centres[index];
     const values = (await cluster.connect()).keyspace();
     for (let key = 0; key < 60; key++)
@@ -163,6 +165,44 @@ describe('beside a frozen node', () => {
     for (const node of cluster.nodes) node.worksForMs = 40;
     await cluster.settle(values.set('a', new Uint8Array(bytes)));
     expect(putVersions(cluster)).toHaveLength(nodes);
+  });
+
+  /** Every node has a value of 1 MB. Returns the nodes that have sent it. */
+  function holdLargeValue(cluster: FakeCluster) {
+    const senders: string[] = [];
+    const send: Behaviour = (message, node) => {
+      if (message.type === 'get' && (message.maxBytes ?? Infinity) < 1e6)
+        return refuse('ANSWER_TOO_LARGE')(message, node);
+      senders.push(node.name);
+      return found(cluster, 'application/octet-stream', new Uint8Array(1e6))(message, node);
+    };
+    cluster.everywhere(send);
+    return senders;
+  }
+
+  it('an early hedge fetches no second copy of a large value', async () => {
+    const { cluster, values, first, tookMs } = await warmUp();
+    const senders = holdLargeValue(cluster);
+    first.worksForMs = 40;
+    expect([await tookMs(values.get('a')), senders]).toEqual([42, [first.name]]);
+  });
+
+  it('a get of a large value still leaves the node', async () => {
+    const { cluster, values, first, tookMs } = await warmUp();
+    holdLargeValue(cluster);
+    first.isDumb = true;
+    expect(await tookMs(values.get('a'))).toBeLessThan(100);
+  });
+
+  it('an early hedge names no size to a node of 0.7.0', async () => {
+    const { cluster, values, first } = await warmUp([], 0);
+    first.behaviour = () => 'silence';
+    await cluster.settle(values.get('a'));
+    expect(cluster.nodes.flatMap((node) => node.got('get')).map(({ maxBytes }) => maxBytes)).toEqual([
+      undefined,
+      undefined,
+      undefined,
+    ]);
   });
 
   it('no get hedges early to another data centre', async () => {

@@ -10,6 +10,8 @@ const outageAfterMs = 2000;
 export class Peers {
   /** The time of the last answer from any node, in monotonic milliseconds. */
   heardAt: number = Number.NEGATIVE_INFINITY;
+  /** The shortest round trip to any node, infinite before the first. */
+  quickestMs: number = Number.POSITIVE_INFINITY;
   isClosed = false;
   readonly #ports: ClientPorts;
   readonly #handlers: PeerHandlers;
@@ -25,6 +27,7 @@ export class Peers {
       ...handlers,
       heard: (session, header, clock) => {
         this.heardAt = session.heardAt;
+        this.quickestMs = Math.min(this.quickestMs, session.quickestMs);
         handlers.heard(session, header, clock);
       },
       avoided: (address, reason) => {

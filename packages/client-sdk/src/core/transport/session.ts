@@ -360,6 +360,7 @@ export class Session {
     }
     const pending = this.#sent.get(frame.header.operationId);
     const ageMs = pending === undefined ? Number.POSITIVE_INFINITY : this.#heardAt - pending.sentAt;
+    this.#quickestMs = Math.min(this.#quickestMs, ageMs);
     this.#handlers.heard(frame.header, this.#clockIn(frame.header, ageMs));
     if (pending === undefined) return;
     this.#sent.delete(pending);
@@ -367,7 +368,6 @@ export class Session {
     const speed = pending.kind === undefined ? undefined : this.speedAt(pending.kind);
     if (frame.message.type === 'error') speed?.failed(pending.sentAt);
     else speed?.answered(pending.sentAt, this.#heardAt);
-    this.#quickestMs = Math.min(this.#quickestMs, ageMs);
     this.#lagMs = Math.min(this.#lagMs, ageMs);
     if (this.#sent.size === 0) this.#noneOverdueUntil = Number.POSITIVE_INFINITY;
     if (this.#unsent.size > 0) this.#sendUnsent();

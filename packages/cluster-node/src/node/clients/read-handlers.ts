@@ -33,7 +33,7 @@ export function serveGet(message: Get, call: ClientCall, parts: HandlerParts): v
 }
 
 export function serveGetSiblings(message: GetSiblings, call: ClientCall, parts: HandlerParts): void {
-  const done = (result: GetResult): void => call.answer(siblingsReply(result, message.deadlines === true));
+  const done = (result: GetResult): void => call.answer(siblingsReply(message, result));
   parts.coordinator.get(requestOf(message, call, parts.topology(), 'siblings'), done, call.refuse);
 }
 
@@ -47,7 +47,12 @@ export function serveScan(message: Scan, call: ClientCall, { framePool, scanner,
   scanner.page(requestOf(fields, call, topology(), conflict), (result) => call.answer(scanReply(result)), framePool);
 }
 
-function getReply({ want }: Get, result: StoredReadResult, nowMs: number, parts: HandlerParts): Message {
+/** A client limits the size for a hedge. That is no failure of the node, so this answer does not count as a refusal. */
+function tooLarge(bytes: number, maxBytes: number): Message {
+  return { type: 'error', code: 'ANSWER_TOO_LARGE', message: `needed at most ${maxBytes} bytes, got ${bytes}` };
+}
+
+function getReply({ want, maxBytes }: Get, result: StoredReadResult, nowMs: number, parts: HandlerParts): Message {
   const { receipt, outcome } = result;
   if (outcome === 'absent') return { type: 'get-reply', found: 'absent', receipt };
   if (outcome !== 'found') return { type: 'read-failed', outcome, receipt };
@@ -56,6 +61,7 @@ function getReply({ want }: Get, result: StoredReadResult, nowMs: number, parts:
   if ('outcome' in record) return { type: 'read-failed', ...record };
   const { meta, value } = record;
   if (want !== 'value') return { type: 'get-reply', found: 'found', meta, receipt };
+  if (maxBytes !== undefined && value.length > maxBytes) return tooLarge(value.length, maxBytes);
   return { type: 'get-reply', found: 'found', meta, value, receipt };
 }
 
@@ -73,7 +79,7 @@ function scannedEntry(entry: PageEntry): ScannedEntry {
   return value === undefined ? { key, meta } : { key, meta, value };
 }
 
-function siblingsReply(result: GetResult, deadlines: boolean): Message {
+function siblingsReply({ deadlines = false, maxBytes }: GetSiblings, result: GetResult): Message {
   const { receipt } = result;
   if (result.outcome === 'absent') {
     const { version, context } = result;
@@ -83,6 +89,8 @@ function siblingsReply(result: GetResult, deadlines: boolean): Message {
     return { type: 'read-failed', outcome: result.outcome, receipt };
   }
   const siblings = result.outcome === 'found' ? [result] : result.siblings;
+  const bytes = siblings.reduce((sum, { value }) => sum + value.length, 0);
+  if (maxBytes !== undefined && bytes > maxBytes) return tooLarge(bytes, maxBytes);
   return { type: 'siblings', ...foundSiblings(siblings, result.context, deadlines), receipt };
 }
 
