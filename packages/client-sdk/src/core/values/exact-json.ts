@@ -47,11 +47,22 @@ function needsBigInt(digits: string, bigint: boolean): boolean {
   );
 }
 
-/** Changes `rounded` in place. @param quoted the same value, with the digits of each large integer as text */
+type Fields = Record<string, unknown>;
+
+/**
+ * Changes `rounded` in place. It keeps its own stack, because `JSON.parse` reads values of any depth.
+ * @param quoted the same value, with the digits of each large integer as text
+ */
 function withBigInts(rounded: unknown, quoted: unknown): unknown {
-  if (typeof rounded === 'number' && typeof quoted === 'string') return BigInt(quoted);
-  if (typeof rounded !== 'object' || rounded === null) return rounded;
-  const [target, source] = [rounded as Record<string, unknown>, quoted as Record<string, unknown>];
-  for (const key of Object.keys(target)) target[key] = withBigInts(target[key], source[key]);
-  return target;
+  const whole = { value: rounded };
+  const left: [target: Fields, source: Fields][] = [[whole, { value: quoted }]];
+  for (let pair = left.pop(); pair !== undefined; pair = left.pop()) {
+    const [target, source] = pair;
+    for (const [key, value] of Object.entries(target)) {
+      const exact = source[key];
+      if (typeof value === 'number' && typeof exact === 'string') target[key] = BigInt(exact);
+      else if (typeof value === 'object' && value !== null) left.push([value as Fields, exact as Fields]);
+    }
+  }
+  return whole.value;
 }

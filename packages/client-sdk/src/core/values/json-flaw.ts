@@ -19,6 +19,15 @@ export interface JsonFlawOptions {
   readonly cyclic: boolean;
 }
 
+/**
+ * The most arrays and objects that may lie inside each other. `JSON.stringify` has no limit from Node 26 on. Earlier versions run out of
+ * stack after about 4,000 to 6,000 levels, so this limit refuses nothing that they can write.
+ */
+const maxDepth = 10_000;
+
+/** It has no path, which would be as long as the value is deep. */
+export const tooDeep: JsonFlaw = { what: `more than ${maxDepth} levels of nesting`, advice: undefined, path: [] };
+
 /** Returns a flaw of the value, or undefined if JSON keeps all of it. Reports `-0` only if there is no other flaw. */
 export function jsonFlaw(value: unknown, options: JsonFlawOptions): JsonFlaw | undefined {
   return new Search(options).findIn(value);
@@ -28,11 +37,13 @@ interface Visit {
   readonly value: unknown;
   readonly key: string | number;
   readonly parent: Visit | undefined;
+  /** 1 for the whole value. */
+  readonly depth: number;
 }
 
 type Found = Omit<JsonFlaw, 'path'> | undefined;
 
-/** Keeps its own stack: values may be nested as deeply as `JSON.stringify` can go. */
+/** Keeps its own stack: the call stack may be too small for {@link maxDepth} levels. */
 class Search {
   readonly #options: JsonFlawOptions;
   readonly #left: Visit[] = [];
@@ -43,9 +54,10 @@ class Search {
   }
 
   findIn(value: unknown): JsonFlaw | undefined {
-    let visit: Visit | undefined = { value, key: '', parent: undefined };
+    let visit: Visit | undefined = { value, key: '', parent: undefined, depth: 1 };
     for (; visit !== undefined; visit = this.#left.pop()) {
       const found = this.#tryToLookAt(visit);
+      if (found === tooDeep) return tooDeep;
       if (found?.what === '-0') this.#negativeZero = { ...found, path: [] };
       else if (found !== undefined) return { ...found, path: pathTo(visit) };
     }
@@ -88,19 +100,21 @@ class Search {
     return isLost ? flaw(nameOf(value), adviceFor(tag)) : this.#lookInside(value, visit);
   }
 
-  #lookInside(value: object, parent: Visit): undefined {
+  #lookInside(value: object, parent: Visit): Found {
+    if (parent.depth > maxDepth) return tooDeep;
     if (Array.isArray(value)) {
       for (let key = 0; key < value.length; key += 1) this.#lookLater(value[key], key, parent);
-      return;
+      return undefined;
     }
     for (const key of Object.keys(value)) {
       const property = (value as Record<string, unknown>)[key];
       if (property !== undefined) this.#lookLater(property, key, parent);
     }
+    return undefined;
   }
 
   #lookLater(value: unknown, key: string | number, parent: Visit): void {
-    if (!isHeld(value)) this.#left.push({ value, key, parent });
+    if (!isHeld(value)) this.#left.push({ value, key, parent, depth: parent.depth + 1 });
   }
 }
 

@@ -1,5 +1,5 @@
 import { runInNewContext } from 'node:vm';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import fc from 'fast-check';
 import { KvError } from './errors.ts';
 import { parseJson, toJson } from './json.ts';
@@ -13,6 +13,12 @@ const refusalOf = (value: unknown): string => {
   }
   return 'none';
 };
+
+function nest(inner: unknown, levels: number, wrap = (value: unknown): unknown => [value]): unknown {
+  let nested = inner;
+  for (let level = 0; level < levels; level += 1) nested = wrap(nested);
+  return nested;
+}
 
 class Hidden {
   readonly #secret = 1;
@@ -64,11 +70,20 @@ describe('what JSON cannot hold', () => {
   });
 
   it('is refused where it is nested too deeply, or cannot say what it is', () => {
-    let nested: unknown[] = [];
-    for (let depth = 0; depth < 100_000; depth += 1) nested = [nested];
-    expect(refusalOf(nested)).toContain('cannot be written as JSON');
+    expect(refusalOf(nest([], 100_000))).toContain('cannot be written as JSON');
     const failing = { a: { toJSON: () => JSON.parse('}') as unknown } };
     expect(refusalOf(failing)).toMatch(/got what throws SyntaxError.* at a$/);
+  });
+
+  it.each([
+    ['arrays', (value: unknown) => [value]],
+    ['objects', (value: unknown) => ({ value })],
+    ['results of toJSON', (value: unknown) => ({ toJSON: () => [value] })],
+  ])('is refused beyond 10,000 levels of %s, also where JSON.stringify has no limit', (_, wrap) => {
+    const stringify = vi.spyOn(JSON, 'stringify').mockReturnValue('[]');
+    const refusals = [10_000, 10_001].map((levels) => refusalOf(nest(1, levels, wrap)));
+    stringify.mockRestore();
+    expect(refusals).toEqual(['none', 'the value cannot be written as JSON: it has more than 10000 levels of nesting']);
   });
 });
 
@@ -88,9 +103,7 @@ describe('what JSON holds', () => {
   });
 
   it('is found however deeply it is nested, as far as it can be written', () => {
-    let nested: unknown[] = [NaN];
-    for (let depth = 1; depth < 3000; depth += 1) nested = [nested];
-    expect(refusalOf(nested)).toContain(`got NaN at ${'[0]'.repeat(3000)}`);
+    expect(refusalOf(nest(NaN, 3000))).toContain(`got NaN at ${'[0]'.repeat(3000)}`);
   });
 
   it('may come twice in a value that has no cycle', () => {
@@ -120,6 +133,12 @@ describe('numbers that other languages wrote', () => {
       ['c', 100],
     ]);
     expect(toJson(read, { bigint: true })).toBe(text.replace(`"c":${long},"c":1e2`, '"c":100'));
+  });
+
+  it('are found at a depth that the call stack does not reach', () => {
+    let read = parseJson(`${'['.repeat(30_000)}9007199254740993${']'.repeat(30_000)}`, { bigint: true });
+    while (Array.isArray(read)) read = read[0];
+    expect(read).toBe(9007199254740993n);
   });
 
   it('come back from any place in any value', () => {

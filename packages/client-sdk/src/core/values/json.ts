@@ -1,7 +1,7 @@
 /** Writes and parses JSON, and refuses to change a value silently. */
 import { KvError, messageOf } from './errors.ts';
 import { parseExactly, stringifyExactly } from './exact-json.ts';
-import { jsonFlaw } from './json-flaw.ts';
+import { jsonFlaw, tooDeep } from './json-flaw.ts';
 
 export interface JsonOptions {
   /** Integers beyond 2^53 are BigInts, and BigInts can be written. Default: they are refused. */
@@ -23,14 +23,16 @@ export function toJson(value: unknown, { bigint = false }: JsonOptions): string 
   } catch (thrown) {
     cause = thrown;
   }
-  // A RangeError means that the value is nested too deeply. A search for a flaw might never end.
+  // A RangeError means that the value is too deep or too long for this runtime. A search for a flaw might never end.
   const flaw = cause instanceof RangeError ? undefined : jsonFlaw(value, { bigint, cyclic: text === undefined });
   const isNegativeZero = flaw?.what === '-0';
   if (text !== undefined && (flaw === undefined || (isNegativeZero && bigint))) return text;
   // -0 is the only flaw, so the value has no BigInt, and the exact writer can take it.
   if (isNegativeZero && !bigint) return toJson(value, { bigint: true });
-  if (flaw === undefined)
-    throw new KvError('INVALID_VALUE', `the value cannot be written as JSON: ${String(cause)}`, { cause });
+  if (flaw === undefined || flaw === tooDeep) {
+    const reason = flaw === undefined ? String(cause) : `it has ${flaw.what}`;
+    throw new KvError('INVALID_VALUE', `the value cannot be written as JSON: ${reason}`, { cause });
+  }
   const { what, advice, path } = flaw;
   const position = path.length === 0 ? '' : ` at ${pathText(path)}`;
   const hint = advice === undefined ? '' : `: ${advice}`;
