@@ -1,4 +1,5 @@
 import { PassThrough } from 'node:stream';
+import { text } from 'node:stream/consumers';
 import { afterEach, expect, it, vi } from 'vitest';
 import { cut, withFullScreen } from './full-screen.ts';
 
@@ -9,8 +10,8 @@ it.each([
   ['abcde', 'abc…'],
   ['鍵鍵a', '鍵…'],
   ['a\u001B[1mbcde\u001B[22mf', 'a\u001B[1mbc\u001B[22m…'],
-])('cuts %j to four columns', (text, expected) => {
-  expect(cut(text, 4)).toBe(expected);
+])('cuts %j to four columns', (line, expected) => {
+  expect(cut(line, 4)).toBe(expected);
 });
 
 it('passes keys on, and restores the terminal if the work fails', async () => {
@@ -32,6 +33,6 @@ it('passes keys on, and restores the terminal if the work fails', async () => {
   await expect(shown).rejects.toThrow('failed');
   expect(keys).toEqual(['q', 'up', 'ctrl-c']);
   expect([modes, stdin.isPaused()]).toEqual([[true, false], true]);
-  const written = String(stdout.read()).replaceAll('\u001B', '^');
+  const written = (await text(stdout.end())).replaceAll('\u001B', '^');
   expect(written).toBe(`^[?1049h^[?25l^[?7l${'^[1H^[Ktoo…'.repeat(3)}^[?7h^[?25h^[?1049l`);
 });
