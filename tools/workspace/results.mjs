@@ -96,7 +96,7 @@ export function countLongTests(report) {
 /** @typedef {Results & { longTests: Record<string, number> }} RunResults what one run of `npm test` saves */
 
 /**
- * The result of CI. A skipped test fails it, and so does a test that the quick run left out and the long run did not find.
+ * The result of the quick and the long run in CI. A skipped test fails it, and so does a test that the quick run left out and the long run did not find.
  *
  * @param {RunResults | undefined} quick undefined if the run ended without saving its results
  * @param {RunResults | undefined} long the same
@@ -109,6 +109,22 @@ export function sumBothRuns(quick, long) {
     .map(([file]) => readCheck(`${file} has long tests that neither run has started`, 1, ''));
   return sumResults([quick ?? unfinished('npm test'), long ?? unfinished('npm test -- --long'), ...lost], true);
 }
+
+/**
+ * What the run on the newest Node adds to the result of CI. Its user is not root and has few tools, so it may skip the tests that say what
+ * they need. The other runs must have them.
+ *
+ * @param {Results | undefined} results undefined if the run ended without saving them
+ * @returns {Results}
+ */
+export function readNewestNodeRun(results) {
+  const { passed, failures, skipped } = results ?? readCheck('npm test ended without results', 1, '');
+  const all = sumResults([{ passed, failures, skipped: skipped.filter((name) => !need.test(name)) }], true);
+  return { ...all, failures: all.failures.map(({ name, output }) => ({ name: `newest Node: ${name}`, output })) };
+}
+
+/** A full name may list two needs: the suite's, then the test's. The test's is the more exact one. */
+const need = /.*\((needs [^()]+)\)/;
 
 /**
  * @param {readonly Results[]} all
@@ -205,8 +221,7 @@ function describeSkips(names) {
   /** @type {Map<string, number>} */
   const counts = new Map();
   for (const name of names) {
-    // A full name may list two needs: the suite's, then the test's. The test's is the more exact one.
-    const reason = /.*\((needs [^()]+)\)/.exec(name)?.[1] ?? name;
+    const reason = need.exec(name)?.[1] ?? name;
     counts.set(reason, (counts.get(reason) ?? 0) + 1);
   }
   return [...counts].sort((a, b) => b[1] - a[1]).map(([reason, count]) => `skipped ${count}: ${reason}`);

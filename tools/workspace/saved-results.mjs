@@ -1,13 +1,15 @@
-/** Keeps the results of the quick and of the long run, so that CI can end with one count for both. */
+/** Keeps the results of each run of `npm test`, so that CI can end with one count for all. */
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readJson, scratch } from './places.mjs';
-import { describeResults, sumBothRuns } from './results.mjs';
+import { describeResults, readNewestNodeRun, sumBothRuns, sumResults } from './results.mjs';
 
 /** @typedef {'quick' | 'long' | 'all'} Selection which tests a run of `npm test` has */
 
-/** @param {Selection} selection */
-const fileOf = (selection) => join(scratch, `results-${selection}.json`);
+/** @typedef {Selection | 'newest-node'} Run `.ci/newest-node` brings the results of that run from its copy of the workspace */
+
+/** @param {Run} run */
+const fileOf = (run) => join(scratch, `results-${run}.json`);
 
 /**
  * @param {Selection} selection
@@ -18,10 +20,9 @@ export function saveResults(selection, results) {
 }
 
 /** @returns {number} the exit code */
-export function reportBothRuns() {
-  const read = (/** @type {Selection} */ selection) =>
-    existsSync(fileOf(selection)) ? readJson(fileOf(selection)) : undefined;
-  const total = sumBothRuns(read('quick'), read('long'));
-  for (const line of ['', 'both runs together:', ...describeResults(total)]) console.log(line);
+export function reportAllRuns() {
+  const read = (/** @type {Run} */ run) => (existsSync(fileOf(run)) ? readJson(fileOf(run)) : undefined);
+  const total = sumResults([sumBothRuns(read('quick'), read('long')), readNewestNodeRun(read('newest-node'))], true);
+  for (const line of ['', 'all runs together:', ...describeResults(total)]) console.log(line);
   return total.failures.length === 0 ? 0 : 1;
 }

@@ -8,7 +8,7 @@ import { install } from '../install.mjs';
 import { listProjects, root } from '../places.mjs';
 import { createProgress } from '../progress.mjs';
 import { Refusal } from '../refusal.mjs';
-import { reportBothRuns } from '../saved-results.mjs';
+import { reportAllRuns } from '../saved-results.mjs';
 import { listTaggedFiles } from '../tagged-files.mjs';
 import { showTool } from '../tools.mjs';
 import { main as packPackages } from './pack-packages.mjs';
@@ -47,7 +47,7 @@ const tasks = {
   },
   // `main` has done it.
   install: () => Promise.resolve(0),
-  count: () => Promise.resolve(reportBothRuns()),
+  count: () => Promise.resolve(reportAllRuns()),
   soak,
   pack: packPackages,
   format: () => showTool('biome', ['format', '--write', '.']),

@@ -6,6 +6,7 @@ import {
   describeSlowest,
   describeWarnings,
   readCheck,
+  readNewestNodeRun,
   readVitestResults,
   sumBothRuns,
   sumResults,
@@ -149,6 +150,22 @@ describe('the quick and the long run', () => {
     ['/w/a.test.ts has long tests that neither run has started', run, { ...run, longTests: { '/w/a.test.ts': 1 } }],
   ])('fail together with: %s', (name, quick, long) => {
     expect(sumBothRuns(quick, long).failures).toMatchObject([{ name }]);
+  });
+});
+
+describe('the run on the newest Node', () => {
+  const run = { passed: 2, failures: [], skipped: [] };
+
+  it('may skip a test that says what it needs', () => {
+    expect(describeCount(readNewestNodeRun({ ...run, skipped: ['a (needs root) b'] }))).toBe('2 passed, 0 failed');
+  });
+
+  it.each([
+    ['a', { ...run, failures: [{ name: 'a', output: '' }] }],
+    ['b', { ...run, skipped: ['b'] }],
+    ['npm test ended without results', undefined],
+  ])('fails with: %s', (name, results) => {
+    expect(readNewestNodeRun(results).failures).toMatchObject([{ name: `newest Node: ${name}` }]);
   });
 });
 
