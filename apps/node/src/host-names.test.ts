@@ -4,9 +4,9 @@ import { createServer } from 'node:https';
 import { type AddressInfo, createServer as createRawServer } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { requestText } from '@kv/admin-client';
-import { connect } from '@kv/client-sdk';
+import { connect, createClient } from '@kv/client-sdk';
 import { dnsCache } from '@kv/client-sdk/internal/dns';
-import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { certify, createAuthority } from './security/certificates.ts';
 import { FakeDns } from './testing/fake-dns.ts';
 import { clusterId } from './testing/test-certificates.ts';
@@ -64,14 +64,47 @@ it('both try the next address of a name if the first refuses', async () => {
   await expect(connectTo(port)).rejects.toThrow('answered 418');
 });
 
-it('both use the cached address while DNS hangs, and check the certificate against the name', async () => {
+it('both use the cached address while DNS hangs, and check the certificate against the name', {
+  tags: 'thorough',
+}, async () => {
   const [right, wrong] = [await listenAs(dns.host), await listenAs('127.0.0.1')];
   await cacheAndHang('127.0.0.1');
-  expect(await request(right)).toMatchObject({ status: 418 });
-  await expect(connectTo(right)).rejects.toThrow('answered 418');
-  await expect(request(wrong)).rejects.toMatchObject({ code: 'ERR_TLS_CERT_ALTNAME_INVALID' });
-  await expect(connectTo(wrong)).rejects.toThrow('its certificate is not for this address');
+  await Promise.all([
+    expect(request(right)).resolves.toMatchObject({ status: 418 }),
+    expect(connectTo(right)).rejects.toThrow('answered 418'),
+    expect(request(wrong)).rejects.toMatchObject({ code: 'ERR_TLS_CERT_ALTNAME_INVALID' }),
+    expect(connectTo(wrong)).rejects.toThrow('its certificate is not for this address'),
+  ]);
   expect(dns.waiting).toHaveLength(1);
+});
+
+describe('a name has moved, and DNS is slow', { tags: 'thorough' }, () => {
+  const optionsFor = (port: number) => ({ nodes: [`${dns.host}:${port}`], tls: { ca } });
+
+  async function getLazily(port: number): Promise<unknown> {
+    const kv = createClient(optionsFor(port));
+    onTestFinished(() => kv.close());
+    return await kv.keyspace().get('key');
+  }
+
+  it.each<[string, (port: number) => Promise<unknown>]>([
+    ['connect', connectTo],
+    ['connect with a timeout', (port) => connect({ ...optionsFor(port), timeoutMs: 5000 })],
+    ['createClient', getLazily],
+    ['a request of the admin client', async (port) => (await request(port)).status],
+  ])('%s goes only to the new address', async (_, reach) => {
+    const port = await listenAs(dns.host);
+    const connected = vi.fn();
+    const former = createRawServer(connected);
+    onTestFinished(() => void former.close());
+    await once(former.listen(port, '127.0.0.2'), 'listening');
+    await cacheAndHang('127.0.0.2');
+    const reached = reach(port).then(String, String);
+    await pause(300);
+    dns.answer('127.0.0.1');
+    expect(await reached).toMatch(/^418$|answered 418/);
+    expect(connected).not.toHaveBeenCalled();
+  });
 });
 
 it('the SDK leaves a cached address that is silent as soon as DNS has a new one', { tags: 'thorough' }, async () => {

@@ -1,11 +1,12 @@
 /** One HTTP request. It does not use `fetch`, which takes no certificates and refuses ports such as 6000. */
+import type { LookupAddress } from 'node:dns';
 import { type Agent, type IncomingHttpHeaders, request as requestPlain } from 'node:http';
 import { request as requestTls } from 'node:https';
 import { addAbortSignal } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import type { SecureContextOptions } from 'node:tls';
 import { urlToHttpOptions } from 'node:url';
-import { dnsCache, lookupWith } from '@kv/client-sdk/internal/dns';
+import { dnsCache, freshMs, lookupWith } from '@kv/client-sdk/internal/dns';
 
 export interface JsonRequest {
   readonly method: string;
@@ -14,7 +15,10 @@ export interface JsonRequest {
   readonly body?: object | undefined;
   /** The TLS options, if the node speaks TLS. */
   readonly tls?: SecureContextOptions | undefined;
-  /** Default: ten seconds. The DNS lookup does not count: the system's resolver has its own limit. */
+  /**
+   * Default: ten seconds. The DNS lookup does not count: the system's resolver has its own limit. After half of this time without an
+   * answer from DNS, the request uses the last answer, if there is one.
+   */
   readonly timeoutMs?: number | undefined;
   /** Ends the request early. */
   readonly signal?: AbortSignal | undefined;
@@ -43,8 +47,8 @@ export async function requestText(
   const { hostname, port } = urlToHttpOptions(new URL(`${tls === undefined ? 'http' : 'https'}://${address}`));
   // A request on a kept connection does not wait for DNS.
   const isConnected = Object.keys(agent?.freeSockets ?? {}).some((name) => name.startsWith(`${hostname}:${port}:`));
-  const addresses = isConnected ? undefined : await unlessAborted(dnsCache.resolve(hostname ?? ''), signal);
-  const lookup = lookupWith(async (host) => addresses ?? dnsCache.resolve(host));
+  const addresses = isConnected ? undefined : await unlessAborted(lookUp(hostname ?? '', timeoutMs / 2), signal);
+  const lookup = lookupWith(async (host) => addresses ?? lookUp(host, timeoutMs / 2));
   const options = {
     ...{ hostname, port, lookup, method, path, agent: agent ?? false, ...tls, rejectUnauthorized: true },
     ...{ headers: { 'content-type': 'application/json', ...headers }, signal: AbortSignal.timeout(timeoutMs) },
@@ -61,6 +65,12 @@ export async function requestText(
       .end(body && JSON.stringify(body));
     if (signal !== undefined) addAbortSignal(signal, outgoing);
   });
+}
+
+/** A request names no cluster, so it must not go to the one that had the name before. The requests of one command share a lookup. */
+async function lookUp(host: string, withinMs: number): Promise<readonly LookupAddress[]> {
+  await dnsCache.refresh(host, withinMs, freshMs);
+  return dnsCache.resolve(host);
 }
 
 function unlessAborted<Result>(promise: Promise<Result>, signal: AbortSignal | undefined): Promise<Result> {

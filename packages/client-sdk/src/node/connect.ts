@@ -28,6 +28,7 @@ const nodePorts: ClientPorts = {
   transport: {
     open: (address, ...rest) => (isWebSocketUrl(address) ? webSocketTransport : nodeTransport).open(address, ...rest),
     resolve: (address) => (isWebSocketUrl(address) ? undefined : nodeTransport.resolve?.(address)),
+    refresh: (address, withinMs) => (isWebSocketUrl(address) ? undefined : nodeTransport.refresh?.(address, withinMs)),
   },
   warn(code, message) {
     if (warned.has(message)) return;

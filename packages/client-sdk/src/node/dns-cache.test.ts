@@ -1,5 +1,5 @@
 import type { LookupAddress } from 'node:dns';
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { DnsCache } from './dns-cache.ts';
 
 interface Question {
@@ -107,6 +107,53 @@ it.each([
   questions[0]?.fail(code);
   await pass(0);
   expect(asked.outcome).toBe(outcome);
+});
+
+describe('after a refresh', () => {
+  function askAfterRefresh(reuseMs?: number): { outcome?: string } {
+    const asked: { outcome?: string } = {};
+    void cache
+      .refresh('kv-1', 2000, reuseMs)
+      ?.then(() => cache.resolve('kv-1'))
+      .then(
+        ([found]) => (asked.outcome = found?.address ?? ''),
+        ({ message }: Error) => (asked.outcome = message),
+      );
+    return asked;
+  }
+
+  it.each([
+    ['10.0.0.9', 'answers', () => questions[0]?.answer('10.0.0.9')],
+    ['10.0.0.1', 'fails', () => questions[0]?.fail('EAI_AGAIN')],
+    ['ENOTFOUND', 'knows no such name', () => questions[0]?.fail('ENOTFOUND')],
+    ['10.0.0.1', 'takes all the time', () => pass(1)],
+  ])('it returns %s as soon as slow DNS %s', async (outcome, _, end) => {
+    await cacheOld('10.0.0.1');
+    const asked = askAfterRefresh();
+    await pass(1999);
+    expect(asked).toEqual({});
+    await end();
+    await pass(0);
+    expect([asked.outcome, questions.length]).toEqual([outcome, 1]);
+  });
+
+  it.each([
+    [0, '10.0.0.9'],
+    [1000, '10.0.0.1'],
+  ])('that may reuse an answer for %i ms, a name that has just moved gives %s', async (reuseMs, outcome) => {
+    ask();
+    questions.pop()?.answer('10.0.0.1');
+    await pass(1);
+    const asked = askAfterRefresh(reuseMs);
+    questions.pop()?.answer('10.0.0.9');
+    await pass(0);
+    expect(asked.outcome).toBe(outcome);
+  });
+});
+
+it('has nothing to refresh before its first answer', () => {
+  ask();
+  expect([cache.refresh('kv-1', 1), cache.refresh('::1', 1)]).toEqual([undefined, undefined]);
 });
 
 it('asks again a second after a failure', async () => {

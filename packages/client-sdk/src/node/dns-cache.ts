@@ -2,15 +2,16 @@
  * Looks up host names for the client, for nodes and for the command, so that slow or dead DNS does not keep them from hosts that have
  * not moved. It uses the system's resolver, which knows `/etc/hosts` and search domains.
  *
- * DNS stays the authority: a connection starts a new lookup, and uses the cached addresses only if that is slow or fails. Sockets
- * still get the name, so certificates are checked against it.
+ * DNS stays the authority, but the cached addresses may be those of a cluster that has lost the name and still runs. A caller that
+ * checks the cluster id may use them as soon as a lookup is slow. Any other caller first gives the lookup more time, with `refresh`.
+ * Sockets still get the name, so certificates are checked against it.
  */
 import dns, { type LookupAddress } from 'node:dns';
 import { isIP, type LookupFunction } from 'node:net';
 import { clearTimeout, monotonicMs, setTimeout } from './real-time.ts';
 
-/** A result is reused for this long without a new lookup. */
-const freshMs = 1000;
+/** `resolve` reuses a result for this long without a new lookup. */
+export const freshMs = 1000;
 /** A lookup that takes longer goes on in the background, and connections use the cached addresses meanwhile. */
 const slowAfterMs = 250;
 /** A lookup blocks a thread of libuv's pool and cannot be cancelled. A node needs the other threads for its disk. */
@@ -60,7 +61,7 @@ export class DnsCache {
     const family = isIP(host);
     if (family !== 0) return [{ address: host, family }];
     const entry = this.#entryOf(host);
-    const { result, endedOrSlow } = this.#currentLookup(host, entry);
+    const { result, endedOrSlow } = this.#currentLookup(host, entry, freshMs);
     await endedOrSlow;
     const cached = entry.addresses;
     if (cached === undefined) return result;
@@ -68,6 +69,17 @@ export class DnsCache {
     const compare = (found: Addresses): void => (found.some(isCached) ? undefined : moved?.());
     if (moved !== undefined) result.then(compare, () => undefined);
     return cached;
+  }
+
+  /**
+   * Keeps the next {@link resolve} from returning an outdated answer. Resolves when a lookup has ended, or after `withinMs`, and never
+   * rejects. Returns undefined if no address is cached, because `resolve` then waits anyway.
+   * @param reuseMs a lookup that has ended less than this long ago is enough
+   */
+  refresh(host: string, withinMs: number, reuseMs = 0): Promise<void> | undefined {
+    const entry = this.#entries.get(host);
+    if (entry?.addresses === undefined) return undefined;
+    return this.#untilEnded(this.#currentLookup(host, entry, reuseMs).result, withinMs);
   }
 
   #entryOf(host: string): Entry {
@@ -79,24 +91,26 @@ export class DnsCache {
     return entry;
   }
 
-  /** Returns the lookup that runs or is still fresh, or else starts one. */
-  #currentLookup(host: string, entry: Entry): Lookup {
+  /** Returns the lookup that runs or has ended within `reuseMs`, or else starts one. */
+  #currentLookup(host: string, entry: Entry, reuseMs: number): Lookup {
     const { latest } = entry;
     const now = this.#ports.monotonicMs();
-    if (latest !== undefined && now - (latest.endedAt ?? now) < freshMs) return latest;
-    const result = this.#lookUp(host, entry);
-    const endedOrSlow = new Promise<void>((resolve) => {
-      const cancel = this.#ports.setTimer(slowAfterMs, resolve);
+    if (latest !== undefined && (latest.endedAt === undefined || now - latest.endedAt < reuseMs)) return latest;
+    const result = this.#lookUp(host, entry).finally(() => (lookup.endedAt = this.#ports.monotonicMs()));
+    const lookup: Lookup = { result, endedOrSlow: this.#untilEnded(result, slowAfterMs), endedAt: undefined };
+    entry.latest = lookup;
+    return lookup;
+  }
+
+  #untilEnded(result: Promise<Addresses>, withinMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const cancel = this.#ports.setTimer(withinMs, resolve);
       const end = (): void => {
-        lookup.endedAt = this.#ports.monotonicMs();
         cancel();
         resolve();
       };
       result.then(end, end);
     });
-    const lookup: Lookup = { result, endedOrSlow, endedAt: undefined };
-    entry.latest = lookup;
-    return lookup;
   }
 
   async #lookUp(host: string, entry: Entry): Promise<Addresses> {

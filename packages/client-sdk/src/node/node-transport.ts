@@ -25,6 +25,7 @@ export const nodeTransport: Transport = {
     const { host } = splitAddress(address);
     return isIP(host) === 0 ? dnsCache.resolve(host).catch(() => undefined) : undefined;
   },
+  refresh: (address, withinMs) => dnsCache.refresh(splitAddress(address).host, withinMs),
 };
 
 class NodeLink implements Link {

@@ -40,7 +40,7 @@ import type { PeerHandlers } from '../transport/peer.ts';
 import { Peers } from '../transport/peers.ts';
 import type { ClientPorts, Transport } from '../transport/ports.ts';
 import { type NodeClock, OtherCluster } from '../transport/session.ts';
-import { isPrivate, type Target } from '../transport/target.ts';
+import { defaultTimeoutMs, isPrivate, type Target } from '../transport/target.ts';
 import { conditionIn } from '../values/conditions.ts';
 import { atCaller, closedError, KvError } from '../values/errors.ts';
 import { checkOptions } from '../values/option-names.ts';
@@ -60,7 +60,6 @@ export interface ReplacedParts {
   readonly Outcome?: typeof RequestOutcome;
 }
 
-const defaultTimeoutMs = 5000;
 /** The minimum time between two background fetches of the topology. */
 const refreshEveryMs = 1000;
 /**

@@ -1,6 +1,6 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
-import { connectWith } from '../api/client.ts';
+import { connectWith, createClientWith } from '../api/client.ts';
 import type { ClientPorts } from '../transport/ports.ts';
 
 const target = 'kv://127.0.0.1:7400,127.0.0.1:7401';
@@ -37,4 +37,81 @@ it('connect without a timeout fails once each address has failed after its looku
   const { message } = await cluster.failure(connectWith(withLookups(cluster, 15_000, 5000), target));
   expect(message).toBe('no node answered at 127.0.0.1:7400, 127.0.0.1:7401 (connection refused): is it running?');
   expect(cluster.dials).toHaveLength(2);
+});
+
+describe('with an earlier answer of DNS', () => {
+  const seed = 'kv://127.0.0.1:7400';
+  const starts = {
+    connect: (ports: ClientPorts, url: string) => connectWith(ports, url),
+    createClient: (ports: ClientPorts, url: string) => createClientWith(ports, url).keyspace().get('key'),
+  };
+
+  /** Records the milliseconds from the start to each lookup, and to each dial. */
+  function withLastAnswer(cluster: FakeCluster, lookupMs: number) {
+    const { clock, transport } = cluster.ports;
+    const startedAt = clock.monotonicMs();
+    const [lookups, dials]: [number[], number[]] = [[], []];
+    const ports: ClientPorts = {
+      ...cluster.ports,
+      transport: {
+        open: (...given) => (dials.push(clock.monotonicMs() - startedAt), transport.open(...given)),
+        refresh(_, withinMs) {
+          lookups.push(clock.monotonicMs() - startedAt);
+          return new Promise<void>((done) => cluster.time.set(Math.min(lookupMs, withinMs), done));
+        },
+      },
+    };
+    return { ports, lookups, dials };
+  }
+
+  it.each([
+    ['connect', '', 300, 300],
+    ['connect', '', Infinity, 2500],
+    ['connect', '?timeout=30s', 5000, 5000],
+    ['connect', '?timeout=30s', Infinity, 15_000],
+    ['connect', '?timeout=100ms', Infinity, 500],
+    ['createClient', '', 300, 300],
+    ['createClient', '', Infinity, 2500],
+    ['createClient', '?timeout=800ms', Infinity, 400],
+  ] as const)('%s%s with a lookup of %d ms dials after %d ms', async (start, query, lookupMs, dialMs) => {
+    const cluster = new FakeCluster();
+    const { ports, dials } = withLastAnswer(cluster, lookupMs);
+    await cluster.settle<unknown>(starts[start](ports, seed + query));
+    expect(dials[0]).toBe(dialMs);
+  });
+
+  it('a later address waits for half of the time that is left', async () => {
+    const cluster = new FakeCluster();
+    cluster.stop(cluster.node(0));
+    const { ports, dials } = withLastAnswer(cluster, Infinity);
+    await cluster.settle(connectWith(ports, `${target}?timeout=4s`));
+    expect(dials[cluster.dials.indexOf('127.0.0.1:7401')]).toBe(3000);
+  });
+
+  it('an address is not dialled once another has answered', async () => {
+    const cluster = new FakeCluster();
+    const { ports, lookups } = withLastAnswer(cluster, 3000);
+    await cluster.settle(connectWith(ports, `${target}?timeout=30s`));
+    await cluster.settle(new Promise<void>((done) => cluster.time.set(20_000, done)));
+    expect([lookups, cluster.dials]).toEqual([[0, 2000], ['127.0.0.1:7400']]);
+  });
+
+  it('connect waits only once for an address that it tries again', async () => {
+    const cluster = new FakeCluster();
+    cluster.stop(cluster.node(0));
+    const { ports, lookups, dials } = withLastAnswer(cluster, Infinity);
+    await cluster.failure(connectWith(ports, `${seed}?timeout=4s`));
+    expect(lookups).toEqual([0]);
+    expect(dials.length).toBeGreaterThan(5);
+  });
+
+  it('a client that knows its cluster dials without waiting', async () => {
+    const cluster = new FakeCluster();
+    const { ports, lookups, dials } = withLastAnswer(cluster, Infinity);
+    const kv = await cluster.settle(connectWith(ports, seed));
+    cluster.stop(cluster.node(0));
+    await cluster.settle(kv.keyspace().get('key'));
+    expect(lookups).toEqual([0]);
+    expect(dials.length).toBeGreaterThan(1);
+  });
 });

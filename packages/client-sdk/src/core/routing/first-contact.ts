@@ -1,7 +1,10 @@
-/** Reaches a cluster at one of the given addresses. */
+/**
+ * Reaches a cluster at one of the given addresses. A new client accepts any cluster, and a name may have moved to another one. So it
+ * waits for DNS, and uses an earlier answer only if the lookup fails or has taken half of the time.
+ */
 import type { ClientPorts, Timer } from '../transport/ports.ts';
 import { defaultGreetingMs } from '../transport/session.ts';
-import type { Target } from '../transport/target.ts';
+import { defaultTimeoutMs, type Target } from '../transport/target.ts';
 import { KvError } from '../values/errors.ts';
 import type { Fetched } from './topology-fetch.ts';
 
@@ -48,7 +51,7 @@ function tryInOrder(
     };
     const attempt = async (index: number): Promise<void> => {
       const address = nodes[index] ?? '';
-      const lookup = transport.resolve?.(address);
+      const lookup = transport.refresh?.(address, defaultTimeoutMs / 2) ?? transport.resolve?.(address);
       if (lookup !== undefined) {
         const timer = (headStart = timers.set(defaultGreetingMs, () => begin(index + 1)));
         await lookup;
@@ -100,13 +103,14 @@ interface Schedule {
  * address is tried again.
  */
 function keepTrying(
-  { clock, timers, random }: ClientPorts,
+  { clock, timers, random, transport }: ClientPorts,
   { nodes, startWithinMs, retryForMs, limitMs }: Schedule,
   fetch: Fetch,
   failures: Map<string, Failed>,
 ): Promise<boolean> {
   const headStartMs = Math.min(defaultGreetingMs, startWithinMs / nodes.length);
-  const deadline = clock.monotonicMs() + retryForMs;
+  const startedAt = clock.monotonicMs();
+  const deadline = startedAt + retryForMs;
   return new Promise((resolve) => {
     const waiting = new Set<Timer>();
     let [begun, givenUp, isOver] = [0, 0, false];
@@ -126,9 +130,12 @@ function keepTrying(
       if (index !== begun || index === nodes.length) return;
       begun += 1;
       later(headStartMs, () => begin(index + 1));
-      void attempt(index);
+      const leftMs = Math.max(0, startedAt + startWithinMs - clock.monotonicMs());
+      const lookup = transport.refresh?.(nodes[index] ?? '', leftMs / 2);
+      void (lookup?.then(() => attempt(index)) ?? attempt(index));
     };
     const attempt = async (index: number): Promise<void> => {
+      if (isOver) return;
       const address = nodes[index] ?? '';
       const fetched = await fetch(address, limitMs);
       if (isOver) return;

@@ -66,6 +66,11 @@ export interface Transport {
    * never rejects: `open` reports the failure.
    */
   resolve?(address: string): Promise<unknown> | undefined;
+  /**
+   * Looks up a host name again, if `open` might use an earlier answer; otherwise it returns undefined. The promise resolves when the
+   * lookup has ended, or after `withinMs`, and never rejects.
+   */
+  refresh?(address: string, withinMs: number): Promise<unknown> | undefined;
 }
 
 export interface ClientPorts {

@@ -32,6 +32,8 @@ export interface ConnectOptions {
   readonly tracer?: Tracer | undefined;
 }
 
+export const defaultTimeoutMs = 5000;
+
 export interface Target {
   readonly nodes: readonly string[];
   /** Undefined: the caller gave none. */
