@@ -10,7 +10,7 @@ export interface OpenKvOptions {
   readonly nodes?: number | undefined;
   /** Memory for each node's memtables, cache and indexes, in MiB, at least 16. Default 32. */
   readonly memoryBudget?: number | undefined;
-  /** The time for each call that does not name its own, in milliseconds. Default 5000. */
+  /** The time for each call that does not name its own, in milliseconds. Default 5000. Waiting in a queue can extend it. */
   readonly timeoutMs?: number | undefined;
   /** Makes a span for each call, as the option of `connect` does. */
   readonly tracer?: ConnectOptions['tracer'];

@@ -17,8 +17,9 @@ export interface ConnectOptions {
    */
   readonly nodes: readonly string[];
   /**
-   * The time for each call that does not name its own, in milliseconds, 1 to 2^31-1. Default 5000. If it is given, `connect` also waits
-   * this long for the cluster; if not, it tries each address once.
+   * The time for each call that does not name its own, in milliseconds, 1 to 2^31-1. Default 5000. It pauses while the call waits in the
+   * client's queues or for busy nodes, so a call can take longer. If it is given, `connect` also waits this long for the cluster; if not, it
+   * tries each address once.
    */
   readonly timeoutMs?: number | undefined;
   /**

@@ -4,7 +4,7 @@ import type { ConsistencyLevel } from '@kv/quorum';
 import { KvError } from './errors.ts';
 
 export interface CallOptions {
-  /** Milliseconds until the call fails if it is not answered, 1 to 2^31-1. Default: the client's. */
+  /** Milliseconds until the call fails if it is not answered, 1 to 2^31-1. Default: the client's timeout, which waiting can extend. */
   readonly timeoutMs?: number | undefined;
   /** Aborts the call. A write that was already sent may still be applied. */
   readonly signal?: AbortSignal | undefined;
