@@ -77,7 +77,7 @@ interface PeerRequestsParts
     Uses<'clock' | 'framePool' | 'options' | 'random' | 'timers' | 'transport'> {
   readonly clocks: MemberClocks;
   readonly handshake: Handshake;
-  readonly membership: { addressOf(member: string): string };
+  readonly membership: SpareOwnerParts['membership'] & { addressOf(member: string): string };
   readonly server: LocalServer;
   readonly topology: () => PlacedTopology;
 }

@@ -17,9 +17,9 @@ describe('the refusal limit of a starved owner', () => {
       lag,
       handshake: { knowsFeature: () => true } as unknown as Handshake,
       health: { of: () => undefined },
+      membership: { stateOf: () => 'alive', suspicionOf: () => 0, viewOf: () => undefined },
       peers: { isFull: () => false },
       responsiveness: new Responsiveness(lag),
-      stateOf: () => 'alive',
     };
     parts.responsiveness.replied('starved', 300);
   });

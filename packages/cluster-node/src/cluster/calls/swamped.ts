@@ -7,25 +7,15 @@ import type { ReplicaPlan } from '@kv/quorum';
 import { features, type FrameHeader } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { lagsPerIteration, loadAt } from '../../base/lag-monitor.ts';
-import type { MemberState } from '../../base/member-state.ts';
 import type { PlacedTopology } from '../topology/topology.ts';
-import type { Handshake } from './handshake.ts';
-import type { Responsiveness } from './responsiveness.ts';
+import { isDependable, type OwnerSignals } from './usable-owners.ts';
 
 export interface Quorum extends Pick<ReplicaPlan, 'replicas' | 'needed'> {
   /** The owner to which the range is being handed over. It may not serve yet. */
   readonly receiver?: string | undefined;
 }
 
-export interface SpareOwnerParts extends Uses<'lag' | 'self'> {
-  readonly handshake: Handshake;
-  readonly health: {
-    of(member: string): { readonly problems: readonly string[]; readonly slow?: boolean | undefined } | undefined;
-  };
-  readonly peers: { isFull(member: string): boolean };
-  readonly responsiveness: Responsiveness;
-  readonly stateOf: (member: string) => MemberState;
-}
+export type SpareOwnerParts = Uses<'lag'> & OwnerSignals;
 
 interface SwampedParts extends Uses<'lag'> {
   readonly topology: () => PlacedTopology;
@@ -48,18 +38,12 @@ export function refusalLimitMs(parts: SpareOwnerParts, to: string, quorum: Quoru
   if (loadAt(itsLagMs) === 'calm' || quorum.needed >= quorum.replicas.length) return undefined;
   if (responsiveness.hasLostLink(to) || !handshake.knowsFeature(to, features.release7)) return undefined;
   const lagsMs = quorum.replicas
-    .filter((owner) => owner !== quorum.receiver && isHealthy(parts, owner))
+    .filter((owner) => owner !== quorum.receiver && isDependable(parts, owner, maxExtraMs))
     .map((owner) => (owner === self ? lag.delayMs : responsiveness.likelyLagOf(owner)))
     .sort((a, b) => a - b);
   const quorumLagMs = lagsMs[quorum.needed - 1];
   if (quorumLagMs === undefined || quorumLagMs >= itsLagMs) return undefined;
   return Math.min(maxIterationMs, Math.round(maxExtraMs + lagsPerIteration * quorumLagMs));
-}
-
-function isHealthy({ health, peers, responsiveness, stateOf }: SpareOwnerParts, owner: string): boolean {
-  const { problems = [], slow = false } = health.of(owner) ?? {};
-  if (stateOf(owner) !== 'alive' || problems.length > 0 || slow || peers.isFull(owner)) return false;
-  return !responsiveness.isUnreliable(owner, maxExtraMs);
 }
 
 /** True if this member must refuse the request. */

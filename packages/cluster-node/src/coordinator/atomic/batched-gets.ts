@@ -3,17 +3,18 @@
  * same ballot, a get would return that value, unless it has a pending intent or has expired. Every other key is left to a get.
  */
 import { compareBallots, noOperations, primary, RequestLedger } from '@kv/quorum';
-import { features, versionOfMeta } from '@kv/wire';
+import { versionOfMeta } from '@kv/wire';
 import type { QueriedRegister } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { isExpired } from '../../base/record.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
+import { takesBatchedReads } from '../../cluster/calls/usable-owners.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { nearestFirst } from '../request/request-plan.ts';
 import type { RegisterReading, StrongRequest } from '../strong/dependencies.ts';
-import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import { patienceMs } from '../strong/strong-read.ts';
 import type { KeyspaceRegisters } from './keyspace-registers.ts';
 
@@ -59,15 +60,12 @@ export class BatchedGets {
   }
 
   #plan(key: Uint8Array): KeyRead {
-    const { handshake, membership, peers, self } = this.#parts;
     const request = this.#registers.requestFor(key, () => undefined);
     const { plan } = request;
     nearestFirst(plan, this.#parts);
     const owners = plan.replicas.slice(0, plan.needed);
-    const canAnswer = (owner: string): boolean =>
-      membership.stateOf(owner) !== 'down' &&
-      (owner === self || (handshake.knowsFeature(owner, features.release5) && !peers.isFull(owner)));
-    return { request, owners: owners.every(canAnswer) ? owners : [], answers: [] };
+    const canBatch = owners.every((owner) => takesBatchedReads(this.#parts, owner));
+    return { request, owners: canBatch ? owners : [], answers: [] };
   }
 
   #ask(to: string, reads: readonly KeyRead[]): Promise<void> {

@@ -8,13 +8,14 @@ import { chooseReplica, type ReplicaSpeed } from '@kv/quorum/internal';
 import { isCentreLevel, type KeyspaceMode, type TopologyKeyspace } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
-import { lagsPerIteration, loadAt } from '../../base/lag-monitor.ts';
+import { lagsPerIteration } from '../../base/lag-monitor.ts';
 import { kindOf } from '../../base/keyspace-kind.ts';
 import type { MemberSpeeds } from '../../base/member-speeds.ts';
 import type { RecordKey } from '../../base/range.ts';
 import type { RequestOptions } from '../../base/requests.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
+import { takesExtraReads } from '../../cluster/calls/usable-owners.ts';
 import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { centresOf, groupByRemoteCentre, ownersInDataCentre } from '../../cluster/topology/data-centres.ts';
@@ -306,20 +307,17 @@ export function quickestFirst(
   plan: Pick<RequestPlan, 'replicas' | 'receiver' | 'askFirst'>,
   parts: NearnessParts & Uses<'latencies'>,
 ): void {
-  const { clock, latencies, membership, responsiveness } = parts;
+  const { clock, latencies } = parts;
   nearestFirst(plan, parts);
   const now = clock.monotonicMs();
   const speedAt = (index: number, replica: string): ReplicaSpeed =>
     latencies.of(replica)[index === 0 ? 'value' : 'version'];
   if (!plan.replicas.some((replica, index) => speedAt(index, replica).mayYield(now))) return;
-  const isFit = (replica: string): boolean =>
-    replica !== plan.receiver &&
-    membership.suspicionOf(replica) === 0 &&
-    loadAt(responsiveness?.lagOf(replica) ?? 0) === 'calm';
+  const mayOvertake = (replica: string): boolean => replica !== plan.receiver && takesExtraReads(parts, replica);
   let rest = plan.replicas;
   plan.replicas = plan.replicas.map((_, index) => {
     const speedOf = (replica: string): ReplicaSpeed | undefined =>
-      replica !== plan.askFirst && (replica === rest[0] || isFit(replica)) ? speedAt(index, replica) : undefined;
+      replica !== plan.askFirst && (replica === rest[0] || mayOvertake(replica)) ? speedAt(index, replica) : undefined;
     const chosen = chooseReplica(rest, speedOf, now) as string;
     rest = rest.filter((replica) => replica !== chosen);
     return chosen;

@@ -4,17 +4,13 @@
  */
 import type { Version } from '@kv/quorum';
 import { RequestError } from '../../base/errors.ts';
+import { isHealthy } from '../../cluster/calls/usable-owners.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import type { RequestPlan } from '../request/request-plan.ts';
 
 type SlowOwnersParts = Pick<CoordinatorDependencies, 'health' | 'membership' | 'self'>;
 
 const maxRemembered = 4096;
-
-function isQuick(owner: string, { health, membership }: SlowOwnersParts): boolean {
-  const { slow = false, problems = [] } = health.of(owner) ?? {};
-  return !slow && problems.length === 0 && membership.stateOf(owner) === 'alive';
-}
 
 /** A write that a client has stamped cannot be forwarded. So a slow owner refuses it, and the client turns to the next owner at once. */
 export class SlowOwnerRefusals {
@@ -33,7 +29,7 @@ export class SlowOwnerRefusals {
   check({ replicas, needed }: RequestPlan, { ms, counter, actor }: Version): void {
     const { health, self } = this.#parts;
     if (!health.own.slow || !replicas.includes(self)) return;
-    if (replicas.filter((owner) => isQuick(owner, this.#parts)).length < needed) return;
+    if (replicas.filter((owner) => isHealthy(this.#parts, owner)).length < needed) return;
     const id = `${ms} ${counter} ${actor}`;
     if (this.#refused.has(id)) return;
     this.#refused.add(id);

@@ -5,10 +5,10 @@ import { LagMonitor } from '../../base/lag-monitor.ts';
 import { tombstoneRecord } from '../../base/record.ts';
 import type { PeerRequest } from '../../cluster/calls/peer-requests.ts';
 import { Responsiveness } from '../../cluster/calls/responsiveness.ts';
+import { OwnerRecords } from '../../cluster/calls/usable-owners.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
 import type { StampedChange, StrongDependencies, StrongRequest } from './dependencies.ts';
 import { forward } from './forward-change.ts';
-import { OwnerRecords } from './owner-records.ts';
 import type { PlannedChange } from './plan-change.ts';
 
 const stamp: Version = { ms: 7, counter: 0, actor: 'a'.repeat(32) };

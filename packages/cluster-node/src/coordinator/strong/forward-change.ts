@@ -15,9 +15,14 @@ import { noteAwaited } from '../../base/request-timing.ts';
 import type { ChangeResult } from '../../base/requests.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import { lookAgainMs, roundsPerChange } from '../../cluster/calls/responsiveness.ts';
+import {
+  type ChangeNeeds,
+  type OwnerRecord,
+  type OwnerRecords,
+  takesChanges,
+} from '../../cluster/calls/usable-owners.ts';
 import { appliedResult } from './change-messages.ts';
 import type { StampedChange, StrongDependencies, StrongRequest, Withdraw } from './dependencies.ts';
-import type { OwnerRecord, OwnerRecords } from './owner-records.ts';
 import type { PlannedChange } from './plan-change.ts';
 
 /**
@@ -47,15 +52,8 @@ type Forwarded = Change | OrderedChanges | AtomicStep | RegisterConfirm;
  * One or more changes of a key, a step of an atomic change, or a round that confirms a value. Making it twice has the
  * effect of making it once.
  */
-export interface Forwardable<Asking extends Forwarded> {
+export interface Forwardable<Asking extends Forwarded> extends ChangeNeeds {
   readonly request: StrongRequest;
-  /**
-   * True if it avoids an owner that has left another change unanswered, even after that owner's next heartbeat. Steps
-   * follow each other and hold keys, so their waits would add up.
-   */
-  readonly avoidsSilent?: boolean;
-  /** The feature that an owner needs to read the message. */
-  readonly feature?: number;
   /** Owners that may have died just now. They get it only if this member would have the time to take it over. */
   readonly unheard?: readonly string[];
   readonly message: () => Asking;
@@ -107,29 +105,13 @@ export function forwardToOwner(
 ): boolean {
   const { self, clock } = dependencies;
   const now = clock.monotonicMs();
-  const isFit = (owner: string): boolean => owner === self || isUp(dependencies, owners.of(owner), job, now);
-  const first = job.request.plan.replicas.find(isFit);
+  const isUsable = (owner: string): boolean => owner === self || takesChanges(dependencies, owners.of(owner), job, now);
+  const first = job.request.plan.replicas.find(isUsable);
   if (first === undefined || first === self) return false;
   const forwarding = new Forwarding(dependencies, owners.of(first), job, now);
   if (!forwarding.hasTimeToTakeOver && job.unheard?.includes(first) === true) return false;
   forwarding.start();
   return true;
-}
-
-function isUp(
-  { membership, handshake, responsiveness }: StrongDependencies,
-  owner: OwnerRecord,
-  { avoidsSilent = false, feature }: Forwardable<Forwarded>,
-  now: number,
-): boolean {
-  const { id, lostAt, silentAt } = owner;
-  if (membership.stateOf(id) !== 'alive' || !handshake.hasGreeted(id) || responsiveness.isStarved(id)) return false;
-  if (feature !== undefined && !handshake.knowsFeature(id, feature)) return false;
-  // The distrust ends with the owner's first answer. Otherwise the two would outbid each other for ten seconds.
-  if (owner.wasLostLately(now) && !responsiveness.hasRead(id, lostAt)) return false;
-  // Until a dead owner is believed down, all nodes would take its changes over and outbid each other.
-  if (!owner.wasSilentLately(now)) return true;
-  return !avoidsSilent && (membership.viewOf(id)?.lastHeardAt ?? silentAt) > silentAt;
 }
 
 /**

@@ -6,9 +6,9 @@
  * so a few watchers could keep a key from being written for seconds.
  */
 import type { RegisterConfirm, RegisterConfirmReply } from '@kv/wire/internal';
+import type { OwnerRecords } from '../../cluster/calls/usable-owners.ts';
 import type { StrongDependencies, StrongRequest, Withdraw } from './dependencies.ts';
 import { forwardToOwner } from './forward-change.ts';
-import type { OwnerRecords } from './owner-records.ts';
 import { emptyReceipt, type Proposal } from './proposal-queue.ts';
 import { planOfRound, withPlan } from './strong-request.ts';
 

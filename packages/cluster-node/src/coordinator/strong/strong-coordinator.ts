@@ -19,6 +19,7 @@ import { maxTimeoutMs } from '../../base/options.ts';
 import { isExpired, openRecord, tombstoneRecord } from '../../base/record.ts';
 import type { ChangeResult } from '../../base/requests.ts';
 import type { InboundRequest, Reply } from '../../cluster/calls/handler.ts';
+import { OwnerRecords } from '../../cluster/calls/usable-owners.ts';
 import { decodeOrFail } from '../request/get-result.ts';
 import type { StoredReadResult } from '../request/read-driver.ts';
 import type { RequestPlan } from '../request/request-plan.ts';
@@ -33,7 +34,6 @@ import type {
   Withdraw,
 } from './dependencies.ts';
 import { forward, type Forwardable, forwardToOwner } from './forward-change.ts';
-import { OwnerRecords } from './owner-records.ts';
 import { type Confirmation, confirmReply, forwardConfirm } from './forward-confirm.ts';
 import { orderedJob, type PlannedChanges } from './ordered-changes.ts';
 import type { PlannedChange } from './plan-change.ts';

@@ -1,0 +1,153 @@
+/**
+ * Decides which owners this node may use, and for what. Gossip says whether an owner is alive, its health reports tell of its disk,
+ * and `Responsiveness` knows its replies. Each kind of work has one rule here, which asks only for what that work needs.
+ * `nearestFirst` puts the owners in order. All times are monotonic milliseconds.
+ */
+import { features } from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
+import { loadAt } from '../../base/lag-monitor.ts';
+import type { MemberState } from '../../base/member-state.ts';
+import type { Handshake } from './handshake.ts';
+import type { Responsiveness } from './responsiveness.ts';
+
+/** The sources of what this node knows about an owner. */
+export interface OwnerSignals extends Uses<'self'> {
+  readonly handshake: Handshake;
+  readonly health: {
+    of(member: string): { readonly problems: readonly string[]; readonly slow?: boolean | undefined } | undefined;
+  };
+  readonly membership: {
+    stateOf(member: string): MemberState;
+    suspicionOf(member: string): number;
+    viewOf(member: string): { readonly lastHeardAt?: number | undefined } | undefined;
+  };
+  readonly peers: { isFull(member: string): boolean };
+  readonly responsiveness: Responsiveness;
+}
+
+type Signals<Names extends keyof OwnerSignals> = Pick<OwnerSignals, Names>;
+
+/**
+ * An owner that was lost or silent gets no forwarded changes until it answers, or for this long: the outcome of a
+ * change that is lost on the way is unknown.
+ */
+const distrustMs = 10_000;
+/** The usual time rises to a slower answer's at once, and falls by this share of the gap to a faster one's. */
+const fallRate = 0.2;
+const never = Number.NEGATIVE_INFINITY;
+
+/** True if the owner is alive, has a quick disk, and reports no problem. */
+export function isHealthy({ health, membership }: Signals<'health' | 'membership'>, owner: string): boolean {
+  const { problems = [], slow = false } = health.of(owner) ?? {};
+  return membership.stateOf(owner) === 'alive' && problems.length === 0 && !slow;
+}
+
+/**
+ * True if a quorum can count on the owner, so that another owner may refuse the request.
+ * @param overdueMs how long it may owe a reply
+ */
+export function isDependable(
+  signals: Signals<'health' | 'membership' | 'peers' | 'responsiveness'>,
+  owner: string,
+  overdueMs: number,
+): boolean {
+  const { peers, responsiveness } = signals;
+  return isHealthy(signals, owner) && !peers.isFull(owner) && !responsiveness.isUnreliable(owner, overdueMs);
+}
+
+/** True if the owner may get the reads of a slower one: it is alive, has a quick disk, and has the CPU time for them. */
+export function takesExtraReads(
+  { membership, responsiveness }: Signals<'membership'> & { readonly responsiveness?: Pick<Responsiveness, 'lagOf'> },
+  owner: string,
+): boolean {
+  return membership.suspicionOf(owner) === 0 && loadAt(responsiveness?.lagOf(owner) ?? 0) === 'calm';
+}
+
+/** True if the owner can be asked for many keys in one message. Otherwise each key needs a get, which can turn to other owners. */
+export function takesBatchedReads(
+  { handshake, membership, peers, self }: Signals<'handshake' | 'membership' | 'peers' | 'self'>,
+  owner: string,
+): boolean {
+  if (membership.stateOf(owner) === 'down') return false;
+  return owner === self || (handshake.knowsFeature(owner, features.release5) && !peers.isFull(owner));
+}
+
+/** What a forwarded change needs of its owner. */
+export interface ChangeNeeds {
+  /**
+   * True if it avoids an owner that has left another change unanswered, even after that owner's next heartbeat. Steps
+   * follow each other and hold keys, so their waits would add up.
+   */
+  readonly avoidsSilent?: boolean;
+  /** The feature that an owner needs to read the message. */
+  readonly feature?: number;
+}
+
+/** True if a change of a strong key may be forwarded to the owner. */
+export function takesChanges(
+  { handshake, membership, responsiveness }: Signals<'handshake' | 'membership' | 'responsiveness'>,
+  owner: OwnerRecord,
+  { avoidsSilent = false, feature }: ChangeNeeds,
+  now: number,
+): boolean {
+  const { id, lostAt, silentAt } = owner;
+  if (membership.stateOf(id) !== 'alive' || !handshake.hasGreeted(id) || responsiveness.isStarved(id)) return false;
+  if (feature !== undefined && !handshake.knowsFeature(id, feature)) return false;
+  // The distrust ends with the owner's first answer. Otherwise the two would outbid each other for ten seconds.
+  if (now - lostAt < distrustMs && !responsiveness.hasRead(id, lostAt)) return false;
+  // Until a dead owner is believed down, all nodes would take its changes over and outbid each other.
+  if (now - silentAt >= distrustMs) return true;
+  return !avoidsSilent && (membership.viewOf(id)?.lastHeardAt ?? silentAt) > silentAt;
+}
+
+/** Records how an owner answers the changes that this node forwards. */
+export class OwnerRecord {
+  readonly id: string;
+  /** When the link to it was last lost. */
+  lostAt: number = never;
+  /** When this node last gave up waiting for it, unless it has answered since. */
+  silentAt: number = never;
+  /** When it last settled a forwarded change, refused one as busy, or said that one still waits there. */
+  progressAt: number = never;
+  /** How long it usually takes to settle a forwarded change. */
+  usualMs = 0;
+  #reassuredAt = never;
+
+  constructor(id: string) {
+    this.id = id;
+  }
+
+  /** Records that it has said that forwarded changes still wait there. */
+  reassured(now: number): void {
+    this.#reassuredAt = now;
+    this.progressAt = now;
+    this.silentAt = never;
+  }
+
+  /**
+   * Records its reply to a forwarded change. Late ones count too: they show that this node gave up too early.
+   * @param failure why it did not settle the change
+   */
+  answered(failure: string | undefined, sentAt: number, now: number): void {
+    this.silentAt = never;
+    // An owner that reaches too few others answers too, but makes no changes.
+    if (failure === undefined || failure === 'busy') this.progressAt = now;
+    const mayHaveWaitedForKey = this.#reassuredAt >= sentAt;
+    if (failure !== undefined || mayHaveWaitedForKey) return;
+    const tookMs = now - sentAt;
+    this.usualMs = Math.max(tookMs, this.usualMs - fallRate * (this.usualMs - tookMs));
+  }
+}
+
+export class OwnerRecords {
+  readonly #records = new Map<string, OwnerRecord>();
+
+  of(id: string): OwnerRecord {
+    let record = this.#records.get(id);
+    if (record === undefined) {
+      record = new OwnerRecord(id);
+      this.#records.set(id, record);
+    }
+    return record;
+  }
+}
