@@ -72,6 +72,20 @@ export function takesBatchedReads(
   return owner === self || (handshake.knowsFeature(owner, features.release5) && !peers.isFull(owner));
 }
 
+/**
+ * True if the owner's hints should be read and sent. Gossip believes a frozen owner alive for some seconds, and the first read of its
+ * hints sorts the whole memtable, just when every write needs this node. After a lost link, the owed replies will never come.
+ * @param overdueMs how long it may owe a reply
+ */
+export function takesHints(
+  { membership, responsiveness }: Signals<'membership' | 'responsiveness'>,
+  owner: string,
+  overdueMs: number,
+): boolean {
+  if (membership.stateOf(owner) !== 'alive') return false;
+  return responsiveness.hasLostLink(owner) || !responsiveness.isOverdue(owner, overdueMs);
+}
+
 /** What a forwarded change needs of its owner. */
 export interface ChangeNeeds {
   /**

@@ -8,17 +8,20 @@ import { partitioningOf } from '../../base/partitioning.ts';
 import { type Range, rangeNamed } from '../../base/range.ts';
 import { type Outcome, SendWindow } from '../../base/send-window.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
+import { takesHints } from '../../cluster/calls/usable-owners.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { BackupBarrier } from '../backup/backup-barrier.ts';
 import type { Hint, HintStore } from './hint-store.ts';
 
-interface HintReplayerParts extends Uses<'clock' | 'counters' | 'ready' | 'scheduler' | 'timers'> {
+interface HintReplayerParts extends Uses<'clock' | 'counters' | 'options' | 'ready' | 'scheduler' | 'timers'> {
   readonly backupBarrier: BackupBarrier;
   readonly hints: HintStore;
   readonly membership: Membership;
   readonly peers: PeerRequests;
+  readonly responsiveness: Responsiveness;
   readonly topology: () => PlacedTopology;
 }
 
@@ -54,8 +57,8 @@ export class HintReplayer {
   }
 
   #isOpenTo(owner: string): boolean {
-    const { membership, ready } = this.#parts;
-    return ready() && membership.stateOf(owner) === 'alive';
+    const { options, ready } = this.#parts;
+    return ready() && takesHints(this.#parts, owner, options.hintAfterMs);
   }
 
   /** Makes one pass over the owner's hints. Hints that fail or arrive later wait for the next pass. */
