@@ -14,8 +14,8 @@ type Answer = Pick<GossipAck, 'digests' | 'states'>;
 /** The digests that open an exchange: this member's first, then all others, or a random sample that fits. */
 export function digestsToShow(membership: Membership, random: Random): Digest[] {
   const room = gossipLimits.digests - 1;
-  const { others } = membership;
-  const shown = others.length <= room ? others : sample(random, others, room);
+  const { shared } = membership;
+  const shown = shared.length <= room ? shared : sample(random, shared, room);
   return [membership.self, ...shown.map(({ state }) => state)].map((state) => toDigest(state.id, state));
 }
 
@@ -66,12 +66,23 @@ export function statesWanted(membership: Membership, wanted: readonly Digest[]):
   return states;
 }
 
+/** Counts the members that this one does not ask for, only because its table is full. */
+export function countTurnedAway(membership: Membership, shown: readonly Digest[]): number {
+  if (membership.hasRoom) return 0;
+  const unknown = shown.filter(({ id }) => id !== membership.self.id && membership.record(id) === undefined);
+  return unknown.filter((digest) => isNews(membership, digest) && membership.welcomes(digest.id, digest.generation))
+    .length;
+}
+
 function digestsWanted(membership: Membership, shown: readonly Digest[]): Digest[] {
-  const isNews = (digest: Digest): boolean => {
-    const held = membership.state(digest.id);
-    return (held === undefined || ageAgainst(held, digest) === 'older') && wants(membership, digest);
-  };
-  return shown.filter(isNews).map(({ id }) => toDigest(id, membership.versionOf(id)));
+  return shown
+    .filter((digest) => isNews(membership, digest) && wants(membership, digest))
+    .map(({ id }) => toDigest(id, membership.versionOf(id)));
+}
+
+function isNews(membership: Membership, digest: Digest): boolean {
+  const held = membership.state(digest.id);
+  return held === undefined || ageAgainst(held, digest) === 'older';
 }
 
 /** As many states as a message holds, each once. Groups stay together, because one that is mended in part still differs. */
@@ -79,15 +90,15 @@ function withGroups(first: readonly MemberState[], groups: Comparison['differing
   return [...new Set([...first, ...sample(random, groups, groups.length).flat()])].slice(0, gossipLimits.states);
 }
 
-function wants(membership: Membership, digest: Digest): boolean {
-  return membership.record(digest.id) !== undefined || membership.welcomes(digest.id, digest.generation);
+function wants(membership: Membership, { id, generation }: Digest): boolean {
+  return membership.record(id) !== undefined || (membership.welcomes(id, generation) && membership.hasRoom);
 }
 
 /** Members that the peer does not know at all, except those that have left. */
 function unmentioned(membership: Membership, digests: readonly Digest[]): MemberState[] {
   const mentioned = new Set(digests.map((digest) => digest.id));
   const states = mentioned.has(membership.self.id) ? [] : [membership.self];
-  for (const { state } of membership.others) {
+  for (const { state } of membership.shared) {
     if (state.status !== 'left' && !mentioned.has(state.id)) states.push(state);
   }
   return states;

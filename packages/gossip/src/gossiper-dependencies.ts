@@ -1,3 +1,4 @@
+import type { GossipMessage } from './messages/gossip-message.ts';
 import type { Random } from './random.ts';
 
 export interface GossiperDependencies {
@@ -12,4 +13,6 @@ export interface GossiperDependencies {
    * the transport must carry the field `summary`. Default: none.
    */
   readonly readsSummaries?: ((id: string) => boolean) | undefined;
+  /** The bytes that a message takes in the transport, for the option `maxMessageBytes`. Default: its size as JSON. */
+  readonly sizeOf?: ((message: GossipMessage) => number) | undefined;
 }

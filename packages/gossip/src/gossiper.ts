@@ -9,12 +9,21 @@ import { GossipCounters, type GossipStatistics } from './api/gossip-statistics.t
 import {
   type ForgottenMember,
   type GossiperOptions,
+  invalid,
   type ResolvedOptions,
   resolveOptions,
 } from './api/gossiper-options.ts';
 import { LocalHealth } from './detection/local-health.ts';
 import { type Passage, TickClock } from './detection/tick-clock.ts';
-import { answerDigests, answerSummary, digestsToShow, statesAfterSummary, statesWanted, toDigest } from './exchange.ts';
+import {
+  answerDigests,
+  answerSummary,
+  countTurnedAway,
+  digestsToShow,
+  statesAfterSummary,
+  statesWanted,
+  toDigest,
+} from './exchange.ts';
 import { FailureJudgement } from './members/failure-judgement.ts';
 import { type MemberRecord, viewOf } from './members/member-record.ts';
 import { Membership } from './members/membership.ts';
@@ -23,7 +32,8 @@ import { gossipLimits } from './messages/gossip-limits.ts';
 import type { GossipAck, GossipMessage, GossipSyn } from './messages/gossip-message.ts';
 import { type Digest, isAhead, isMemberStatus, type MemberStatus } from './messages/member-state.ts';
 import { type Refusal, refused, validateMessage } from './messages/message-validation.ts';
-import { choosePeers, Seeds } from './peer-selection.ts';
+import { SizeLimit, sizeAsJson } from './messages/size-limit.ts';
+import { chooseExpired, choosePeers, Seeds } from './peer-selection.ts';
 import { type Random, sample } from './random.ts';
 import { Summaries } from './summary.ts';
 
@@ -43,6 +53,7 @@ export class Gossiper {
   readonly #judgement: FailureJudgement;
   readonly #summaries: Summaries;
   readonly #readsSummaries: (id: string) => boolean;
+  readonly #sizeLimit: SizeLimit;
   readonly #health: LocalHealth;
   readonly #clock: TickClock;
   #activity: GossipActivity = 'gossiping';
@@ -71,6 +82,12 @@ export class Gossiper {
     this.#readsSummaries = dependencies.readsSummaries ?? (() => false);
     this.#health = new LocalHealth(this.#options.maxLocalHealth);
     this.#clock = new TickClock(this.#options.heartbeatIntervalMs, this.#options.maxLocalPauseMs);
+    this.#sizeLimit = new SizeLimit(this.#options.maxMessageBytes, dependencies.sizeOf ?? sizeAsJson);
+    if (
+      !this.#sizeLimit.allows({ ...this.#head(), type: 'gossip-ack', digests: [], states: [this.#membership.self] })
+    ) {
+      throw invalid('maxMessageBytes', 'room for a message with the state of this member', options.maxMessageBytes);
+    }
   }
 
   get id(): string {
@@ -217,7 +234,8 @@ export class Gossiper {
       throw new GossipError('INVALID_ARGUMENT', `forget needs a generation from 0 to 2^53 - 1, got ${generation}`);
     }
     if (this.#activity === 'silent') return [];
-    if (throughGeneration === undefined && this.#membership.record(id) === undefined) return [];
+    const known = this.#membership.record(id) ?? this.#membership.expired.get(id);
+    if (throughGeneration === undefined && known === undefined) return [];
     return this.#membership.forget(id, generation);
   }
 
@@ -254,10 +272,16 @@ export class Gossiper {
     this.#nextRoundAt = scheduled > now ? scheduled : now + this.#options.heartbeatIntervalMs;
     if (this.#activity === 'spreading-leave') return this.#spreadLeave();
     if (!this.holdsHeartbeat) this.#renewSelf();
+    const effects = this.#membership.expireDown(now);
     const seeds = this.#seeds.candidates();
     const { peers, alive } = choosePeers(this.#membership.others, seeds, this.#options.fanout, this.#random);
     this.#asked = alive;
-    return peers.map(({ id, address }) => this.#send(id, address, this.#newSyn(id)));
+    const { expired } = this.#membership;
+    const lost = expired.size === 0 ? undefined : chooseExpired(expired, this.#reachable().length, this.#random);
+    for (const { id, address } of lost === undefined ? peers : [...peers, lost]) {
+      effects.push(...this.#send(id, address, this.#newSyn(id)));
+    }
+    return effects;
   }
 
   #closeRound(): void {
@@ -276,7 +300,7 @@ export class Gossiper {
     }
     this.#leaveRoundsToGo -= 1;
     const { self } = this.#membership;
-    return sample(this.#random, this.#reachable(), this.#options.fanout).map(({ state }) =>
+    return sample(this.#random, this.#reachable(), this.#options.fanout).flatMap(({ state }) =>
       this.#send(state.id, state.address, { ...this.#head(), type: 'gossip-ack2', states: [self] }),
     );
   }
@@ -288,6 +312,10 @@ export class Gossiper {
     const shown: readonly Digest[] = message.type === 'gossip-syn' ? message.digests : message.states;
     const generation = shown.find(({ id }) => id === from)?.generation ?? 0;
     return this.#membership.bars(from, generation) ? refused('forgotten-sender', 'from') : null;
+  }
+
+  #refuseUnknown(from: string, count: number): GossipEffect[] {
+    return count === 0 ? [] : [this.#refuse(from, refused('table-full', `${count} unknown members`))];
   }
 
   /** Refusals are counted, so that a flood of them is visible. The effect quotes only a bounded part of the message. */
@@ -319,9 +347,11 @@ export class Gossiper {
   #answerSyn(from: string, { digests, summary, suspects }: GossipSyn, now: number): GossipEffect[] {
     const own = digests.find(({ id }) => id === this.id);
     if (own !== undefined && isAhead(own, this.#membership.self)) return this.#surrender(own.generation);
+    const address = this.#replyAddress(from, digests);
+    const refusals = this.#refuseUnknown(from, countTurnedAway(this.#membership, digests));
     if (summary === undefined) {
       const answer = answerDigests(this.#membership, digests, this.#random);
-      return [this.#reply(from, { ...this.#head(), type: 'gossip-ack', ...answer })];
+      return [...this.#send(from, address, { ...this.#head(), type: 'gossip-ack', ...answer }), ...refusals];
     }
     const comparison = this.#summaries.compare(summary);
     // The sender's own heartbeat counts only in its ack2. Otherwise a member that sends but cannot receive would seem alive.
@@ -329,7 +359,8 @@ export class Gossiper {
     if (this.#isSilenced()) return effects;
     const answer = answerSummary(this.#membership, digests, comparison, this.#random);
     const ours = this.#summaries.summarize(summary.length);
-    return [...effects, this.#reply(from, { ...this.#head(), type: 'gossip-ack', ...answer, summary: ours })];
+    const ack: GossipAck = { ...this.#head(), type: 'gossip-ack', ...answer, summary: ours };
+    return [...effects, ...this.#send(from, address, ack), ...refusals];
   }
 
   #answerAck(from: string, message: GossipAck, now: number): GossipEffect[] {
@@ -343,8 +374,9 @@ export class Gossiper {
     const states = comparison
       ? statesAfterSummary(this.#membership, message, comparison, this.#random)
       : statesWanted(this.#membership, digests);
-    if (states.length > 0) effects.push(this.#reply(from, { ...this.#head(), type: 'gossip-ack2', states }));
-    return effects;
+    if (states.length === 0) return effects;
+    const address = this.#replyAddress(from, message.states);
+    return [...effects, ...this.#send(from, address, { ...this.#head(), type: 'gossip-ack2', states })];
   }
 
   #mergeAll(from: string, { states, suspects }: Pick<GossipAck, 'states' | 'suspects'>, now: number): GossipEffect[] {
@@ -357,7 +389,7 @@ export class Gossiper {
       if (news === undefined) turnedAway += 1;
       else effects.push(...news);
     }
-    if (turnedAway > 0) effects.push(this.#refuse(from, refused('table-full', `${turnedAway} unknown members`)));
+    effects.push(...this.#refuseUnknown(from, turnedAway));
     return effects;
   }
 
@@ -372,11 +404,14 @@ export class Gossiper {
   }
 
   #newSyn(to: string | null): GossipSyn {
-    if (to === null || !this.#readsSummaries(to)) {
-      return { ...this.#head(), type: 'gossip-syn', digests: digestsToShow(this.#membership, this.#random) };
+    const head = this.#head();
+    if (to !== null && this.#readsSummaries(to)) {
+      const digests = [toDigest(this.id, this.#membership.self)];
+      const syn: GossipSyn = { ...head, type: 'gossip-syn', digests, summary: this.#summaries.summarize() };
+      // Digests can be split, and a summary cannot.
+      if (this.#sizeLimit.allows({ ...syn, suspects: [] })) return syn;
     }
-    const digests = [toDigest(this.id, this.#membership.self)];
-    return { ...this.#head(), type: 'gossip-syn', digests, summary: this.#summaries.summarize() };
+    return { ...head, type: 'gossip-syn', digests: digestsToShow(this.#membership, this.#random) };
   }
 
   #head(): { clusterId: string; suspects: string[] } {
@@ -384,16 +419,28 @@ export class Gossiper {
     const { suspects: room } = gossipLimits;
     return {
       clusterId: this.#options.clusterId,
-      suspects: ids.length <= room ? ids : sample(this.#random, ids, room),
+      // A message that is split keeps only its first suspects, so their order must be random.
+      suspects: ids.length <= room && !this.#sizeLimit.isSet ? ids : sample(this.#random, ids, room),
     };
   }
 
-  #reply(to: string, message: GossipMessage): GossipEffect {
-    return this.#send(to, this.#membership.record(to)?.state.address ?? null, message);
+  /**
+   * The address in the table counts only for a sender that is alive and shows no other generation. Any other may have
+   * moved, and could never tell its new address if the replies went to the old one.
+   */
+  #replyAddress(to: string, shown: readonly Digest[]): string | null {
+    const record = this.#membership.record(to);
+    if (record?.liveness.liveness !== 'alive') return null;
+    const { generation, address } = record.state;
+    return shown.some((digest) => digest.id === to && digest.generation !== generation) ? null : address;
   }
 
-  #send(to: string | null, address: string | null, message: GossipMessage): GossipEffect {
-    this.#counters.messagesSent += 1;
-    return { type: 'send', to, address, message };
+  #send(to: string | null, address: string | null, whole: GossipMessage): GossipEffect[] {
+    const { parts, omitted } = this.#sizeLimit.split(whole);
+    this.#counters.messagesSent += parts.length;
+    const effects = parts.map((message): GossipEffect => ({ type: 'send', to, address, message }));
+    if (omitted > 0)
+      effects.push(this.#refuse(this.id, refused('oversized', `${omitted} entries exceed maxMessageBytes`)));
+    return effects;
   }
 }

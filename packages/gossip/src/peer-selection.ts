@@ -10,6 +10,7 @@
  * are considered. A part that was never heard from is not listed as down, and if every member is a seed, contacting a reachable
  * one would never find it.
  */
+import type { ExpiredMembers } from './members/expired-members.ts';
 import type { MemberRecord } from './members/member-record.ts';
 import type { Membership } from './members/membership.ts';
 import { pickOne, type Random, sample } from './random.ts';
@@ -53,6 +54,17 @@ export function seedCandidates(others: readonly MemberRecord[], seeds: readonly 
   const heard = new Set(others.map(({ state }) => state.address));
   const unheard = seeds.filter((seed) => !heard.has(seed));
   return unheard.length > 0 ? unheard : seeds;
+}
+
+/**
+ * Draws an expired member to try, so that a partition heals even if it has outlasted `downRetentionMs` and the seeds. All
+ * reachable members together try about one in a round.
+ */
+export function chooseExpired(expired: ExpiredMembers, reachable: number, random: Random): Peer | undefined {
+  if (random.next() >= 1 / (reachable + 1)) return undefined;
+  // Recent ones are more likely, so that thousands of dead members do not hide the other side of a partition.
+  const draw = random.next();
+  return expired.list().at(-1 - Math.floor(draw * draw * draw * expired.size));
 }
 
 /** Draws the peers of a round from `others` and the {@link seedCandidates}. The order of `others` must be deterministic. */

@@ -21,7 +21,7 @@ export interface MemberView extends MemberState {
 export type GossipEffect =
   /**
    * Pass the message to the transport, which may lose it. `to` is null for a seed whose id is not known yet. `address`
-   * is null for a sender that is not known yet: reply on its connection. They are never both null.
+   * is null for a sender that is not known yet or may have moved: reply on its connection. They are never both null.
    */
   | {
       readonly type: 'send';
@@ -41,7 +41,10 @@ export type GossipEffect =
   | { readonly type: 'member-restarted'; readonly member: MemberView; readonly previousGeneration: number }
   | { readonly type: 'status-changed'; readonly member: MemberView; readonly previous: MemberStatus }
   | { readonly type: 'address-changed'; readonly member: MemberView; readonly previous: string }
-  /** It is gone from the table, by `forget` or some time after it left; only a higher generation brings it back. */
+  /**
+   * It is gone from the table. After `forget`, or some time after it left, only a higher generation brings it back. If it
+   * was dropped because it was down, its next heartbeat does.
+   */
   | { readonly type: 'member-forgotten'; readonly id: string; readonly generation: number }
   /**
    * A peer knows a state of this member that this member never produced. `seen` is that state's generation: higher than
@@ -53,6 +56,6 @@ export type GossipEffect =
   | { readonly type: 'leave-spread' }
   /**
    * A message was refused. `from` is empty if it was not a valid id. `detail` names the field, in at most 80
-   * characters.
+   * characters. If `from` is this member and the reason is `oversized`, an entry did not fit into `maxMessageBytes`.
    */
   | { readonly type: 'refused'; readonly from: string; readonly reason: RefusalReason; readonly detail: string };

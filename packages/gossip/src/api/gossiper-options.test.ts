@@ -21,7 +21,9 @@ describe('resolveOptions', () => {
       maxLocalPauseMs: 2000,
       maxLocalHealth: 4,
       leftRetentionMs: 60_000,
+      downRetentionMs: Number.POSITIVE_INFINITY,
       maxMembers: 1024,
+      maxMessageBytes: Number.POSITIVE_INFINITY,
       maxGenerationJump: 1_000_000,
       forgotten: [],
     });
@@ -55,6 +57,8 @@ describe('resolveOptions', () => {
     ['maxLocalPauseMs', 999, 'option maxLocalPauseMs needs a number from 1000'],
     ['maxLocalHealth', 0.5, 'option maxLocalHealth needs an integer from 0'],
     ['leftRetentionMs', Number.POSITIVE_INFINITY, 'option leftRetentionMs needs a number from 0'],
+    ['downRetentionMs', -1, 'option downRetentionMs needs a number from 0'],
+    ['maxMessageBytes', Number.NaN, 'option maxMessageBytes needs an integer from 1'],
     ['maxMembers', 0, 'option maxMembers needs an integer from 1'],
     ['maxGenerationJump', 0, 'option maxGenerationJump needs an integer from 1'],
     ['forgotten', [{ id: 'a', generation: 1 }], 'option generation needs more than 1, which was forgotten, got 1'],

@@ -48,8 +48,18 @@ export interface GossiperOptions {
   readonly maxLocalHealth?: number | undefined;
   /** Milliseconds that a member that left is still shown and spread. Default 60 heartbeat intervals. */
   readonly leftRetentionMs?: number | undefined;
-  /** Members in the table, this one not counted. Default 1024. */
+  /**
+   * Milliseconds after which a member that is down is dropped from the table. It returns with its next heartbeat. If this is
+   * set, only members that are alive are passed on to peers. Give all members the same value. Default Infinity.
+   */
+  readonly downRetentionMs?: number | undefined;
+  /** Members in the table, this one not counted. A full table drops the member that is down for longest. Default 1024. */
   readonly maxMembers?: number | undefined;
+  /**
+   * The size of the largest message that the transport carries, as the dependency `sizeOf` measures it. A larger message
+   * is split into several. The transport must carry the field `summary`. Default Infinity.
+   */
+  readonly maxMessageBytes?: number | undefined;
   /** How far a generation may rise at once; unknown members count as 0. Default 1,000,000. */
   readonly maxGenerationJump?: number | undefined;
   /** The members that an earlier run had forgotten ({@link Gossiper.forgotten}). Default none. */
@@ -81,7 +91,9 @@ export function resolveOptions(options: GossiperOptions): ResolvedOptions {
     maxLocalPauseMs: options.maxLocalPauseMs ?? 2 * heartbeatIntervalMs,
     maxLocalHealth: options.maxLocalHealth ?? 4,
     leftRetentionMs: options.leftRetentionMs ?? 60 * heartbeatIntervalMs,
+    downRetentionMs: options.downRetentionMs ?? Number.POSITIVE_INFINITY,
     maxMembers: options.maxMembers ?? 1024,
+    maxMessageBytes: options.maxMessageBytes ?? Number.POSITIVE_INFINITY,
     maxGenerationJump: options.maxGenerationJump ?? 1_000_000,
     forgotten: [...(options.forgotten ?? [])],
   };
@@ -121,28 +133,37 @@ function checkNumbers(options: ResolvedOptions): void {
   requireNumber('maxLocalPauseMs', options.maxLocalPauseMs, { min: options.heartbeatIntervalMs, integer: false });
   requireNumber('maxLocalHealth', options.maxLocalHealth, { min: 0, integer: true });
   requireNumber('leftRetentionMs', options.leftRetentionMs, duration);
+  requireLimit('downRetentionMs', options.downRetentionMs, duration);
   requireNumber('maxMembers', options.maxMembers, count);
+  requireLimit('maxMessageBytes', options.maxMessageBytes, count);
   requireNumber('maxGenerationJump', options.maxGenerationJump, count);
   // A member that has never heard of this one counts it as generation 0, and would refuse it.
   requireNumber('generation', options.generation, { min: 1, max: options.maxGenerationJump, integer: true });
 }
 
-function requireText(name: string, value: unknown, limit: number): void {
+export function requireText(name: string, value: unknown, limit: number): void {
   if (!isBoundedText(value, limit)) throw invalid(name, `well-formed text of 1 to ${limit} bytes`, value);
 }
 
-function requireNumber(
-  name: string,
-  value: number,
-  range: { readonly min: number; readonly max?: number; readonly integer: boolean },
-): void {
+interface NumberRange {
+  readonly min: number;
+  readonly max?: number;
+  readonly integer: boolean;
+}
+
+/** Infinity switches a limit off. */
+function requireLimit(name: string, value: number, range: NumberRange): void {
+  if (value !== Number.POSITIVE_INFINITY) requireNumber(name, value, range);
+}
+
+function requireNumber(name: string, value: number, range: NumberRange): void {
   const max = range.max ?? Number.MAX_SAFE_INTEGER;
   const isNumber = range.integer ? Number.isSafeInteger(value) : Number.isFinite(value);
   const fits = isNumber && value >= range.min && value <= max;
   if (!fits) throw invalid(name, `${range.integer ? 'an integer' : 'a number'} from ${range.min} to ${max}`, value);
 }
 
-function invalid(name: string, needed: string, got: unknown): GossipError {
+export function invalid(name: string, needed: string, got: unknown): GossipError {
   const shown = typeof got === 'string' ? JSON.stringify(got.slice(0, 80)) : String(got);
   return new GossipError('INVALID_OPTION', `option ${name} needs ${needed}, got ${shown}`);
 }

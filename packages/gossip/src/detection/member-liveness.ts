@@ -26,6 +26,7 @@ export class MemberLiveness {
   #suspicion: Suspicion | null;
   /** True if the member is suspect only because it is known by hearsay. That suspicion is not gossiped. */
   #unproven: boolean;
+  #convictedAt = Number.POSITIVE_INFINITY;
 
   constructor(options: PhiAccrualOptions, acquaintance: Acquaintance, bounds: SuspicionBounds, now: number) {
     this.#detector = new PhiAccrualDetector(options, now);
@@ -40,6 +41,11 @@ export class MemberLiveness {
 
   get lastHeardAt(): number {
     return this.#detector.lastArrivalAt;
+  }
+
+  /** When its silence made the member down; Infinity if it is not down, or has left. */
+  get convictedAt(): number {
+    return this.#convictedAt;
   }
 
   get confirmations(): number {
@@ -59,6 +65,7 @@ export class MemberLiveness {
   heard(now: number): void {
     this.#detector.arrived(now);
     this.#liveness = 'alive';
+    this.#convictedAt = Number.POSITIVE_INFINITY;
     this.#suspicion = null;
     this.#unproven = false;
   }
@@ -80,6 +87,7 @@ export class MemberLiveness {
       return 'suspected';
     }
     this.#liveness = 'down';
+    this.#convictedAt = now;
     return 'down';
   }
 
@@ -92,6 +100,7 @@ export class MemberLiveness {
   /** The member has left: it is down without a suspicion. */
   leave(): void {
     this.#liveness = 'down';
+    this.#convictedAt = Number.POSITIVE_INFINITY;
     this.#suspicion = null;
     this.#unproven = false;
   }

@@ -51,6 +51,7 @@ export class FailureJudgement {
       quietUntil = Math.min(quietUntil, liveness.deadline(1));
       if (judgement === 'unchanged') continue;
       this.#doubted.add(record);
+      this.#membership.revision += 1;
       effects.push(
         judgement === 'suspected'
           ? { type: 'member-suspected', member: viewOf(record), phi: liveness.phi(now) }

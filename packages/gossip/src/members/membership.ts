@@ -8,6 +8,7 @@ import { type Acquaintance, MemberLiveness } from '../detection/member-liveness.
 import type { PhiAccrualOptions } from '../detection/phi-accrual-detector.ts';
 import { gossipLimits } from '../messages/gossip-limits.ts';
 import { compareStates, type MemberState, type MemberStatus } from '../messages/member-state.ts';
+import { ExpiredMembers } from './expired-members.ts';
 import { byId, type MemberRecord, viewOf } from './member-record.ts';
 import { Tombstones } from './tombstones.ts';
 
@@ -22,8 +23,9 @@ export interface Version {
 const unknownVersion: Version = { generation: 0, heartbeat: 0 };
 
 export class Membership {
-  /** Rises with every change of the states but a higher heartbeat. */
+  /** Rises with every change of the states but a higher heartbeat, and with every change of a liveness. */
   revision = 0;
+  readonly expired: ExpiredMembers = new ExpiredMembers(gossipLimits.tombstones);
   readonly #options: ResolvedOptions;
   readonly #admits: (id: string) => boolean;
   readonly #rhythm: PhiAccrualOptions;
@@ -61,9 +63,18 @@ export class Membership {
     return this.#sorted;
   }
 
-  /** Like {@link others}, with this member. Each entry goes on showing its member's newest state. */
+  /**
+   * The other members that peers are told of unasked. If members expire, these are only those that are alive or have
+   * left. Otherwise each new member would learn the dead ones, and pass them on to the next before they expire.
+   */
+  get shared(): readonly MemberRecord[] {
+    if (this.#options.downRetentionMs === Number.POSITIVE_INFINITY) return this.#sorted;
+    return this.#sorted.filter(({ liveness, leftAt }) => liveness.liveness === 'alive' || leftAt !== null);
+  }
+
+  /** Like {@link shared}, with this member. Each entry goes on showing its member's newest state. */
   all(): readonly { readonly state: MemberState }[] {
-    return inserted<{ readonly state: MemberState }>(this.#sorted, this.#own);
+    return inserted<{ readonly state: MemberState }>(this.shared, this.#own);
   }
 
   get forgotten(): ForgottenMember[] {
@@ -74,10 +85,10 @@ export class Membership {
     return this.#records.get(id);
   }
 
-  /** The newest known state of a member, including this member and those that left long ago. */
+  /** The newest known state of a member, including this member and those that expired or left long ago. */
   state(id: string): MemberState | undefined {
     if (id === this.self.id) return this.self;
-    return this.#records.get(id)?.state ?? this.#tombstones.get(id)?.leftState ?? undefined;
+    return this.#records.get(id)?.state ?? this.#tombstones.get(id)?.leftState ?? this.expired.get(id);
   }
 
   /** The known version of a member, from which jumps are measured: (0, 0) if nothing is known. */
@@ -88,9 +99,14 @@ export class Membership {
     return tombstone === undefined ? unknownVersion : { generation: tombstone.generation, heartbeat: 0 };
   }
 
-  /** True if a member that is not in the table would be admitted with this generation. */
+  /** True if a member that is not in the table may enter it with this generation, provided that it has room. */
   welcomes(id: string, generation: number): boolean {
-    return this.#records.size < this.#options.maxMembers && !this.bars(id, generation) && this.#admits(id);
+    return !this.bars(id, generation) && this.#admits(id);
+  }
+
+  /** True if the table has a free place, or a member that is down and can give up its place. */
+  get hasRoom(): boolean {
+    return this.#records.size < this.#options.maxMembers || this.#longestDown() !== undefined;
   }
 
   /** True if this generation of the member was forgotten. */
@@ -131,8 +147,9 @@ export class Membership {
 
   /** Removes the member permanently, up to the given generation. */
   forget(id: string, generation: number): GossipEffect[] {
-    const record = this.#records.get(id);
-    const through = Math.max(generation, record?.state.generation ?? 0);
+    const known = this.#records.get(id)?.state ?? this.expired.get(id);
+    const through = Math.max(generation, known?.generation ?? 0);
+    this.expired.delete(id);
     this.#tombstones.add({ id, generation: through, leftState: null });
     this.#remove(id);
     const inForce = this.#tombstones.get(id)?.generation ?? through;
@@ -151,16 +168,45 @@ export class Membership {
     });
   }
 
+  /** Drops the members that have been down for `downRetentionMs`. */
+  expireDown(now: number): GossipEffect[] {
+    const latest = now - this.#options.downRetentionMs;
+    if (latest < 0) return [];
+    return this.#sorted.filter(({ liveness }) => liveness.convictedAt <= latest).map((record) => this.#expire(record));
+  }
+
+  #expire({ state }: MemberRecord): GossipEffect {
+    this.expired.add(state);
+    this.#remove(state.id);
+    return { type: 'member-forgotten', id: state.id, generation: state.generation };
+  }
+
+  #longestDown(): MemberRecord | undefined {
+    let longest: MemberRecord | undefined;
+    for (const record of this.#sorted) {
+      if (record.liveness.convictedAt < (longest?.liveness.convictedAt ?? Number.POSITIVE_INFINITY)) longest = record;
+    }
+    return longest;
+  }
+
   #meet(state: MemberState, acquaintance: Acquaintance, now: number): GossipEffect[] | undefined {
     // An unknown member that has already left is ignored. Keeping it would pass it on to new members for ever.
-    if (state.status === 'left' || this.bars(state.id, state.generation) || !this.#admits(state.id)) return [];
-    if (this.#records.size >= this.#options.maxMembers) return undefined;
+    if (state.status === 'left' || !this.welcomes(state.id, state.generation)) return [];
+    const last = this.expired.get(state.id);
+    if (last !== undefined && compareStates(state, last) <= 0) return [];
+    const effects: GossipEffect[] = [];
+    if (this.#records.size >= this.#options.maxMembers) {
+      const down = this.#longestDown();
+      if (down === undefined) return undefined;
+      effects.push(this.#expire(down));
+    }
     this.#tombstones.delete(state.id);
+    this.expired.delete(state.id);
     const record: MemberRecord = { state, liveness: this.#newLiveness(acquaintance, now), leftAt: null };
     this.#records.set(state.id, record);
     this.#sorted = inserted(this.#sorted, record);
     this.revision += 1;
-    return [{ type: 'member-joined', member: viewOf(record) }];
+    return [...effects, { type: 'member-joined', member: viewOf(record) }];
   }
 
   #update(record: MemberRecord, state: MemberState, now: number, isStale: boolean): GossipEffect[] {
@@ -168,7 +214,7 @@ export class Membership {
     const wasAlive = record.liveness.liveness === 'alive';
     const restarted = state.generation > previous.generation;
     record.state = state;
-    if (!isSameButHeartbeat(previous, state)) this.revision += 1;
+    if (!wasAlive || !isSameButHeartbeat(previous, state)) this.revision += 1;
     if (restarted) {
       record.liveness = this.#newLiveness('spoke', now);
       record.leftAt = null;

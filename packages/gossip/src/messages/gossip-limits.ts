@@ -17,7 +17,7 @@ export const gossipLimits = {
   digits: 1024,
   /** Suspected members named in one message. */
   suspects: 64,
-  /** Forgotten members remembered; beyond it the oldest is dropped. */
+  /** Forgotten members remembered, and likewise expired ones; beyond it the oldest is dropped. */
   tombstones: 4096,
   /** How far a heartbeat may rise at once: 136 years of one a second, so only damage or malice exceeds it. */
   heartbeatJump: 4_294_967_296,

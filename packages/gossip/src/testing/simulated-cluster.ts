@@ -44,7 +44,10 @@ export interface SentMessage {
 
 interface SimulatedMember {
   readonly id: string;
+  /** Where it listens unless it is started with another address. */
   readonly address: string;
+  /** Where its latest process has listened from its start. Replies on a connection go there. */
+  origin: string;
   generation: number;
   gossiper: Gossiper | null;
   paused: boolean;
@@ -71,7 +74,8 @@ export class SimulatedCluster {
     this.#random = new SeededRandom(options.seed);
     for (let index = 1; index <= options.members; index += 1) {
       const id = `m${String(index).padStart(3, '0')}`;
-      const member = { id, address: `${id}.test:7000`, generation: 0, gossiper: null, paused: false, waiting: [] };
+      const address = `${id}.test:7000`;
+      const member = { id, address, origin: address, generation: 0, gossiper: null, paused: false, waiting: [] };
       this.#members.set(id, member);
       this.#byAddress.set(member.address, member);
     }
@@ -101,7 +105,10 @@ export class SimulatedCluster {
     return gossiper;
   }
 
-  /** Starts, or starts again with the next generation; its first tick is within one heartbeat interval. */
+  /**
+   * Starts, or starts again with the next generation; its first tick is within one heartbeat interval. If it gets another
+   * `address`, messages to its former one are lost.
+   */
   start(id: string, gossip: Partial<GossiperOptions> = {}): void {
     const member = this.#member(id);
     member.generation += 1;
@@ -113,6 +120,9 @@ export class SimulatedCluster {
     const { readsSummaries } = this.#options;
     const gossiper = new Gossiper({ random, readsSummaries }, { ...base, ...this.#options.gossip, ...gossip });
     member.gossiper = gossiper;
+    member.origin = gossiper.member(gossiper.id)?.address ?? address;
+    for (const [former, holder] of this.#byAddress) if (holder === member) this.#byAddress.delete(former);
+    this.#byAddress.set(member.origin, member);
     this.#tickFrom(member, gossiper, this.now + this.#random.between(0, 1000));
   }
 
@@ -160,7 +170,8 @@ export class SimulatedCluster {
   /** Delivers a message, for instance one recorded earlier, as if `from` had sent it. */
   inject({ from, to, message }: SentMessage): void {
     const member = this.#member(to);
-    if (member.gossiper !== null) this.#carryOut(member, member.gossiper.receive(from, message, this.now));
+    const origin = this.#members.get(from)?.origin;
+    if (member.gossiper !== null) this.#carryOut(member, member.gossiper.receive(from, message, this.now), origin);
   }
 
   runFor(ms: number): void {
@@ -195,18 +206,31 @@ export class SimulatedCluster {
     });
   }
 
-  #carryOut(member: SimulatedMember, effects: readonly GossipEffect[]): void {
+  /** A process listens at the address of its start, and at those that it has announced with `setAddress`. */
+  #listenerAt(address: string): SimulatedMember | undefined {
+    const listener =
+      this.#byAddress.get(address) ??
+      [...this.#members.values()].find(({ id, gossiper }) => gossiper?.member(id)?.address === address);
+    if (listener !== undefined) this.#byAddress.set(address, listener);
+    return listener;
+  }
+
+  /** @param origin the address from which the message came that caused the effects */
+  #carryOut(member: SimulatedMember, effects: readonly GossipEffect[], origin?: string): void {
     for (const effect of effects) {
       if (effect.type === 'send') {
-        const target = effect.to === null ? this.#byAddress.get(effect.address ?? '') : this.#members.get(effect.to);
-        if (target !== undefined) this.#transmit(member, target, effect.message);
+        const address = effect.address ?? origin;
+        if (address !== undefined) this.#transmit(member, address, effect.message);
       } else {
         this.observed.push({ at: this.now, observer: member.id, effect });
       }
     }
   }
 
-  #transmit(from: SimulatedMember, to: SimulatedMember, message: GossipMessage): void {
+  #transmit(from: SimulatedMember, address: string, message: GossipMessage): void {
+    const to = this.#listenerAt(address);
+    if (to === undefined) return;
+    const { origin } = from;
     this.onSend({ from: from.id, to: to.id, message });
     const lost = this.#random.next() < (this.#options.loss ?? 0);
     const [min, max] = this.#options.delayMs ?? [1, 20];
@@ -214,7 +238,8 @@ export class SimulatedCluster {
     if (lost || this.#cuts.has(`${from.id} ${to.id}`)) return;
     this.#queue.schedule(arrivesAt, () => {
       const handle = (): void => {
-        if (to.gossiper !== null) this.#carryOut(to, to.gossiper.receive(from.id, message, this.now));
+        if (to.gossiper === null || this.#byAddress.get(address) !== to) return;
+        this.#carryOut(to, to.gossiper.receive(from.id, message, this.now), origin);
       };
       if (to.paused) to.waiting.push(handle);
       else handle();
