@@ -72,7 +72,7 @@ const layersOf = {
   'packages/collections': ['base', 'format', 'store', 'records', 'counters', 'queues'],
   'packages/lsm-storage': ['core', 'contract', 'node', 'level'],
   'packages/cluster-node': ['base', 'cluster', 'replica', 'coordinator', 'services', 'node'],
-  'packages/gossip': ['messages', 'api', 'detection', 'members'],
+  'packages/gossip': ['messages', 'api', 'detection', 'members', 'node'],
   'packages/hash-ring': ['ring', 'allocation'],
   'packages/quorum': ['base', 'versions', 'operations', 'register', 'siblings'],
   'packages/resp': ['protocol', 'store', 'values', 'execution', 'commands', 'scripts', 'session'],
@@ -126,7 +126,7 @@ const corePackages = [
   'cluster-node',
 ];
 const tests = '**/*.test.{ts,tsx}';
-const nodeParts = ['packages/lsm-storage/src/{node,level}/**'];
+const nodeParts = ['packages/lsm-storage/src/{node,level}/**', 'packages/gossip/src/node/**'];
 
 // ESLint checks imports and sees nothing else. All other rules are in .oxlintrc.json: there they take seconds, here minutes.
 export default tseslint.config(

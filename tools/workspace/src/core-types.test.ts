@@ -27,7 +27,7 @@ const present = corePackages.filter((name) => existsSync(join(root, coreSource(n
 
 /** The names that the compiler does not know in a new file of the package, with the package's own configuration. */
 function unknownNames(name: string): string[] {
-  const config = name === 'lsm-storage' ? 'tsconfig.core.json' : 'tsconfig.lib.json';
+  const config = ['gossip', 'lsm-storage'].includes(name) ? 'tsconfig.core.json' : 'tsconfig.lib.json';
   const parsed = readConfig(join(root, 'packages', name, config));
   const fixture = join(root, coreSource(name), 'fixture-of-strangers.ts');
   const text = strangers.map((stranger) => `void ${stranger};`).join('\n');

@@ -42,7 +42,12 @@ const nodeModules = [...builtinModules.filter((name) => !name.startsWith('_')), 
 
 const fixture = bans.map(({ line }) => line).join('\n');
 
-const exempt = ['packages/lsm-storage/src/node/index.ts', 'apps/node/src/index.ts', 'packages/wire/src/a.test.ts'];
+const exempt = [
+  'packages/lsm-storage/src/node/index.ts',
+  'packages/gossip/src/node/index.ts',
+  'apps/node/src/index.ts',
+  'packages/wire/src/a.test.ts',
+];
 const simulation = 'packages/simulation/src/index.ts';
 let ofOxlint: readonly string[];
 
@@ -79,7 +84,7 @@ describe('the determinism bans', () => {
     expect(names.filter((module) => !found.some(({ message }) => mentions(message, module)))).toEqual([]);
   });
 
-  it('do not bite where the engine touches Node, nor in tests', async () => {
+  it('do not bite in the entries for Node, nor in tests', async () => {
     for (const path of exempt) expect(await bansAt(path)).toEqual([]);
   });
 });

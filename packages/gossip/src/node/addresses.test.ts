@@ -1,0 +1,63 @@
+import type { NetworkInterfaceInfo } from 'node:os';
+import { describe, expect, it, vi } from 'vitest';
+import { obstacleBetween, onlyOuterAddress, parseEndpoint } from './addresses.ts';
+import { SeedAddresses } from './seed-addresses.ts';
+
+describe('parseEndpoint', () => {
+  it.each([
+    ['10.0.0.1:80', undefined, { host: '10.0.0.1', port: 80 }],
+    ['[fd00::1]:80', undefined, { host: 'fd00::1', port: 80 }],
+    ['web-0.web:65535', undefined, { host: 'web-0.web', port: 65_535 }],
+    ['fd00::1', 7, { host: 'fd00::1', port: 7 }],
+    ['web', 7, { host: 'web', port: 7 }],
+  ])('reads %s', (text, port, expected) => expect(parseEndpoint(text, port)).toEqual(expected));
+
+  it.each(['', 'web', 'web:0', 'web:65536', 'fd00::1:80', '[web]:80', 'udp://web:80', 80])('refuses %j', (text) => {
+    expect(parseEndpoint(text)).toBeUndefined();
+  });
+});
+
+it('a member reaches only its own family, and from loopback only loopback', () => {
+  expect(obstacleBetween('0.0.0.0', '10.0.0.1')).toBeUndefined();
+  expect(obstacleBetween('127.0.0.1', '127.0.0.2')).toBeUndefined();
+  expect(obstacleBetween('127.0.0.1', '10.0.0.1')).toContain('set the option host');
+  expect(obstacleBetween('::1', 'fd00::1')).toContain('set the option host');
+  expect(obstacleBetween('::', '10.0.0.1')).toContain('IPv4');
+});
+
+describe('a member that listens on all interfaces', () => {
+  const machine = (...outer: string[]) => ({
+    lo: [{ address: '127.0.0.1', internal: true } as NetworkInterfaceInfo],
+    eth0: outer.map((address) => ({ address, internal: false }) as NetworkInterfaceInfo),
+  });
+
+  it('announces the only outer address of its family', () => {
+    const interfaces = machine('10.0.0.5', '169.254.0.9', 'fe80::1', 'fd00::5');
+    expect([4, 6].map((family) => onlyOuterAddress(interfaces, family))).toEqual(['10.0.0.5', 'fd00::5']);
+  });
+
+  it('does not guess', () => {
+    expect(() => onlyOuterAddress(machine('10.0.0.5', '172.17.0.1'), 4)).toThrow(/advertise.*10.0.0.5, 172.17.0.1/);
+    expect(() => onlyOuterAddress(machine(), 4)).toThrow('no outer IPv4 address');
+  });
+});
+
+it('the name of a seed stands for its latest addresses, and keeps them while lookups fail', async () => {
+  const lookUp = vi.fn<() => Promise<string[]>>();
+  const parts = { ownIp: '127.0.0.1', lookUp, onChange: vi.fn(), onFailure: vi.fn() };
+  const seeds = new SeedAddresses([parseEndpoint('web:1')!, parseEndpoint('127.0.0.9:2')!], parts);
+  const after = async (answer: Promise<string[]>) => {
+    lookUp.mockReturnValueOnce(answer);
+    await Promise.all([seeds.refresh(), seeds.refresh()]);
+    return seeds.all.join(' ');
+  };
+  expect(await after(Promise.resolve(['10.0.0.1']))).toBe('127.0.0.9:2');
+  expect(await after(Promise.resolve(['127.0.0.2', '127.0.0.3']))).toBe('127.0.0.2:1 127.0.0.3:1 127.0.0.9:2');
+  expect(await after(Promise.resolve(['127.0.0.4']))).toBe('127.0.0.4:1 127.0.0.9:2');
+  expect(await after(Promise.reject(new Error('ENOTFOUND')))).toBe('127.0.0.4:1 127.0.0.9:2');
+  expect(parts.onChange).toHaveBeenCalledTimes(2);
+  expect(parts.onFailure.mock.calls).toEqual([
+    [expect.stringContaining('set the option host')],
+    ['the seed web:1 cannot be reached: ENOTFOUND'],
+  ]);
+});
