@@ -13,7 +13,7 @@ function sessionWith(delayMs: number, heardAt: number): Session {
 function watching(first: Session, next: Session, { isBusy = false, hasBudget = false, isCostly = false }) {
   const peer = { connect: () => next, checkLink: () => undefined, foundSilent: () => undefined };
   const dependencies = {
-    queue: { busyAt: isBusy ? 0 : -Infinity },
+    queue: { isOverloaded: () => isBusy },
     hedges: { take: () => hasBudget },
     peers: { heardAt: next.heardAt, at: () => peer },
   } as unknown as HedgeDependencies;

@@ -12,7 +12,6 @@ import type { HedgeBudget } from '@kv/quorum';
 import { chooseReplica, nextHedgeCheck } from '@kv/quorum/internal';
 import type { Message } from '@kv/wire';
 import { webFeatures } from '@kv/wire/internal';
-import { isOverloaded } from '../transport/peer.ts';
 import type { Peers } from '../transport/peers.ts';
 import type { RequestKind, Session } from '../transport/session.ts';
 import type { Attempts } from './attempts.ts';
@@ -107,15 +106,17 @@ export class Hedge {
   }
 
   /** Returns the replica to hedge to now, if there is one. */
-  spareIfLate(now: number, hasFailed: boolean): string | undefined {
+  spareIfLate(now: number): string | undefined {
     const { hedges, queue, peers, topology } = this.#dependencies;
     const [session, kind, askedAt] = [this.#session, this.#kind, this.#askedAt];
     if (this.#lateCheckAt > now || session === undefined || kind === undefined) return undefined;
     this.#lateCheckAt = never;
     // Under overload, a write with two attempts in flight would more often end as unknown.
-    if (hasFailed || (this.#request.kind === 'write' && isOverloaded(queue, now))) return undefined;
+    if (this.#request.kind === 'write' && queue.isOverloaded(now)) return undefined;
     const { alternatives = [] } = topology().ownersNow(this.#request.to);
-    const spares = alternatives.filter((address) => this.#attempts.isUntried(address) && !peers.at(address).isUnfit);
+    const spares = alternatives.filter(
+      (address) => this.#attempts.isUntried(address) && peers.at(address).condition === 'ready',
+    );
     const to = chooseReplica(spares, (address) => peers.at(address).speedAt(kind), now);
     const spare = to === undefined ? undefined : peers.at(to).connect()?.speedAt(kind);
     if (spare === undefined) return undefined;
@@ -139,7 +140,7 @@ export class Hedge {
       return false;
     }
     const peer = peers.at(session.address);
-    const isKnownSlow = isOverloaded(queue, now) || session.delayMs > this.#delayMs;
+    const isKnownSlow = queue.isOverloaded(now) || session.delayMs > this.#delayMs;
     const isCostly = this.#request.rules?.isCostly === true;
     if (isEarly && (this.#lateCheckAt !== never || isKnownSlow || isCostly || !hedges.take())) {
       const next = this.#attempts.best();
@@ -170,7 +171,7 @@ export class Hedge {
     // After slow answers, a request may become late only long after its node has frozen.
     const isLate = this.#lateCheckAt <= nextHedgeCheck(this.#askedAt, now);
     const usualMs = isAlone && !isWitnessSilent && !isLate ? delaysIfAlone * this.#delayMs : maxHedgeDelayMs;
-    const ownDelayMs = isOverloaded(queue, now) && !isAlone ? maxStarvedMs : session.delayMs;
+    const ownDelayMs = queue.isOverloaded(now) && !isAlone ? maxStarvedMs : session.delayMs;
     // Only a costly request waits for a node that alone is starved. A cheap one would just miss its deadline there.
     const isCostly = this.#request.rules?.isCostly === true;
     const starvedMs = witnessFactor * Math.max((witness ?? session).delayMs, isCostly ? ownDelayMs : 0);

@@ -4,7 +4,6 @@
  */
 import type { Alarm, Frame, Message, Sleeper } from '@kv/wire';
 import { waitShare } from '@kv/wire/internal';
-import { isOverloaded } from '../transport/peer.ts';
 import type { ClientPorts, Timer } from '../transport/ports.ts';
 import {
   hedgedKindOf,
@@ -128,7 +127,9 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     const { peers, queue } = this.#dependencies;
     if (peers.isProbablyUnreached(address)) return true;
     if (this.request.kind !== 'write' || (this.#outcome.lastError?.code ?? 'BUSY') !== 'BUSY') return false;
-    return isOverloaded(queue, this.#now()) && peers.at(address).isBehind;
+    if (!queue.isOverloaded(this.#now())) return false;
+    const { condition } = peers.at(address);
+    return condition === 'behind' || condition === 'failed';
   }
 
   begin(): void {
@@ -178,7 +179,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
       this.#countBusyTime(false);
       this.#tryNext();
     }
-    const spare = this.#hedge.spareIfLate(now, this.#outcome.lastError !== undefined);
+    const spare = this.#hedge.spareIfLate(now);
     if (spare !== undefined) this.#send(spare, true);
   }
 
@@ -206,7 +207,8 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     this.#outcome.began(to);
     this.#isEarlyHedge = isEarlyHedge;
     // One early hedge is enough for one slow node. A request that is slow by itself must not go to all of them.
-    this.#hedge.watch(session, this.#sent === undefined ? hedgedKindOf(this.#message) : undefined, now);
+    const isFirst = this.#sent === undefined && this.#outcome.lastError === undefined;
+    this.#hedge.watch(session, isFirst ? hedgedKindOf(this.#message) : undefined, now);
     const pending = session.ask(this);
     if (this.#isSettled) return;
     if (pending.operationId === 0) {
@@ -342,10 +344,10 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     const isBusyWrite = isBusy && this.request.kind === 'write';
     this.#countBusyTime(isBusy);
     if (isBusyWrite && !isInDoubt && this.#beginWithinMs === 0) return this.#fail(error);
-    if (isBusy) ended.session.busyAt = queue.busyAt;
+    if (isBusy) peers.at(ended.session.address).busyAt = queue.busyAt;
     // Another busy node would forward a strong write to the first, and a silent node would leave any write in doubt.
     const next = isBusyWrite && this.#attempts.best();
-    if (next && peers.at(next).isUnfit) this.#attempts.startOver();
+    if (next && peers.at(next).condition !== 'ready') this.#attempts.startOver();
     const backoffMs = this.#attempts.backoffMs(isBusy);
     if (!isInDoubt && this.#remainingMs < this.#retryNeedsMs(error.code, ended, backoffMs)) return this.#fail(error);
     const mayWait = isBusy && !isInDoubt && !this.#outcome.isTrying && !this.#isSettled;

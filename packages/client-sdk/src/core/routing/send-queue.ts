@@ -4,6 +4,7 @@
  * burst of one kind does not starve the other.
  */
 import { WaitQueue, waitShare } from '@kv/wire/internal';
+import { overloadedForMs } from '../transport/peer.ts';
 import { closedError, KvError, shedError } from '../values/errors.ts';
 import type { CallContext } from './call-context.ts';
 import { type QueuePorts, QueueWait } from './queue-wait.ts';
@@ -67,6 +68,11 @@ export class SendQueue {
   constructor(ports: QueuePorts) {
     this.#ports = ports;
     this.#refusals = new RefusalTimer(ports.timers);
+  }
+
+  /** True if any node has lately refused a request as busy. */
+  isOverloaded(now: number): boolean {
+    return now - this.busyAt < overloadedForMs;
   }
 
   /** Returns undefined if a new call may {@link enter}. Otherwise the promise resolves when the call must fail. */

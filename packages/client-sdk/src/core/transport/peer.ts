@@ -12,6 +12,15 @@ import { type LossCause, type RequestKind, Session, type SessionHandlers } from 
  */
 export type PeerState = 'new' | 'up' | 'down' | 'unreached';
 
+/**
+ * Whether the node should get more work.
+ * - `ready`: nothing speaks against it.
+ * - `busy`: it has lately refused a request as `BUSY`, but it answers promptly.
+ * - `behind`: it has lately left even a ping waiting.
+ * - `failed`: it is down or unreached.
+ */
+export type PeerCondition = 'ready' | 'busy' | 'behind' | 'failed';
+
 export interface PeerHandlers extends Pick<SessionHandlers, 'understoodWith'> {
   /** A frame has arrived in this session. */
   heard(session: Session, ...frame: Parameters<SessionHandlers['heard']>): void;
@@ -33,16 +42,11 @@ const avoidSilentForMs = 5000;
 const firstRedialMs = 250;
 const maxRedialMs = 5000;
 /** A node counts as overloaded for this long after it has refused a request as busy. */
-const overloadedForMs = 3000;
+export const overloadedForMs = 3000;
 /** How long a node may take to answer a ping, beside the round trip. Lower: busy nodes get more needless links. */
 const pingWithinMs = 250;
 /** A ping waits behind the requests before it. A link that is slower than this may be replaced though it works, but not twice in a row. */
 const bytesPerMs = 1000;
-
-/** True if a request was lately refused as busy. Pass a session to ask about its node, or the queue for any node. */
-export function isOverloaded(nodes: Pick<Session, 'busyAt'> | undefined, now: number): boolean {
-  return nodes !== undefined && now - nodes.busyAt < overloadedForMs;
-}
 
 /** A silent link that is being checked. */
 interface LinkCheck {
@@ -61,6 +65,8 @@ export class Peer {
   session: Session | undefined;
   /** True if another cluster answered here last. */
   isForeign = false;
+  /** When the node last refused a request as busy. */
+  busyAt: number = Number.NEGATIVE_INFINITY;
   readonly #ports: ClientPorts;
   readonly #handlers: PeerHandlers;
   readonly #connected: Set<Peer>;
@@ -90,14 +96,11 @@ export class Peer {
     return this.session?.isOpen === true;
   }
 
-  /** True if the node has failed, or is overloaded. */
-  get isUnfit(): boolean {
-    return this.hasFailed || isOverloaded(this.session, this.#now());
-  }
-
-  /** True if the node has failed, or has lately left even a ping waiting. */
-  get isBehind(): boolean {
-    return this.hasFailed || this.session?.wasBehindSince(this.#now() - overloadedForMs) === true;
+  get condition(): PeerCondition {
+    if (this.hasFailed) return 'failed';
+    const now = this.#now();
+    if (this.session?.wasBehindSince(now - overloadedForMs) === true) return 'behind';
+    return now - this.busyAt < overloadedForMs ? 'busy' : 'ready';
   }
 
   /** Undefined for a node that has failed, or has no session. */

@@ -118,8 +118,6 @@ export function hedgedKindOf(message: Message | undefined): RequestKind | undefi
 
 export class Session {
   readonly address: string;
-  /** When the node last refused a request as busy, in monotonic milliseconds. */
-  busyAt: number = Number.NEGATIVE_INFINITY;
   readonly #handlers: SessionHandlers;
   readonly #link: Link;
   /** A client trusts its node, so a long frame gets all its memory at once. */
