@@ -142,6 +142,18 @@ describe('many calls at once', () => {
     expect(tries).toBeLessThan(10_000);
   });
 
+  it('of writes do not hold back a later read', async () => {
+    const fake = new FakeCluster();
+    const keyspace = (await fake.connect()).keyspace();
+    let written = 0;
+    const writes = Promise.all(
+      Array.from({ length: 300 }, (_, n) => keyspace.set(`${n}`, 1).then(() => (written += 1))),
+    );
+    await fake.settle(keyspace.get('a'));
+    expect(written).toBeLessThan(200);
+    await fake.settle(writes);
+  });
+
   it('are not sent too late because their program was busy', async () => {
     for (const node of cluster.nodes) node.worksForMs = 100;
     const calls = Array.from({ length: 100 }, (_, n) => values.set(`${n}`, n, { timeoutMs: 1000 }));

@@ -168,6 +168,24 @@ describe('a write that is tried again', () => {
     expect(cluster.time.now - startedAt).toBeLessThan(2600);
   });
 
+  it('is rejected if the window of its link is full for half of its time', async () => {
+    cluster = new FakeCluster(1);
+    values = (await cluster.connect()).keyspace();
+    cluster.node(0).worksForMs = 1000;
+    cluster.route = () => 'dropped';
+    await cluster.settle(burst(100));
+    const error = await cluster.failure(values.set('a', 'x', { timeoutMs: 1000 }));
+    expect(error).toMatchObject({ code: 'BUSY', outcome: 'rejected' });
+  });
+
+  it('is rejected by a node that uses all of its time, because the node gets a shorter one', async () => {
+    cluster.everywhere((message, node) => {
+      node.worksForMs = node.received.at(-1)!.header.deadlineMs;
+      return writeReply(cluster, 'rejected', { reason: 'deadline' })(message, node);
+    });
+    expect(await cluster.failure(values.set('a', 'x', { timeoutMs: 70 }))).toMatchObject({ outcome: 'rejected' });
+  });
+
   it('reaches a node that never answered what filled its window, over a new link', async () => {
     cluster.everywhere(() => 'silence');
     await cluster.settle(burst(1000));

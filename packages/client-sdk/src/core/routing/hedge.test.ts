@@ -35,6 +35,13 @@ it.each([
   expect(now).toBe(expectedMs);
 });
 
+it('an atomic change waits 3 s under overload if no node answers its pings', () => {
+  const hedge = watching(sessionWith(0, 0), sessionWith(0, 0), { isBusy: true, isCostly: true });
+  let now = hedge.checkAt;
+  while (!hedge.isUnresponsive(now)) now = hedge.checkAt;
+  expect(now).toBe(3000);
+});
+
 it.each([
   [10, true],
   [1000, false],

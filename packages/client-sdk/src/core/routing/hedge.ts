@@ -168,9 +168,7 @@ export class Hedge {
     const witness = this.#witness?.isOpen === true ? this.#witness : undefined;
     const isAlone = this.#ignoresPing(session) && Math.max(peers.heardAt, witness?.heardAt ?? 0) >= this.#pingedAt;
     const isWitnessSilent = witness !== undefined && witness.heardAt < this.#pingedAt;
-    // After slow answers, a request may become late only long after its node has frozen.
-    const isLate = this.#lateCheckAt <= nextHedgeCheck(this.#askedAt, now);
-    const usualMs = isAlone && !isWitnessSilent && !isLate ? delaysIfAlone * this.#delayMs : maxHedgeDelayMs;
+    const usualMs = isAlone && !isWitnessSilent ? delaysIfAlone * this.#delayMs : maxHedgeDelayMs;
     const ownDelayMs = queue.isOverloaded(now) && !isAlone ? maxStarvedMs : session.delayMs;
     // Only a costly request waits for a node that alone is starved. A cheap one would just miss its deadline there.
     const isCostly = this.#request.rules?.isCostly === true;

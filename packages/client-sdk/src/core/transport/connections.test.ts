@@ -50,6 +50,22 @@ describe('links that died without a word', () => {
     expect([cluster.dials.length, cluster.node(0).got('put').length]).toEqual([1, 1]);
   });
 
+  it('are told from a slow link on which the ping waits behind a large value', async () => {
+    start(1);
+    const kv = await cluster.connect();
+    cluster.node(0).worksForMs = 900;
+    await cluster.settle(kv.keyspace().set('a', new Uint8Array(1e6)));
+    expect([cluster.dials.length, cluster.node(0).got('put').length]).toEqual([1, 1]);
+  });
+
+  it('are not replaced twice in a row, so that a write gets through a very slow link', async () => {
+    start(1);
+    const kv = await cluster.connect();
+    cluster.node(0).worksForMs = 2000;
+    await cluster.settle(kv.keyspace().set('a', 1));
+    expect(cluster.dials).toHaveLength(2);
+  });
+
   it('leave no timer behind if the client is closed while it checks them', async () => {
     const kv = await cluster.connect();
     await useAllNodes(kv);
@@ -95,6 +111,28 @@ describe('a node that stays away', () => {
     }
     expect(cluster.node(0).got('get').length).toBeGreaterThan(0);
   });
+});
+
+it('a frozen node gets no write beside siblings until it answers a ping', async () => {
+  const kv = await cluster.connect();
+  await useAllNodes(kv);
+  cluster.node(0).isDumb = true;
+  await useAllNodes(kv);
+  for (let second = 0; second < 12; second += 1) {
+    await cluster.time.pass(1000);
+    const writes = () => Promise.all(Array.from({ length: 9 }, (_, key) => kv.keyspace('carts').set(`${key}`, 1)));
+    expect(await timeOf(writes)).toBeLessThan(75);
+  }
+});
+
+it('an address that was never reached is dialled with growing pauses', async () => {
+  cluster.stop(cluster.node(1));
+  const kv = await cluster.connect();
+  for (let key = 0; key < 100; key += 1) {
+    await cluster.settle(kv.keyspace().get(`${key}`));
+    await cluster.time.pass(100);
+  }
+  expect(cluster.dials.filter((address) => address === cluster.node(1).address).length).toBeLessThan(8);
 });
 
 describe.each(['dropped', undefined] as const)('a tunnel, beside which dials are %s', (others) => {
