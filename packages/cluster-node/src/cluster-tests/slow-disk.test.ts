@@ -81,11 +81,14 @@ describe('a member whose disk is slow', () => {
     expect((await Promise.all(cold)).map(textIn)).toEqual(keys.map(() => 'old'));
   });
 
-  it('asks another owner while its own disk does not answer', async () => {
+  it('asks another owner while its own disk does not answer, and gives that disk few further reads', async () => {
     const { cluster, member, disk, keys } = await coldCluster(3);
     disk.hold();
     expect(textIn(await cluster.get(member, keys[0]!, { keyspace, r: 1 }))).toBe('old');
-    expect(disk.waiting).not.toEqual([]);
+    const { length } = disk.waiting;
+    expect(length).toBeGreaterThan(0);
+    for (const key of keys.slice(1, 7)) expect(textIn(await cluster.get(member, key, { keyspace, r: 1 }))).toBe('old');
+    expect(disk.waiting.length - length).toBeLessThan(3);
   });
 
   it.each([

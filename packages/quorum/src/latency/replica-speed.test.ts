@@ -148,6 +148,12 @@ describe('a request is late', () => {
     expect(replicaOf(50).lateMs(replicaOf(2), 30_000)).toBe(54);
   });
 
+  it('not beside a spare with a queue that has given one quick answer', () => {
+    const [speed, spare] = [replicaOf(1), replicaOf(1)];
+    for (const latencyMs of [200, 200, 1]) answer(spare, latencyMs, 0);
+    expect(speed.isLate(spare, -100, 0)).toBe(false);
+  });
+
   it('as soon as before, 128 answers after a freeze', () => {
     const speed = replicaOf(2);
     answer(speed, 15_000, 15_000);

@@ -1,8 +1,9 @@
 /** Atomic changes and reads on real members, in virtual time. */
 import type { Version } from '@kv/quorum';
 import { decodeFrame, features } from '@kv/wire';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { ChangeResult } from '../../base/requests.ts';
+import { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import {
   abandon,
   add,
@@ -265,6 +266,28 @@ describe('an atomic change', () => {
     });
     expect(await get(at, 'a')).toBe('old');
   });
+});
+
+it('a writer does not wait until its deadline for the change of a starved coordinator', async () => {
+  await start();
+  const [live, starved] = cluster.placesOf('b').owners as [TestMember, TestMember];
+  await stall('commit', [add('a', 10), add('b', 10)], starved);
+  vi.spyOn(Responsiveness.prototype, 'lagOf').mockImplementation((member) => (member === starved.id ? 200 : 0));
+  expect((await change(live, [add('a', 1), add('b', 1)], { timeoutMs: 1000 })).outcome).toBe('applied');
+  expect(await read(live, 'a', 'b')).toEqual(['1', '1']);
+});
+
+it('only the first change waits for a first owner that gossips, but answers no steps', async () => {
+  await start();
+  const [stuck, live] = cluster.placesOf('b').owners as [TestMember, TestMember];
+  await change(live, [add('a', 1), add('b', 1)]);
+  stuck.intercept = (frame, from) =>
+    decodeFrame(frame).message.type !== 'atomic-step' && stuck.node?.receive(from, frame);
+  await change(live, [add('a', 1), add('b', 1)]);
+  await cluster.elapse(3000);
+  const startedAt = cluster.time.monotonicMs();
+  expect((await change(live, [add('a', 1), add('b', 1)])).outcome).toBe('applied');
+  expect(cluster.time.monotonicMs() - startedAt).toBeLessThan(300);
 });
 
 describe('after its coordinator has died', () => {

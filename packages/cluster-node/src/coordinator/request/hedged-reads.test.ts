@@ -257,6 +257,32 @@ it('an owner that one kind of read finds slow is asked later by other kinds', as
   expect(asked).toEqual(['register-query']);
 });
 
+it('a burst of reads beside a frozen owner hedges at once, although it exceeds the budget', async () => {
+  const [reader, [frozen]] = await start();
+  const burst = () => Promise.all(Array.from({ length: 30 }, () => plainRead(reader)));
+  for (let count = 0; count < 2; count += 1) await burst();
+  frozen!.intercept = () => undefined;
+  const startedAt = cluster.time.monotonicMs();
+  await burst();
+  expect(reader.node!.counters.standIns).toBeGreaterThan(15);
+  expect(cluster.time.monotonicMs() - startedAt).toBeLessThanOrEqual(100);
+});
+
+it.each([
+  ['asks the third owner if the first is frozen', (owner: TestMember) => (owner.intercept = () => undefined), 3],
+  ['waits for a first owner that is only slow', slowDown, 2],
+])('a strong read without budget for a hedge %s', async (_, impair, asked) => {
+  const [reader, [first]] = await start({ hedgeShare: 0, tickMs: 50 });
+  vi.spyOn(HedgeBudget.prototype, 'take').mockReturnValue(false);
+  impair(first!);
+  const ask = vi.spyOn(PeerRequests.prototype, 'ask');
+  const startedAt = cluster.time.monotonicMs();
+  expect(await cluster.get(reader, '{tag}', { timeoutMs, keyspace: 'strong' })).toMatchObject({ outcome: 'found' });
+  expect(cluster.time.monotonicMs() - startedAt).toBeLessThan(timeoutMs / 2);
+  const queries = ask.mock.calls.filter(([{ message }]) => message.type === 'register-query');
+  expect(new Set(queries.map(([{ to }]) => to)).size).toBe(asked);
+});
+
 /** Whatever a read waits for comes 400 ms later. */
 function slowDown(owner: TestMember): void {
   owner.intercept = (frame, from) => {

@@ -5,6 +5,7 @@ import { type HeldVersion, LatencyTracker, ReadOperation } from '@kv/quorum';
 import { afterEach, describe, expect, it } from 'vitest';
 import { LagMonitor } from '../../base/lag-monitor.ts';
 import { Responsiveness } from '../../cluster/calls/responsiveness.ts';
+import { MemberSpeeds } from '../../base/member-speeds.ts';
 import type { MemberState } from '../../base/member-state.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
@@ -15,7 +16,7 @@ import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
 import { planOfRound } from '../strong/strong-request.ts';
-import { nearestFirst, PartitionPlans } from './request-plan.ts';
+import { nearestFirst, PartitionPlans, quickestFirst } from './request-plan.ts';
 
 const turn = () => setImmediate();
 
@@ -116,6 +117,33 @@ it('an owner that reports a high lag is asked last, although no read has met it 
   const plan = { replicas: ['restarted', 'calm', 'self'] };
   nearestFirst(plan, { self: 'self', clock, membership, latencies, responsiveness });
   expect(plan.replicas).toEqual(['self', 'calm', 'restarted']);
+});
+
+it('a suspect owner is asked last, although it has always been the quickest', () => {
+  const membership = { suspicionOf: (owner: string) => Number(owner === 'suspect') } as unknown as Membership;
+  const latencies = new LatencyTracker();
+  latencies.record('suspect', 1, 0);
+  latencies.record('distant', 80, 0);
+  const plan = { replicas: ['suspect', 'distant', 'self'] };
+  nearestFirst(plan, { self: 'self', clock: new VirtualTime(), membership, latencies });
+  expect(plan.replicas).toEqual(['self', 'distant', 'suspect']);
+});
+
+it.each([
+  ['another owner for the value', 0, 0, 'other'],
+  ['itself if the other owner is suspect', 1, 0, 'self'],
+  ['itself if the other owner lacks CPU time', 0, 60, 'self'],
+])('a coordinator whose own reads take 40 ms asks %s', (_, suspicion, lagMs, expected) => {
+  const clock = new VirtualTime();
+  const membership = { suspicionOf: (owner: string) => (owner === 'other' ? suspicion : 0) } as unknown as Membership;
+  const latencies = new MemberSpeeds();
+  const responsiveness = new Responsiveness(new LagMonitor({ clock, timers: clock }));
+  latencies.of('self').value.asked(-40);
+  latencies.of('self').value.answered(-40, 0);
+  responsiveness.replied('other', lagMs);
+  const plan = { replicas: ['other', 'self'] };
+  quickestFirst(plan, { self: 'self', clock, membership, latencies, responsiveness });
+  expect(plan.replicas[0]).toBe(expected);
 });
 
 describe('a get at R=1 of an owner', () => {

@@ -234,6 +234,20 @@ describe('a first owner behind a slow network or disk', () => {
     expect([silent.results, late.results, lost.results]).toEqual([['timed out'], ['unavailable'], ['timed out']]);
   });
 
+  it('gets no more time after a change that has only waited for its key', () => {
+    const [earlier, later] = [new OwnerRecords(), new OwnerRecords()];
+    const { time, question } = forwarded(5000, earlier);
+    for (let waited = 0; waited < 2000; waited += 100) {
+      earlier.of('first').reassured(waited);
+      time.advance(100);
+    }
+    question.answered({ type: 'change-reply', outcome: 'applied', version: stamp, receipt: {} as Receipt });
+    later.of('first').usualMs = earlier.of('first').usualMs;
+    const next = forwarded(5000, later);
+    next.time.advance(400);
+    expect(next.made).toHaveLength(1);
+  });
+
   it('gets less time again when it has become quick', () => {
     const quick = Array.from({ length: 10 }, () => 5);
     expect(makersOf([900, ...quick, 300]).at(-1)).toBe('both');

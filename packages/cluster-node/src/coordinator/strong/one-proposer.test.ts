@@ -1,8 +1,9 @@
 /** The rounds of a key run at one member, because two proposers outbid each other. */
 import { setImmediate } from 'node:timers/promises';
 import { decodeFrame, type Message } from '@kv/wire';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { GetResult } from '../../base/requests.ts';
+import { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 
@@ -92,9 +93,9 @@ it('a reader with little time does not forward to a first owner that left its re
   expect([second.node!.counters.readsConfirmed, confirms()]).toEqual([1, 0]);
 });
 
-it('a change is not taken over from an owner whose rounds are slow', async () => {
+it.each([240, 400])('a change is not taken over from an owner whose rounds take %i ms', async (roundMs) => {
   for (const member of [second, third]) {
-    member.intercept = (frame, from) => void cluster.time.set(240, () => member.node?.receive(from, frame));
+    member.intercept = (frame, from) => void cluster.time.set(roundMs, () => member.node?.receive(from, frame));
   }
   // The owner learns how long its rounds take, but the coordinator does not.
   for (let count = 0; count < 5; count += 1) await put(first, `${count}`);
@@ -127,6 +128,14 @@ it('an owner whose link was lost gets changes again as soon as it has answered',
   await cluster.elapse(50);
   await put(second, 'through the owner');
   expect(forwarded()).toBe(1);
+});
+
+it('a change does not wait for a first owner that alone is starved', async () => {
+  vi.spyOn(Responsiveness.prototype, 'lagOf').mockImplementation((member) => (member === first.id ? 200 : 0));
+  first.intercept = (frame, from) => void cluster.time.set(800, () => first.node?.receive(from, frame));
+  const before = cluster.time.monotonicMs();
+  expect(await put(second, 'new')).toMatchObject({ outcome: 'applied' });
+  expect(cluster.time.monotonicMs() - before).toBeLessThan(300);
 });
 
 it('a change is taken over from an owner that gets no answers from the other owners', async () => {

@@ -92,9 +92,9 @@ it.each([1, 2] as const)('owner %i is far away, so it gets no prepares', async (
   expect(types).not.toContain('prepare');
 });
 
-it('the proposer has a slow disk, so the other owners accept its holds', async () => {
+it.each([4, 8])('the disk of the proposer takes %i ms, so the other owners accept its holds', async (syncMs) => {
   const usualMs = await insert();
-  owners[0].stalls.delayMs.sync = 8;
+  owners[0].stalls.delayMs.sync = syncMs;
   for (let count = 0; count < 15; count += 1) await insert();
   expect(await insert()).toBeLessThan(usualMs + 4);
 });
@@ -116,6 +116,31 @@ it.each([
   await resultOf(begin<ChangeResult>((...ends) => owners[0].node?.change(request, ...ends)));
   expect(requests.flat().filter((type) => type === 'prepare')).toHaveLength(expected);
 });
+
+it('only one change waits for a frozen owner, although the other one is far away', async () => {
+  const [, frozen, far] = owners;
+  far.intercept = (frame, from) => void cluster.time.set(20, () => far.node?.receive(from, frame));
+  for (let count = 0; count < 6; count += 1) await insert();
+  frozen.intercept = () => undefined;
+  await insert();
+  const times: number[] = [];
+  for (let count = 0; count < 8; count += 1) times.push(await insert());
+  expect(Math.max(...times)).toBeLessThan(Math.min(...times) + 10);
+});
+
+it.each([1, 2] as const)(
+  'a change with time for only its two rounds succeeds beside frozen owner %i',
+  async (index) => {
+    for (const far of owners.slice(1)) {
+      far.intercept = (frame, from) => void cluster.time.set(20, () => far.node?.receive(from, frame));
+    }
+    for (let count = 0; count < 12; count += 1) await insert();
+    owners[index].intercept = () => undefined;
+    const request = { keyspace, key: bytes(keys[0] as string), to: { type: 'delete' }, timeoutMs: 50 } as const;
+    const result = await resultOf(begin<ChangeResult>((...ends) => owners[0].node?.change(request, ...ends)));
+    expect(result.outcome).toBe('applied');
+  },
+);
 
 const faults = {
   'is frozen': (member: TestMember) => void (member.intercept = () => undefined),

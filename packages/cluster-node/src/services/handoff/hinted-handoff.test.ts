@@ -3,6 +3,7 @@ import { StorageError } from '@kv/lsm-storage/core';
 import type { Receipt } from '@kv/quorum';
 import { decodeFrame, encodeFrame, type Message } from '@kv/wire';
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import type { Parts } from '../../node/parts.ts';
 import { TestCluster, type TestClusterSettings } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
@@ -151,6 +152,16 @@ describe('in a cluster of five, one of a key’s three owners killed', () => {
     expect(hintsFor(c)).toBe(0);
     await cluster.elapse(300);
     expect(hintsFor(c, [a])).toBe(1);
+  });
+
+  it('an owner that lacks CPU time gets no hint for a write that it stores by the deadline', async () => {
+    await start(5);
+    const [a, , c] = cluster.placesOf('key').owners as [TestMember, TestMember, TestMember];
+    vi.spyOn(Responsiveness.prototype, 'lagOf').mockImplementation((member) => (member === c.id ? 30 : 0));
+    interceptWrites(c, (receive) => cluster.time.set(3000, receive));
+    const put = await cluster.put(a, 'key', 'value', { w: 2 });
+    await cluster.elapse(3500);
+    expect([await ownVersion(c, 'key'), a.node!.counters.hintsKept]).toEqual([put.version, 0]);
   });
 
   it('a write waits for a slow owner that it needs, and then keeps a hint for one that hangs', async () => {
