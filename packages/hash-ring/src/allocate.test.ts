@@ -5,7 +5,7 @@ import { allocate, allocateInSteps } from './allocate.ts';
 import { primaryQuotas, sharesForAll } from './allocation/primary-quotas.ts';
 import { hashedRing } from './hashed-ring.ts';
 import { idealCopies } from './ideal-copies.ts';
-import { ringOf } from './ring/ring.ts';
+import { ringOf } from './ring-of.ts';
 import type { Server } from './ring/server.ts';
 import { balanceOf, changesOf, movementOf, type Step } from './testing/changes.ts';
 import { arbitraryServers, numbered } from './testing/server-arbitraries.test.ts';

@@ -23,6 +23,25 @@ describe('the ring of hashed tokens', () => {
     expect(worst(1000)).toBeLessThan(worst(10));
   });
 
+  it.each([1e-9, 0.001, 2 ** 36, 1e307])(
+    'with vnodesPerServer is the same for weights that are %d times as large',
+    (unit) => {
+      const ownersAt = (scale: number): Uint16Array =>
+        hashedRing({ servers: numbered(3, (i) => ({ weight: scale * 2 ** i })), vnodesPerServer: 70 }).owners();
+      expect(ownersAt(unit)).toEqual(ownersAt(1));
+      expect([0, 1, 2].map((server) => ownersAt(unit).filter((owner) => owner === server).length)).toEqual([
+        30, 60, 120,
+      ]);
+    },
+  );
+
+  it('takes vnodesPerServer or vnodesPerWeight, but not both', () => {
+    const servers = numbered(3);
+    expect(hashedRing({ servers, vnodesPerServer: 100 }).toJSON()).toEqual(hashedRing({ servers }).toJSON());
+    expect(() => hashedRing({ servers, vnodesPerServer: 1, vnodesPerWeight: 1 })).toThrow('exclude each other');
+    expect(() => hashedRing({ servers, vnodesPerServer: NaN })).toThrow('vnodesPerServer must be a number > 0');
+  });
+
   it('moves on a join only what the joiner gets, without knowing the ring before (Karger 1997: monotone)', () => {
     const before = hashedRing({ servers: numbered(5) });
     const after = hashedRing({ servers: numbered(6) });

@@ -11,8 +11,17 @@ import { hashWith } from './ring/token.ts';
 
 export interface HashedRingOptions {
   readonly servers: readonly Server[];
-  /** Virtual nodes of a server of weight 1, default 100. More: shares closer to the weights, and a larger table. */
+  /**
+   * Virtual nodes of a server of weight 1, default 100. More: shares closer to the weights, and a larger table. It suits
+   * weights of about 1 to 100. Larger ones make a huge table, and smaller ones get too few virtual nodes for their share.
+   */
   readonly vnodesPerWeight?: number;
+  /**
+   * In place of `vnodesPerWeight`: virtual nodes of a server of average weight. Only the ratios of the weights matter then,
+   * so they may be bytes or fractions. But a change of the average also moves some keys between the other servers.
+   */
+  readonly vnodesPerServer?: number;
+  /** Hashes the virtual nodes, and the keys of `serverOf`. */
   readonly hash?: HashFunction;
 }
 
@@ -22,26 +31,57 @@ const maxVnodes = 2 ** 24;
 
 /** The order of the servers does not matter. If two servers hash to the same token, the lower id gets it. */
 export function hashedRing(options: HashedRingOptions): Ring {
-  const ordered = orderedServers(options?.servers);
-  const { vnodesPerWeight = 100, hash = murmur3 } = options;
-  if (!(Number.isFinite(vnodesPerWeight) && vnodesPerWeight > 0)) {
-    throw new RingError('INVALID_PARTITIONS', `vnodesPerWeight must be a number > 0, got ${String(vnodesPerWeight)}`);
+  const servers = orderedServers(options?.servers);
+  const { hash = murmur3 } = options;
+  const vnodes = exactVnodes(servers, options).map((exact) => Math.max(1, Math.round(exact)));
+  const total = vnodes.reduce((sum, count) => sum + count, 0);
+  if (total > maxVnodes) {
+    const advice = 'ask for fewer, or make the weights relative with vnodesPerServer: 100';
+    throw new RingError('INVALID_PARTITIONS', `a ring has at most ${maxVnodes} virtual nodes, got ${total}: ${advice}`);
   }
+  return placeVnodes(servers, hash, (server, hashed) => hashed < (vnodes[server] ?? 0));
+}
+
+/**
+ * @param servers ordered by id
+ * @param needsMore gets the index of a server, how many of its virtual nodes were hashed, and how many of them got a token
+ */
+export function placeVnodes(
+  servers: readonly Server[],
+  hash: HashFunction,
+  needsMore: (server: number, hashed: number, placed: number) => boolean,
+): Ring {
   const ownerByToken = new Map<number, number>();
-  ordered.forEach((server, index) => {
-    const vnodes = Math.max(1, Math.round(server.weight * vnodesPerWeight));
-    if (ownerByToken.size + vnodes > maxVnodes) {
-      throw new RingError(
-        'INVALID_PARTITIONS',
-        `a ring has at most ${maxVnodes} virtual nodes, got ${vnodes} of '${server.id}': lower vnodesPerWeight`,
-      );
-    }
-    for (let vnode = 0; vnode < vnodes; vnode++) {
-      const token = hashWith(hash, utf8.encode(`${server.id}#${vnode}`));
+  servers.forEach(({ id }, index) => {
+    const before = ownerByToken.size;
+    for (let vnode = 0; needsMore(index, vnode, ownerByToken.size - before); vnode++) {
+      const token = hashWith(hash, utf8.encode(`${id}#${vnode}`));
       if (!ownerByToken.has(token)) ownerByToken.set(token, index);
     }
   });
   const tokens = Uint32Array.from(ownerByToken.keys()).sort();
   const owners = Uint16Array.from(tokens, (token) => ownerByToken.get(token) ?? 0);
-  return new Ring(ordered, owners, tokens);
+  return new Ring(servers, owners, tokens, hash);
+}
+
+function exactVnodes(servers: readonly Server[], options: HashedRingOptions): number[] {
+  const { vnodesPerWeight = 100, vnodesPerServer } = options;
+  if (vnodesPerServer === undefined) {
+    checkVnodes('vnodesPerWeight', vnodesPerWeight);
+    return servers.map(({ weight }) => weight * vnodesPerWeight);
+  }
+  checkVnodes('vnodesPerServer', vnodesPerServer);
+  if (options.vnodesPerWeight !== undefined) {
+    throw new RingError('INVALID_PARTITIONS', 'vnodesPerWeight and vnodesPerServer exclude each other, got both');
+  }
+  // Dividing by the largest weight keeps the sum finite, and makes equal weights exactly 1.
+  const largest = servers.reduce((most, { weight }) => Math.max(most, weight), 0);
+  const ratios = servers.map(({ weight }) => weight / largest);
+  const average = ratios.reduce((sum, ratio) => sum + ratio, 0) / servers.length;
+  return ratios.map((ratio) => (ratio / average) * vnodesPerServer);
+}
+
+function checkVnodes(name: string, count: number): void {
+  if (Number.isFinite(count) && count > 0) return;
+  throw new RingError('INVALID_PARTITIONS', `${name} must be a number > 0, got ${String(count)}`);
 }

@@ -15,7 +15,8 @@ export { hashedRing, type HashedRingOptions } from './hashed-ring.ts';
 export { idealCopies } from './ideal-copies.ts';
 export { type CopyMove, type MovementPlan, planMovement } from './plan-movement.ts';
 export type { PreferenceLists } from './ring/preference-lists.ts';
-export { type Ring, ringOf } from './ring/ring.ts';
+export type { Ring, StoredRing } from './ring/ring.ts';
+export { ringOf } from './ring-of.ts';
 export type { Server } from './ring/server.ts';
 export { type Share, shares } from './shares.ts';
 export {

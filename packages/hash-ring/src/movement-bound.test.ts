@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { allocate } from './allocate.ts';
-import { ringOf } from './ring/ring.ts';
+import { ringOf } from './ring-of.ts';
 import type { Server } from './ring/server.ts';
 import { balanceOf, movementOf } from './testing/changes.ts';
 import { balancedRings, greatestPartToJoiners } from './testing/every-ring.ts';

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { planMovement } from './plan-movement.ts';
 import type { Copies } from './ring/copies.ts';
-import { ringOf } from './ring/ring.ts';
+import { ringOf } from './ring-of.ts';
 import type { Server } from './ring/server.ts';
 import { shares } from './shares.ts';
 import { numbered } from './testing/server-arbitraries.test.ts';

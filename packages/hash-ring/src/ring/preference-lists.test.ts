@@ -2,7 +2,8 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { arbitraryServers, numbered } from '../testing/server-arbitraries.test.ts';
 import { PreferenceLists } from './preference-lists.ts';
-import { type Ring, ringOf } from './ring.ts';
+import { ringOf } from '../ring-of.ts';
+import type { Ring } from './ring.ts';
 import type { Server } from './server.ts';
 
 /** Any owner table at all, not only what an allocator would make. */

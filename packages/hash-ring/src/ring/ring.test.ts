@@ -1,8 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { hashedRing } from '../hashed-ring.ts';
+import { ringOf } from '../ring-of.ts';
 import { numbered } from '../testing/server-arbitraries.test.ts';
-import { maxPartitions, type Ring, ringOf } from './ring.ts';
+import { maxPartitions, type Ring } from './ring.ts';
 import { rangeContains, rangeWidth, tokenCount } from './token.ts';
 
 const rings: fc.Arbitrary<Ring> = fc.oneof(

@@ -6,13 +6,28 @@
 import { wrongType } from './arguments.ts';
 import { type Copies, copiesKey } from './copies.ts';
 import { RingError } from './errors.ts';
+import { type HashFunction, murmur3 } from './hash.ts';
 import { PreferenceLists, serverAt } from './preference-lists.ts';
-import { orderedServers, type Server } from './server.ts';
+import type { Server } from './server.ts';
 import { type SpreadRule, spreadRule } from './spread-rule.ts';
-import { checkedToken, equalPartitionOf, type Token, tokenCount, type TokenRange } from './token.ts';
+import { checkedToken, equalPartitionOf, type Token, tokenCount, tokenOf, type TokenRange } from './token.ts';
 
 /** Storage keys name a partition in 16 bits. */
 export const maxPartitions = 65_536;
+
+/** A ring as plain data: what `JSON.stringify` writes, and `ringOf` takes. */
+export interface StoredRing {
+  readonly kind: 'equal' | 'hashed';
+  readonly servers: readonly Server[];
+  /** If present, the tables must have this length. */
+  readonly partitions?: number;
+  /** For each partition an index into `servers`. */
+  readonly owners: ArrayLike<number>;
+  /** Of a hashed ring: the last token of each partition, ascending. */
+  readonly tokens?: ArrayLike<number>;
+  /** True if the ring was made with a `hash` of the caller's, which JSON cannot hold. */
+  readonly customHash?: boolean;
+}
 
 export class Ring {
   /** Ordered by id, frozen. */
@@ -22,19 +37,26 @@ export class Ring {
   readonly #owners: Uint16Array;
   /** The last token of each partition, ascending; undefined if all are equally wide. */
   readonly #lasts: Uint32Array | undefined;
+  readonly #hash: HashFunction;
   readonly #lists = new Map<string, PreferenceLists>();
 
   /** Use `allocate`, `ringOf` or `hashedRing` instead. Takes ownership of the arrays; the servers must be ordered. */
-  constructor(servers: readonly Server[], owners: Uint16Array, lasts?: Uint32Array) {
+  constructor(servers: readonly Server[], owners: Uint16Array, lasts?: Uint32Array, hash: HashFunction = murmur3) {
     this.servers = servers;
     this.partitions = owners.length;
     this.#owners = owners;
     this.#lasts = lasts;
+    this.#hash = hash;
   }
 
   /** True if all partitions are equally wide. */
   get equal(): boolean {
     return this.#lasts === undefined;
+  }
+
+  /** The server that has this key: the first of its preference list. A hashed ring hashes the key with its own `hash`. */
+  serverOf(key: Uint8Array | string): Server {
+    return this.ownerOf(this.partitionOf(tokenOf(key, this.#hash)));
   }
 
   /** The partition in whose range the token lies: a shift, or a binary search over hashed tokens. */
@@ -58,9 +80,17 @@ export class Ring {
     return serverAt(this.servers, this.#owners[partition] ?? 0);
   }
 
-  /** A copy of the owner table: for each partition an index into `servers`. `ringOf` turns it back into the ring. */
+  /** A copy of the owner table: for each partition an index into `servers`. To store a ring, use its JSON. */
   owners(): Uint16Array {
     return this.#owners.slice();
+  }
+
+  /** `ringOf(JSON.parse(JSON.stringify(ring)))` is the same ring. */
+  toJSON(): StoredRing {
+    const { servers, partitions } = this;
+    const table = { servers, partitions, owners: [...this.#owners] };
+    if (this.#lasts === undefined) return { kind: 'equal', ...table };
+    return { kind: 'hashed', ...table, tokens: [...this.#lasts], customHash: this.#hash !== murmur3 };
   }
 
   /** Computed on the first call, and cached. */
@@ -88,28 +118,6 @@ export class Ring {
     if (Number.isInteger(partition) && partition >= 0 && partition < this.partitions) return;
     throw new RingError('OUT_OF_RANGE', `partition must be 0 to ${this.partitions - 1}, got ${String(partition)}`);
   }
-}
-
-/**
- * Makes the ring of equal partitions with this owner table: for each partition an index into `servers`, in the order
- * given. This restores a stored ring exactly, whichever allocator made it.
- */
-export function ringOf(servers: readonly Server[], owners: ArrayLike<number>): Ring {
-  if (typeof owners?.length !== 'number') throw wrongType('owners must be an array', owners, 'INVALID_OWNERS');
-  checkPartitions(owners.length);
-  const ordered = orderedServers(servers);
-  const indexById = new Map(ordered.map((server, index) => [server.id, index]));
-  const table = Uint16Array.from({ length: owners.length }, (_, partition) => {
-    const index = indexById.get(servers[owners[partition] ?? -1]?.id ?? '');
-    if (index === undefined) {
-      throw new RingError(
-        'INVALID_OWNERS',
-        `owner of partition ${partition} must be 0 to ${servers.length - 1}, got ${String(owners[partition])}`,
-      );
-    }
-    return index;
-  });
-  return new Ring(ordered, table);
 }
 
 /** Avoids `instanceof`, because a program may have two copies of this package. */

@@ -4,7 +4,10 @@ import { RingError } from './errors.ts';
 
 export interface Server {
   readonly id: string;
-  /** Capacity relative to the others, > 0: a server of weight 2 gets twice the share of one of weight 1. */
+  /**
+   * Capacity, > 0: a server of weight 2 gets twice the share of one of weight 1. For `allocate` only the ratios matter.
+   * For `hashedRing` the size matters too, unless it gets `vnodesPerServer`.
+   */
   readonly weight: number;
   /**
    * The failure domain, which copies avoid sharing. Names are local to the data centre. A server without one is a rack

@@ -7,7 +7,7 @@ const maxMembers = 12;
 
 /** The seeds are tried after the members. @throws RingError if the owners do not form a ring */
 export const onRing: Place = ({ members, owners: firstOwners, keyspaces }, seeds, home) => {
-  const ring = ringOf(members, firstOwners);
+  const ring = ringOf({ kind: 'equal', servers: members, owners: firstOwners });
   const addressById = new Map(members.map(({ id, address }) => [id, address]));
   const near = new Set(
     members.filter(({ dataCentre }) => home !== undefined && dataCentre === home).map(({ id }) => id),

@@ -57,7 +57,12 @@ export function* ownersInSteps(
   const servers = staying.length < countCopies(copies) ? eligible : staying;
   const from = JSON.stringify([members.map(({ id }) => id), servers, copies, before, table]);
   if (last.from !== from) {
-    const ring = yield* allocateInSteps({ servers, partitions, copies, previous: ringOf(before, table) });
+    const ring = yield* allocateInSteps({
+      servers,
+      partitions,
+      copies,
+      previous: ringOf({ kind: 'equal', servers: before, owners: table }),
+    });
     last = { from, owners: ownerTable(ring, members) };
   }
   return last.owners;

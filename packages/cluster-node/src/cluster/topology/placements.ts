@@ -56,7 +56,7 @@ export class Placements {
   readonly #byCopies: Map<number | string, Placement>;
 
   private constructor({ members, owners }: RingFields, like: Placements | undefined) {
-    this.ring = ringOf(members, owners);
+    this.ring = ringOf({ kind: 'equal', servers: members, owners });
     this.#fields = { members, owners };
     this.#byCopies = like === undefined ? new Map<number | string, Placement>() : like.#byCopies;
   }

@@ -1,0 +1,98 @@
+/** Restores a stored ring. */
+import { placeVnodes } from './hashed-ring.ts';
+import { wrongType } from './ring/arguments.ts';
+import { RingError } from './ring/errors.ts';
+import { type HashFunction, murmur3 } from './ring/hash.ts';
+import { checkPartitions, Ring, type StoredRing } from './ring/ring.ts';
+import { orderedServers, type Server } from './ring/server.ts';
+
+/**
+ * Restores a ring of either kind exactly, from its parsed JSON.
+ * @param hash the `hash` that `hashedRing` got, if it got one
+ */
+export function ringOf(stored: StoredRing, hash?: HashFunction): Ring;
+/**
+ * Makes a ring from an owner table: for each partition an index into `servers`, in the order given. The table lacks the
+ * tokens of a hashed ring. They are found again if the ring has the default hash and is not tiny. Any other table gives
+ * equal partitions.
+ */
+export function ringOf(servers: readonly Server[], owners: ArrayLike<number>): Ring;
+export function ringOf(first: StoredRing | readonly Server[], second?: HashFunction | ArrayLike<number>): Ring {
+  if (typeof first === 'object' && first !== null && !Array.isArray(first)) {
+    return restore(first as StoredRing, second as HashFunction | undefined);
+  }
+  const { servers, owners } = orderedTable(first as readonly Server[], second as ArrayLike<number>);
+  return hashedRingWith(servers, owners) ?? equalRing(servers, owners);
+}
+
+function restore(stored: StoredRing, hash: HashFunction | undefined): Ring {
+  const { kind, customHash = false } = stored;
+  if (kind !== 'equal' && kind !== 'hashed') {
+    throw wrongType("a stored ring is the parsed JSON of a ring, and has the kind 'equal' or 'hashed'", kind);
+  }
+  const { servers, owners } = orderedTable(stored.servers, stored.owners);
+  const { partitions = owners.length } = stored;
+  if (partitions !== owners.length) {
+    throw new RingError('INVALID_OWNERS', `${String(partitions)} partitions need as many owners, got ${owners.length}`);
+  }
+  if (customHash && typeof hash !== 'function') {
+    throw wrongType('this ring was made with a custom hash, which must be the second argument', hash);
+  }
+  if (kind === 'equal') return equalRing(servers, owners);
+  return new Ring(servers, owners, checkedTokens(stored.tokens, partitions), customHash ? hash : murmur3);
+}
+
+function equalRing(servers: readonly Server[], owners: Uint16Array): Ring {
+  checkPartitions(owners.length);
+  return new Ring(servers, owners);
+}
+
+/** Sorts the servers by id, and renumbers the owners to match. */
+function orderedTable(
+  servers: readonly Server[],
+  table: ArrayLike<number>,
+): { readonly servers: readonly Server[]; readonly owners: Uint16Array } {
+  // JSON writes a typed array as an object with the keys 0, 1, 2 and so on, without a length.
+  const length = table?.length ?? (typeof table?.[0] === 'number' ? Object.keys(table).length : undefined);
+  if (typeof length !== 'number') throw wrongType('owners must be an array', table, 'INVALID_OWNERS');
+  if (length === 0) checkPartitions(length);
+  const ordered = orderedServers(servers);
+  const indexById = new Map(ordered.map((server, index) => [server.id, index]));
+  const owners = Uint16Array.from({ length }, (_, partition) => {
+    const index = indexById.get(servers[table[partition] ?? -1]?.id ?? '');
+    if (index === undefined) {
+      throw new RingError(
+        'INVALID_OWNERS',
+        `owner of partition ${partition} must be 0 to ${servers.length - 1}, got ${String(table[partition])}`,
+      );
+    }
+    return index;
+  });
+  return { servers: ordered, owners };
+}
+
+function checkedTokens(given: ArrayLike<number> | undefined, partitions: number): Uint32Array {
+  const tokens = Uint32Array.from({ length: partitions }, (_, index) => Number(given?.[index]));
+  const isInPlace = (token: number, index: number): boolean =>
+    token === given?.[index] && token > (tokens[index - 1] ?? -1);
+  if (given?.length === partitions && tokens.every(isInPlace)) return tokens;
+  throw new RingError('INVALID_PARTITIONS', `a hashed ring of ${partitions} partitions needs as many ascending tokens`);
+}
+
+/** A table counts as that of a hashed ring only if the chance of an accidental match is below 2 to the minus this. */
+const minEvidenceBits = 40;
+
+/** Returns the hashed ring that has exactly this owner table, if there is one. */
+function hashedRingWith(servers: readonly Server[], owners: Uint16Array): Ring | undefined {
+  const counts = new Uint32Array(servers.length);
+  // The logarithm of the number of orders that these owners can have.
+  let bits = 0;
+  owners.forEach((owner, partition) => {
+    const count = (counts[owner] ?? 0) + 1;
+    counts[owner] = count;
+    bits += Math.log2((partition + 1) / count);
+  });
+  if (bits < minEvidenceBits) return undefined;
+  const ring = placeVnodes(servers, murmur3, (server, _, placed) => placed < (counts[server] ?? 0));
+  return ring.owners().every((owner, partition) => owner === owners[partition]) ? ring : undefined;
+}
