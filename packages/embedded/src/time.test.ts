@@ -127,3 +127,28 @@ it.each([500, hourMs])(
     expect(await kv.keyspace('default').get('set')).toBe(4);
   },
 );
+
+it.each(['memory', 'a folder'])(
+  'each awaited read of a store in %s lets the event loop turn',
+  { tags: 'thorough' },
+  async (place) => {
+    const data = mkdtempSync(join(tmpdir(), 'kv-turns-'));
+    onTestFinished(() => rmSync(data, { recursive: true }));
+    await using kv = await openKv(place === 'memory' ? {} : { data });
+    const keyspace = kv.keyspace('default');
+    await keyspace.set('key', 'value');
+    const reads: (() => Promise<unknown>)[] = [
+      () => keyspace.get('key'),
+      () => keyspace.get('missing'),
+      () => keyspace.has('key'),
+      () => keyspace.getMany(['key']),
+      () => keyspace.scanPage({ prefix: 'none' }),
+    ];
+    for (const read of reads) {
+      let hasTurned = false;
+      setImmediate(() => (hasTurned = true));
+      await read();
+      expect(hasTurned).toBe(true);
+    }
+  },
+);

@@ -7,6 +7,7 @@
  */
 
 import { allSteps } from './base/all-steps.ts';
+import { copyBytes } from './base/bytes.ts';
 import { checkedNumber } from './base/check-arguments.ts';
 import { StorageError } from './base/errors.ts';
 import { BlockCache } from './cache/block-cache.ts';
@@ -233,8 +234,9 @@ export class StorageEngine extends StoreReads {
   /** Like `compact`, for the runs that overlap a key range. `to` is `undefined` for no end. */
   async compactRange(from: Uint8Array, to: Uint8Array | undefined): Promise<void> {
     checkRange(from, to);
+    const range = { from: copyBytes(from), to: to && copyBytes(to) };
     await this.flush();
-    await this.#orPoison(this.#maintenance.compactor.range({ from, to }));
+    await this.#orPoison(this.#maintenance.compactor.range(range));
     await this.#store.removals();
   }
 

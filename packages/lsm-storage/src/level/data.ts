@@ -13,6 +13,11 @@ export function bytesOf(data: Data): Uint8Array {
   return typeof data === 'string' ? Buffer.from(data, 'utf8') : data;
 }
 
+/** For data that is used after the call has returned, when the caller may have reused its buffer. */
+export function ownCopy(data: Data): Data {
+  return typeof data === 'string' ? data : Buffer.from(data);
+}
+
 /** Does not copy, so the receiver must own the bytes. */
 export function dataOf(bytes: Uint8Array, format: DataFormat): Data {
   if (format === 'view') return bytes;
@@ -30,11 +35,12 @@ export interface Bounds {
 
 type ByteBounds = Pick<ScanRange, 'gt' | 'gte' | 'lt' | 'lte'>;
 
-/** If both bounds of one side are given, Level uses the inclusive one. */
+/** Copies the bounds. If both bounds of one side are given, Level uses the inclusive one. */
 export function scanRangeOf({ gt, gte, lt, lte }: Bounds): ByteBounds {
+  const own = (bound: Data): Uint8Array => bytesOf(ownCopy(bound));
   return {
-    ...(gte !== undefined ? { gte: bytesOf(gte) } : gt !== undefined && { gt: bytesOf(gt) }),
-    ...(lte !== undefined ? { lte: bytesOf(lte) } : lt !== undefined && { lt: bytesOf(lt) }),
+    ...(gte !== undefined ? { gte: own(gte) } : gt !== undefined && { gt: own(gt) }),
+    ...(lte !== undefined ? { lte: own(lte) } : lt !== undefined && { lt: own(lt) }),
   };
 }
 

@@ -1,9 +1,6 @@
 /**
  * The shared part of Level's three kinds of iterators. It reads a range of a snapshot in batches, and supports a seek
  * even after the end.
- *
- * The engine returns data in memory synchronously. A loop over such results is a chain of microtasks, which would
- * starve timers and sockets. So the reader yields to the event loop at intervals of bytes.
  */
 
 import { copyBytes } from '../core/base/bytes.ts';
@@ -16,10 +13,10 @@ import type {
   StorageEngine,
   StorageIterator,
 } from '../core/index.ts';
-import { nextTurn } from '../node/system/timers.ts';
 import { type Bounds, bytesOf, type Data, keyRangeOf, scanRangeOf } from './data.ts';
 import { LevelError, levelError, throwLevelError } from './level-error.ts';
 import type { LevelSnapshot } from './level-snapshot.ts';
+import type { ReadPacer } from './read-pacer.ts';
 
 /** Options of an iterator as `abstract-level` hands them to its implementations. */
 export interface ReaderOptions extends Bounds {
@@ -31,16 +28,14 @@ export interface ReaderOptions extends Bounds {
 
 const HIGH_WATER_MARK_BYTES = 256 * 1024;
 
-/** The reader yields to the event loop after this many bytes. */
-const BYTES_PER_TURN = 256 * 1024;
-
-/** The cost of an entry in addition to its bytes. Copying this many takes as long as finding an entry. */
-const BYTES_PER_ENTRY = 256;
+/** Creating or moving an iterator costs as much as this many lookups. */
+const LOOKUPS_PER_SEEK = 4;
 
 /** Entries that `all` reads at once. */
 const ENTRIES_PER_PIECE = 1000;
 
 export class ItemReader<T> {
+  readonly #pacer: ReadPacer;
   readonly #snapshot: Snapshot;
   /** True if this reader created the snapshot and must release it. */
   readonly #owned: boolean;
@@ -52,10 +47,17 @@ export class ItemReader<T> {
   #iterator: StorageIterator | undefined;
   /** The target of a pending seek. */
   #target: Uint8Array | undefined;
-  #bytesThisTurn = 0;
 
   /** Reads the snapshot of the options, or the engine as it is now. `values` is true if `itemOf` needs the values. */
-  constructor(engine: StorageEngine, options: ReaderOptions, values: boolean, itemOf: (entry: KeyedEntry) => T) {
+  constructor(
+    engine: StorageEngine,
+    pacer: ReadPacer,
+    options: ReaderOptions,
+    values: boolean,
+    itemOf: (entry: KeyedEntry) => T,
+  ) {
+    this.#pacer = pacer;
+    pacer.count(LOOKUPS_PER_SEEK);
     this.#owned = options.snapshot === undefined;
     this.#snapshot = options.snapshot?.reads ?? engine.snapshot();
     this.#range = { ...scanRangeOf(options), reverse: options.reverse, values };
@@ -65,12 +67,12 @@ export class ItemReader<T> {
   }
 
   next(): MaybePromise<T | undefined> {
-    return this.#mustWait() ? this.#afterWaiting(() => this.#readOne()) : this.#readOne();
+    return this.#signal === undefined ? this.#readOne() : this.#unlessAborted(() => this.#readOne());
   }
 
   /** Returns up to `size` items, and stops early at the high water mark. An empty array marks the end. */
   nextv(size: number): MaybePromise<T[]> {
-    return this.#mustWait() ? this.#afterWaiting(() => this.#read(size)) : this.#read(size);
+    return this.#signal === undefined ? this.#read(size) : this.#unlessAborted(() => this.#read(size));
   }
 
   /** Returns up to `size` items, regardless of their bytes. */
@@ -86,6 +88,7 @@ export class ItemReader<T> {
 
   /** Continues at `target`, even after the end was reached. A target outside the bounds yields nothing. */
   seek(target: Data): void {
+    this.#pacer.count(LOOKUPS_PER_SEEK);
     this.#target = copyBytes(bytesOf(target));
   }
 
@@ -97,19 +100,19 @@ export class ItemReader<T> {
   #readOne(): MaybePromise<T | undefined> {
     return converted(
       () => this.#positioned().take(),
-      (entry) => (entry === undefined ? undefined : this.#item(entry)),
+      (entry) => this.#pacer.deliver(entry === undefined ? undefined : this.#item(entry)),
     );
   }
 
   #read(size: number): MaybePromise<T[]> {
     return converted(
       () => this.#positioned().takeMany(size, this.#highWaterMarkBytes),
-      (entries) => entries.map((entry) => this.#item(entry)),
+      (entries) => this.#pacer.deliver(entries.map((entry) => this.#item(entry))),
     );
   }
 
   #item(entry: KeyedEntry): T {
-    this.#bytesThisTurn += BYTES_PER_ENTRY + entry.key.length + (entry.value?.length ?? 0);
+    this.#pacer.count(1, entry.key.length + (entry.value?.length ?? 0));
     return this.#itemOf(entry);
   }
 
@@ -128,21 +131,12 @@ export class ItemReader<T> {
   }
 
   /** With a signal, each read waits a moment, so that the caller can abort it. */
-  #mustWait(): boolean {
-    return this.#signal !== undefined || this.#bytesThisTurn >= BYTES_PER_TURN;
-  }
-
-  async #afterWaiting<R>(read: () => MaybePromise<R>): Promise<R> {
-    await (this.#bytesThisTurn >= BYTES_PER_TURN ? this.#turn() : undefined);
+  async #unlessAborted<R>(read: () => MaybePromise<R>): Promise<R> {
+    await Promise.resolve();
     if (this.#signal?.aborted === true) {
       throw new LevelError('LEVEL_ABORTED', 'the operation was aborted', { cause: this.#signal.reason });
     }
     return read();
-  }
-
-  async #turn(): Promise<void> {
-    this.#bytesThisTurn = 0;
-    await nextTurn();
   }
 }
 
@@ -161,7 +155,7 @@ export function readingFrom<T extends { readonly limit: number; readonly count: 
 }
 
 /** Converts the engine's result and errors for Level. */
-function converted<A, B>(read: () => MaybePromise<A>, convert: (answer: A) => B): MaybePromise<B> {
+function converted<A, B>(read: () => MaybePromise<A>, convert: (answer: A) => MaybePromise<B>): MaybePromise<B> {
   try {
     const answer = read();
     return answer instanceof Promise ? answer.then(convert, throwLevelError) : convert(answer);

@@ -5,6 +5,7 @@
 
 import { resolve } from 'node:path';
 import {
+  type AbstractChainedBatch,
   type AbstractDatabaseOptions,
   AbstractIterator,
   type AbstractIteratorOptions,
@@ -14,13 +15,17 @@ import {
   AbstractValueIterator,
   type Transcoder,
 } from 'abstract-level';
+import { checkPath } from '../core/base/check-arguments.ts';
 import type { BatchOperation, KeyedEntry, MaybePromise, StorageEngine, StoreReads } from '../core/index.ts';
 import type { Compression } from '../node/compression.ts';
-import { openStorage, type OpenStorageOptions } from '../node/open-storage.ts';
+import { openStorage, type OpenStorageOptions, STORAGE_OPTIONS } from '../node/open-storage.ts';
+import { warnOfUnknownOptions } from '../node/unknown-options.ts';
+import { ChainedBatch, type Operation } from './chained-batch.ts';
 import { bytesOf, type Data, type DataFormat, dataOf, keyRangeOf } from './data.ts';
 import { ItemReader, type ReaderOptions, readingFrom } from './item-reader.ts';
 import { LevelError, levelError, throwLevelError } from './level-error.ts';
 import { LevelSnapshot, type SnapshotOwner } from './level-snapshot.ts';
+import { ReadPacer } from './read-pacer.ts';
 
 /** Level's options together with the engine's. */
 export interface LsmLevelOptions<K, V>
@@ -51,10 +56,6 @@ type OpenOptions = AbstractOpenOptions &
   Omit<OpenStorageOptions, 'compression'> &
   Pick<LsmLevelOptions<unknown, unknown>, 'compression'>;
 
-type Operation =
-  | { readonly type: 'put'; readonly key: Data; readonly value: Data }
-  | { readonly type: 'del'; readonly key: Data };
-
 /** The options of all three kinds of iterators. Bounds are encoded, and each encoding is the name of a format. */
 interface IteratorOptions extends ReaderOptions {
   readonly keyEncoding: DataFormat;
@@ -82,6 +83,9 @@ const MANIFEST = {
   signals: { iterators: true },
 };
 
+/** The options that `abstract-level` itself reads. */
+const LEVEL_OPTIONS = ['keyEncoding', 'valueEncoding', 'passive'];
+
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
 /** Keys that `clear` with a limit or a snapshot deletes in one batch. */
@@ -91,10 +95,15 @@ export class LsmLevel<KDefault = string, VDefault = string> extends AbstractLeve
   readonly #location: string;
   /** The absolute path at construction. The working directory may change before the database is reopened. */
   readonly #directory: string;
+  readonly #pacer = new ReadPacer();
+  /** The calls that the engine would cancel if it were closed under them. */
+  readonly #longCalls = new Set<Promise<void>>();
   #engine: StorageEngine | undefined;
 
   /** Opens itself, as Level's databases do. `location` is the directory of the store. */
   constructor(location: string, options?: LsmLevelOptions<KDefault, VDefault>) {
+    // The base class schedules the opening, so the check comes first.
+    attempt(() => checkPath('the location', location));
     super(MANIFEST, options);
     this.#location = location;
     this.#directory = resolve(location);
@@ -117,7 +126,7 @@ export class LsmLevel<KDefault = string, VDefault = string> extends AbstractLeve
     if (this.status === 'opening') return this.deferAsync(() => this.approximateSize(start, end, options));
     const { engine } = this;
     const range = keyRangeOf({ gte: this.#bound(start, options), lt: this.#bound(end, options) });
-    return range === undefined ? 0 : attempt(() => engine.approximateBytes(range.from, range.to));
+    return this.#paced(range === undefined ? 0 : attempt(() => engine.approximateBytes(range.from, range.to)));
   }
 
   /** Compacts the entries from `start` to `end`, which frees the space of deleted and overwritten ones. */
@@ -125,16 +134,20 @@ export class LsmLevel<KDefault = string, VDefault = string> extends AbstractLeve
     if (this.status === 'opening') return this.deferAsync(() => this.compactRange(start, end, options));
     const { engine } = this;
     const range = keyRangeOf({ gte: this.#bound(start, options), lte: this.#bound(end, options) });
-    if (range !== undefined) await engine.compactRange(range.from, range.to).catch(throwLevelError);
+    if (range !== undefined)
+      await this.#beforeClosing(engine.compactRange(range.from, range.to).catch(throwLevelError));
   }
 
   protected async _open(options: OpenOptions): Promise<void> {
-    const { compression = true, ...others } = options;
+    warnOfUnknownOptions(options, [...STORAGE_OPTIONS, ...LEVEL_OPTIONS]);
+    const { compression = true } = options;
+    const others = Object.fromEntries(Object.entries(options).filter(([name]) => STORAGE_OPTIONS.includes(name)));
     const named = typeof compression !== 'boolean' ? compression : compression ? 'zstd' : 'none';
     this.#engine = await openStorage(this.#directory, { ...others, compression: named }).catch(throwLevelError);
   }
 
   protected async _close(): Promise<void> {
+    await Promise.allSettled([...this.#longCalls, this.#pacer.turn]);
     const engine = this.#engine;
     this.#engine = undefined;
     await engine?.close().catch(throwLevelError);
@@ -143,7 +156,7 @@ export class LsmLevel<KDefault = string, VDefault = string> extends AbstractLeve
   protected _get(key: Data, options: ReadOptions): MaybePromise<Data | undefined> {
     const value = attempt(() => this.#readsOf(options).get(bytesOf(key)));
     if (value instanceof Promise) return value.then((read) => found(read, options), throwLevelError);
-    return found(value, options);
+    return this.#paced(found(value, options), 1, value?.length);
   }
 
   protected _getSync(key: Data, options: ReadOptions): Data | undefined {
@@ -156,12 +169,17 @@ export class LsmLevel<KDefault = string, VDefault = string> extends AbstractLeve
   protected _getMany(keys: readonly Data[], options: ReadOptions): MaybePromise<(Data | undefined)[]> {
     const values = attempt(() => this.#readsOf(options).getMany(keys.map(bytesOf)));
     const all = (read: Awaited<typeof values>): (Data | undefined)[] => read.map((value) => found(value, options));
-    return values instanceof Promise ? values.then(all, throwLevelError) : all(values);
+    if (values instanceof Promise) return values.then(all, throwLevelError);
+    return this.#paced(
+      all(values),
+      keys.length,
+      values.reduce((bytes, value) => bytes + (value?.length ?? 0), 0),
+    );
   }
 
   protected _has(key: Data, options: ReadOptions): MaybePromise<boolean> {
     const there = attempt(() => this.#readsOf(options).has(bytesOf(key)));
-    return there instanceof Promise ? there.catch(throwLevelError) : there;
+    return there instanceof Promise ? there.catch(throwLevelError) : this.#paced(there);
   }
 
   protected _hasMany(keys: readonly Data[], options: ReadOptions): Promise<boolean[]> {
@@ -176,13 +194,17 @@ export class LsmLevel<KDefault = string, VDefault = string> extends AbstractLeve
     return this.engine.delete(bytesOf(key)).catch(throwLevelError);
   }
 
-  protected _batch(operations: readonly Operation[]): Promise<void> {
+  protected _batch(operations: readonly Operation[], _options?: object): Promise<void> {
     return this.engine.batch(operations.map(writeOf)).catch(throwLevelError);
+  }
+
+  protected _chainedBatch(): AbstractChainedBatch<this, KDefault, VDefault> {
+    return new ChainedBatch(this, (operations, options) => this._batch(operations, options));
   }
 
   /** Writes one range tombstone. With a limit or a snapshot, deletes in batches instead. */
   protected async _clear(options: ClearOptions): Promise<void> {
-    if (options.limit >= 0 || options.snapshot !== undefined) return this.#clearOneByOne(options);
+    if (options.limit >= 0 || options.snapshot !== undefined) return this.#beforeClosing(this.#clearOneByOne(options));
     const range = keyRangeOf(options);
     if (range !== undefined) await this.engine.deleteRange(range.from, range.to).catch(throwLevelError);
   }
@@ -198,24 +220,24 @@ export class LsmLevel<KDefault = string, VDefault = string> extends AbstractLeve
       values === false ? undefined : dataOf(value ?? NO_BYTES, valueEncoding),
     ];
     const iterator = new AbstractIterator<this, Data, Data>(this, options as object);
-    return readingFrom(new ItemReader(this.engine, options, values !== false, itemOf), iterator);
+    return readingFrom(new ItemReader(this.engine, this.#pacer, options, values !== false, itemOf), iterator);
   }
 
   protected _keys(options: IteratorOptions): AbstractKeyIterator<this, Data> {
     const itemOf = ({ key }: KeyedEntry): Data => dataOf(key, options.keyEncoding);
     const iterator = new AbstractKeyIterator<this, Data>(this, options as object);
-    return readingFrom(new ItemReader(this.engine, options, false, itemOf), iterator);
+    return readingFrom(new ItemReader(this.engine, this.#pacer, options, false, itemOf), iterator);
   }
 
   protected _values(options: IteratorOptions): AbstractValueIterator<this, Data, Data> {
     const itemOf = ({ value }: KeyedEntry): Data => dataOf(value ?? NO_BYTES, options.valueEncoding);
     const iterator = new AbstractValueIterator<this, Data, Data>(this, options as object);
-    return readingFrom(new ItemReader(this.engine, options, true, itemOf), iterator);
+    return readingFrom(new ItemReader(this.engine, this.#pacer, options, true, itemOf), iterator);
   }
 
   async #clearOneByOne(options: ClearOptions): Promise<void> {
     const { engine } = this;
-    const reader = new ItemReader(engine, options, false, ({ key }) => key);
+    const reader = new ItemReader(engine, this.#pacer, options, false, ({ key }) => key);
     try {
       for (let left = options.limit < 0 ? Infinity : options.limit; left > 0; ) {
         const keys = await reader.nextv(Math.min(left, KEYS_PER_BATCH));
@@ -226,6 +248,21 @@ export class LsmLevel<KDefault = string, VDefault = string> extends AbstractLeve
     } finally {
       reader.close();
     }
+  }
+
+  /** Makes `close` wait for the call. */
+  async #beforeClosing(call: Promise<void>): Promise<void> {
+    this.#longCalls.add(call);
+    try {
+      await call;
+    } finally {
+      this.#longCalls.delete(call);
+    }
+  }
+
+  #paced<T>(result: T, lookups = 1, bytes = 0): MaybePromise<T> {
+    this.#pacer.count(lookups, bytes);
+    return this.#pacer.deliver(result);
   }
 
   #readsOf({ snapshot }: { readonly snapshot?: LevelSnapshot | undefined }): StoreReads {

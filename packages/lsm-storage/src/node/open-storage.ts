@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { checkType } from '../core/base/check-arguments.ts';
+import { checkPath } from '../core/base/check-arguments.ts';
 import {
   accelerateAllocation,
   inlineJobs,
@@ -25,6 +25,7 @@ import { openManifestFile } from './sqlite/manifest-file.ts';
 import { diskSpaceOf } from './system/disk-space.ts';
 import { makeDirectory } from './system/make-directory.ts';
 import { pause } from './system/timers.ts';
+import { warnOfUnknownOptions } from './unknown-options.ts';
 import { allocateValue } from './value-memory.ts';
 import { WorkerJobs } from './worker-jobs.ts';
 
@@ -46,6 +47,32 @@ export interface OpenStorageOptions extends StorageOptions {
   readonly clock?: StorageClock;
 }
 
+export const STORAGE_OPTIONS: readonly string[] = Object.keys({
+  memoryBudget: true,
+  memtableBytes: true,
+  cacheBytes: true,
+  blockBytes: true,
+  separateBytes: true,
+  scaling: true,
+  garbageRatio: true,
+  compactionBytesPerSecond: true,
+  slowdownRuns: true,
+  stopRuns: true,
+  readsInFlight: true,
+  durability: true,
+  syncEveryMs: true,
+  recovery: true,
+  purge: true,
+  onCompaction: true,
+  readOnly: true,
+  createIfMissing: true,
+  errorIfExists: true,
+  compression: true,
+  compressionLevel: true,
+  jobs: true,
+  clock: true,
+} satisfies Record<keyof OpenStorageOptions, true>);
+
 export const systemClock: StorageClock = {
   now: () => Date.now(),
   monotonicMs: () => performance.now(),
@@ -60,9 +87,10 @@ export const systemClock: StorageClock = {
  * fails with an `IO_ERROR` that says so.
  */
 export async function openStorage(path: string, options: OpenStorageOptions = {}): Promise<StorageEngine> {
-  checkType('the path', path, 'string');
+  checkPath('the path', path);
   // Wrong options must not leave a new directory behind.
   resolveOptions(options);
+  warnOfUnknownOptions(options, STORAGE_OPTIONS);
   const directory = resolve(path);
   const { clock = systemClock, ...engineOptions } = options;
   // The next steps report a directory that is missing or unreadable.

@@ -19,6 +19,13 @@ export function checkType(name: string, given: unknown, type: 'function' | 'obje
     throw wrongType(name, type === 'object' ? 'an object' : `a ${type}`, given);
 }
 
+/** An empty path usually comes from an unset variable, and would mean the working directory. */
+export function checkPath(name: string, given: string): void {
+  checkType(name, given, 'string');
+  if (given !== '' && !given.includes('\0')) return;
+  throw new StorageError('INVALID_ARGUMENT', `${name} must name a directory, got ${JSON.stringify(given)}`);
+}
+
 export function checkCallback(name: string, given: unknown): void {
   if (given !== undefined && given !== null) checkType(name, given, 'function');
 }

@@ -81,11 +81,12 @@ export abstract class StoreReads {
     checkBytes('key', from);
     if (to !== undefined) checkBytes('key', to);
     const { version } = this;
+    const range = { from: copyBytes(from), to: to && copyBytes(to) };
     const reader = this.readQueue.reader({ background: true });
     const sum = async (): Promise<number> => {
       let bytes = 0;
-      const files = version.runs.flatMap((run) => run.filesWithin({ from, to }));
-      for (const file of files) bytes += await file.approximateBytes({ from, to }, reader);
+      const files = version.runs.flatMap((run) => run.filesWithin(range));
+      for (const file of files) bytes += await file.approximateBytes(range, reader);
       return bytes;
     };
     return this.underWay.during(() => version.heldDuring(sum()));

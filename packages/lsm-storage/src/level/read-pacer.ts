@@ -1,0 +1,40 @@
+/**
+ * The engine returns data in memory synchronously. A loop that awaits such reads is a chain of microtasks, which would
+ * starve timers and sockets. A turn of the event loop costs more than a read, so only some reads wait for one.
+ */
+
+import type { MaybePromise } from '../core/index.ts';
+import { nextTurn } from '../node/system/timers.ts';
+
+/** The reads of a database yield to the event loop after this many bytes. */
+const BYTES_PER_TURN = 256 * 1024;
+
+/** The cost of a lookup in addition to its bytes. Copying this many takes as long as finding an entry. */
+const BYTES_PER_LOOKUP = 256;
+
+export class ReadPacer {
+  #bytes = 0;
+  #turn: Promise<void> | undefined;
+
+  /** The turn that reads are waiting for, if any. */
+  get turn(): Promise<void> | undefined {
+    return this.#turn;
+  }
+
+  count(lookups: number, bytes = 0): void {
+    this.#bytes += lookups * BYTES_PER_LOOKUP + bytes;
+  }
+
+  /**
+   * Returns the result of a read at once, or in the next turn if enough was read. The read itself is never put off, so it
+   * sees the database and its arguments as they were at the call.
+   */
+  deliver<T>(result: T): MaybePromise<T> {
+    if (this.#bytes < BYTES_PER_TURN) return result;
+    this.#turn ??= nextTurn().then(() => {
+      this.#bytes = 0;
+      this.#turn = undefined;
+    });
+    return this.#turn.then(() => result);
+  }
+}
