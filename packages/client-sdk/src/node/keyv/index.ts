@@ -26,6 +26,9 @@ const advice = 'give each namespace its own store, with createKeyv(Keyv, keyspac
 /** The prefix of notes that hide values of release 0.2.0. It is outside the namespaces, so that notes outlast `clear()`. */
 const notePrefix = 'kv-cleared/';
 
+/** The stores that `createKeyv` gave to a Keyv with `useKeyPrefix: false`. Keyv itself does not tell its store. */
+const withoutKeyPrefix = new WeakSet<KeyvKv>();
+
 /**
  * Makes a Keyv with a store of its own, as each namespace needs. The client stays yours: close it when Keyv is done with it.
  * @param Keyv the class, of version 5 or 6. It is an argument so that this package needs neither, and bundlers see which one you use.
@@ -36,7 +39,9 @@ export function createKeyv<Instance, Options>(
   options?: Omit<NonNullable<Options>, 'store'>,
 ): Instance {
   if (typeof Keyv !== 'function') throw wrongType('the first argument must be the class Keyv', Keyv);
-  return new Keyv({ ...options, store: new KeyvKv(keyspace) } as Options);
+  const store = new KeyvKv(keyspace);
+  if ((options as { readonly useKeyPrefix?: unknown } | undefined)?.useKeyPrefix === false) withoutKeyPrefix.add(store);
+  return new Keyv({ ...options, store } as Options);
 }
 
 /** It imports no types of Keyv, because the two versions have different ones. Overloads fit the types of both. */
@@ -55,7 +60,10 @@ export class KeyvKv extends EventEmitter {
   #usersOf6 = 0;
   /** True once Keyv has passed a key. */
   #isInUse = false;
+  /** True once Keyv 5 has passed a key that begins with the namespace. */
+  #getsPrefixedKeys = false;
   #hasWarned = false;
+  #hasWarnedOfCollisions = false;
 
   /** The client stays yours: close it when Keyv is done with it. */
   constructor(keyspace: Keyspace) {
@@ -200,13 +208,30 @@ export class KeyvKv extends EventEmitter {
     if (this.#version === 6) {
       return namespace ? { key: prefix + key, former: `${namespace}::${key}` } : bareLocation(prefix, key);
     }
-    if (key.startsWith(prefix)) return { key };
+    if (key.startsWith(prefix)) {
+      this.#getsPrefixedKeys ||= prefix !== '';
+      this.#warnOfCollisions(prefix);
+      return { key };
+    }
     if (this.#usersOf5.isShared) {
       if ([...this.#usersOf5.namespaces].some((other) => key.startsWith(this.#prefixOf(other)))) return { key };
       throw this.#refusal('a key without a prefix');
     }
     this.#getsBareKeys = true;
+    this.#warnOfCollisions(prefix);
     return bareLocation(prefix, key);
+  }
+
+  /**
+   * With `useKeyPrefix: false`, the keys `user:1` and `1` of the namespace `user` are both stored as `user:1`. Neither can
+   * move, because a stored entry does not say which of the two it is.
+   */
+  #warnOfCollisions(prefix: string): void {
+    if (this.#hasWarnedOfCollisions || !this.#getsPrefixedKeys) return;
+    if (!this.#getsBareKeys && !withoutKeyPrefix.has(this)) return;
+    this.#hasWarnedOfCollisions = true;
+    const message = `with useKeyPrefix: false, the keys ${prefix}KEY and KEY are one entry: choose a namespace that no key begins with`;
+    process.emitWarning(message, { code: 'KV_KEYV_KEY_COLLISION' });
   }
 
   /** Also warns, because Keyv 5 by default hides the errors of its store. */
