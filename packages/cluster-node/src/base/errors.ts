@@ -98,5 +98,6 @@ export class RequestError extends Error {
  * unchanged.
  */
 export function asRequestError(error: unknown): unknown {
-  return error instanceof QuorumError ? new RequestError(error.code, error.message, { cause: error }) : error;
+  if (!(error instanceof QuorumError) || error.code === 'INVALID_ARGUMENT') return error;
+  return new RequestError(error.code, error.message, { cause: error });
 }

@@ -1,5 +1,5 @@
 /** Mistakes of a caller. Outcomes of reads and writes are values, never errors. */
-export type QuorumErrorCode = 'INVALID_VERSION' | 'INVALID_QUORUM' | 'STAMP_TOO_FAR_AHEAD';
+export type QuorumErrorCode = 'INVALID_VERSION' | 'INVALID_QUORUM' | 'INVALID_ARGUMENT' | 'STAMP_TOO_FAR_AHEAD';
 
 export class QuorumError extends Error {
   override readonly name = 'QuorumError';

@@ -1,4 +1,5 @@
 /** How many of the N replicas of a key must answer: R for reads, W for writes (Dynamo §4.5), as a number or by name. */
+import { checkAtLeast } from './arguments.ts';
 import { QuorumError } from './errors.ts';
 
 /**
@@ -32,6 +33,7 @@ export function isConsistencyLevel(text: string): text is ConsistencyLevel {
 
 /** More than half of n: any two such sets share a member. */
 export function majority(n: number): number {
+  checkAtLeast('the number of replicas', n, 0, 'INVALID_QUORUM');
   return Math.floor(n / 2) + 1;
 }
 
@@ -49,7 +51,7 @@ export function answersNeeded({ name, number, level }: RequestedQuorum, n: numbe
     throw new QuorumError('INVALID_QUORUM', `a level is one of ${names}, got ${JSON.stringify(String(level))}`);
   }
   const needed = level === 'all' ? n : (fixedAnswers[level] ?? majority(n));
-  if (needed <= n) return needed;
+  if (needed >= 1 && needed <= n) return needed;
   throw new QuorumError('INVALID_QUORUM', `the level ${level} needs ${needed} replicas, the keyspace has ${n}`);
 }
 

@@ -2,6 +2,8 @@
  * Counts replies towards a quorum. Each server counts once, so that a retried or duplicated message cannot make a
  * quorum. A quorum that can still be met is `pending`, not failed.
  */
+import { checkAtLeast, invalid } from './arguments.ts';
+
 export type TallyOutcome = 'pending' | 'met' | 'unreachable';
 
 export class Tally {
@@ -12,6 +14,9 @@ export class Tally {
 
   /** @param candidates the distinct servers whose answers count; a quorum needs `needed` of them. */
   constructor(candidates: Iterable<string>, needed: number) {
+    checkAtLeast('needed', needed, 1, 'INVALID_QUORUM');
+    if (typeof candidates !== 'object')
+      throw invalid('INVALID_QUORUM', 'candidates must be a list of names', candidates);
     this.#candidates = new Set(candidates);
     this.needed = needed;
   }

@@ -3,6 +3,7 @@
  * (Cassandra and Scylla learned that unbounded hints take a cluster down). If a hint is refused, the caller marks its
  * range for repair.
  */
+import { checkAtLeast, checkNumber } from '../base/arguments.ts';
 
 export interface HintLimits {
   /** The bytes that each owner may have. A higher limit covers longer outages; a lower one takes less disk. */
@@ -49,6 +50,8 @@ export class HintLedger {
   readonly #total = { count: 0, bytes: 0 };
 
   constructor(limits: HintLimits) {
+    checkAtLeast('bytesPerOwner', limits?.bytesPerOwner, 0);
+    checkAtLeast('maxAgeMs', limits.maxAgeMs ?? never, 0);
     this.#limits = limits;
   }
 
@@ -63,6 +66,7 @@ export class HintLedger {
   }
 
   isTooOld(writtenMs: number, wallMs: number): boolean {
+    checkNumber('the age of a hint', wallMs - writtenMs);
     return wallMs - writtenMs > this.#limits.maxAgeMs;
   }
 
@@ -125,6 +129,8 @@ export class HintLedger {
   }
 
   #change({ owner, range }: HintGroup, count: number, bytes: number, writtenMs: number): void {
+    checkNumber('bytes', bytes);
+    checkNumber('writtenMs', writtenMs);
     const known = this.#owners.get(owner) ?? { bytes: 0, ranges: new Map<string, Counted>() };
     const group = known.ranges.get(range) ?? { count: 0, bytes: 0, oldestMs: never, newcomersMs: never };
     group.count += count;

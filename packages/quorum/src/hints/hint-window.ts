@@ -3,6 +3,7 @@
  * one per round while the owner's latency is normal, and halves when it is clearly higher or a hint fails (additive
  * increase, multiplicative decrease: Jacobson 1988; delay as the sign of congestion: TCP Vegas).
  */
+import { checkAtLeast } from '../base/arguments.ts';
 
 export interface HintWindowOptions {
   /** The maximum number of hints in flight; default 64. */
@@ -38,6 +39,8 @@ export class HintWindow {
   #resumesAt = Number.NEGATIVE_INFINITY;
 
   constructor({ maxInFlight = 64, maxBytes = 1024 * 1024 }: HintWindowOptions = {}) {
+    checkAtLeast('maxInFlight', maxInFlight, 1);
+    checkAtLeast('maxBytes', maxBytes, 0);
     this.#limits = { maxInFlight, maxBytes };
     this.#size = Math.min(smallSize, maxInFlight);
   }

@@ -1,3 +1,5 @@
+import { checkAtLeast } from '../base/arguments.ts';
+
 /**
  * A token bucket that limits hedges (extra reads for a slow replica) to a share of all reads, so that overloaded
  * replicas do not get even more work (Dean, Barroso 2013).
@@ -12,7 +14,9 @@ export class HedgeBudget {
    * @param burst the hedges that may come at once after a quiet time
    */
   constructor(share: number, burst = 10) {
-    this.#share = share;
+    checkAtLeast('share', share, 0);
+    checkAtLeast('burst', burst, 0);
+    this.#share = Number(share);
     this.#burst = burst;
     this.#tokens = burst;
   }

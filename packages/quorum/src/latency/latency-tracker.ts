@@ -2,6 +2,7 @@
  * Tracks two latencies for each replica, in constant memory: the usual one, which identifies the nearest replica, and
  * the 99th percentile, after which a reply is unusually late.
  */
+import { checkNumber } from '../base/arguments.ts';
 
 /** The weight of the latest sample in the moving average. */
 const weight = 0.1;
@@ -27,6 +28,7 @@ export class LatencyTracker {
    * Records the latency of a reply, or the time waited for one that has not come. `now` is in monotonic milliseconds.
    */
   record(replica: string, latencyMs: number, now: number): void {
+    checkNumber('latencyMs', latencyMs);
     const known = this.#replicas.get(replica);
     if (known === undefined) {
       const first = { usualMs: latencyMs, deviationMs: latencyMs / 2, percentileMs: 3 * latencyMs, heardAt: now };

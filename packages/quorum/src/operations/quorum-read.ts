@@ -7,7 +7,7 @@
  */
 import type { Version } from '../versions/version.ts';
 import type { Receipt } from './receipt.ts';
-import { countedFallbacks, reachableServers, type ReplicaPlan } from './replica-plan.ts';
+import { checkPlan, distinctFallbacks, liveOwners, reachableServers, type ReplicaPlan } from './replica-plan.ts';
 import { type Failure, primary, RequestLedger } from './request-ledger.ts';
 
 export type ReadFailure = 'unavailable' | 'repair-incomplete' | 'timed-out';
@@ -62,6 +62,7 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
 
   /** @param startedAt monotonic milliseconds, the origin of the receipt's latencies */
   constructor(plan: ReplicaPlan, startedAt: number) {
+    checkPlan(plan);
     const { replicas, down = [] } = plan;
     this.plan = plan;
     this.ledger = new RequestLedger(plan, startedAt);
@@ -84,8 +85,10 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
   start(): QuorumReadEffect<Found, Hint>[] {
     if (this.#answered) return [];
     const { needed } = this.plan;
-    const reachable = reachableServers(this.plan);
-    if (reachable < needed) return [this.#answer('unavailable', reachable)];
+    if (liveOwners(this.plan) < needed) {
+      const reachable = reachableServers(this.plan);
+      if (reachable < needed) return [this.#answer('unavailable', reachable)];
+    }
     const asked = this.#askOwners(needed, false, 'version');
     return asked.length < needed ? [...asked, ...this.askOthers(needed - asked.length)] : asked;
   }
@@ -180,8 +183,8 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     const { needed, sloppy = false } = this.plan;
     if (this.got < needed) {
       const failed = this.#count(({ state }) => state === 'failed') + this.others.failed;
-      const servers = this.owners.length + countedFallbacks(this.plan).length;
-      return Math.min(servers - failed, this.owners.length - this.busy.length) < needed
+      const replaced = failed === 0 ? 0 : distinctFallbacks(this.plan).length;
+      return this.owners.length - Math.max(failed - replaced, this.busy.length) < needed
         ? [this.#answer('unavailable')]
         : [];
     }

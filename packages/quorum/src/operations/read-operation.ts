@@ -6,9 +6,10 @@
  * It is a synchronous state machine: the driver carries out the effects in order, and passes the replies in. `Value` is
  * opaque.
  */
-import { compareVersions, type Version } from '../versions/version.ts';
+import { checkNumber, checkReply } from '../base/arguments.ts';
+import { checkVersion, compareVersions, type Version } from '../versions/version.ts';
 import { answerIn, type Owner, QuorumRead, type QuorumReadEffect, type QuorumReadResult } from './quorum-read.ts';
-import { countedFallbacks } from './replica-plan.ts';
+import { distinctFallbacks } from './replica-plan.ts';
 import { type Failure, fallback } from './request-ledger.ts';
 
 export type { ReadFailure } from './quorum-read.ts';
@@ -56,7 +57,8 @@ export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, 
   #silent = 0;
 
   /** An owner's reply. A delayed duplicate does not undo a repair that the same owner has confirmed since. */
-  receive(replica: string, { version, value }: Held<Value>, now: number): ReadEffect<Value>[] {
+  receive(replica: string, held: Held<Value>, now: number): ReadEffect<Value>[] {
+    const { version, value } = checkedHeld(held);
     const owner = this.ownerThat(replica);
     if (owner === undefined) return [];
     if (value !== undefined || version === undefined) owner.isAwaited = false;
@@ -67,7 +69,8 @@ export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, 
   }
 
   /** A fallback's reply: its newest hint for the key, for any owner, or nothing. */
-  receiveHint(from: string, { version, value }: Held<Value>, now: number): ReadEffect<Value>[] {
+  receiveHint(from: string, held: Held<Value>, now: number): ReadEffect<Value>[] {
+    const { version, value } = checkedHeld(held);
     const known = this.#hintOf(from);
     if (known === undefined) return [];
     if (known === 'refused' || known === 'unreachable') this.others.failed -= 1;
@@ -126,7 +129,7 @@ export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, 
 
   /** Each owner that is down, has failed or is silent may be replaced by one fallback. */
   protected override askOthers(count: number): ReadEffect<Value>[] {
-    const fallbacks = countedFallbacks(this.plan);
+    const fallbacks = distinctFallbacks(this.plan);
     const unasked = fallbacks.filter((server) => !this.ledger.hasAsked(fallback(server)));
     const away = this.owners.filter(
       ({ name, isDown, state }) => (isDown || state === 'failed') && !this.busy.includes(name),
@@ -157,6 +160,15 @@ export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, 
     if (version === undefined || value === undefined) return;
     if (compareHeld(version, this.found?.version) > 0) this.foundMore({ version, value });
   }
+}
+
+/** A value without a version would count as nothing. */
+function checkedHeld<Value>(held: Held<Value>): Held<Value> {
+  checkReply(held);
+  const { version, value } = held;
+  if (version !== undefined || (value !== undefined && value !== null)) checkVersion(version as Version);
+  if (version?.deadline !== undefined) checkNumber('deadline', version.deadline);
+  return held;
 }
 
 /** Like `compareVersions`. `undefined` sorts before every version. */

@@ -1,3 +1,6 @@
+import { checkAtLeast, invalid } from '../base/arguments.ts';
+import { QuorumError } from '../base/errors.ts';
+
 /**
  * The servers that a request may ask (Cassandra's ReplicaPlan). It is made once per request, so that a request never
  * sees two views of the cluster.
@@ -29,7 +32,49 @@ export function countedFallbacks({ sloppy = false, fallbacks = [] }: ReplicaPlan
   return sloppy ? fallbacks : [];
 }
 
+/** The counted fallbacks without those that would count a server twice: owners, and repeated names. */
+export function distinctFallbacks(plan: ReplicaPlan): readonly string[] {
+  const isNew = (server: string, index: number, all: readonly string[]): boolean =>
+    all.indexOf(server) === index && !plan.replicas.includes(server);
+  return countedFallbacks(plan).filter(isNew);
+}
+
+/** The owners that are not believed down. `down` may name other servers too. */
+export function liveOwners({ replicas, down }: ReplicaPlan): number {
+  let live = replicas.length;
+  if (down?.length) for (const owner of replicas) if (down.includes(owner)) live -= 1;
+  return live;
+}
+
 /** How many distinct servers could be counted, as far as the plan knows. */
 export function reachableServers(plan: ReplicaPlan): number {
-  return plan.replicas.length - (plan.down?.length ?? 0) + countedFallbacks(plan).length;
+  checkServers(plan);
+  return liveOwners(plan) + distinctFallbacks(plan).length;
+}
+
+/**
+ * A plan that needs more answers than it has servers is valid: its operation is `rejected` or `unavailable`.
+ * @throws QuorumError INVALID_QUORUM
+ */
+export function checkPlan(plan: ReplicaPlan): void {
+  checkServers(plan);
+  checkAtLeast('needed', plan.needed, 1, 'INVALID_QUORUM');
+}
+
+function checkServers(plan: ReplicaPlan): void {
+  checkList('replicas', plan?.replicas);
+  const { replicas, down, fallbacks, sloppy } = plan;
+  if (down !== undefined) checkList('down', down);
+  if (sloppy && sloppy !== true) throw invalid('INVALID_QUORUM', 'sloppy must be true or false', sloppy);
+  if (sloppy === true && fallbacks !== undefined) checkList('fallbacks', fallbacks);
+  for (let index = 1; index < replicas.length; index += 1) {
+    for (let earlier = 0; earlier < index; earlier += 1) {
+      if (replicas[earlier] !== replicas[index]) continue;
+      throw new QuorumError('INVALID_QUORUM', `replicas must be distinct, got ${String(replicas[index])} twice`);
+    }
+  }
+}
+
+function checkList(name: string, given: readonly string[]): void {
+  if (!Array.isArray(given)) throw invalid('INVALID_QUORUM', `${name} must be an array of names`, given);
 }

@@ -10,9 +10,9 @@
  * owners that fail or stay late, until every owner has the write or a hint, or until it expires: see
  * {@link WriteOperation.over}.
  */
-import { compareVersions, newerOf, type Version } from '../versions/version.ts';
+import { checkVersion, compareVersions, newerOf, type Version } from '../versions/version.ts';
 import type { Receipt, ReplicaAnswer } from './receipt.ts';
-import { countedFallbacks, type ReplicaPlan } from './replica-plan.ts';
+import { checkPlan, countedFallbacks, type ReplicaPlan } from './replica-plan.ts';
 import { type Failure, fallback, type Part, primary, RequestLedger } from './request-ledger.ts';
 
 /**
@@ -94,6 +94,8 @@ export class WriteOperation {
 
   /** @param startedAt monotonic milliseconds, the origin of the receipt's latencies */
   constructor(plan: ReplicaPlan, version: Version, startedAt: number) {
+    checkPlan(plan);
+    checkVersion(version);
     this.#plan = plan;
     this.#version = version;
     this.#ledger = new RequestLedger(plan, startedAt);

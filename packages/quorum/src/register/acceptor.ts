@@ -6,7 +6,8 @@
  * The returned state must be durable before the reply is sent, or a crash could break a promise. Only these two
  * functions may change the state.
  */
-import { type Ballot, compareBallots, higherBallot } from './ballot.ts';
+import { checkReply } from '../base/arguments.ts';
+import { type Ballot, checkBallot, compareBallots, higherBallot } from './ballot.ts';
 
 export interface Accepted<Value> {
   readonly ballot: Ballot;
@@ -37,6 +38,7 @@ export const emptyAcceptor: AcceptorState<never> = { promised: undefined, accept
 
 /** A repeated request gets the same reply as the first one. */
 export function prepare<Value>(state: AcceptorState<Value>, ballot: Ballot): AcceptorStep<Value> {
+  checkStep(state, ballot);
   const { promised, accepted } = state;
   const order = promised === undefined ? 1 : compareBallots(ballot, promised);
   if (promised !== undefined && order < 0) return { state, reply: { type: 'outbid', promised } };
@@ -49,6 +51,7 @@ export function prepare<Value>(state: AcceptorState<Value>, ballot: Ballot): Acc
  * round.
  */
 export function accept<Value>(state: AcceptorState<Value>, ballot: Ballot, value: Value): AcceptorStep<Value> {
+  checkStep(state, ballot);
   const { promised, accepted } = state;
   if (promised !== undefined && compareBallots(ballot, promised) < 0) {
     return { state, reply: { type: 'outbid', promised } };
@@ -56,4 +59,10 @@ export function accept<Value>(state: AcceptorState<Value>, ballot: Ballot, value
   const reply: AcceptorReply<Value> = { type: 'accepted' };
   if (accepted !== undefined && compareBallots(accepted.ballot, ballot) === 0) return { state, reply };
   return { state: { promised: higherBallot(promised, ballot), accepted: { ballot, value } }, reply };
+}
+
+/** A state that is still text would look empty, and break its promises. */
+function checkStep(state: AcceptorState<unknown>, ballot: Ballot): void {
+  checkReply(state, 'the state of an acceptor');
+  checkBallot(ballot);
 }

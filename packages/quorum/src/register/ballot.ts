@@ -1,3 +1,5 @@
+import { invalid } from '../base/arguments.ts';
+
 /**
  * The number of an attempt to change a register. Ballots are totally ordered and no two proposers ever use the same
  * one, so the acceptors always prefer one of any two attempts.
@@ -11,7 +13,15 @@ export interface Ballot {
 
 /** Negative if `a` is lower than `b`, zero if they are the same attempt, positive if it is higher. */
 export function compareBallots(a: Ballot, b: Ballot): number {
+  checkBallot(a);
+  checkBallot(b);
   return a.counter - b.counter || (a.proposer < b.proposer ? -1 : a.proposer > b.proposer ? 1 : 0);
+}
+
+/** Anything else would compare as equal to every ballot, and so pass every promise. */
+export function checkBallot(ballot: Ballot): void {
+  if (ballot && ballot.counter >= 0 && ballot.proposer !== undefined) return;
+  throw invalid('INVALID_VERSION', 'a ballot is { counter, proposer }', ballot);
 }
 
 /** `undefined` (no ballot yet) is lower than every ballot. */

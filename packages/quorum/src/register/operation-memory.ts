@@ -5,7 +5,7 @@
  * with a lower stamp may have been.
  */
 import { compareStamps, type Stamp } from '../versions/stamp.ts';
-import { sameVersion, type Version } from '../versions/version.ts';
+import { checkVersion, sameVersion, type Version } from '../versions/version.ts';
 
 export interface OperationMemory<Result> {
   /** The newest last. */
@@ -37,6 +37,7 @@ export type Recollection<Result> =
   | { readonly kind: 'new' | 'forgotten' };
 
 export function recall<Result>(memory: OperationMemory<Result>, id: Version): Recollection<Result> {
+  checkVersion(id);
   const known = memory.recent.find((operation) => sameVersion(operation.id, id));
   if (known !== undefined) return { kind: 'done', result: known.result };
   if (memory.forgotten === undefined || compareStamps(id, memory.forgotten) > 0) return { kind: 'new' };

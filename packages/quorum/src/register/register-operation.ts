@@ -7,6 +7,7 @@
  * It is a synchronous state machine. The driver sends its requests, passes the replies in, wakes it after a pause, and
  * expires it at the deadline. The `answer` effect is the last one.
  */
+import { checkAtLeast, checkReply, invalid } from '../base/arguments.ts';
 import type { Accepted, AcceptorReply } from './acceptor.ts';
 import { type Ballot, ballotAbove, ballotAfter, compareBallots, higherBallot } from './ballot.ts';
 import type { Voters } from './voters.ts';
@@ -113,6 +114,8 @@ export class RegisterOperation<Value, Result> {
     change: (current: Value | undefined) => Change<Value, Result>,
     options: RegisterOptions<Value>,
   ) {
+    if (options?.proposer === undefined) throw invalid('INVALID_ARGUMENT', 'proposer must be a unique name', undefined);
+    checkAtLeast('pauseMs', options.pauseMs ?? 0, 0);
     this.#voters = voters;
     this.#change = change;
     this.#options = options;
@@ -135,8 +138,11 @@ export class RegisterOperation<Value, Result> {
   /** A voter's reply to a request under this ballot. Replies to earlier attempts are ignored. */
   receive(voter: string, ballot: Ballot, reply: AcceptorReply<Value>): RegisterEffect<Value, Result>[] {
     if (!this.#waitsFor(voter, ballot)) return [];
-    if (reply.type === 'outbid') return this.#outbid(reply.promised);
-    const isPromise = reply.type === 'promised';
+    if (reply?.type === 'outbid') return this.#outbid(reply.promised);
+    const isPromise = reply?.type === 'promised';
+    if (!isPromise && reply?.type !== 'accepted') {
+      throw invalid('INVALID_ARGUMENT', 'a reply must be the field reply of the result of prepare or accept', reply);
+    }
     if (this.#phase !== (isPromise ? 'preparing' : 'accepting')) return [];
     if (!this.#agreed.includes(voter)) this.#agreed.push(voter);
     this.#lost = this.#lost.filter((lost) => lost !== voter);
@@ -182,7 +188,9 @@ export class RegisterOperation<Value, Result> {
 
   #propose(ballot: Ballot): RegisterEffect<Value, Result>[] {
     const current = this.#newest?.value;
-    const { next, result, leave = false } = this.#change(current);
+    const change = this.#change(current);
+    checkReply(change, 'the result of change');
+    const { next, result, leave = false } = change;
     if (leave) return this.#giveUp('outbid');
     this.#outcome = { value: next ?? current, result };
     // A majority has accepted nothing, and there is nothing to propose or confirm. But a voter of the minority may hold

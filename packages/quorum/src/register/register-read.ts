@@ -4,8 +4,9 @@
  * would have reported it. If the voters disagree, a change is in progress or was abandoned. The driver must then run an
  * operation that confirms a value.
  */
+import { checkReply } from '../base/arguments.ts';
 import type { Accepted } from './acceptor.ts';
-import { type Ballot, compareBallots } from './ballot.ts';
+import { type Ballot, checkBallot, compareBallots } from './ballot.ts';
 import type { RegisterFailure } from './register-operation.ts';
 import type { Voters } from './voters.ts';
 
@@ -69,7 +70,9 @@ export class RegisterRead<Value> {
   /** The state of a voter, as of some moment since the query was sent. */
   receive(voter: string, view: RegisterView<Value>): RegisterReadEffect<Value>[] {
     if (this.#answered || !this.#voters.has(voter)) return [];
+    checkReply(view);
     const { accepted } = view;
+    if (accepted !== undefined) checkBallot(accepted?.ballot);
     if (accepted?.value !== undefined) this.#values.push({ ballot: accepted.ballot, value: accepted.value });
     if (accepted === undefined || accepted.value !== undefined) this.#awaited.delete(voter);
     this.#lost.delete(voter);

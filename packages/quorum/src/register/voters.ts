@@ -2,6 +2,7 @@
  * The acceptors whose votes count: one set, or two while one replaces the other (joint consensus). A decision needs a
  * majority of every set, so any two decisions have a voter in common.
  */
+import { invalid } from '../base/arguments.ts';
 import { majority } from '../base/levels.ts';
 
 export class Voters {
@@ -11,6 +12,9 @@ export class Voters {
 
   /** At least one set, none of them empty. */
   constructor(...sets: readonly (readonly string[])[]) {
+    for (const set of sets) {
+      if (!Array.isArray(set)) throw invalid('INVALID_QUORUM', 'a set of voters must be an array of names', set);
+    }
     if (sets.length === 0 || sets.some((set) => set.length === 0)) {
       throw new RangeError('voters need at least one set, and each of them at least one voter');
     }

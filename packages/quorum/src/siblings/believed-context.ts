@@ -2,8 +2,9 @@
  * Validates a context from an untrusted client. A context lists the writes that the client has seen, and the new write
  * replaces them. A context that names writes which do not exist yet would therefore replace future writes.
  */
+import { invalid } from '../base/arguments.ts';
 import { SiblingError } from '../base/errors.ts';
-import type { Context, SiblingSet } from './sibling-set.ts';
+import { checkContext, type Context, type SiblingSet } from './sibling-set.ts';
 
 export interface Believer {
   /** The actor that validates: an owner of the key, which knows all dots that it issued. */
@@ -29,6 +30,9 @@ export function believedContext(
   set: SiblingSet<unknown>,
   { actor: self, isActor, above = 0 }: Believer,
 ): Context {
+  checkContext(set?.context);
+  if (typeof context?.[Symbol.iterator] !== 'function')
+    throw invalid('INVALID_ARGUMENT', 'a context must be a Map', context);
   const believed = new Map<string, number>();
   for (const [actor, counter] of context) {
     const known = set.context.get(actor) ?? 0;

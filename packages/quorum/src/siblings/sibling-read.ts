@@ -5,6 +5,7 @@
  * It is a synchronous state machine: the driver carries out the effects in order, and passes the replies in. `Content`
  * is opaque; the read only merges sets and compares their digests.
  */
+import { invalid } from '../base/arguments.ts';
 import { type Owner, QuorumRead, type QuorumReadEffect, type QuorumReadResult } from '../operations/quorum-read.ts';
 import type { ReplicaPlan } from '../operations/replica-plan.ts';
 import type { Version } from '../versions/version.ts';
@@ -50,6 +51,9 @@ export class SiblingRead<Content> extends QuorumRead<string, Found<Content>> {
 
   /** A replica's reply; `undefined` if it holds nothing. */
   receive(replica: string, held: KnownSet<Content> | undefined, now: number): SiblingReadEffect<Content>[] {
+    if (held !== undefined && held?.digest === undefined) {
+      throw invalid('INVALID_ARGUMENT', 'a reply is { digest, version, content }, or undefined', held);
+    }
     const owner = this.ownerThat(replica);
     if (owner === undefined) return [];
     if (held === undefined || held.content !== undefined) owner.isAwaited = false;

@@ -6,8 +6,9 @@
  *
  * Sets are immutable. Merging is commutative, associative and idempotent.
  */
+import { checkAtLeast, invalid } from '../base/arguments.ts';
 import { SiblingError } from '../base/errors.ts';
-import { compareVersions, sameVersion, type Version } from '../versions/version.ts';
+import { checkVersion, compareVersions, sameVersion, type Version } from '../versions/version.ts';
 
 /** Identifies one write for ever. An actor's later writes have higher counters; there may be gaps. */
 export interface Dot {
@@ -79,6 +80,11 @@ export function writeSibling<Value>(
   { actor, id, context, value, above = 0 }: SiblingWrite<Value>,
   limits: SiblingLimits = {},
 ): SiblingSet<Value> {
+  checkContext(set?.context);
+  checkContext(context);
+  checkVersion(id);
+  checkAtLeast('above', above, 0);
+  if (actor === undefined) throw invalid('INVALID_ARGUMENT', 'actor must name the owner that makes the write', actor);
   if (set.writes.some((write) => sameVersion(write.id, id))) return set;
   const [oldest] = set.writes;
   const remembered = limits.writes ?? maxWrites;
@@ -109,6 +115,8 @@ export function mergeSiblings<Value>(
   b: SiblingSet<Value>,
   limits: SiblingLimits = {},
 ): SiblingSet<Value> {
+  checkContext(a?.context);
+  checkContext(b?.context);
   const both = a.siblings.filter((sibling) => b.siblings.some((other) => sameDot(other.dot, sibling.dot)));
   const onlyA = a.siblings.filter((sibling) => !covers(b.context, sibling.dot));
   const onlyB = b.siblings.filter((sibling) => !covers(a.context, sibling.dot));
@@ -127,8 +135,16 @@ export function visibleSiblings<Value>({ siblings }: SiblingSet<Value>): readonl
 
 /** True if `b` covers every write in `a`. */
 export function isWithin(a: Context, b: Context): boolean {
+  checkContext(a);
+  checkContext(b);
   for (const [actor, counter] of a) if ((b.get(actor) ?? 0) < counter) return false;
   return true;
+}
+
+/** JSON turns a Map into an empty object. */
+export function checkContext(context: Context): void {
+  if (typeof context?.get !== 'function') throw invalid('INVALID_ARGUMENT', 'a context must be a Map', context);
+  for (const counter of context.values()) checkAtLeast('a counter of a context', counter, 0);
 }
 
 function covers(context: Context, { actor, counter }: Dot): boolean {

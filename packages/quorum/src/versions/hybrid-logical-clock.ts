@@ -2,8 +2,9 @@
  * A hybrid logical clock (Kulkarni et al. 2014). Its stamps follow the wall clock, never go backwards if the wall clock
  * does, and order a write after everything that its writer had seen.
  */
+import { invalid } from '../base/arguments.ts';
 import { QuorumError } from '../base/errors.ts';
-import { compareStamps, nextStamp, type Stamp, zeroStamp } from './stamp.ts';
+import { checkStamp, compareStamps, nextStamp, type Stamp, zeroStamp } from './stamp.ts';
 
 /** How far an incoming stamp may be ahead of the local clock, in milliseconds. */
 export const defaultMaxAheadMs = 500;
@@ -16,6 +17,7 @@ export class HybridLogicalClock {
    *   restart. Without it, a wall clock that was set back could issue the same stamp twice.
    */
   constructor(floor: Stamp = zeroStamp) {
+    checkStamp(floor);
     this.#latest = floor;
   }
 
@@ -29,14 +31,14 @@ export class HybridLogicalClock {
    * a write.
    */
   read(wallMs: number): Stamp {
-    const ms = Math.trunc(wallMs);
+    const ms = wholeMs(wallMs);
     if (ms > this.#latest.ms) this.#latest = { ms, counter: 0 };
     return this.#latest;
   }
 
   /** A stamp after every one issued or merged before. `wallMs`: milliseconds since 1970 by the local wall clock. */
   issue(wallMs: number): Stamp {
-    const ms = Math.trunc(wallMs);
+    const ms = wholeMs(wallMs);
     this.#latest = ms > this.#latest.ms ? { ms, counter: 0 } : nextStamp(this.#latest);
     return this.#latest;
   }
@@ -46,7 +48,9 @@ export class HybridLogicalClock {
    * stored elsewhere.
    */
   merge(stamp: Stamp): void {
-    if (compareStamps(stamp, this.#latest) > 0) this.#latest = stamp;
+    if (compareStamps(stamp, this.#latest) <= 0) return;
+    checkStamp(stamp);
+    this.#latest = stamp;
   }
 
   /**
@@ -56,10 +60,18 @@ export class HybridLogicalClock {
    * @throws QuorumError STAMP_TOO_FAR_AHEAD
    */
   judge(stamp: Stamp, wallMs: number, maxAheadMs: number = defaultMaxAheadMs): void {
-    if (stamp.ms <= Math.max(wallMs + maxAheadMs, this.#latest.ms + 1)) return;
+    if (stamp && stamp.ms <= Math.max(Number(wallMs) + Number(maxAheadMs), this.#latest.ms + 1)) return;
+    checkStamp(stamp);
     throw new QuorumError(
       'STAMP_TOO_FAR_AHEAD',
       `a timestamp may be at most ${maxAheadMs} ms ahead of this server's clock, got ${Math.ceil(stamp.ms - wallMs)} ms`,
     );
   }
+}
+
+/** Without the time, a clock would count on from 1970, and its writes would lose against all others. */
+function wholeMs(wallMs: number): number {
+  const ms = Math.trunc(wallMs);
+  if (Number.isFinite(ms)) return ms;
+  throw invalid('INVALID_ARGUMENT', 'wallMs must be milliseconds since 1970', wallMs);
 }

@@ -1,3 +1,5 @@
+import { invalid } from '../base/arguments.ts';
+
 /**
  * A stamp is the time part of a version: 48 bits of milliseconds since 1970 and a 16-bit counter that orders what
  * happens within one millisecond (Kulkarni et al. 2014, "Logical Physical Clocks").
@@ -15,13 +17,38 @@ export const maxStampCounter: number = 2 ** 16 - 1;
 /** The stamp before every other. */
 export const zeroStamp: Stamp = { ms: 0, counter: 0 };
 
-/** Negative when `a` is before `b`, zero when equal, positive when after. */
+/** Negative when `a` is before `b`, zero when equal, positive when after. @throws QuorumError INVALID_VERSION */
 export function compareStamps(a: Stamp, b: Stamp): number {
-  return a.ms - b.ms || a.counter - b.counter;
+  // `a?.ms` would allocate a number for each comparison.
+  if (a && b) {
+    const byMs = a.ms - b.ms;
+    const order = byMs === 0 ? a.counter - b.counter : byMs;
+    // NaN would make what is no stamp neither newer nor older than any other.
+    if (!Number.isNaN(order)) return order;
+  }
+  throw notAStamp(hasNumbers(a) ? b : a);
+}
+
+/** For a stamp that will be counted on from: the text of a number would be joined, not added to. */
+export function checkStamp(stamp: Stamp): void {
+  if (!hasNumbers(stamp)) throw notAStamp(stamp);
+}
+
+function hasNumbers(stamp: Stamp): boolean {
+  return Boolean(stamp) && Number.isFinite(stamp.ms) && Number.isFinite(stamp.counter);
+}
+
+function notAStamp(given: unknown): Error {
+  return invalid(
+    'INVALID_VERSION',
+    'a version or stamp has the numbers ms and counter (parseVersion reads the text form)',
+    given,
+  );
 }
 
 /** The stamp right after `stamp`; an exhausted counter borrows the next millisecond instead of waiting for it. */
 export function nextStamp(stamp: Stamp): Stamp {
+  checkStamp(stamp);
   return stamp.counter < maxStampCounter
     ? { ms: stamp.ms, counter: stamp.counter + 1 }
     : { ms: stamp.ms + 1, counter: 0 };
@@ -29,7 +56,7 @@ export function nextStamp(stamp: Stamp): Stamp {
 
 /** True for a stamp that fits the 48 and 16 bits of the wire and of the disk. */
 export function isStamp(stamp: Stamp): boolean {
-  return inRange(stamp.ms, maxStampMs) && inRange(stamp.counter, maxStampCounter);
+  return Boolean(stamp) && inRange(stamp.ms, maxStampMs) && inRange(stamp.counter, maxStampCounter);
 }
 
 function inRange(value: number, max: number): boolean {

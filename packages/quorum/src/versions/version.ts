@@ -3,8 +3,9 @@
  * are totally ordered, so replicas that have seen the same writes hold the same one, in whatever order they arrived. A
  * retried write carries the version of its first try, and is therefore the same write.
  */
+import { invalid } from '../base/arguments.ts';
 import { QuorumError } from '../base/errors.ts';
-import { compareStamps, isStamp, type Stamp } from './stamp.ts';
+import { compareStamps, isStamp, maxStampCounter, maxStampMs, type Stamp } from './stamp.ts';
 
 export interface Version extends Stamp {
   /** The issuer of the stamp: 16 bytes as 32 lowercase hexadecimal digits. It breaks ties between equal stamps. */
@@ -16,7 +17,25 @@ const actorForm = /^[0-9a-f]{32}$/;
 
 /** Negative when `a` loses against `b`, zero when they are the same write, positive when `a` wins. */
 export function compareVersions(a: Version, b: Version): number {
-  return compareStamps(a, b) || (a.actor < b.actor ? -1 : a.actor > b.actor ? 1 : 0);
+  const order = compareStamps(a, b);
+  if (order !== 0) return order;
+  if (!hasActor(a) || !hasActor(b)) throw notAVersion(hasActor(a) ? b : a);
+  if (a.actor === b.actor) return 0;
+  return a.actor < b.actor ? -1 : a.actor > b.actor ? 1 : 0;
+}
+
+/** Refuses what cannot be ordered among versions. It is much cheaper than `isVersion`, which also checks the actor's form. */
+export function checkVersion(version: Version): void {
+  if (!(version && version.ms >= 0 && version.counter >= 0 && hasActor(version))) throw notAVersion(version);
+}
+
+/** Without an actor, two writes with equal stamps would count as one. */
+function hasActor({ actor }: Version): boolean {
+  return actor !== undefined && actor !== null;
+}
+
+function notAVersion(given: unknown): Error {
+  return invalid('INVALID_VERSION', 'a version is { ms, counter, actor } (parseVersion reads the text form)', given);
 }
 
 /** `undefined` (nothing known) loses against every version. */
@@ -36,7 +55,12 @@ export function isVersion(version: Version): boolean {
 }
 
 /** The text form of ETags, receipts and logs: `<ms, 12 hex><counter, 4 hex>-<actor, 32 hex>`; its byte order is version order. */
-export function formatVersion({ ms, counter, actor }: Version): string {
+export function formatVersion(version: Version): string {
+  checkVersion(version);
+  const { ms, counter, actor } = version;
+  if (ms > maxStampMs || counter > maxStampCounter) {
+    throw new QuorumError('INVALID_VERSION', `ms has 48 bits and counter has 16, got ${ms} and ${counter}`);
+  }
   const minutes = Math.floor(ms / 2 ** 16);
   if (minutes !== lastMinutes) [lastMinutes, lastDigits] = [minutes, hex(minutes, 8)];
   return `${lastDigits}${hexOf16(ms % 2 ** 16)}${hexOf16(counter)}-${actor}`;
