@@ -74,7 +74,7 @@ const layersOf = {
   'packages/cluster-node': ['base', 'cluster', 'replica', 'coordinator', 'services', 'node'],
   'packages/gossip': ['messages', 'api', 'detection', 'members', 'node'],
   'packages/hash-ring': ['ring', 'allocation'],
-  'packages/quorum': ['base', 'versions', 'operations', 'register', 'siblings'],
+  'packages/quorum': ['base', 'versions', 'operations', 'register', 'siblings', 'driver'],
   'packages/resp': ['protocol', 'store', 'values', 'execution', 'commands', 'scripts', 'session'],
   'packages/simulation': [
     'world',

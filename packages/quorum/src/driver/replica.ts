@@ -1,0 +1,96 @@
+/** Makes a store behave as a replica: it keeps the record with the highest version, in whatever order writes arrive. */
+import { invalid } from '../base/arguments.ts';
+import { parseVersion, type Version } from '../versions/version.ts';
+import { clock } from './platform.ts';
+
+/** What a store holds for a key. It survives JSON if the value does. */
+export interface StoredRecord<Value> {
+  /** The text form of a version. Of two records, the one with the greater text is newer. */
+  readonly version: string;
+  /** Absent if the key was deleted. Such a record, a tombstone, keeps an older value in another store from coming back. */
+  readonly value?: Value;
+}
+
+type Awaitable<T> = T | PromiseLike<T>;
+
+/** A `Map` is a store. A write must be durable when it returns, or when its promise resolves. */
+export type ReplicaStore<Value> = {
+  get(key: string): Awaitable<StoredRecord<Value> | null | undefined>;
+} & (
+  | {
+      /** Enough if only one process uses the store: the driver reads and compares first, one write of a key at a time. */
+      set(key: string, record: StoredRecord<Value>): unknown;
+    }
+  | {
+      /**
+       * For a store that several processes use. It stores the record unless the key has a greater `version`, in one
+       * atomic step, and returns the version that the key has afterwards.
+       */
+      setIfNewer(key: string, record: StoredRecord<Value>): Awaitable<string>;
+    }
+);
+
+export interface Fetched<Value> {
+  readonly version: Version;
+  /** The whole record, because a read needs a value to repair with for a tombstone too. */
+  readonly value: StoredRecord<Value>;
+}
+
+/** The last write of each key that is under way. Drivers that share a store share its queues. */
+const lastWrites = new WeakMap<object, Map<string, Promise<unknown>>>();
+
+/** Fails if the store does, or if it returns something that is no record. */
+export async function fetchRecord<Value>(store: ReplicaStore<Value>, key: string): Promise<Fetched<Value> | undefined> {
+  const record = await store.get(key);
+  if (record === undefined || record === null) return undefined;
+  if (typeof record.version !== 'string') {
+    throw invalid('INVALID_ARGUMENT', 'get must return the record { version, value } that it was given', record);
+  }
+  return { version: seen(record.version), value: record };
+}
+
+/**
+ * Resolves to the version that the store holds afterwards: that of the record, or a newer one.
+ * @param onWrite called before the store is asked to write. An earlier failure has changed nothing
+ */
+export async function storeRecord<Value>(
+  store: ReplicaStore<Value>,
+  key: string,
+  record: StoredRecord<Value>,
+  onWrite?: () => void,
+): Promise<Version> {
+  if ('setIfNewer' in store) {
+    onWrite?.();
+    const held = await store.setIfNewer(key, record);
+    if (typeof held === 'string' && held >= record.version) return seen(held);
+    throw invalid('INVALID_ARGUMENT', 'setIfNewer must return the version of the record, or a greater one', held);
+  }
+  return inTurn(store, key, async () => {
+    const held = await fetchRecord(store, key);
+    if (held !== undefined && held.value.version >= record.version) return held.version;
+    onWrite?.();
+    // Keyv, for one, reports a failure in this way.
+    if ((await store.set(key, record)) === false) throw new Error('set returned false');
+    return parseVersion(record.version);
+  });
+}
+
+/** Later writes of this process get higher versions than any that it has seen. */
+function seen(text: string): Version {
+  const version = parseVersion(text);
+  clock.merge(version);
+  return version;
+}
+
+/** A write waits even for one that has timed out, because that one could still overwrite it. */
+async function inTurn<Result>(store: object, key: string, write: () => Promise<Result>): Promise<Result> {
+  const writes = lastWrites.get(store) ?? new Map<string, Promise<unknown>>();
+  lastWrites.set(store, writes);
+  const own = (writes.get(key) ?? Promise.resolve()).then(write, write);
+  writes.set(key, own);
+  try {
+    return await own;
+  } finally {
+    if (writes.get(key) === own) writes.delete(key);
+  }
+}

@@ -1,0 +1,185 @@
+import fc from 'fast-check';
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { formatVersion } from '../versions/version.ts';
+import { type ReplicateOptions, replicate, type StoredRecord } from './index.ts';
+
+type Stored = StoredRecord<string>;
+type Fault = 'fails' | 'hangs' | undefined;
+
+/** Keeps records as JSON, and fails or hangs when it is told to. */
+class Store {
+  readonly texts = new Map<string, string>();
+  reads: Fault;
+  writes: Fault;
+
+  async get(key: string): Promise<Stored | null> {
+    await suffer(this.reads);
+    return JSON.parse(this.texts.get(key) ?? 'null') as Stored | null;
+  }
+
+  async set(key: string, record: Stored): Promise<void> {
+    await suffer(this.writes);
+    this.texts.set(key, JSON.stringify(record));
+  }
+}
+
+async function suffer(fault: Fault): Promise<void> {
+  if (fault === 'fails') throw new Error('no connection');
+  if (fault === 'hangs') await new Promise(() => undefined);
+}
+
+function threeStores(options: Partial<ReplicateOptions<string>> = {}) {
+  const stores = { a: new Store(), b: new Store(), c: new Store() };
+  return { ...stores, keys: replicate<string>({ stores, ...options }) };
+}
+
+const idle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
+afterEach(() => void vi.useRealTimers());
+
+describe.each(['a', 'b', 'c'] as const)('with the store %s out of order', (name) => {
+  it.each(['fails', 'hangs'] as const)('all calls succeed at once if it %s, and leave no timer', async (fault) => {
+    vi.useFakeTimers();
+    const { keys, [name]: store } = threeStores();
+    store.reads = store.writes = fault;
+    expect(await keys.get('key')).toBeUndefined();
+    expect(await keys.set('key', 'value')).toMatchObject({ outcome: 'applied', receipt: { got: 2, needed: 2 } });
+    expect(await keys.get('key')).toBe('value');
+    await keys.delete('key');
+    expect(await keys.get('key')).toBeUndefined();
+    expect(vi.getTimerCount()).toBe(0);
+  });
+
+  it.each(['new', undefined])('a read repairs it after it has missed the change to %s', async (value) => {
+    const { keys, a, b, c, [name]: store } = threeStores();
+    await keys.set('key', 'old');
+    await idle();
+    store.writes = 'fails';
+    await (value === undefined ? keys.delete('key') : keys.set('key', value));
+    await idle();
+    expect(store.texts.get('key')).toContain('old');
+    store.writes = undefined;
+    expect(await keys.get('key')).toBe(value);
+    await idle();
+    expect([b.texts, c.texts]).toEqual([a.texts, a.texts]);
+  });
+});
+
+describe('a call without a quorum', () => {
+  it('is WRITE_REJECTED only if no store was asked to write', async () => {
+    const { keys, a, b, c } = threeStores();
+    a.reads = b.reads = c.reads = 'fails';
+    const cause = new Error('no connection');
+    await expect(keys.set('key', 'value')).rejects.toMatchObject({ code: 'WRITE_REJECTED', cause });
+    c.reads = undefined;
+    c.writes = 'fails';
+    await expect(keys.set('key', 'value')).rejects.toMatchObject({ code: 'WRITE_UNKNOWN' });
+  });
+
+  it('says what each store did', async () => {
+    const { keys, a, b } = threeStores();
+    a.writes = b.writes = 'fails';
+    await expect(keys.set('key', 'value')).rejects.toThrow(
+      'the write may or may not take effect (too-few-replicas): 1 of the 2 needed stores answered; a: no connection; b: no connection; c: applied',
+    );
+  });
+
+  it('ends at its timeout', async () => {
+    vi.useFakeTimers();
+    const { keys, a, b } = threeStores({ timeoutMs: 100 });
+    a.reads = b.reads = 'hangs';
+    const codes: unknown[] = [];
+    for (const call of [keys.get('key'), keys.delete('key')])
+      call.catch(({ code }: { code: string }) => codes.push(code));
+    await vi.advanceTimersByTimeAsync(99);
+    expect(codes).toEqual([]);
+    await vi.advanceTimersByTimeAsync(1);
+    expect(codes).toEqual(['READ_FAILED', 'WRITE_UNKNOWN']);
+  });
+
+  it('returns no value that a later read could miss', async () => {
+    const { keys, b, c } = threeStores();
+    b.writes = c.writes = 'fails';
+    await expect(keys.set('key', 'value')).rejects.toMatchObject({ code: 'WRITE_UNKNOWN' });
+    await expect(keys.get('key')).rejects.toThrow('repair-incomplete');
+  });
+
+  it.each<[string, object, string]>([
+    ['returns unparsed JSON', { get: () => '{}', set: (): void => undefined }, 'get must return the record'],
+    ['returns false from set', { get: (): void => undefined, set: () => false }, 'set returned false'],
+    [
+      'returns nothing from setIfNewer',
+      { get: (): void => undefined, setIfNewer: (): void => undefined },
+      'setIfNewer must return',
+    ],
+  ])('names a store that %s', async (_what, store, message) => {
+    await expect(replicate({ stores: { only: store as never } }).set('key', 1)).rejects.toThrow(`only: ${message}`);
+  });
+});
+
+it('a write that loses against the fast clock of another process is superseded, and the next one wins', async () => {
+  const { keys, a, b } = threeStores();
+  const version = { ms: Date.now() + 60_000, counter: 0, actor: 'ab'.repeat(16) };
+  for (const store of [a, b]) await store.set('key', { version: formatVersion(version), value: 'theirs' });
+  expect(await keys.set('key', 'ours')).toMatchObject({ outcome: 'superseded', winner: version });
+  expect(await keys.set('key', 'ours')).toMatchObject({ outcome: 'applied' });
+  expect(await keys.get('key')).toBe('ours');
+});
+
+it.each(['set', 'setIfNewer'])(
+  'with %s, reads see acknowledged writes and stores end equal, in any order of replies',
+  async (method) => {
+    const property = fc.asyncProperty(fc.scheduler(), async (scheduler) => {
+      const maps = [0, 1, 2].map(() => new Map<string, StoredRecord<number>>());
+      const later = <Result>(run: () => Result): Promise<Result> => scheduler.schedule(Promise.resolve()).then(run);
+      const storeOf = (map: (typeof maps)[number]): never =>
+        ({
+          get: (key: string) => later(() => map.get(key)),
+          [method]: (key: string, record: StoredRecord<number>) =>
+            later(() => {
+              if (method === 'set' || record.version > (map.get(key)?.version ?? '')) map.set(key, record);
+              return map.get(key)?.version;
+            }),
+        }) as never;
+      const stores = Object.fromEntries(maps.map((map, index) => [index, storeOf(map)]));
+      const writeThenRead = async (value: number): Promise<void> => {
+        const keys = replicate<number>({ stores });
+        await keys.set('key', value);
+        expect(await keys.get('key')).toBeGreaterThanOrEqual(value);
+      };
+      await scheduler.waitFor(Promise.all([1, 2, 3, 4].map(writeThenRead)));
+      await scheduler.waitIdle();
+      expect(maps.map((map) => map.get('key')?.value)).toEqual([4, 4, 4]);
+    });
+    await fc.assert(property, { numRuns: 40 });
+  },
+);
+
+it('a key is kept by the n stores that ownersOf names', async () => {
+  const { keys, a, b, c } = threeStores({ n: 2, r: 1, w: 2, ownersOf: (key) => key.split('') });
+  await Promise.all([keys.set('ab', 'first'), keys.set('cb', 'second')]);
+  expect([a, b, c].map(({ texts }) => [...texts.keys()])).toEqual([['ab'], ['ab', 'cb'], ['cb']]);
+  expect(await keys.get('cb')).toBe('second');
+  for (const key of ['aa', 'ax', 'abc']) await expect(keys.get(key)).rejects.toMatchObject({ code: 'INVALID_QUORUM' });
+});
+
+const shared = new Map<string, Stored>();
+it.each([
+  [{ w: 0 }, 'w must be an integer from 1 to 3'],
+  [{ r: NaN }, 'r must be an integer from 1 to 3'],
+  [{ n: 4 }, 'n must be an integer from 1 to 3'],
+  [{ n: 2 }, 'ownersOf must be a function'],
+  [{ timeoutMs: Infinity }, 'timeoutMs must be'],
+  [{ timeout: 1 }, 'there is no option timeout'],
+  [{ stores: {} }, 'stores must be an object'],
+  [{ stores: { a: { get: (): void => undefined } } }, 'the store a must have the methods'],
+  [{ stores: { a: shared, b: shared } }, 'stores must be distinct'],
+])('the options %o are refused', (options, message) => {
+  expect(() => threeStores(options as object)).toThrow(message);
+});
+
+it('a key that is no text, and the value undefined, are refused', async () => {
+  const { keys } = threeStores();
+  await expect(keys.get(1 as never)).rejects.toMatchObject({ name: 'QuorumError', code: 'INVALID_ARGUMENT' });
+  await expect(keys.set('key', undefined as never)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
+});
