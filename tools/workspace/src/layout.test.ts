@@ -53,6 +53,15 @@ describe('the documentation', () => {
     expect(blocks.filter((block) => /(^|\s)#\s/.test(block))).toEqual([]);
   });
 
+  // test-e2e/src/packages/packages.test.ts runs the first example of each README from the installed tarball.
+  it.each(['hash-ring', 'lsm-storage', 'quorum'])('of @kv/%s begins with an example of at most ten lines', (name) => {
+    const [, introduction = '', code = ''] =
+      /^([^]*?)^```(?:ts|js)\n([^]*?)^```$/m.exec(read(`packages/${name}/README.md`)) ?? [];
+    expect(code).toContain('// → ');
+    expect(code.trimEnd().split('\n').length).toBeLessThanOrEqual(10);
+    expect(introduction.split('\n').length).toBeLessThanOrEqual(12);
+  });
+
   it.each(documents)('has links that lead somewhere: %s', (document) => {
     const broken = relativeLinks(read(document)).filter(({ path, anchor }) => {
       const target = path === '' ? document : join(dirname(document), path);
