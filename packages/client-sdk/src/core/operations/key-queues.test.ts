@@ -237,6 +237,23 @@ describe('writes to a key of an eventual keyspace', () => {
     },
   );
 
+  it.each([{ w: 1 }, { sloppy: true }])('reach their own quorum if a later one has passed with %o', async (weaker) => {
+    disturb('1', refuse('STAMP_TOO_FAR_AHEAD'));
+    await all([eventual.set('k', 1, { sloppy: false }), eventual.set('k', 2, { sloppy: false, ...weaker })]);
+    const sent = cluster.nodes.flatMap(({ received }) => received).filter(({ message }) => labelIn(message) === '1');
+    expect([sent.length, applied]).toEqual([2, ['2']]);
+  });
+
+  it('report versions in call order if the last passes one in flight and one that needs a new stamp', async () => {
+    let silences = 1;
+    cluster.everywhere((message, node) => {
+      if (labelIn(message) === '0') return refuse('STAMP_TOO_FAR_AHEAD')(message, node);
+      return labelIn(message) === '1' && (silences -= 1) >= 0 ? 'silence' : serve(message, node);
+    });
+    const versions = (await all(times(3, (n) => eventual.set('k', n)))).map(({ version }) => version);
+    expect(versions).toEqual(versions.toSorted());
+  });
+
   it('keep their order if all need a new stamp', async () => {
     let refusals = 3;
     cluster.everywhere((...request) =>

@@ -36,6 +36,8 @@ export interface OrderTerms {
   readonly bytes?: number | undefined;
   /** Set for a blind write. It is skipped only after one of its kind has succeeded, because nodes may refuse that kind. */
   readonly blindKind?: string | undefined;
+  /** Where the last write wins: equal for writes that need the same replicas. Only such a write can succeed in place of another. */
+  readonly quorum?: string | undefined;
   /** Equal for writes that a node would refuse with the same conflict. */
   readonly condition?: string | undefined;
   /** Set for a write to one strong key, which may share a request with others. Its result is then a `ChangeAnswer`. */
@@ -346,18 +348,23 @@ export class Ticket {
    */
   #endBlindWrite(result: WriteResult | undefined): void {
     const { queue, previous } = this.#places[0] as Place;
-    const { blindKind } = this.#terms;
+    const { blindKind, quorum } = this.#terms;
     if (!blindKind || queue.first === queue.last) return;
     if (result) (queue.succeededKinds ??= new Set()).add(blindKind);
     if (!this.#version) return;
-    const passed: Ticket[] = [];
+    const superseded: Ticket[] = [];
+    let later = this.#version;
     for (let place = previous; place && !place.ticket.#superseded; place = place.previous) {
       const { ticket } = place;
-      const distance = passed.push(ticket);
-      if (result) ticket.#superseded = supersededBy(result, distance);
-      else ticket.#ceiling = lower(versionBelow(this.#version, distance), ticket.#ceiling);
+      later = ticket.#ceiling = lower(versionBelow(later, 1), ticket.#ceiling);
+      if (result && ticket.#terms.quorum === quorum) {
+        ticket.#superseded = supersededBy(result, later);
+        superseded.push(ticket);
+      }
+      // A write in flight may still succeed with its own version.
+      if (ticket.#isRunning) later = lower(later, ticket.#version);
     }
-    if (result) for (const ticket of passed.reverse()) ticket.#wait?.enter();
+    for (const ticket of superseded.reverse()) ticket.#wait?.enter();
   }
 }
 

@@ -289,7 +289,8 @@ export class KeyspaceCall {
     };
     const orderedClock: WriteTime = { stamp, deadlineAfter: (ttlMs) => clock.deadlineAfter(ttlMs) };
     const request = new WriteRequest(orderedClock, route, write, lastWriteWins);
-    const terms = { groups: eventualGroups, bytes: request.bytes, blindKind: kindOf(write.value) };
+    const quorum = `${route.needed} ${write.sloppy}`;
+    const terms = { groups: eventualGroups, bytes: request.bytes, blindKind: kindOf(write.value), quorum };
     const send = (): Promise<WriteResult> => this.#run(request);
     return ticket.run(this.#callContext, terms, send).catch((error: unknown) => {
       if (error !== stampOutOfOrder) throw error;

@@ -1,5 +1,5 @@
 /** Says which writes to a key commute, and which may be skipped. `key-queues.ts` applies these rules. */
-import { formatVersion, parseVersion, type Version } from '@kv/quorum';
+import { formatVersion, type Version } from '@kv/quorum';
 import type { AtomicPart } from '@kv/wire';
 import { hasBounds } from '@kv/wire/internal';
 import type { WriteResult } from '../values/receipt.ts';
@@ -39,7 +39,6 @@ export function versionBelow({ ms, counter, actor }: Version, distance: number):
 }
 
 /** Where the last write wins: the result of a write that was skipped for a later one. */
-export function supersededBy(later: WriteResult, distance: number): WriteResult {
-  const version = formatVersion(versionBelow(parseVersion(later.version), distance));
-  return { ...later, version, outcome: 'superseded', winner: later.winner ?? later.version };
+export function supersededBy(later: WriteResult, version: Version): WriteResult {
+  return { ...later, version: formatVersion(version), outcome: 'superseded', winner: later.winner ?? later.version };
 }
