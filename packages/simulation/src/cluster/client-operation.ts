@@ -60,6 +60,8 @@ export interface OperationResult {
   readonly winner?: Version;
   /** The last stamp of a write whose first stamp was refused. */
   readonly restamped?: Version | undefined;
+  /** The versions under which the SDK had sent a write before it took `version`. */
+  readonly earlierVersions?: readonly Version[];
   /** True once the client's clock has given up a version that no node knew any more. Its stamps may be lower. */
   readonly isUnordered?: boolean;
   /** The deadline that the SDK sent with a value, in milliseconds since 1970. */

@@ -20,7 +20,7 @@ async function setUp(create: typeof createClientWith = createClientWith) {
   });
   for (const node of cluster.nodes.values()) node.start(true);
   await world.run(60_000, () => cluster.ready);
-  const config = { cluster, keyspaces, seeds: cluster.addresses, timeoutMs: 500, random, create };
+  const config = { cluster, keyspaces, seeds: cluster.addresses, timeoutMs: 500, lostShare: 0, random, create };
   const client = new RealClient(world, world.machine('client-1'), config);
   const perform = async (intent: Partial<OperationIntent>): Promise<OperationResult | undefined> => {
     let result: OperationResult | undefined;
@@ -58,7 +58,7 @@ describe('a client with the real SDK', () => {
   it('cannot connect through a cut, so that its write is rejected', async () => {
     const { perform, cutOffAnswers } = await setUp();
     cutOffAnswers();
-    expect(await perform({ ...put, timeoutMs: 300 })).toEqual({ outcome: 'rejected', version: undefined });
+    expect(await perform({ ...put, timeoutMs: 300 })).toMatchObject({ outcome: 'rejected', version: undefined });
   });
 
   it('finds a call that ends after its timeout, and an error that no fault explains', async () => {

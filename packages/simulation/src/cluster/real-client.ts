@@ -3,7 +3,7 @@
  * by its own timeout or signal, and fails only in a way that a fault explains.
  */
 import { type CallOptions, type createClientWith, type Keyspace, type KvClient, KvError } from '@kv/client-sdk/core';
-import { formatVersion, majority, parseVersion, type Version } from '@kv/quorum';
+import { formatVersion, majority, parseVersion, sameVersion, type Version } from '@kv/quorum';
 import { textOf } from '../history/fingerprint.ts';
 import type { Violation } from '../history/history.ts';
 import { homeOf } from '../options/data-centres.ts';
@@ -13,7 +13,7 @@ import type { Machine } from '../world/machine.ts';
 import type { VirtualTimers } from '../world/timers.ts';
 import type { World } from '../world/world.ts';
 import type { OperationIntent, OperationResult } from './client-operation.ts';
-import { sdkPorts } from './sdk-ports.ts';
+import { losingReplies, sdkPorts } from './sdk-ports.ts';
 import { SdkTap } from './sdk-tap.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 
@@ -24,6 +24,8 @@ export interface RealClientConfig {
   readonly seeds: readonly string[];
   /** The default timeout of its calls. */
   readonly timeoutMs: number;
+  /** While it has a write under way, a connection breaks in place of this share of the replies. */
+  readonly lostShare: number;
   readonly random: SeededRandom;
   readonly create: typeof createClientWith;
 }
@@ -42,16 +44,24 @@ export class RealClient {
   readonly #timers: VirtualTimers;
   readonly #tap: SdkTap;
   readonly #kv: KvClient;
+  /** The number of its writes under way. */
+  #writing = 0;
 
   constructor(world: World, machine: Machine, config: RealClientConfig) {
-    const { cluster, seeds, timeoutMs, random, create } = config;
+    const { cluster, seeds, timeoutMs, lostShare, random, create } = config;
     this.name = machine.name;
     this.#config = config;
     this.#machine = machine;
     machine.start();
     this.#timers = machine.timers();
     world.network.addHost(machine.name);
-    this.#tap = new SdkTap(sdkPorts(world, cluster, machine, random));
+    const losses = random.fork('lost-replies');
+    const isLost = (): boolean => {
+      const strikes = this.#writing > 0 && losses.chance(lostShare);
+      if (strikes) world.faults.fired('loss');
+      return strikes;
+    };
+    this.#tap = new SdkTap(losingReplies(sdkPorts(world, cluster, machine, random), isLost));
     this.#kv = create(this.#tap.ports, { nodes: seeds, timeoutMs });
   }
 
@@ -67,16 +77,24 @@ export class RealClient {
       ...(abortAfterMs === undefined ? [] : [this.#timers.set(abortAfterMs, () => abort?.abort())]),
       ...[timeoutMs, abortAfterMs].flatMap((ms) => (ms === undefined ? [] : this.#expectEnd(intent, ms))),
     ];
-    const lastSent = this.#tap.follow(intent);
+    const sentSoFar = this.#tap.follow(intent);
+    const writes = intent.kind === 'get' ? 0 : 1;
+    this.#writing += writes;
     const result = await this.#call(intent, { timeoutMs, signal: abort?.signal }).catch((error: unknown) =>
       this.#failure(intent, error),
     );
     for (const timer of timers) timer.cancel();
-    const sent = lastSent();
+    this.#writing -= writes;
+    const sent = sentSoFar();
+    const { version = sent.at(-1)?.version } = result;
+    const { deadline } = sent[0] ?? {};
     return {
       ...result,
-      version: result.version ?? sent?.version,
-      ...(sent?.deadline !== undefined && { deadline: sent.deadline }),
+      version,
+      earlierVersions: sent.flatMap((each) =>
+        each.version && !sameVersion(each.version, version) ? each.version : [],
+      ),
+      ...(deadline !== undefined && { deadline }),
       ...(this.#tap.mayHaveGivenUpVersions && { isUnordered: true }),
       ...this.#coordination(intent),
     };

@@ -23,7 +23,7 @@ export class SdkTap {
   mayHaveGivenUpVersions = false;
   #firstRefusedAt: number | undefined;
   /** By key and value. Values are unique, but two deletes of a key cannot be told apart. */
-  readonly #writes = new Map<string, SentWrite>();
+  readonly #writes = new Map<string, readonly SentWrite[]>();
 
   constructor(ports: ClientPorts) {
     const open = (address: string, handlers: LinkHandlers): Link => {
@@ -41,12 +41,12 @@ export class SdkTap {
     this.ports = { ...ports, transport: { open } };
   }
 
-  /** Call this before an operation begins. The returned function gives the terms of its latest frame. */
-  follow({ kind, key, value }: OperationIntent): () => SentWrite | undefined {
-    if (kind === 'get') return () => undefined;
+  /** Call this before an operation begins. The returned function gives the terms of its frames so far. */
+  follow({ kind, key, value }: OperationIntent): () => readonly SentWrite[] {
+    if (kind === 'get') return () => [];
     const name = nameOf(key, value);
     this.#writes.delete(name);
-    return () => this.#writes.get(name);
+    return () => this.#writes.get(name) ?? [];
   }
 
   #sent(message: Message): void {
@@ -57,7 +57,8 @@ export class SdkTap {
         : message.type === 'put'
           ? message
           : {};
-    this.#writes.set(nameOf(textOf(message.key), value), { version: message.version, deadline });
+    const name = nameOf(textOf(message.key), value);
+    this.#writes.set(name, [...(this.#writes.get(name) ?? []), { version: message.version, deadline }]);
   }
 
   #received(address: string, message: Message): void {

@@ -33,6 +33,8 @@ export interface WriteRecord extends OperationRecord {
   readonly strict: boolean;
   /** Stamped by the client, or by the coordinator and returned in its answer. `undefined` if unknown. */
   readonly version: Version | undefined;
+  /** The versions under which the SDK had sent the write before it took a new one. */
+  readonly earlierVersions?: readonly Version[];
   readonly outcome: WriteRecordOutcome;
   /** The version that a superseded write lost against. */
   readonly winner?: Version;

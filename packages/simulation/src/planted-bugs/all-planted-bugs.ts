@@ -12,6 +12,7 @@ import * as overload from './overload-bugs.ts';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 import { type ScenarioName, scenarios } from '../scenario/scenarios.ts';
 import * as scheduler from './scheduler-bugs.ts';
+import * as sdk from './sdk-bugs.ts';
 import * as shop from './shop-bugs.ts';
 import * as siblings from './sibling-bugs.ts';
 import * as slowReads from './slow-read-bugs.ts';
@@ -23,6 +24,7 @@ import * as watch from './watch-bugs.ts';
 
 export const plantedBugs: readonly PlantedBug[] = [
   ...Object.values(storage),
+  ...Object.values(sdk),
   ...showing('eventual', eventual),
   ...showing('eventual', slowReads),
   ...showing('watch', watch),

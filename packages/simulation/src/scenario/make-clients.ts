@@ -23,6 +23,8 @@ export interface Sdk {
   readonly create: typeof createClientWith;
   /** The addresses of the nodes that will join. The SDK gets them as seeds, because all founders may leave while it is idle. */
   readonly joiners: readonly string[];
+  /** True if some clients lose replies to their writes. Other faults seldom strike between a write and its reply. */
+  readonly losesReplies: boolean;
 }
 
 /** @param sdk makes half of the clients. Without it, all are imitations */
@@ -45,14 +47,9 @@ export function makeClients(
     if (sdk !== undefined && real.includes(name)) {
       const draws = random.fork(name);
       const seeds = [...draws.shuffled(cluster.addressesFor(name)), ...sdk.joiners];
-      return new RealClient(world, machine, {
-        cluster,
-        keyspaces,
-        seeds,
-        timeoutMs,
-        random: draws,
-        create: sdk.create,
-      });
+      const lostShare = sdk.losesReplies ? draws.fork('lost-share').pick([0, 0.02, 0.2]) : 0;
+      const { create } = sdk;
+      return new RealClient(world, machine, { cluster, keyspaces, seeds, timeoutMs, lostShare, random: draws, create });
     }
     return new SimulatedClient(world, machine, {
       get nodes() {

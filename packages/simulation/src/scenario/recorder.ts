@@ -254,7 +254,16 @@ function readRecord(operation: BegunOperation, result: OperationResult, endedAt:
 
 function writeRecord(
   operation: BegunOperation,
-  { outcome, version, winner, restamped, elsewhere, isUnordered = false, strict = true }: OperationResult,
+  {
+    outcome,
+    version,
+    winner,
+    restamped,
+    earlierVersions,
+    elsewhere,
+    isUnordered = false,
+    strict = true,
+  }: OperationResult,
   endedAt: number,
   seen: Version | undefined,
 ): WriteRecord {
@@ -270,6 +279,7 @@ function writeRecord(
     w: elsewhere?.quorum ?? quorumOf(intent),
     strict,
     version: restamped ?? operation.version ?? version,
+    ...(earlierVersions && { earlierVersions }),
     outcome: writeOutcome(outcome),
     ...(intent.ttlMs !== undefined && { ttlMs: intent.ttlMs }),
     ...(winner !== undefined && { winner }),

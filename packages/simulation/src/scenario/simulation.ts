@@ -151,7 +151,8 @@ export class Simulation {
       new Watchers({ ...shared, random: random.fork('watchers'), witness, hasSilentMember }, options.keyspaces);
     const create = sdkOf(scenario, bug);
     const joiners = this.#membership?.names.map((name) => addressOfNode(name)) ?? [];
-    this.#clients = makeClients({ ...shared, random }, options, create && { create, joiners });
+    const losesReplies = focus !== 'kills' && without?.has('loss') !== true;
+    this.#clients = makeClients({ ...shared, random }, options, create && { create, joiners, losesReplies });
     this.#scanners = makeScanners({ ...shared, random }, options);
     this.#probes = focus === 'kills' ? new Probes({ ...shared, random: random.fork('probes') }) : undefined;
     const staysAvailable = focus === 'kills' && !copiesMove;

@@ -7,6 +7,7 @@ import { compareVersions, sameVersion, type Stamp, type Version } from '@kv/quor
 import type { Frame, Message } from '@kv/wire';
 import { AcceptorMemory } from '../checkers/acceptor-memory.ts';
 import { ClockHears } from '../checkers/clock-hears.ts';
+import { GivenUpVersions } from '../checkers/given-up-versions.ts';
 import { HintMemory } from '../checkers/hint-memory.ts';
 import { type Keeper, KeptHints } from '../checkers/kept-hints.ts';
 import { OneTopology } from '../checkers/one-topology.ts';
@@ -47,6 +48,7 @@ export class Witnesses {
   readonly #acceptors = new AcceptorMemory();
   readonly #watermarks = new WatermarkMemory();
   readonly #clockHears = new ClockHears();
+  readonly #givenUp = new GivenUpVersions();
   readonly #listeners: FrameListener[] = [];
   readonly #hints = new HintMemory();
   readonly #keptHints = new KeptHints(
@@ -62,7 +64,7 @@ export class Witnesses {
 
   get violations(): readonly Violation[] {
     const memories = [this.#replicas, this.#acceptors, this.#watermarks, this.#hints, this.#keptHints];
-    const all = [...memories, this.#succession, this.#clockHears, this.topologies];
+    const all = [...memories, this.#succession, this.#clockHears, this.#givenUp, this.topologies];
     return all.flatMap(({ violations }) => violations);
   }
 
@@ -97,11 +99,13 @@ export class Witnesses {
   settled(histories: readonly KeyspaceHistory[]): void {
     const isGone = (key: string): boolean => this.#purgeable.has(key);
     for (const { reads } of histories) this.#hints.settled(reads, isGone);
+    this.#givenUp.settled(histories.flatMap(({ writes }) => writes));
   }
 
   #claimed(claim: ReplicaClaim, askedAt: number, keyspaceId: number): void {
     const { replica, key } = claim;
     const { cluster, copiesMove } = this.#dependencies;
+    this.#givenUp.claim(claim);
     if (!copiesMove) return this.#replicas.claim(claim);
     const range = cluster.rangeOf(key, keyspaceId);
     const ofCopy = { ...claim, copy: this.#succession.copyOf(replica, range) };

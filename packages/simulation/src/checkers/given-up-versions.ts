@@ -1,0 +1,32 @@
+/**
+ * Checks outcomes against what the replicas say, so that it needs no read to notice a wrong one. No replica ever holds the
+ * version of a rejected write, or a version that its client has replaced by a new one.
+ */
+import { formatVersion } from '@kv/quorum';
+import { describe, shortVersion, type Violation, type WriteRecord } from '../history/history.ts';
+import type { ReplicaClaim } from './replica-memory.ts';
+
+export class GivenUpVersions {
+  readonly violations: Violation[] = [];
+  /** A replica that has held each version. */
+  readonly #holders = new Map<string, string>();
+
+  claim({ replica, version }: Pick<ReplicaClaim, 'replica' | 'version'>): void {
+    if (version !== undefined) this.#holders.set(formatVersion(version), replica);
+  }
+
+  /** Call this after the faults, when delayed writes have arrived. */
+  settled(writes: readonly WriteRecord[]): void {
+    for (const write of writes) {
+      const { id, key, outcome, version, earlierVersions = [] } = write;
+      for (const givenUp of outcome === 'rejected' && version ? [...earlierVersions, version] : earlierVersions) {
+        const holder = this.#holders.get(formatVersion(givenUp));
+        if (holder === undefined) continue;
+        const what =
+          givenUp === version ? 'a rejected write' : `a write under its earlier version ${shortVersion(givenUp)}`;
+        const message = `${holder} stored ${what}: ${describe(write)}`;
+        this.violations.push({ check: 'honest-outcomes', key, operations: [id], message });
+      }
+    }
+  }
+}
