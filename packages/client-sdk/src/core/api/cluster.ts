@@ -127,7 +127,8 @@ export class Cluster implements ClusterView {
     const timeoutMs = target.timeoutMs ?? defaultTimeoutMs;
     this.#contact = new LazyContact({
       ...{ ports, seeds: target.nodes, closed: this.#closed.signal },
-      attempt: () => tryEachOnce(ports, target.nodes, timeoutMs, (address) => this.#fetch(address)),
+      attempt: (leftMs) =>
+        tryEachOnce(ports, target.nodes, Math.min(timeoutMs, leftMs), (address) => this.#fetch(address)),
     });
     this.#seeker = new KeyspaceSeeker({
       ...{ ports, seeds: target.nodes, topology: () => this.topology },

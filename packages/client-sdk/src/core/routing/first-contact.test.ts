@@ -80,6 +80,13 @@ describe('with an earlier answer of DNS', () => {
     expect(dials[0]).toBe(dialMs);
   });
 
+  it('a first call with a short timeout waits for half of its own time', async () => {
+    const cluster = new FakeCluster();
+    const { ports, dials } = withLastAnswer(cluster, Infinity);
+    await cluster.settle(createClientWith(ports, seed).keyspace().get('key', { timeoutMs: 1000 }));
+    expect(dials[0]).toBe(500);
+  });
+
   it('a later address waits for half of the time that is left', async () => {
     const cluster = new FakeCluster();
     cluster.stop(cluster.node(0));

@@ -10,8 +10,8 @@ export interface LazyContactDependencies {
   readonly seeds: readonly string[];
   /** Aborts when the client is closed. */
   readonly closed: AbortSignal;
-  /** Tries each address once. @throws KvError UNREACHABLE, UNAUTHENTICATED */
-  readonly attempt: () => Promise<void>;
+  /** Tries each address once, for a call that has this much time. @throws KvError UNREACHABLE, UNAUTHENTICATED */
+  readonly attempt: (leftMs: number) => Promise<void>;
 }
 
 /** The longest pause after an attempt that failed. */
@@ -36,7 +36,7 @@ export class LazyContact {
     const question = `at ${seeds.join(', ')}`;
     for (let last: KvError | undefined; ; ) {
       try {
-        this.#attempt ??= this.#try().finally(() => (this.#attempt = undefined));
+        this.#attempt ??= this.#try(call).finally(() => (this.#attempt = undefined));
         return await within(call, ports, { waited: this.#attempt, question });
       } catch (error) {
         if (!(error instanceof KvError)) throw error;
@@ -46,12 +46,12 @@ export class LazyContact {
     }
   }
 
-  async #try(): Promise<void> {
+  async #try({ deadline }: CallContext): Promise<void> {
     const { ports, closed, attempt } = this.#dependencies;
     const waitMs = this.#notBefore - ports.clock.monotonicMs();
     if (waitMs > 0) await pause(ports.timers, waitMs, closed);
     try {
-      await attempt();
+      await attempt(deadline - ports.clock.monotonicMs());
     } catch (error) {
       this.#notBefore = ports.clock.monotonicMs() + maxPauseMs * (0.5 + ports.random.next() / 2);
       throw closed.aborted ? closedError() : error;
