@@ -22,6 +22,15 @@ export const situations: readonly Situation[] = [
     },
   },
   {
+    name: 'outage/atomic',
+    prepare: ({ strong }) => strong.set('state', 0),
+    run(program) {
+      for (const node of [1, 2]) program.fault(node, frozen, frozen.frozenMs);
+      const change = (n: number) => program.strong.atomic().set('state', n).set(`log-${n}`, n);
+      return atIntervals(program, 60, 50, (n) => change(n).commit({ timeoutMs: 1000 }));
+    },
+  },
+  {
     name: 'outage/restart',
     prepare: warmUp,
     run(program) {
@@ -44,6 +53,17 @@ export const situations: readonly Situation[] = [
     seeds: 4,
     prepare: warmUp,
     run: (program) => besideBadNode(program, frozen),
+  },
+  {
+    name: 'stall/large-gets',
+    async prepare(program) {
+      await inTurn(keys, (n) => program.eventual.set(`key-${n}`, program.random.bytes(70_000)));
+      await inTurn(2 * keys, () => program.eventual.get(anyKey(program)));
+    },
+    run(program) {
+      program.fault(0, frozen, frozen.frozenMs);
+      return inTurn(keys, (n) => program.call(() => program.eventual.get(`key-${n}`)));
+    },
   },
   {
     name: 'slow-node/cpu',
@@ -69,6 +89,17 @@ export const situations: readonly Situation[] = [
         await inTurn(100, () => program.eventual.get(anyKey(program)));
         await program.call(() => program.eventual.get(`large-${n}`));
       }),
+  },
+  {
+    // An early hedge may fetch a value of this size, but not once the answer has begun to arrive.
+    name: 'narrow-link/medium-get',
+    uplink: narrowLink,
+    async prepare(program) {
+      await program.eventual.set('medium', program.random.bytes(60_000));
+      await warmUp(program);
+      await inTurn(200, () => program.eventual.get(anyKey(program)));
+    },
+    run: (program) => program.call(() => program.eventual.get('medium')),
   },
   {
     name: 'narrow-link/uploads',

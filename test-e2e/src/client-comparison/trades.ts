@@ -3,6 +3,13 @@ import type { Trade } from './judge.ts';
 
 export const trades: readonly Trade[] = [
   {
+    situation: 'stall/large-gets',
+    measure: 'p99Ms',
+    atMost: 100,
+    reason:
+      'A get of more than 64 KiB leaves only an unresponsive node. 0.7.0 hedged it early, and downloaded large values twice.',
+  },
+  {
     situation: 'distance/one-key',
     measure: 'p99Ms',
     atMost: 750,

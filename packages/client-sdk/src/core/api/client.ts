@@ -1,5 +1,6 @@
 /** The client that `connect` and `createClient` return. It opens keyspaces. */
 import { atSeeds } from '../routing/placement.ts';
+import { quickReplicas } from '../routing/quick-replicas.ts';
 import { onRing } from '../routing/ring-placement.ts';
 import type { ClusterInfo } from '../routing/topology-view.ts';
 import type { Observer } from '../telemetry/observer.ts';
@@ -138,5 +139,5 @@ export function clusterAt(ports: ClientPorts, given: string | ConnectOptions, re
   }
   const target = parseTarget(given);
   const place = target.nodes.some(isWebSocketUrl) ? atSeeds : onRing;
-  return new Cluster(ports, target, { place, understoodWith, ...replaced });
+  return new Cluster(ports, target, { place, quick: quickReplicas, understoodWith, ...replaced });
 }

@@ -24,6 +24,7 @@ import { judgeChange } from '../operations/verdict.ts';
 import { KeyWatches, type WatchDependencies } from '../operations/watch.ts';
 import { CallClock, within } from '../routing/call-context.ts';
 import { makeContact, tryEachOnce } from '../routing/first-contact.ts';
+import type { QuickReplicas } from '../routing/hedge.ts';
 import { KeyspaceSeeker } from '../routing/keyspace-seeker.ts';
 import { LazyContact } from '../routing/lazy-contact.ts';
 import type { Place } from '../routing/placement.ts';
@@ -52,6 +53,7 @@ type ChangedCluster = ClusterInfo & { readonly behind: readonly string[] };
 /** The parts that differ between the builds for Node and for the web. */
 interface BuildParts extends Pick<PeerHandlers, 'understoodWith'>, ReplacedParts {
   readonly place: Place;
+  readonly quick?: QuickReplicas;
 }
 
 /** The simulator replaces these classes to plant bugs. */
@@ -114,7 +116,7 @@ export class Cluster implements ClusterView {
   readonly #lockCallDependencies: KeyspaceCallDependencies;
 
   constructor(ports: ClientPorts, target: Target, parts: BuildParts) {
-    const { place, understoodWith, Queue = SendQueue, Outcome = RequestOutcome } = parts;
+    const { place, quick, understoodWith, Queue = SendQueue, Outcome = RequestOutcome } = parts;
     const drawId = (): string => hex(ports.random.bytes(16));
     this.#ports = ports;
     this.dateOffsetMs = ports.dateOffsetMs;
@@ -176,6 +178,7 @@ export class Cluster implements ClusterView {
         return { ...this.#hello, clusterId: this.#topology?.clusterId ?? anyClusterId, authentication };
       },
       understoodWith,
+      Speed: quick?.Speed,
       checkHello: (theirs, address) => this.#checkHello(theirs, address),
       heard: ({ address }, header, clock) => this.#heard(address, header, clock),
       lost: () => (this.#isStale = true),
@@ -184,6 +187,7 @@ export class Cluster implements ClusterView {
     this.#requests = {
       ...{ ports, alarm: new Alarm(ports), queue: this.#queue, peers: this.#peers, clock: this.#clock },
       Outcome,
+      quick,
       hedges: new HedgeBudget(hedgedShare, maxHedgeBurst),
       topology: this.#callDependencies.topology,
       seeds: target.nodes,

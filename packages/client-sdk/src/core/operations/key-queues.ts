@@ -240,7 +240,10 @@ export class Ticket {
     const started = new Promise<unknown>((resolve, reject) => {
       const over = (error?: KvError): void => {
         this.#wait = undefined;
-        const hasTime = call.resume(ports.clock.monotonicMs(), bytes === undefined ? 0 : sendQueue.writeMs);
+        // In an outage, a write that cannot be a probe needs as much time as any write may ask for.
+        const isInOutage = !this.#shared && this.#places.some(({ queue }) => queue.needsProbe);
+        const usualMs = isInOutage ? Infinity : sendQueue.writeMs;
+        const hasTime = call.resume(ports.clock.monotonicMs(), bytes === undefined ? 0 : usualMs);
         const failure = this.#superseded ? undefined : (error ?? (hasTime ? undefined : late()));
         // The send queue charges a shared request only for the writes that it sends.
         if (!failure && change && this.#shared)
@@ -304,7 +307,7 @@ export class Ticket {
   #backlogsToShare(first: Place): Place[][] {
     const backlogs: Place[][] = [];
     const keyspaceId = first.ticket.#terms.change?.to.keyspaceId;
-    if (keyspaceId === undefined || !first.next) return backlogs;
+    if (keyspaceId === undefined || !(first.next || first.queue.needsProbe)) return backlogs;
     const maxChanges = this.#queues.dependencies.canShare() && !first.queue.needsProbe ? maxOrderedChanges : 1;
     let bytes = 0;
     let place: Place | undefined = first;

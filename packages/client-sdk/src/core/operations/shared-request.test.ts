@@ -197,10 +197,14 @@ describe('in an outage', () => {
   });
 
   /** Charges the key 20 times a second, and returns the outcomes. */
-  async function keepCharging(count: number, options: object): Promise<string[]> {
+  async function keepCharging(
+    count: number,
+    options: object,
+    write: (n: number, options: object) => Promise<unknown> = charge,
+  ): Promise<string[]> {
     const calls = times(count, async (n) => {
       await new Promise<void>((resume) => cluster.time.set(50 * n, resume));
-      return charge(n + 1, options);
+      return write(n + 1, options);
     });
     return outcomes(calls);
   }
@@ -227,6 +231,26 @@ describe('in an outage', () => {
     const ended = await keepCharging(40, { timeoutMs: 1000 });
     expect(new Set(ended.slice(15))).toEqual(new Set(['ok']));
     expect(Math.max(...requests.map(({ length }) => length))).toBeGreaterThan(10);
+  });
+
+  it('few atomic changes end as unknown', async () => {
+    for (const node of cluster.nodes) node.features |= features.intents;
+    strong = (await cluster.connect()).keyspace('strong');
+    cluster.everywhere(silence);
+    const commit = (n: number, options: object) => strong.atomic().set('k', n).set(`log-${n}`, n).commit(options);
+    expect(countOf(await keepCharging(60, { timeoutMs: 1000 }, commit), 'unknown')).toBe(6);
+  });
+
+  it('a probe ends when its caller aborts it', async () => {
+    disturb('+1', silence, silence, silence);
+    const first = outcomes([charge(1, { timeoutMs: 1000 })]);
+    const aborter = new AbortController();
+    const calls = [charge(2, { timeoutMs: 60_000, signal: aborter.signal }), charge(3, { timeoutMs: 2000 })];
+    const ended = Promise.allSettled(calls);
+    await first;
+    disturb('+2', ...times(9, () => silence));
+    cluster.time.set(100, () => aborter.abort());
+    expect((await cluster.settle(ended)).map(({ status }) => status)).toEqual(['rejected', 'fulfilled']);
   });
 
   it('a probe ends when no write waits for it', async () => {

@@ -65,7 +65,7 @@ export class SharedChange {
         this.callers.delete(caller);
         if (error === undefined) return;
         reject(writeError(error, history()));
-        this.request?.callerLeft();
+        this.request?.callerLeft(error);
       };
       const late = (): KvError => timeoutError(call.timeoutMs, history());
       // As in a request of its own, a default timeout pauses only while the request waits.
@@ -163,7 +163,7 @@ class SharedRequest implements Request<void>, Sharing {
   progress: RequestProgress = { history: unsent, waitedUntil: Infinity };
   /** In the order of the latest message. */
   #changes: readonly SharedChange[];
-  readonly #awaited: Sending['awaited'];
+  #awaited: Sending['awaited'];
   readonly #unwanted = new AbortController();
 
   constructor(changes: readonly SharedChange[], awaited: Sending['awaited']) {
@@ -191,7 +191,9 @@ class SharedRequest implements Request<void>, Sharing {
     return new CallContext(now, { timeoutMs, signal: this.#unwanted.signal }, longestMs, traceparent);
   }
 
-  callerLeft(): void {
+  callerLeft({ code }: KvError): void {
+    // A caller that aborts does not expect its write to be sent again.
+    if (code === 'ABORTED') this.#awaited = undefined;
     this.isOutdated = true;
     this.endIfUnwanted();
   }

@@ -1,22 +1,18 @@
 /** Orders the nodes at which a request may be tried. */
-import { chooseReplica } from '@kv/quorum/internal';
 import type { Message } from '@kv/wire';
 import type { ClientPorts } from '../transport/ports.ts';
-import type { Peers } from '../transport/peers.ts';
 import { hedgedKindOf } from '../transport/session.ts';
+import type { HedgeDependencies } from './hedge.ts';
 import type { Request } from './request.ts';
-import type { TopologyView } from './topology-view.ts';
 
-interface CandidateSources {
+interface CandidateSources extends Pick<HedgeDependencies, 'peers' | 'quick' | 'topology'> {
   readonly ports: Pick<ClientPorts, 'clock'>;
-  readonly topology: () => Pick<TopologyView, 'ownersNow'>;
-  readonly peers: Peers;
   readonly seeds: readonly string[];
 }
 
 /** Returns the addresses that are known now, the best first. */
 export function candidatesFor(
-  { ports, topology, peers, seeds }: CandidateSources,
+  { ports, topology, peers, quick, seeds }: CandidateSources,
   { to, rules }: Pick<Request<unknown>, 'rules' | 'to'>,
   message: Message | undefined,
 ): readonly string[] {
@@ -25,10 +21,7 @@ export function candidatesFor(
     return peers.bestFirst(peers.areOutOfReach(replicas) ? [...new Set([...replicas, ...seeds])] : replicas);
   }
   const kind = hedgedKindOf(message);
-  const chosen =
-    kind === undefined
-      ? undefined
-      : chooseReplica(alternatives, (address) => peers.at(address).speedAt(kind), ports.clock.monotonicMs());
+  const chosen = kind === undefined ? undefined : quick?.choose(peers, alternatives, kind, ports.clock.monotonicMs());
   if (chosen === undefined || chosen === addresses[0]) return peers.bestFirst(addresses);
   return peers.bestFirst([chosen, ...addresses.filter((address) => address !== chosen)]);
 }

@@ -1,7 +1,7 @@
 /**
  * Decides when a request goes to another node while its last attempt may still be answered. There are two reasons:
  *
- * - The attempt is _late_, by the rule of `ReplicaSpeed`. This covers gets and last-write-wins writes, which are cheap to repeat.
+ * - The attempt is _late_, by the rule in `quick-replicas.ts`. This covers gets and last-write-wins writes, which are cheap to repeat.
  * - Its node is _unresponsive_. This covers every request. A node that answers other requests is busy, not unresponsive. It may also
  *   be silent because all requests of this client wait there. So a budget limits early verdicts. Without it, the request pings its node
  *   and the next one, and leaves early only if the next one answers far sooner.
@@ -9,9 +9,8 @@
  * All moments are in monotonic milliseconds.
  */
 import type { HedgeBudget } from '@kv/quorum';
-import { chooseReplica, nextHedgeCheck } from '@kv/quorum/internal';
+import type { ReplicaSpeed } from '@kv/quorum/internal';
 import type { Message } from '@kv/wire';
-import { webFeatures } from '@kv/wire/internal';
 import type { Peers } from '../transport/peers.ts';
 import type { RequestKind, Session } from '../transport/session.ts';
 import type { Attempts } from './attempts.ts';
@@ -24,14 +23,30 @@ export interface HedgeDependencies {
   readonly queue: SendQueue;
   readonly hedges: HedgeBudget;
   readonly peers: Peers;
+  readonly quick: QuickReplicas | undefined;
   readonly topology: () => Pick<TopologyView, 'ownersNow'>;
 }
 
-/**
- * The most bytes that an early hedge may send or fetch. A larger value is late at every node, and a second copy only takes the bandwidth
- * of the first.
- */
-const maxHedgedBytes = 64 * 1024;
+export interface WatchedAttempt {
+  readonly request: Request<unknown>;
+  readonly attempts: Attempts;
+  readonly session: Session;
+  readonly askedAt: number;
+}
+
+/** The rules that need the latencies of a key's replicas. */
+export interface QuickReplicas {
+  readonly Speed: typeof ReplicaSpeed;
+  /** Returns the replica that a request should go to. */
+  choose(peers: Peers, replicas: readonly string[], kind: RequestKind, now: number): string | undefined;
+  /** Returns the earliest moment at which the attempt can be late, whichever replica is the spare by then. */
+  lateAt(dependencies: HedgeDependencies, attempt: WatchedAttempt, kind: RequestKind): number;
+  /** Returns the address to hedge to now, or else the moment of the next check. */
+  spareFor(dependencies: HedgeDependencies, attempt: WatchedAttempt, kind: RequestKind, now: number): string | number;
+  /** Returns the message for an early hedge. */
+  asEarlyHedge(message: Message, session: Session): Message;
+}
+
 /** Higher: a silent node costs more of a call's time. Lower: short pauses, as for garbage collection, cause hedges. */
 const minHedgeDelayMs = 75;
 export const maxHedgeDelayMs = 1000;
@@ -42,20 +57,12 @@ const witnessFactor = 4;
 const maxStarvedMs = 2 * maxHedgeDelayMs;
 const never = Number.POSITIVE_INFINITY;
 
-/** Returns the message for an early hedge. The client does not know the size of a value before it has it, so the node checks that. */
-export function asEarlyHedge(message: Message, session: Session): Message {
-  const isGet = message.type === 'get' || message.type === 'get-siblings';
-  return isGet && !session.lacks(webFeatures.release8) ? { ...message, maxBytes: maxHedgedBytes } : message;
-}
-
 export class Hedge {
   readonly #dependencies: HedgeDependencies;
   readonly #request: Request<unknown>;
   readonly #attempts: Attempts;
-  /** The session of the last attempt. */
-  #session: Session | undefined;
+  #attempt: WatchedAttempt | undefined;
   #kind: RequestKind | undefined;
-  #askedAt = 0;
   #lateCheckAt = never;
   #silenceCheckAt = never;
   /** How long the node may be silent before the first check. */
@@ -81,24 +88,16 @@ export class Hedge {
    * @param kind undefined if the attempt must not hedge for being late
    */
   watch(session: Session, kind: RequestKind | undefined, now: number): void {
-    this.#session = session;
+    this.#attempt = { request: this.#request, attempts: this.#attempts, session, askedAt: now };
     this.#kind = kind;
-    this.#askedAt = now;
     this.#pingedAt = this.#lateCheckAt = never;
     this.#witness = undefined;
     // The delay ignores the call's timeout, because a signal may abort at any time. It doubles with each unresponsive node, because the
     // request itself may be slow.
     this.#delayMs = Math.min(maxHedgeDelayMs, (minHedgeDelayMs + 2 * session.distanceMs) * 2 ** this.#silentNodes);
     this.#silenceCheckAt = now + this.#delayMs;
-    const { bytes, to } = this.#request;
-    if (kind === undefined || bytes > maxHedgedBytes || to.alternatives === undefined || to.alternatives.length < 2)
-      return;
-    // The first check is at the earliest time at which the attempt can be late, whichever replica is the spare by then.
-    const speed = session.speedAt(kind);
-    for (const address of to.alternatives) {
-      const lateMs = speed.lateMs(this.#dependencies.peers.at(address).speedAt(kind), now);
-      this.#lateCheckAt = Math.min(this.#lateCheckAt, now + lateMs);
-    }
+    if (kind !== undefined)
+      this.#lateCheckAt = this.#dependencies.quick?.lateAt(this.#dependencies, this.#attempt, kind) ?? never;
   }
 
   stop(): void {
@@ -107,33 +106,21 @@ export class Hedge {
 
   /** Returns the replica to hedge to now, if there is one. */
   spareIfLate(now: number): string | undefined {
-    const { hedges, queue, peers, topology } = this.#dependencies;
-    const [session, kind, askedAt] = [this.#session, this.#kind, this.#askedAt];
-    if (this.#lateCheckAt > now || session === undefined || kind === undefined) return undefined;
-    this.#lateCheckAt = never;
-    // Under overload, a write with two attempts in flight would more often end as unknown.
-    if (this.#request.kind === 'write' && queue.isOverloaded(now)) return undefined;
-    const { alternatives = [] } = topology().ownersNow(this.#request.to);
-    const spares = alternatives.filter(
-      (address) => this.#attempts.isUntried(address) && peers.at(address).condition === 'ready',
-    );
-    const to = chooseReplica(spares, (address) => peers.at(address).speedAt(kind), now);
-    const spare = to === undefined ? undefined : peers.at(to).connect()?.speedAt(kind);
-    if (spare === undefined) return undefined;
-    const speed = session.speedAt(kind);
-    if (speed.isStalled(spare, askedAt, now) || (speed.isLate(spare, askedAt, now) && hedges.take())) return to;
-    this.#lateCheckAt = Math.max(nextHedgeCheck(askedAt, now), askedAt + speed.lateMs(spare, now));
-    return undefined;
+    const [attempt, kind] = [this.#attempt, this.#kind];
+    if (this.#lateCheckAt > now || attempt === undefined || kind === undefined) return undefined;
+    const found = this.#dependencies.quick?.spareFor(this.#dependencies, attempt, kind, now) ?? never;
+    this.#lateCheckAt = typeof found === 'number' ? found : never;
+    return typeof found === 'number' ? undefined : found;
   }
 
   /** True if the request must leave its node. All requests then avoid that node. */
   isUnresponsive(now: number): boolean {
     const { hedges, peers, queue } = this.#dependencies;
-    const session = this.#session;
-    if (this.#silenceCheckAt > now || session === undefined) return false;
+    if (this.#silenceCheckAt > now || this.#attempt === undefined) return false;
+    const { session, askedAt } = this.#attempt;
     const isEarly = this.#pingedAt === never && this.#delayMs < maxHedgeDelayMs;
     const limitMs = isEarly ? this.#delayMs : this.#limitMs(session, now);
-    const leftMs = Math.max(this.#askedAt, session.heardAt) + limitMs - now;
+    const leftMs = Math.max(askedAt, session.heardAt) + limitMs - now;
     if (leftMs > 0) {
       // The answer of another node may lower the limit.
       this.#silenceCheckAt = now + Math.max(1, this.#ignoresPing(session) ? Math.min(leftMs, this.#delayMs) : leftMs);

@@ -7,6 +7,7 @@ import { waitShare } from '@kv/wire/internal';
 import type { ClientPorts, Timer } from '../transport/ports.ts';
 import {
   hedgedKindOf,
+  isTooLarge,
   type LossCause,
   type PendingRequest,
   type RequestHeader,
@@ -16,7 +17,7 @@ import { closedError, KvError, messageOf, shedError } from '../values/errors.ts'
 import { Attempts, type Candidates } from './attempts.ts';
 import { abortError, type CallContext } from './call-context.ts';
 import { candidatesFor } from './candidates.ts';
-import { asEarlyHedge, Hedge, type HedgeDependencies, maxHedgeDelayMs } from './hedge.ts';
+import { Hedge, type HedgeDependencies, maxHedgeDelayMs } from './hedge.ts';
 import { goneOr } from './keyspace-gone.ts';
 import {
   lostLinkError,
@@ -238,14 +239,15 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     const { session } = pending;
     const { isInDoubt: isRetry, needsLaterStamp } = this.#outcome;
     const { rules, sharing } = this.request;
+    const { clock, quick } = this.#dependencies;
     this.#unsent = undefined;
-    if (needsLaterStamp) this.#dependencies.clock.leadBy(session.quickestMs);
+    if (needsLaterStamp) clock.leadBy(session.quickestMs);
     if (needsLaterStamp || (sharing?.isOutdated === true && !isRetry)) this.#message = this.#newMessage();
     if (this.#message === undefined) throw new Error('a request was sent before its turn');
     this.#outcome.sent(session.address);
     if (this.#sent === undefined) this.#sent = [pending];
     else this.#sent.push(pending);
-    if (this.#isEarlyHedge) return asEarlyHedge(this.#message, session);
+    if (this.#isEarlyHedge && quick !== undefined) return quick.asEarlyHedge(this.#message, session);
     if (rules?.adapt === undefined) return this.#message;
     return rules.adapt(this.#message, { isRetry, recognisesRetry: this.#recognisesRetry(session.address), session });
   }
@@ -267,8 +269,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   }
 
   answered({ message }: Frame, pending: PendingRequest): void {
-    if (message.type === 'error' && message.code === 'ANSWER_TOO_LARGE' && pending.kind !== undefined)
-      return this.#hedgeWasTooLarge(pending);
+    if (pending.kind !== undefined && isTooLarge(message)) return this.#hedgeWasTooLarge(pending);
     let verdict: Verdict<Result>;
     try {
       verdict = this.request.judge(message, this.request.to.nameOf);

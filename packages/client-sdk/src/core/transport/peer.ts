@@ -21,7 +21,7 @@ export type PeerState = 'new' | 'up' | 'down' | 'unreached';
  */
 export type PeerCondition = 'ready' | 'busy' | 'behind' | 'failed';
 
-export interface PeerHandlers extends Pick<SessionHandlers, 'understoodWith'> {
+export interface PeerHandlers extends Pick<SessionHandlers, 'Speed' | 'understoodWith'> {
   /** A frame has arrived in this session. */
   heard(session: Session, ...frame: Parameters<SessionHandlers['heard']>): void;
   /** Throws when the node at this address is not a member of the cluster. */
@@ -187,6 +187,7 @@ export class Peer {
     const { address } = this;
     const handlers: SessionHandlers = {
       hello: () => this.#handlers.hello(address),
+      Speed: this.#handlers.Speed,
       understoodWith: this.#handlers.understoodWith,
       checkHello: (theirs) => {
         this.#handlers.checkHello(theirs, address);

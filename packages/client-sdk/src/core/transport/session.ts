@@ -3,7 +3,7 @@
  * window of bytes is unanswered, further requests wait here; the last frame may exceed the window. A request that waits
  * here has certainly not been applied, unlike one that waits in a socket.
  */
-import { ReplicaSpeed } from '@kv/quorum/internal';
+import type { ReplicaSpeed } from '@kv/quorum/internal';
 import {
   clockIn,
   encodeFrame,
@@ -46,6 +46,8 @@ export interface SessionHandlers {
   hello(): Hello;
   /** Undefined if no node can be older than release 0.3.0. */
   readonly understoodWith?: typeof understoodWith | undefined;
+  /** Undefined if the client does not choose among replicas. */
+  readonly Speed?: typeof ReplicaSpeed | undefined;
   /** Throws when the node is not one that this client wants to talk to. */
   checkHello(theirs: Hello): void;
   /**
@@ -116,6 +118,11 @@ export function hedgedKindOf(message: Message | undefined): RequestKind | undefi
   return message?.type === 'put' || message?.type === 'delete' ? -1 - (message.w ?? 0) : undefined;
 }
 
+/** True for the answer of a healthy node to an early hedge whose value is too large. */
+export function isTooLarge(answer: Message): boolean {
+  return answer.type === 'error' && answer.code === 'ANSWER_TOO_LARGE';
+}
+
 export class Session {
   readonly address: string;
   readonly #handlers: SessionHandlers;
@@ -137,6 +144,8 @@ export class Session {
   #state: 'greeting' | 'open' | 'closed' = 'greeting';
   #features = 0;
   #isOutdated = false;
+  /** True if the last bytes have completed no frame. */
+  #isMidFrame = false;
   #heardAt: number;
   /** The operation id of the {@link ping} that has no answer yet. */
   #pingId: number | undefined;
@@ -180,10 +189,17 @@ export class Session {
     return this.isOpen && (this.#features & feature) === 0;
   }
 
-  speedAt(kind: RequestKind): ReplicaSpeed {
+  /** Undefined if the client measures no speeds. */
+  speedAt(kind: RequestKind): ReplicaSpeed | undefined {
+    const { Speed } = this.#handlers;
     let speed = this.#speeds.get(kind);
-    if (speed === undefined) this.#speeds.set(kind, (speed = new ReplicaSpeed()));
+    if (speed === undefined && Speed !== undefined) this.#speeds.set(kind, (speed = new Speed()));
     return speed;
+  }
+
+  /** True if the answer to the only open request has begun to arrive. Then the link is slow, and not the node. */
+  get isReceivingAnswer(): boolean {
+    return this.#isMidFrame && this.#sent.size === 1;
   }
 
   get owesPing(): boolean {
@@ -311,7 +327,7 @@ export class Session {
     pending.bytes = frame.length + overheadBytes;
     this.#sent.add(pending);
     this.#sentBytes += pending.bytes;
-    if (pending.kind !== undefined) this.speedAt(pending.kind).asked(pending.sentAt);
+    if (pending.kind !== undefined) this.speedAt(pending.kind)?.asked(pending.sentAt);
     // Decoding a page of a scan blocks the event loop, so the request for the next page must leave first.
     this.#link.send(frame, isScan);
   }
@@ -333,7 +349,9 @@ export class Session {
   #receive(chunk: Uint8Array): void {
     this.#heardAt = this.#clock.monotonicMs();
     try {
-      for (const frame of this.#decoder.push(chunk)) this.#take(frame);
+      const frames = this.#decoder.push(chunk);
+      this.#isMidFrame = frames.length === 0;
+      for (const frame of frames) this.#take(frame);
     } catch (error) {
       this.#lose(messageOf(error), error instanceof OtherCluster ? 'other-cluster' : undefined);
     }
@@ -364,7 +382,7 @@ export class Session {
     this.#sent.delete(pending);
     this.#sentBytes -= pending.bytes;
     const speed = pending.kind === undefined ? undefined : this.speedAt(pending.kind);
-    if (frame.message.type === 'error') speed?.failed(pending.sentAt);
+    if (frame.message.type === 'error' && !isTooLarge(frame.message)) speed?.failed(pending.sentAt);
     else speed?.answered(pending.sentAt, this.#heardAt);
     this.#lagMs = Math.min(this.#lagMs, ageMs);
     if (this.#sent.size === 0) this.#noneOverdueUntil = Number.POSITIVE_INFINITY;

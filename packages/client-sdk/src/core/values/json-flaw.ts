@@ -21,7 +21,7 @@ export interface JsonFlawOptions {
 
 /**
  * The most arrays and objects that may lie inside each other. `JSON.stringify` has no limit from Node 26 on. Earlier versions run out of
- * stack after about 4,000 to 6,000 levels, so this limit refuses nothing that they can write.
+ * stack after about 4,000 to 6,000 levels in the main thread.
  */
 const maxDepth = 10_000;
 

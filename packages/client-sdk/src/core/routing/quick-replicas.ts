@@ -1,0 +1,64 @@
+/**
+ * Sends gets and last-write-wins writes to a quick replica, and finds a spare one if they are late, by the rule of `ReplicaSpeed`. The
+ * build for the web knows no replicas, so it leaves this out. All moments are in monotonic milliseconds.
+ */
+import { chooseReplica, nextHedgeCheck, ReplicaSpeed } from '@kv/quorum/internal';
+import type { Message } from '@kv/wire';
+import { webFeatures } from '@kv/wire/internal';
+import type { Peers } from '../transport/peers.ts';
+import type { RequestKind, Session } from '../transport/session.ts';
+import type { HedgeDependencies, QuickReplicas, WatchedAttempt } from './hedge.ts';
+
+/**
+ * The most bytes that an early hedge may send or fetch. A larger value is late at every node, and a second copy only takes the bandwidth
+ * of the first.
+ */
+const maxHedgedBytes = 64 * 1024;
+const never = Number.POSITIVE_INFINITY;
+
+export const quickReplicas: QuickReplicas = { Speed: ReplicaSpeed, choose, lateAt, spareFor, asEarlyHedge };
+
+function choose(peers: Peers, replicas: readonly string[], kind: RequestKind, now: number): string | undefined {
+  return chooseReplica(replicas, (address) => peers.at(address).speedAt(kind), now);
+}
+
+function lateAt(
+  { peers }: HedgeDependencies,
+  { request, session, askedAt }: WatchedAttempt,
+  kind: RequestKind,
+): number {
+  const { alternatives } = request.to;
+  const speed = session.speedAt(kind);
+  let at = never;
+  if (speed === undefined || request.bytes > maxHedgedBytes || alternatives === undefined || alternatives.length < 2)
+    return at;
+  for (const address of alternatives)
+    at = Math.min(at, askedAt + speed.lateMs(peers.at(address).speedAt(kind), askedAt));
+  return at;
+}
+
+function spareFor(
+  { hedges, queue, peers, topology }: HedgeDependencies,
+  { request, attempts, session, askedAt }: WatchedAttempt,
+  kind: RequestKind,
+  now: number,
+): string | number {
+  // Under overload, a write with two attempts in flight would more often end as unknown.
+  if (session.isReceivingAnswer || (request.kind === 'write' && queue.isOverloaded(now))) return never;
+  const { alternatives = [] } = topology().ownersNow(request.to);
+  const spares = alternatives.filter(
+    (address) => attempts.isUntried(address) && peers.at(address).condition === 'ready',
+  );
+  const to = choose(peers, spares, kind, now);
+  if (to === undefined) return never;
+  const [speed, spare] = [session.speedAt(kind), peers.at(to).connect()?.speedAt(kind)];
+  if (speed === undefined || spare === undefined) return never;
+  if (speed.isStalled(spare, askedAt, now) || (speed.isLate(spare, askedAt, now) && hedges.take())) return to;
+  return Math.max(nextHedgeCheck(askedAt, now), askedAt + speed.lateMs(spare, now));
+}
+
+/** The first byte of a large answer may arrive after the hedge has left, so the node checks the size. */
+function asEarlyHedge(message: Message, session: Session): Message {
+  const isGet = message.type === 'get' || message.type === 'get-siblings';
+  return isGet && !session.lacks(webFeatures.release8) ? { ...message, maxBytes: maxHedgedBytes } : message;
+}
