@@ -55,6 +55,16 @@ describe('a read gives the true answer', () => {
   it('if the numbers of versions are text, as in a hash of Redis', () => {
     expect(read({}, (held) => ({ ...held, ms: String(held.ms), counter: '0' }))).toBe('new');
   });
+
+  it.each([[null], [''], [0], [new Uint8Array(0)]])('if a codec decodes the value of a missing key as %o', (value) => {
+    const operation = new ReadOperation<unknown>({ ...plan, needed: 1 }, 0);
+    operation.start();
+    expect(operation.receive('a', { version: undefined, value }, 0)).toMatchObject([{ result: { outcome: 'absent' } }]);
+  });
+});
+
+it('a tally that needs no answer is met', () => {
+  expect(new quorum.Tally(['a'], 0).outcome).toBe('met');
 });
 
 it.each([
@@ -103,7 +113,8 @@ describe.each([
 });
 
 it.each<[string, string, () => unknown]>([
-  ['a tally that needs nothing', 'INVALID_QUORUM', () => new quorum.Tally(['a'], 0)],
+  ['a tally that needs NaN', 'INVALID_QUORUM', () => new quorum.Tally(['a'], NaN)],
+  ['a tally that needs null', 'INVALID_QUORUM', () => new quorum.Tally(['a'], slip(null))],
   ['the majority of NaN', 'INVALID_QUORUM', () => quorum.majority(NaN)],
   ['all of no replicas', 'INVALID_QUORUM', () => quorum.answersNeeded({ name: 'w', level: 'all' }, 0)],
   ['voters without a list', 'INVALID_QUORUM', () => new Voters(slip('a'), slip('b'))],

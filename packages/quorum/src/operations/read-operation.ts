@@ -162,11 +162,12 @@ export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, 
   }
 }
 
-/** A value without a version would count as nothing. */
+/** A value without a version would count as nothing. An empty one may, because codecs decode a missing field so. */
 function checkedHeld<Value>(held: Held<Value>): Held<Value> {
   checkReply(held);
   const { version, value } = held;
-  if (version !== undefined || (value !== undefined && value !== null)) checkVersion(version as Version);
+  if (version !== undefined || (value && (value as { length?: unknown }).length !== 0))
+    checkVersion(version as Version);
   if (version?.deadline !== undefined) checkNumber('deadline', version.deadline);
   return held;
 }
