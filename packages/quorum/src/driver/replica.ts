@@ -1,5 +1,6 @@
 /** Makes a store behave as a replica: it keeps the record with the highest version, in whatever order writes arrive. */
 import { invalid } from '../base/arguments.ts';
+import { QuorumError } from '../base/errors.ts';
 import { parseVersion, type Version } from '../versions/version.ts';
 import { clock } from './platform.ts';
 
@@ -75,9 +76,13 @@ export async function storeRecord<Value>(
   });
 }
 
+/** The year 6429. A version near the end of the range would leave the clock no higher one, for any key. */
+const maxBelievedMs = 2 ** 47;
+
 /** Later writes of this process get higher versions than any that it has seen. */
 function seen(text: string): Version {
   const version = parseVersion(text);
+  if (version.ms > maxBelievedMs) throw new QuorumError('STAMP_TOO_FAR_AHEAD', `no clock gave the version ${text}`);
   clock.merge(version);
   return version;
 }

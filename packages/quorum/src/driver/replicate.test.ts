@@ -183,3 +183,11 @@ it('a key that is no text, and the value undefined, are refused', async () => {
   await expect(keys.get(1 as never)).rejects.toMatchObject({ name: 'QuorumError', code: 'INVALID_ARGUMENT' });
   await expect(keys.set('key', undefined as never)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
 });
+
+it('a record with the highest possible version fails its store for that key, and stops no other write', async () => {
+  const { a, keys } = threeStores();
+  await keys.set('damaged', 'true');
+  a.texts.set('damaged', JSON.stringify({ version: `${'f'.repeat(16)}-${'0'.repeat(32)}`, value: 'false' }));
+  expect(await keys.get('damaged')).toBe('true');
+  expect((await keys.set('other', 'value')).outcome).toBe('applied');
+});
