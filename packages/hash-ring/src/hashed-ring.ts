@@ -55,13 +55,17 @@ export function placeVnodes(
   servers.forEach(({ id }, index) => {
     const before = ownerByToken.size;
     for (let vnode = 0; needsMore(index, vnode, ownerByToken.size - before); vnode++) {
-      const token = hashWith(hash, utf8.encode(`${id}#${vnode}`));
+      const token = vnodeToken(hash, id, vnode);
       if (!ownerByToken.has(token)) ownerByToken.set(token, index);
     }
   });
   const tokens = Uint32Array.from(ownerByToken.keys()).sort();
   const owners = Uint16Array.from(tokens, (token) => ownerByToken.get(token) ?? 0);
   return new Ring(servers, owners, tokens, hash);
+}
+
+export function vnodeToken(hash: HashFunction, id: string, vnode: number): number {
+  return hashWith(hash, utf8.encode(`${id}#${vnode}`));
 }
 
 function exactVnodes(servers: readonly Server[], options: HashedRingOptions): number[] {

@@ -61,6 +61,11 @@ it('a ring with a custom hash places keys with it, and comes back only with it',
   expect(keys.map((key) => ring.serverOf(key))).toEqual(holders);
   expect(placement(ringOf(throughJson<StoredRing>(ring), reversedHash))).toEqual(placement(ring));
   expect(() => ringOf(throughJson<StoredRing>(ring))).toThrow('custom hash');
+  expect(() => ringOf(throughJson<StoredRing>(ring), murmur3)).toThrow('another hash');
+});
+
+it('the text of a stored ring is refused with the advice to parse it', () => {
+  expect(() => ringOf(JSON.stringify(hashedRing({ servers })) as never)).toThrow('JSON.parse');
 });
 
 const stored = hashedRing({ servers, vnodesPerWeight: 1 }).toJSON();

@@ -1,5 +1,5 @@
 /** Restores a stored ring. */
-import { placeVnodes } from './hashed-ring.ts';
+import { placeVnodes, vnodeToken } from './hashed-ring.ts';
 import { wrongType } from './ring/arguments.ts';
 import { RingError } from './ring/errors.ts';
 import { type HashFunction, murmur3 } from './ring/hash.ts';
@@ -18,6 +18,7 @@ export function ringOf(stored: StoredRing, hash?: HashFunction): Ring;
  */
 export function ringOf(servers: readonly Server[], owners: ArrayLike<number>): Ring;
 export function ringOf(first: StoredRing | readonly Server[], second?: HashFunction | ArrayLike<number>): Ring {
+  if (typeof first === 'string') throw wrongType('a stored ring must be parsed with JSON.parse', first);
   if (typeof first === 'object' && first !== null && !Array.isArray(first)) {
     return restore(first as StoredRing, second as HashFunction | undefined);
   }
@@ -39,7 +40,12 @@ function restore(stored: StoredRing, hash: HashFunction | undefined): Ring {
     throw wrongType('this ring was made with a custom hash, which must be the second argument', hash);
   }
   if (kind === 'equal') return equalRing(servers, owners);
-  return new Ring(servers, owners, checkedTokens(stored.tokens, partitions), customHash ? hash : murmur3);
+  const tokens = checkedTokens(stored.tokens, partitions);
+  if (!customHash || hash === undefined) return new Ring(servers, owners, tokens);
+  // Another hash would send the keys to other servers. Every server has a first virtual node.
+  const known = new Set(tokens);
+  if (servers.every(({ id }) => known.has(vnodeToken(hash, id, 0)))) return new Ring(servers, owners, tokens, hash);
+  throw new RingError('INVALID_ARGUMENT', 'this ring was made with another hash than the second argument');
 }
 
 function equalRing(servers: readonly Server[], owners: Uint16Array): Ring {
