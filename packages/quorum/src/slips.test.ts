@@ -159,3 +159,8 @@ it.each<[string, string, () => unknown]>([
 ])('%s is refused with %s', (_what, code, call) => {
   expect(call).toThrow(refusal(code));
 });
+
+it('a negative number may stand for a ballot or a version before all others', () => {
+  expect(quorum.compareBallots({ counter: -1, proposer: 'p' }, ballot)).toBeLessThan(0);
+  expect(read({}, (held) => (held.ms === 1 ? { ...held, ms: -1 } : held))).toBe('new');
+});
