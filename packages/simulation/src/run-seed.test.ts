@@ -250,6 +250,15 @@ describe('runSeed', () => {
     Object.assign(task.meta, { warning: `the seed of ${bug.name} is stale: npm run simulate -- --renew-seeds stale` });
   });
 
+  it('lets a stale owner be the first to restore a corrupted replica', { tags: 'thorough' }, async () => {
+    const { violations, faults } = await runClean(
+      'eventual',
+      1425,
+      plantedBugs.find(({ name }) => name === 'no-repair-before-answer'),
+    );
+    expect([violations, faults['bit-rot'].fired > 0]).toEqual([[], true]);
+  });
+
   it('stops a run at its first violation if it is told to', async () => {
     const bug = plantedBugs.find(({ name }) => name === 'last-arrival-wins');
     const { violations, virtualMs } = await runSeed({ scenario: 'eventual', seed: 6, bug, stopsEarly: true });

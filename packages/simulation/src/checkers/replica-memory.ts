@@ -23,6 +23,8 @@ export interface ReplicaClaim {
    * write without storing it, if it is old enough to be purged and the key has no record.
    */
   readonly mayNotBeStored?: boolean;
+  /** True if the claim acknowledges the record of a repair. */
+  readonly isRepair?: boolean;
   /** Virtual milliseconds. */
   readonly at: number;
 }

@@ -84,6 +84,7 @@ interface AskedKey {
   readonly key: string;
   readonly keyspaceId: number;
   readonly at: number;
+  readonly isRepair: boolean;
 }
 
 class ClaimMatcher {
@@ -111,7 +112,8 @@ class ClaimMatcher {
       const key = textOf(message.key);
       this.#hearPurgeable(request, key, message);
       const before = this.#asked.get(request);
-      if (before === undefined) this.#asked.set(request, { key, at, keyspaceId: header.keyspaceId });
+      if (before === undefined)
+        this.#asked.set(request, { key, at, keyspaceId: header.keyspaceId, isRepair: message.type === 'repair-write' });
       else if (before !== ambiguous && before.key !== key) this.#asked.set(request, ambiguous);
       const other = this.#brought.get(request);
       if ('meta' in message && (other === undefined || compareMetaVersions(message.meta, other) < 0))
@@ -124,7 +126,12 @@ class ClaimMatcher {
     this.#hearPurgeable(answered, key, message);
     if (message.type === 'write-reply') this.#report(asked, message.receipt, at);
     const claim = claimIn(message, this.#brought.get(answered));
-    if (claim !== undefined) this.#listener.claimed({ replica: from, key, ...claim, at }, asked.at, asked.keyspaceId);
+    if (claim !== undefined)
+      this.#listener.claimed(
+        { replica: from, key, ...claim, at, isRepair: asked.isRepair },
+        asked.at,
+        asked.keyspaceId,
+      );
   }
 
   /** Each owner answers the coordinator directly, so a relayed write counts as one request to each owner. */

@@ -106,6 +106,9 @@ export class Witnesses {
     const { replica, key } = claim;
     const { cluster, copiesMove } = this.#dependencies;
     this.#givenUp.claim(claim);
+    // A corrupted replica is restored from all other owners, and a stale one may come first. It serves no request until it has all.
+    if (claim.isRepair === true && this.#nodeAt(replica)?.machine.disk.rot.happened === true)
+      return this.#reported(claim, askedAt);
     if (!copiesMove) return this.#replicas.claim(claim);
     const range = cluster.rangeOf(key, keyspaceId);
     const ofCopy = { ...claim, copy: this.#succession.copyOf(replica, range) };
