@@ -26,7 +26,8 @@ export function compareVersions(a: Version, b: Version): number {
 
 /** Refuses what cannot be ordered among versions. It is much cheaper than `isVersion`, which also checks the actor's form. */
 export function checkVersion(version: Version): void {
-  if (!(version && version.ms > -Infinity && version.counter > -Infinity && hasActor(version))) throw notAVersion(version);
+  if (!(version && version.ms > -Infinity && version.counter > -Infinity && hasActor(version)))
+    throw notAVersion(version);
 }
 
 /** Without an actor, two writes with equal stamps would count as one. */

@@ -61,7 +61,7 @@ interface LinkCheck {
 export class Peer {
   readonly address: string;
   state: PeerState = 'new';
-  /** The session that gets new requests. The measurements of a node end with it, because a new link may reach another process. */
+  /** The session that gets new requests. The measurements of a node end with it, because the node may have restarted. */
   session: Session | undefined;
   /** True if another cluster answered here last. */
   isForeign = false;
