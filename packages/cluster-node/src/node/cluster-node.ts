@@ -376,6 +376,7 @@ export class ClusterNode {
   #halt(): void {
     this.#state = 'stopped';
     for (const service of this.#parts.services) service.stop?.();
+    this.#parts.peers.stop();
     this.#ticking?.cancel();
   }
 

@@ -72,6 +72,13 @@ interface LocalServer {
 /** A member that owes a reply about a key gets a ping at the first tick after this long without any reply. */
 const pingAfterMs = 25;
 
+/**
+ * A frozen member leaves thousands of writes open, and each stores a hint when it fails. All at once, they would block the other
+ * requests. So they fail in batches, with a pause that is a few times as long as the work of a batch.
+ */
+const failuresPerBatch = 128;
+const batchPauseMs = 20;
+
 interface PeerRequestsParts
   extends SpareOwnerParts,
     Uses<'clock' | 'framePool' | 'options' | 'random' | 'timers' | 'transport'> {
@@ -85,6 +92,7 @@ interface PeerRequestsParts
 export class PeerRequests {
   readonly #parts: PeerRequestsParts;
   readonly #open: OpenRequests<OpenRequest>;
+  #isStopped = false;
 
   constructor(parts: PeerRequestsParts) {
     this.#parts = parts;
@@ -278,6 +286,11 @@ export class PeerRequests {
     this.#pingQuietMembers(now);
   }
 
+  /** Drops the failures that are still to be reported. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
   /** A member whose only request waits for its disk would otherwise look silent. */
   #pingQuietMembers(now: number): void {
     const { handshake, options, responsiveness } = this.#parts;
@@ -305,7 +318,13 @@ export class PeerRequests {
   #end(matches: (open: OpenRequest) => boolean, reason: string): void {
     const ended = this.#open.all().filter(matches);
     for (const open of ended) this.#open.delete(open);
-    for (const { request } of ended) request.failed('unreachable', reason);
+    this.#fail(ended, reason, 0);
+  }
+
+  #fail(ended: readonly OpenRequest[], reason: string, from: number): void {
+    const to = from + failuresPerBatch;
+    for (const { request } of ended.slice(from, to)) request.failed('unreachable', reason);
+    if (to < ended.length) this.#parts.timers.set(batchPauseMs, () => this.#isStopped || this.#fail(ended, reason, to));
   }
 }
 
