@@ -193,7 +193,12 @@ it('refuses oversized records within 256 MB of memory', { timeout: 60_000 }, asy
     file('text.jsonl', `{"id":1,"text":"${'a\\n'.repeat(7e6)}"}\n`),
     file('fields.csv', `id,v\n1,${'7,'.repeat(15e6)}\n`),
   ];
-  const peak = file('peak.cjs', "process.on('exit', () => console.log(process.resourceUsage().maxRSS));");
+  // Linux starts `maxRSS` at the size of the parent process, which depends on the tests that ran before.
+  const peakKiB =
+    process.platform === 'linux'
+      ? "require('fs').readFileSync('/proc/self/status', 'utf8').split('VmHWM:')[1].trim().split(' ')[0]"
+      : 'process.resourceUsage().maxRSS';
+  const peak = file('peak.cjs', `process.on('exit', () => console.log(${peakKiB}));`);
   const program = fileURLToPath(new URL('../../../dist/kv.js', import.meta.url));
   const args = ['--require', peak, program, 'import', ...files, '--key', 'id', '--dry-run'];
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args).catch(
