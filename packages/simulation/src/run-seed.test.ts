@@ -250,6 +250,10 @@ describe('runSeed', () => {
     Object.assign(task.meta, { warning: `the seed of ${bug.name} is stale: npm run simulate -- --renew-seeds stale` });
   });
 
+  it('finds few hedges of late requests while all nodes are overloaded', { tags: 'thorough' }, async () => {
+    expect((await runClean('latency', 930_010)).violations).toEqual([]);
+  });
+
   it('lets a stale owner be the first to restore a corrupted replica', { tags: 'thorough' }, async () => {
     const { violations, faults } = await runClean(
       'eventual',

@@ -9,7 +9,7 @@
  * All moments are in monotonic milliseconds.
  */
 import type { HedgeBudget } from '@kv/quorum';
-import type { ReplicaSpeed } from '@kv/quorum/internal';
+import { nextHedgeCheck, type ReplicaSpeed } from '@kv/quorum/internal';
 import type { Message } from '@kv/wire';
 import type { Peers } from '../transport/peers.ts';
 import type { RequestKind, Session } from '../transport/session.ts';
@@ -119,7 +119,7 @@ export class Hedge {
     if (this.#silenceCheckAt > now || this.#attempt === undefined) return false;
     const { session, askedAt } = this.#attempt;
     const isEarly = this.#pingedAt === never && this.#delayMs < maxHedgeDelayMs;
-    const limitMs = isEarly ? this.#delayMs : this.#limitMs(session, now);
+    const limitMs = isEarly ? this.#delayMs : this.#limitMs(this.#attempt, now);
     const leftMs = Math.max(askedAt, session.heardAt) + limitMs - now;
     if (leftMs > 0) {
       // The answer of another node may lower the limit.
@@ -150,12 +150,14 @@ export class Hedge {
   }
 
   /** How long the node may be silent, once it has had its ping. */
-  #limitMs(session: Session, now: number): number {
+  #limitMs({ session, askedAt }: WatchedAttempt, now: number): number {
     const { peers, queue } = this.#dependencies;
     const witness = this.#witness?.isOpen === true ? this.#witness : undefined;
     const isAlone = this.#ignoresPing(session) && Math.max(peers.heardAt, witness?.heardAt ?? 0) >= this.#pingedAt;
     const isWitnessSilent = witness !== undefined && witness.heardAt < this.#pingedAt;
-    const usualMs = isAlone && !isWitnessSilent ? delaysIfAlone * this.#delayMs : maxHedgeDelayMs;
+    // A late request has not hedged because the spare has a queue too. Leaving early would add to an overload of all nodes.
+    const isLate = this.#lateCheckAt <= nextHedgeCheck(askedAt, now);
+    const usualMs = isAlone && !isWitnessSilent && !isLate ? delaysIfAlone * this.#delayMs : maxHedgeDelayMs;
     const ownDelayMs = queue.isOverloaded(now) && !isAlone ? maxStarvedMs : session.delayMs;
     // Only a costly request waits for a node that alone is starved. A cheap one would just miss its deadline there.
     const isCostly = this.#request.rules?.isCostly === true;
