@@ -1,6 +1,6 @@
 /** The rule that decides whether today's client is clearly worse than a released one. */
 
-/** What one client did in one situation. */
+/** The results of one client in one situation. */
 export interface Figures {
   readonly calls: number;
   /** The calls that threw, including those with an unknown outcome. */
@@ -8,7 +8,7 @@ export interface Figures {
   readonly unknown: number;
   /** Both directions of the client's connections. */
   readonly bytes: number;
-  /** Of all calls, also the failed ones. */
+  /** The p99 covers the failed calls too. */
   readonly p99Ms: number;
 }
 

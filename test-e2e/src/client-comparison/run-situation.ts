@@ -33,7 +33,7 @@ export interface Situation {
   readonly run: (program: Program) => Promise<unknown>;
 }
 
-/** What a situation can use. */
+/** The keyspaces and helpers that a situation can use. */
 export interface Program {
   readonly eventual: Keyspace;
   readonly strong: Keyspace;

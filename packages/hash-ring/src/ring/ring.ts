@@ -23,7 +23,7 @@ export interface StoredRing {
   readonly partitions?: number;
   /** For each partition an index into `servers`. */
   readonly owners: ArrayLike<number>;
-  /** Of a hashed ring: the last token of each partition, ascending. */
+  /** The last token of each partition of a hashed ring, ascending. */
   readonly tokens?: ArrayLike<number>;
   /** True if the ring was made with a `hash` of the caller's, which JSON cannot hold. */
   readonly customHash?: boolean;

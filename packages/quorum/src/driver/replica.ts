@@ -4,7 +4,7 @@ import { QuorumError } from '../base/errors.ts';
 import { parseVersion, type Version } from '../versions/version.ts';
 import { clock } from './platform.ts';
 
-/** What a store holds for a key. It survives JSON if the value does. */
+/** The record that a store holds for a key. It survives JSON if the value does. */
 export interface StoredRecord<Value> {
   /** The text form of a version. Of two records, the one with the greater text is newer. */
   readonly version: string;

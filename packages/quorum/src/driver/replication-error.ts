@@ -17,7 +17,7 @@ const summaries: Readonly<Record<ReplicationErrorCode, string>> = {
 export class ReplicationError extends Error {
   override readonly name = 'ReplicationError';
   readonly code: ReplicationErrorCode;
-  /** What each store answered. */
+  /** The answer of each store. */
   readonly receipt: Receipt;
 
   constructor(code: ReplicationErrorCode, why: string, receipt: Receipt, cause: unknown) {

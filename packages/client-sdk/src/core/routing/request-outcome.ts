@@ -24,7 +24,7 @@ export type Ending =
   | { readonly type: 'lost'; readonly error: KvError; readonly cause: LossCause | undefined };
 
 /**
- * What the request does after an ending.
+ * The next step of the request after an attempt has ended.
  * - `retry`: it may make another attempt.
  * - `restamp`: the same, with a new timestamp.
  * - `wait`: it makes no further attempt, but one in flight may still succeed or prove harmless.

@@ -86,7 +86,7 @@ export function takesHints(
   return responsiveness.hasLostLink(owner) || !responsiveness.isOverdue(owner, overdueMs);
 }
 
-/** What a forwarded change needs of its owner. */
+/** The conditions that the owner of a forwarded change must meet. */
 export interface ChangeNeeds {
   /**
    * True if it avoids an owner that has left another change unanswered, even after that owner's next heartbeat. Steps
