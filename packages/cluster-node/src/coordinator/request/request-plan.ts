@@ -20,6 +20,7 @@ import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { centresOf, groupByRemoteCentre, ownersInDataCentre } from '../../cluster/topology/data-centres.ts';
 import { sharedMachines } from '../../cluster/topology/machines.ts';
+import { neededByCentre, neededOfCopies } from '../../cluster/topology/needed-owners.ts';
 import { receiverIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology, Topology } from '../../cluster/topology/topology.ts';
 import { checkKey, checkMode, checkQuorum, refuseQuorum } from './request-checks.ts';
@@ -146,30 +147,33 @@ export class PartitionPlans {
     const usual = name === 'r' ? keyspace.readLevel : keyspace.writeLevel;
     const level = quorum.level ?? (number === undefined ? usual : undefined);
     const owners = this.of(keyspace, partition);
-    const all = { owners, needed: neededAnswers({ name, number, level }, keyspace, owners.replicas.length) };
+    const ofAll = checkQuorum({ name, number, level }, keyspace.replicas);
+    const all = { owners, needed: neededOfCopies(ofAll, keyspace, owners.replicas.length) };
     if (!isCentreLevel(level)) return all;
     const centres = Object.keys(centresOf(this.#parts.topology().state, keyspace) ?? {});
-    const parts = centres.map((centre) => ({ centre, plan: this.of(keyspace, partition, centre) }));
     // A data centre may not have received its first copies yet.
-    const present = parts.filter(({ plan }) => plan.replicas.length > 0);
-    const home = present.find(({ centre }) => centre === this.home);
-    const counted = ({ centre, plan }: (typeof present)[number]): QuorumOwners => ({
+    const present = centres
+      .map((dataCentre) => ({ dataCentre, plan: this.of(keyspace, partition, dataCentre) }))
+      .map(({ dataCentre, plan }) => ({ dataCentre, plan, replicas: plan.replicas }))
+      .filter(({ replicas }) => replicas.length > 0);
+    const separate = neededByCentre(present, level, this.home);
+    const [first] = separate;
+    if (first === undefined) return all;
+    const counted = ({ dataCentre, plan, needed }: typeof first): QuorumOwners => ({
       owners: plan,
-      needed: level === 'local-one' ? 1 : majority(plan.replicas.length),
-      others: present.flatMap((part) => (part.centre === centre ? [] : [part.centre])),
+      needed,
+      others: present.flatMap((part) => (part.dataCentre === dataCentre ? [] : [part.dataCentre])),
       inEach: level === 'each-quorum',
     });
-    if (level !== 'each-quorum') return home === undefined ? all : counted(home);
-    const [first] = present;
-    if (first === undefined) return all;
+    if (level !== 'each-quorum') return counted(first);
     if (name === 'r' || kindOf(keyspace) === 'siblings') {
       // Any set of this many owners includes a majority of each data centre.
       return { owners, needed: owners.replicas.length - Math.min(...present.map(({ plan }) => spareOwners(plan))) };
     }
     // A data centre with too few live owners rejects the write. So the write starts there, before any other data centre
     // has it.
-    const short = present.find(({ plan }) => (plan.down?.length ?? 0) > spareOwners(plan));
-    return counted(short ?? home ?? first);
+    const short = separate.find(({ plan }) => (plan.down?.length ?? 0) > spareOwners(plan));
+    return counted(short ?? separate.find(({ dataCentre }) => dataCentre === this.home) ?? first);
   }
 
   /**
@@ -245,19 +249,6 @@ export function knownKeyspace(topology: Topology, keyspace: string | number): To
 /** The number of owners that a majority can do without. */
 function spareOwners({ replicas }: PartitionPlan): number {
   return replicas.length - majority(replicas.length);
-}
-
-/**
- * @param copies the partition's number of copies. It may differ from the keyspace's while that number changes
- * @throws RequestError if the quorum is invalid
- */
-function neededAnswers(quorum: RequestedQuorum, { replicas }: TopologyKeyspace, copies: number): number {
-  const needed = checkQuorum(quorum, replicas);
-  if (copies === replicas) return needed;
-  // Read and write quorums that overlap among all replicas must also overlap among these copies.
-  return needed < majority(replicas)
-    ? Math.min(needed, copies)
-    : Math.max(majority(copies), needed + copies - replicas);
 }
 
 interface NearnessParts extends Uses<'clock' | 'self'> {

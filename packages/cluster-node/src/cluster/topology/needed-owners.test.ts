@@ -1,0 +1,48 @@
+import type { ConsistencyLevel } from '@kv/quorum';
+import { expect, it } from 'vitest';
+import { firstTopology } from './first-topology.ts';
+import { mayHoldAlone, neededOwners, type PlacedPartition } from './needed-owners.ts';
+import { RingTopology } from './ring-topology.ts';
+
+const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
+const topology = new RingTopology(
+  firstTopology({
+    clusterId: idOf(0),
+    partitions: 16,
+    members: ['berlin', 'berlin', 'berlin', 'paris', 'paris', 'rome'].map((dataCentre, n) => {
+      return { id: idOf(n + 1), name: `${dataCentre}-${n + 1}`, address: `m:${n + 1}`, dataCentre };
+    }),
+    keyspaces: [
+      { id: 1, name: 'total', replicas: 3 },
+      { id: 2, name: 'spread', replicas: { berlin: 3, paris: 2 } },
+    ],
+  }),
+);
+const placed = (name: string): PlacedPartition => ({ topology, keyspace: topology.keyspace(name)!, partition: 5 });
+
+it.each<[string, ConsistencyLevel, string, string]>([
+  ['spread', 'local-quorum', 'berlin', '2 of 3 in berlin'],
+  ['spread', 'local-quorum', 'paris', '2 of 2 in paris'],
+  ['spread', 'local-one', 'paris', '1 of 2 in paris'],
+  ['spread', 'local-quorum', 'rome', '3 of 5 in all'],
+  ['spread', 'quorum', 'berlin', '3 of 5 in all'],
+  ['spread', 'each-quorum', 'rome', '2 of 3 in berlin, 2 of 2 in paris'],
+  ['total', 'local-quorum', 'berlin', '2 of 3 in all'],
+])('the keyspace %s at %s in %s needs %s', (name, level, home, expected) => {
+  const groups = neededOwners(placed(name), level, home).map(
+    ({ needed, replicas, dataCentre = 'all' }) => `${needed} of ${replicas.length} in ${dataCentre}`,
+  );
+  expect(groups.join(', ')).toBe(expected);
+});
+
+it.each<[string, ConsistencyLevel, boolean]>([
+  ['paris', 'local-quorum', true],
+  ['paris', 'quorum', false],
+  ['berlin', 'quorum', true],
+  ['berlin', 'each-quorum', false],
+  ['berlin-1', 'local-quorum', false],
+  ['berlin-1', 'local-one', true],
+])('says whether %s may alone hold a write at %s', (prefix, level, expected) => {
+  const isLost = (member: string): boolean => topology.member(member)!.name.startsWith(prefix);
+  expect(mayHoldAlone(placed('spread'), level, isLost)).toBe(expected);
+});

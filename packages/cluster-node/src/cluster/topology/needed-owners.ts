@@ -1,0 +1,98 @@
+/**
+ * Says which owners a consistency level needs in a data centre, and which may alone hold an acknowledged write. Requests,
+ * health checks, watches, backups and removals all follow these rules.
+ */
+import { answersNeeded, type ConsistencyLevel, majority } from '@kv/quorum';
+import type { TopologyKeyspace } from '@kv/wire';
+import { centresOf, ownersInDataCentre } from './data-centres.ts';
+import type { Topology } from './topology.ts';
+
+/** One partition of a keyspace, as a topology places it. */
+export interface PlacedPartition {
+  readonly topology: Topology;
+  readonly keyspace: TopologyKeyspace;
+  readonly partition: number;
+}
+
+export interface CentreOwners {
+  readonly dataCentre: string;
+  /** It includes vacant places. */
+  readonly replicas: readonly string[];
+}
+
+/** A request needs answers from `needed` of these owners. */
+export interface NeededOwners {
+  /** Absent if the owners of all data centres count together. */
+  readonly dataCentre?: string;
+  readonly replicas: readonly string[];
+  readonly needed: number;
+}
+
+export function isLocalLevel(level: ConsistencyLevel | undefined): boolean {
+  return level === 'local-one' || level === 'local-quorum';
+}
+
+/** Returns the owners in each data centre that has some. It is empty if the keyspace has only a total of replicas. */
+export function ownersByCentre({ topology, keyspace, partition }: PlacedPartition): CentreOwners[] {
+  return Object.keys(centresOf(topology.state, keyspace) ?? {})
+    .map((dataCentre) => ({ dataCentre, replicas: ownersInDataCentre(dataCentre, topology, keyspace, partition) }))
+    .filter(({ replicas }) => replicas.length > 0);
+}
+
+/**
+ * Returns what a level needs in each data centre that counts separately. It is empty if all owners count together, as
+ * for a local level at a coordinator whose data centre has no owner.
+ * @param home the data centre of the coordinator
+ */
+export function neededByCentre<Owners extends CentreOwners>(
+  centres: readonly Owners[],
+  level: ConsistencyLevel | undefined,
+  home: string | undefined,
+): (Owners & NeededOwners)[] {
+  return centres
+    .filter(({ dataCentre }) => level === 'each-quorum' || (isLocalLevel(level) && dataCentre === home))
+    .map((owners) => ({ ...owners, needed: level === 'local-one' ? 1 : majority(owners.replicas.length) }));
+}
+
+/**
+ * Returns the groups of owners that a request needs. It needs enough answers from each group.
+ * @param home the data centre of the coordinator
+ */
+export function neededOwners(
+  placed: PlacedPartition,
+  level: ConsistencyLevel,
+  home: string | undefined,
+): NeededOwners[] {
+  const separate = neededByCentre(ownersByCentre(placed), level, home);
+  if (separate.length > 0) return separate;
+  const { topology, keyspace, partition } = placed;
+  const replicas = topology.owners(keyspace, partition);
+  const needed = answersNeeded({ name: 'r', level }, keyspace.replicas);
+  return [{ replicas, needed: neededOfCopies(needed, keyspace, replicas.length) }];
+}
+
+/**
+ * Adapts a quorum to a partition whose number of copies differs from the keyspace's, because that number is changing. Read
+ * and write quorums that overlap among all replicas must also overlap among these copies.
+ */
+export function neededOfCopies(needed: number, { replicas }: TopologyKeyspace, copies: number): number {
+  if (copies === replicas) return needed;
+  return needed < majority(replicas)
+    ? Math.min(needed, copies)
+    : Math.max(majority(copies), needed + copies - replicas);
+}
+
+/** True if these members are enough for a request that needs these groups. */
+export function areEnough(groups: readonly NeededOwners[], isAmong: (member: string) => boolean): boolean {
+  return groups.every(({ replicas, needed }) => replicas.filter(isAmong).length >= needed);
+}
+
+/** True if these members may be the only owners with a write that a coordinator in any data centre acknowledged at this level. */
+export function mayHoldAlone(
+  placed: PlacedPartition,
+  level: ConsistencyLevel,
+  isAmong: (member: string) => boolean,
+): boolean {
+  const homes = new Set(placed.topology.state.members.map(({ dataCentre }) => dataCentre));
+  return [...homes].some((home) => areEnough(neededOwners(placed, level, home), isAmong));
+}
