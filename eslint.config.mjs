@@ -90,6 +90,7 @@ const layersOf = {
     'overload',
     'recovery',
     'maintenance',
+    'centres',
     'latency',
     'planted-bugs',
     'cli',

@@ -11,12 +11,16 @@ import type { SimulatedCluster } from './simulated-cluster.ts';
 /** The time after which a hello that met a blocked link is sent again, as TCP would. */
 const resendAfterMs = 200;
 
-/** The machine must be running. */
+/**
+ * The machine must be running.
+ * @param roundTripTo the delay of the hello of the node at an address
+ */
 export function sdkPorts(
   world: World,
   cluster: Pick<SimulatedCluster, 'nodes'>,
   machine: Machine,
   random: SeededRandom,
+  roundTripTo: (address: string) => number = () => 0,
 ): ClientPorts {
   const timers = machine.timers();
   let links = 0;
@@ -46,7 +50,7 @@ export function sdkPorts(
       send(frame) {
         if (greeting !== undefined) return world.network.send(endpoint, address, greeting, frame);
         greeting = encodeGreeting(decodeFrame(frame).message as Hello);
-        afterGreeting(servingNode()?.machine.incarnation, () => timers.set(1, answerHello));
+        afterGreeting(servingNode()?.machine.incarnation, () => timers.set(1 + roundTripTo(address), answerHello));
       },
       close: () => world.network.detach(endpoint),
     };

@@ -1,6 +1,7 @@
 /** One direction between two addresses, with its own random stream, frame order and blocks. */
 import type { FaultKind } from '../kernel/fault-log.ts';
 import type { SeededRandom } from '../kernel/seeded-random.ts';
+import type { Bottleneck } from './bottleneck.ts';
 import type { LinkMode, NetworkNoise, NetworkOptions } from './network-options.ts';
 
 /** Keeps frames from passing a link. Several blocks may cover one link, and each is lifted separately. */
@@ -39,6 +40,9 @@ export class Link {
   noise: NetworkNoise | undefined;
   /** Added to the latency of every frame. */
   distanceMs = 0;
+  /** The line that it shares with other links, and the bytes of its frames that wait there. */
+  bottleneck: Bottleneck | undefined;
+  waitingBytes = 0;
   /** Frames that wait for the blocks to be lifted, in order. */
   held: (() => void)[] = [];
   /** Bytes of these frames. */

@@ -8,6 +8,7 @@ import type { Incarnation } from '../kernel/incarnation.ts';
 import type { Scheduler } from '../kernel/scheduler.ts';
 import type { SeededRandom } from '../kernel/seeded-random.ts';
 import type { Trace } from '../kernel/trace.ts';
+import type { Bottleneck } from './bottleneck.ts';
 import { type Connection, Connections } from './connections.ts';
 import { Endpoint, type EndpointHandlers } from './endpoint.ts';
 import { type Block, type Fate, Link } from './link.ts';
@@ -92,9 +93,10 @@ export class Network {
     this.#dispatch({ link, sender, bytes, connection }, fate);
   }
 
-  /** Bytes that were sent and wait for a block to be lifted. */
+  /** Bytes that were sent and wait for a block to be lifted, or at a bottleneck. */
   queuedBytes(from: string, to: string): number {
-    return this.#link(from, to).heldBytes;
+    const { heldBytes, waitingBytes } = this.#link(from, to);
+    return heldBytes + waitingBytes;
   }
 
   /** True if a block stops the frames between two addresses in either direction. */
@@ -111,9 +113,11 @@ export class Network {
     this.#link(from, to).noise = noise;
   }
 
-  /** Lets frames in the direction `from` → `to` take this much longer. */
-  setDistance(from: string, to: string, milliseconds: number): void {
-    this.#link(from, to).distanceMs = milliseconds;
+  /** Lets frames in the direction `from` → `to` take this much longer, and then pass the bottleneck. */
+  setDistance(from: string, to: string, milliseconds: number, bottleneck?: Bottleneck): void {
+    const link = this.#link(from, to);
+    link.distanceMs = milliseconds;
+    link.bottleneck = bottleneck;
   }
 
   /** Blocks the direction `from` → `to`. */
@@ -162,8 +166,24 @@ export class Network {
     const { link, connection } = frame;
     if (connection?.broken === true) return;
     if (link.blocked) this.#stop(frame);
-    else if (connection === undefined) this.#deliverDatagram(frame);
-    else this.#deliverOn(connection, frame);
+    else if (link.bottleneck === undefined) this.#reachEnd(frame);
+    else this.#wait(frame, link.bottleneck);
+  }
+
+  #wait(frame: Frame, bottleneck: Bottleneck): void {
+    const { link, connection, bytes } = frame;
+    const isAbandoned = (): boolean => connection?.broken === true;
+    link.waitingBytes += bytes.length;
+    const left = (): void => {
+      link.waitingBytes -= bytes.length;
+      if (!isAbandoned()) this.#reachEnd(frame);
+    };
+    bottleneck.enter({ bytes, isAbandoned, left });
+  }
+
+  #reachEnd(frame: Frame): void {
+    if (frame.connection === undefined) this.#deliverDatagram(frame);
+    else this.#deliverOn(frame.connection, frame);
   }
 
   #stop(frame: Frame): void {
