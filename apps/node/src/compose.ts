@@ -191,6 +191,7 @@ class Node implements RunningNode {
     const app = createHttpApp({
       member: () => this.#serving(),
       status: () => this.#member?.status(),
+      whyAvoid: (keyspace) => this.#member?.availability.whyAvoid(keyspace),
       durations: () => this.#member?.durations,
       waits: () => this.#member?.traffic.waits,
       keyspaceTotals: () => this.#member?.traffic.totals(),

@@ -12,6 +12,7 @@ interface Options {
   readonly ca?: string;
   readonly 'caught-up': boolean;
   readonly healthy: boolean;
+  readonly keyspace?: string;
   readonly wait?: string;
 }
 
@@ -21,7 +22,11 @@ export async function run({ options, args }: Invocation<Options>): Promise<Repor
   const deadline = performance.now() + (options.wait === undefined ? 0 : readDuration('wait', options.wait));
   const endpoint = narrowedTo(findEndpoint(options.ca), args);
   const caughtUp = options['caught-up'];
-  const query = (['caught-up', 'healthy'] as const).filter((name) => options[name]).join('&');
+  const { keyspace } = options;
+  // A node of an earlier release ignores the keyspace, but knows `healthy`.
+  const health =
+    keyspace === undefined ? options.healthy && 'healthy' : `healthy&keyspace=${encodeURIComponent(keyspace)}`;
+  const query = [caughtUp && 'caught-up', health].filter(Boolean).join('&');
   const [address = ''] = endpoint.addresses;
   await withProgress(async (show) => {
     for (; ; await pause(pollMs)) {

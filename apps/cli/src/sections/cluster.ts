@@ -50,7 +50,8 @@ export const cluster: Section = {
       forms: ['HOST[:PORT]'],
       options: {
         'caught-up': flag('also require that it has the writes that it missed, so that the next node may stop'),
-        healthy: flag('also require that it hears a majority, has disk space and has no corrupted data'),
+        healthy: flag('also require that it reaches enough nodes, has disk space and has no corrupted data'),
+        keyspace: { ...text('NAME', 'like --healthy, but it must serve most keys of this keyspace'), short: 'k' },
         wait: text('DURATION', 'keep asking for up to this time, such as 5m'),
         ca,
       },

@@ -44,6 +44,7 @@ import type { MovePlans } from '../services/rebalance/move-plans.ts';
 import { proposeMembers } from '../services/rebalance/propose-members.ts';
 import type { Room } from '../services/room/room.ts';
 import type { Scrubber } from '../services/scrub/scrubber.ts';
+import { Availability } from './availability.ts';
 import { Admission } from './clients/admission.ts';
 import type { ClientBudget } from './clients/byte-budget.ts';
 import { clientRequest } from './clients/client-requests.ts';
@@ -71,6 +72,8 @@ export class ClusterNode {
   /** Admission, rights and the other steps that all protocols share. */
   readonly entrance: Entrance;
   readonly watches: WatchEntrance;
+  /** Says whether clients should use this member, for health checks. */
+  readonly availability: Availability;
   readonly plans: MovePlans;
   readonly healing: Pick<LostMembers, 'status' | 'announceMaintenance'>;
   readonly repairs: RequestedRepairs;
@@ -105,6 +108,7 @@ export class ClusterNode {
     this.repairs = new RequestedRepairs(parts);
     this.scrubs = parts.scrubber;
     this.room = parts.room;
+    this.availability = new Availability(parts);
     this.redisAddresses = parts.redisAddresses;
     this.#ports = inputs.ports;
     this.#parts = parts;

@@ -122,6 +122,11 @@ export class Session {
     return this.#slots.length;
   }
 
+  /** The database that the client has selected. */
+  get store(): Store {
+    return this.#client.store;
+  }
+
   /** Commands that the client has sent so far. */
   get commands(): number {
     return this.#commands;

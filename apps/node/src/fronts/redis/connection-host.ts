@@ -7,7 +7,7 @@ import { Problem } from '../../base/problem-details.ts';
 import { budgetOwnerOf } from '../../security/budget-owner.ts';
 import type { Gate } from '../../security/gate.ts';
 import { ConnectionMemory, type Overflow } from './connection-memory.ts';
-import type { KeyspaceStore, RedisMember } from './keyspace-store.ts';
+import { keyspaceOf, type RedisMember } from './keyspace-store.ts';
 import { asReplyError } from './refusals.ts';
 
 /** The commands of a connection may add this much without the budget, so that a crowd can read one hot key at once. */
@@ -167,5 +167,3 @@ function tooLarge(maxBytes: number): RequestError {
   const limit = `the memory of this node allows replies of up to ${maxBytes} bytes`;
   return new RequestError('ANSWER_TOO_LARGE', `${limit}; nothing was changed: ask for fewer keys at a time`);
 }
-
-const keyspaceOf = (store: Store): string => (store as KeyspaceStore).keyspace;

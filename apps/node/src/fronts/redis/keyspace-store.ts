@@ -39,6 +39,7 @@ export type RedisMember = Pick<
   ClusterNode,
   | 'id'
   | 'access'
+  | 'availability'
   | 'members'
   | 'entrance'
   | 'health'
@@ -258,4 +259,8 @@ function partOf({ key, expected, to }: Change<Version>): AtomicPart & { readonly
   const { value, contentType, deadline } = to;
   // Without a deadline a Redis key lives for ever, whatever the keyspace's default is.
   return { key, condition, to: { type: 'put', value, contentType, ttlMs: 0, deadline } };
+}
+
+export function keyspaceOf(store: Store): string {
+  return (store as KeyspaceStore).keyspace;
 }

@@ -12,20 +12,21 @@ it.each([
   expect(publicRedisAddress({ host, port: 6379, isLoopback: host === '127.0.0.1' }, own, hasTls)).toBe(address);
 });
 
-/** The first state is that of this node. `cut off` is a member that is heard, but hears no majority. */
+/** The first state is that of this node. `cut off` is a member that is heard, but hears no majority. So is `local`, but its data centre serves. */
 function viewOf(isServing: boolean, ...states: string[]) {
   const members = states.map((state, index) => ({
     ...{ id: `${index}`, name: `node-${index}`, generation: 1, voter: index < 3 },
-    state: state === 'cut off' ? 'alive' : state,
-    health: { problems: state === 'cut off' ? ['no-majority'] : [] },
+    state: ['cut off', 'local', 'far'].includes(state) ? 'alive' : state,
+    health: { problems: state === 'cut off' || state === 'local' ? ['no-majority'] : [] },
   }));
   const member = {
     id: '0',
     members,
     health: members[0]!.health ?? { problems: [] },
+    availability: { isServedAt: (id: number) => (states.includes('local') ? states[id] === 'local' : undefined) },
     redisAddresses: { of: () => 'a:1' },
   };
-  const { peers, canJudge } = viewPeers(member as unknown as Parameters<typeof viewPeers>[0], isServing);
+  const { peers, canJudge } = viewPeers(member as unknown as Parameters<typeof viewPeers>[0], 'orders', isServing);
   return { up: peers.map(({ isUp }) => isUp), canJudge };
 }
 
@@ -37,6 +38,11 @@ it('a peer is up unless it is down or cut off', () => {
 it('the peers of a cluster that has lost only its voters stay up', () => {
   const view = viewOf(true, 'cut off', 'down', 'down', 'cut off', 'cut off');
   expect(view).toEqual({ up: [false, false, true, true], canJudge: true });
+});
+
+it('with local levels, a peer is up if its data centre serves the keyspace', () => {
+  const view = viewOf(true, 'local', 'down', 'down', 'down', 'local', 'far');
+  expect(view).toEqual({ up: [false, false, false, true, false], canJudge: true });
 });
 
 it('a node that is losing all its links reports no failure of others', () => {

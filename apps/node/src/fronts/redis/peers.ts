@@ -7,7 +7,7 @@ import type { RedisMember } from './keyspace-store.ts';
 
 export interface PeerView {
   readonly peers: readonly Peer[];
-  /** False if this node hears too few others to know whether they have failed, or it is cut off itself. */
+  /** False if this node hears too few others to know whether they have failed, or it is cut off itself. A data centre that serves can judge. */
   readonly canJudge: boolean;
 }
 
@@ -22,22 +22,27 @@ export function publicRedisAddress(listening: ListenAddress, ownAddress: string,
   return formatAddress({ host: hasTls || isWildcard ? own : listening.host, port: listening.port });
 }
 
-/** @param isServing false if this node cannot serve keys */
+/** @param isServing false if this node cannot serve the keyspace */
 export function viewPeers(
-  member: Pick<RedisMember, 'id' | 'members' | 'health' | 'redisAddresses'>,
+  member: Pick<RedisMember, 'id' | 'members' | 'health' | 'redisAddresses' | 'availability'>,
+  keyspace: string,
   isServing: boolean,
 ): PeerView {
-  const { id: self, members, health } = member;
+  const { id: self, members, health, availability } = member;
   // A large cluster that has lost only its voters still serves most keys.
   const servesWithoutVoters = isServing && health.problems.includes('no-majority');
   const peerOf = ({ id, name, generation, state, health: theirs }: MemberStatus): Peer => {
     const address = generation === undefined ? undefined : member.redisAddresses.of(id, generation);
     const isCutOff = !servesWithoutVoters && theirs?.problems.includes('no-majority') === true;
-    return { name, address: parseAddress(address ?? ''), isUp: state !== 'down' && !isCutOff };
+    const serves = availability.isServedAt(id, keyspace) ?? !isCutOff;
+    return { name, address: parseAddress(address ?? ''), isUp: state !== 'down' && serves };
   };
   return {
     peers: members.filter(({ id }) => id !== self).map(peerOf),
-    canJudge: hearsMost(members) || hearsMost(members.filter(({ voter }) => voter)),
+    canJudge:
+      availability.isServedAt(self, keyspace) === true ||
+      hearsMost(members) ||
+      hearsMost(members.filter(({ voter }) => voter)),
   };
 }
 

@@ -3,7 +3,6 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
 import type { Log } from '@kv/cluster-node';
 import { type Address, Scripts, Session, type Statistics, type Store } from '@kv/resp';
-import { isCutOff } from '../../base/cut-off.ts';
 import { splitAddress } from '../../config/listen-address.ts';
 import type { ConnectionLimiter } from '../../network/connection-limiter.ts';
 import { keepAliveMs } from '../../network/connection.ts';
@@ -11,7 +10,7 @@ import { superviseTls, tlsOptionsOf } from '../../network/tls-connections.ts';
 import type { Gate } from '../../security/gate.ts';
 import { ConnectionHost } from './connection-host.ts';
 import type { Overflow } from './connection-memory.ts';
-import { KeyspaceStore, type RedisMember } from './keyspace-store.ts';
+import { keyspaceOf, KeyspaceStore, type RedisMember } from './keyspace-store.ts';
 import { type PeerView, viewPeers } from './peers.ts';
 import { tryTimeoutMs } from './retries.ts';
 
@@ -53,12 +52,12 @@ export class RedisServer {
   readonly #scripts: Scripts | undefined;
   readonly #overflow: Overflow;
   readonly #checkTimer: NodeJS.Timeout;
-  /** True if this node has named itself to a client of Sentinel since it was last down. */
-  #isAnnounced = false;
+  /** The keyspaces for which this node has named itself to a client of Sentinel, since it last could not serve them. */
+  readonly #announced = new Set<string>();
   /** Set while the node serves. */
   #open: Opened | undefined;
-  /** All connections share it until the next check. */
-  #peerView: PeerView | undefined;
+  /** By keyspace. All connections share them until the next check. */
+  readonly #peerViews = new Map<string, PeerView>();
   #connectionsReceived = 0;
   #commandsOfClosed = 0;
 
@@ -135,22 +134,22 @@ export class RedisServer {
       if (isProtected) limiter.begin(socket);
     };
     const announce = (): Address => {
-      this.#isAnnounced = true;
+      this.#announced.add(keyspaceOf(session.store));
       return addressFor(socket, member);
     };
     socket.allowHalfOpen = true;
-    const session = new Session(socket, {
+    const session: Session = new Session(socket, {
       databases,
       guard: gate && host,
       budget: host,
       scripts: this.#scripts,
       onBusy,
       onError: (error) => log.error('request-failed', { error }),
-      whyDown: () => whyDown(member),
+      whyDown: () => whyDown(member, keyspaceOf(session.store)),
       shed: (demand, tenant) => member.entrance.shed(demand, tenant?.owner, tryTimeoutMs),
       announce,
       name,
-      peers: () => this.#viewPeers(member).peers,
+      peers: () => this.#viewPeers(member, keyspaceOf(session.store)).peers,
       statistics: () => this.#statistics(),
     });
     this.#connectionsReceived += 1;
@@ -170,24 +169,31 @@ export class RedisServer {
     };
   }
 
-  #viewPeers(member: RedisMember): PeerView {
-    return (this.#peerView ??= viewPeers(member, whyDown(member) === undefined));
+  #viewPeers(member: RedisMember, keyspace: string): PeerView {
+    const view = this.#peerViews.get(keyspace) ?? viewPeers(member, keyspace, whyDown(member, keyspace) === undefined);
+    this.#peerViews.set(keyspace, view);
+    return view;
   }
 
   /** A node that is losing its links sees the others fail. It must not call their clients to itself. */
   #publishEvents(): void {
     // Only clients of Sentinel make the first view, so a node that has none does no work here.
-    if (this.#peerView === undefined) return;
-    this.#peerView = undefined;
-    if (this.#open === undefined || !this.#viewPeers(this.#open.member).canJudge) return;
-    for (const { session } of this.#served.values()) session.publishEvents();
+    if (this.#peerViews.size === 0) return;
+    this.#peerViews.clear();
+    if (this.#open === undefined) return;
+    for (const { session } of this.#served.values()) {
+      if (this.#viewPeers(this.#open.member, keyspaceOf(session.store)).canJudge) session.publishEvents();
+    }
   }
 
   /** Many clients of Sentinel look for another node only when they lose their connection. */
   #failOverIfDown(): void {
-    if (!this.#isAnnounced || this.#open === undefined || whyDown(this.#open.member) === undefined) return;
-    this.#isAnnounced = false;
-    for (const { session } of this.#served.values()) session.stop();
+    const { member } = this.#open ?? {};
+    const isDown = (keyspace: string): boolean => member !== undefined && whyDown(member, keyspace) !== undefined;
+    const lost = [...this.#announced].filter(isDown);
+    if (lost.length === 0) return;
+    for (const keyspace of lost) this.#announced.delete(keyspace);
+    for (const { session } of this.#served.values()) if (isDown(keyspaceOf(session.store))) session.stop();
   }
 
   #endStalled(): void {
@@ -203,10 +209,10 @@ export class RedisServer {
   }
 }
 
-function whyDown(member: RedisMember): string | undefined {
-  const { refusal, health } = member;
-  if (refusal !== undefined || health.problems.length === 0) return refusal;
-  return isCutOff(member) ? `this node is cut off: ${health.reason}` : undefined;
+function whyDown({ refusal, availability }: RedisMember, keyspace: string): string | undefined {
+  if (refusal !== undefined) return refusal;
+  const reason = availability.whyUnavailable(keyspace);
+  return reason && `this node is cut off: ${reason}`;
 }
 
 /** The address that the client has reached. With TLS it must have a host that the node's certificate names. */

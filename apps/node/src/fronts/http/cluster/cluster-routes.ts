@@ -5,12 +5,13 @@ import type { Hono } from 'hono';
 import { describeRoute } from 'hono-openapi';
 import { Problem } from '../../../base/problem-details.ts';
 import { jsonAnswer, problemResponses } from '../openapi/openapi-parts.ts';
-import { whyAvoid } from './member-health.ts';
 import { type Protection, statusSchema, viewStatus } from './status-schema.ts';
 
 export interface ClusterRoutesDependencies {
   /** Undefined until the member is open. */
   readonly status: () => NodeStatus | undefined;
+  /** See `Availability.whyAvoid`. Default: no reason. */
+  readonly whyAvoid?: (keyspace: string | undefined) => string | undefined;
   /** Default: neither `--insecure` nor a certificate. */
   readonly protection?: () => Protection;
   /** True if the node still serves but is about to stop, so load balancers should avoid it. Default: false. */
@@ -21,7 +22,13 @@ export interface ClusterRoutesDependencies {
 
 export function addClusterRoutes(
   app: Hono<{ Bindings: HttpBindings }>,
-  { status, protection = () => ({}), isDraining = () => false, waiting = () => undefined }: ClusterRoutesDependencies,
+  {
+    status,
+    whyAvoid,
+    protection = () => ({}),
+    isDraining = () => false,
+    waiting = () => undefined,
+  }: ClusterRoutesDependencies,
 ): void {
   const plain = (description: string) =>
     ({ description, content: { 'text/plain': { schema: { type: 'string' } } } }) as const;
@@ -60,11 +67,18 @@ export function addClusterRoutes(
           in: 'query',
           schema: { type: 'string' },
           description:
-            'For load balancers. If it is given, the node must also hear a majority of the voters. While most nodes are ' +
+            'For load balancers. If it is given, the node must also serve most partitions of the keyspaces with local ' +
+            'levels in its data centre. If there are none, it must hear a majority of the voters. While most nodes are ' +
             'healthy, it must also have disk space and no corrupted data.',
         },
+        {
+          name: 'keyspace',
+          in: 'query',
+          schema: { type: 'string' },
+          description: 'Like `healthy`, but the node must serve most partitions of this keyspace at its levels.',
+        },
       ],
-      responses: { 200: plain('It serves.'), ...problemResponses([503]) },
+      responses: { 200: plain('It serves.'), ...problemResponses([404, 503]) },
     }),
     (context) => {
       const current = status();
@@ -78,7 +92,8 @@ export function addClusterRoutes(
       if (expires !== undefined && Date.parse(expires) < Date.now()) {
         throw new Problem('NOT_READY', `the certificate of this node, or its authority, expired on ${expires}`);
       }
-      const problem = context.req.query('healthy') === undefined ? undefined : whyAvoid(current);
+      const { healthy, keyspace } = context.req.query();
+      const problem = (healthy ?? keyspace) === undefined ? undefined : whyAvoid?.(keyspace);
       if (problem !== undefined) throw new Problem('NOT_READY', `this node serves what it can, but ${problem}`);
       if (context.req.query('caught-up') !== undefined && !current.caughtUp) {
         throw new Problem('NOT_READY', 'this node serves, but is still catching up: do not stop another node yet');

@@ -1,11 +1,9 @@
 // @module-tag thorough
 import { rmSync, writeFileSync } from 'node:fs';
-import type { HealthProblem, NodeStatus } from '@kv/cluster-node';
 import { expect, it } from 'vitest';
 import { send } from '../../../testing/raw-http.ts';
 import { RespClient } from '../../../testing/resp-client.ts';
 import { eventually, TestCluster } from '../../../testing/test-cluster.ts';
-import { whyAvoid } from './member-health.ts';
 
 const asker = (cluster: TestCluster) => async (path: string) => {
   const { status, body } = await send({ port: cluster.ports[0]!, path });
@@ -32,6 +30,8 @@ it.concurrent('a node whose disk hangs tells probes, HTTP and Redis clients and 
     rmSync(cluster.hangFile(0));
     await eventually(() => member.ready);
     expect(await ask('/readyz?healthy')).toBe('200 ready\n');
+    expect(await ask('/readyz?healthy&keyspace=default')).toBe('200 ready\n');
+    expect(await ask('/readyz?keyspace=other')).toMatch(/^404 .*UNKNOWN_KEYSPACE/);
     expect(await redis.send('PING')).toBe('+PONG');
   } finally {
     rmSync(cluster.hangFile(0), { force: true });
@@ -47,29 +47,11 @@ it.concurrent('a node without a majority passes /readyz, so that a cluster can s
     await eventually(() => cluster.node(0).member.health.problems.length > 0);
     expect(await ask('/readyz')).toBe('200 ready\n');
     expect(await ask('/readyz?healthy')).toMatch(/^503 .*does not hear a majority/);
+    expect(await ask('/readyz?keyspace=default')).toMatch(/^503 .*too few replicas for most keys of keyspace default/);
     expect(await redis.send('PING')).toMatch(/^-MASTERDOWN .*does not hear a majority/);
     expect(await redis.send('INFO', 'replication')).toContain('role:slave');
     expect(await redis.send('HELLO')).toContain('$replica');
   } finally {
     await cluster.close();
   }
-});
-
-it('a full node stands aside only while most members are healthy', () => {
-  const full = { problems: ['no-room'] as HealthProblem[], reason: 'no room' };
-  const avoidedWith = (fullMembers: number) => {
-    const members = [0, 1, 2].map((index) => ({
-      state: 'alive',
-      health: index < fullMembers ? full : { problems: [] },
-    }));
-    return whyAvoid({ health: full, members: members as unknown as NodeStatus['members'] });
-  };
-  expect([1, 2, 3].map(avoidedWith)).toEqual(['no room', undefined, undefined]);
-});
-
-it('a node without a majority of the voters stays in its load balancer while it hears most members', () => {
-  const health = { problems: ['no-majority' as const], reason: 'no voters' };
-  const hearing = (alive: number) =>
-    Array.from({ length: 9 }, (_, index) => ({ state: index < alive ? 'alive' : 'down', health })) as never;
-  expect([4, 6].map((alive) => whyAvoid({ health, members: hearing(alive) }))).toEqual(['no voters', undefined]);
 });

@@ -1,7 +1,5 @@
-/** A member's health in the HTTP API: its schema, and the rule of `/readyz?healthy`. */
-import type { NodeStatus } from '@kv/cluster-node';
+/** The schema of a member's health in the HTTP API. */
 import { z } from 'zod';
-import { isCutOff } from '../../../base/cut-off.ts';
 
 export const healthSchema = z.object({
   problems: z
@@ -17,13 +15,3 @@ export const healthSchema = z.object({
   }),
   disk: z.object({ free: z.number(), total: z.number() }).optional().meta({ description: 'Bytes of its disk.' }),
 });
-
-/**
- * Returns why a load balancer should prefer other nodes, or undefined. A full or damaged node still serves most requests, so it
- * stands aside only while most members are healthy. Otherwise full disks would leave no node through which to delete keys.
- */
-export function whyAvoid(status: Pick<NodeStatus, 'health' | 'members'>): string | undefined {
-  const { health, members } = status;
-  const healthy = members.filter((member) => member.state === 'alive' && member.health?.reason === undefined);
-  return isCutOff(status) || 2 * healthy.length > members.length ? health?.reason : undefined;
-}
