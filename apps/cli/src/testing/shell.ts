@@ -3,6 +3,7 @@ import { Readable } from 'node:stream';
 import { TestCluster, type TestClusterOptions } from '@kv/node/testing';
 import { afterAll, beforeAll, vi } from 'vitest';
 import { main } from '../main.ts';
+import { speakJson } from '../terminal/say.ts';
 
 export interface Streams {
   readonly input?: string | Uint8Array | AsyncIterable<Uint8Array>;
@@ -29,6 +30,8 @@ export async function shell(
     const code = await main(typeof line === 'string' ? line.split(' ') : line, 'kv');
     return { code, bytes: out.bytes(), out: out.bytes().toString(), err: err.bytes().toString() };
   } finally {
+    // Later test files share this process, and so the format of its messages.
+    speakJson(false);
     stdin.mockRestore();
     out.restore();
     err.restore();
