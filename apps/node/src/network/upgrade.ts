@@ -78,7 +78,7 @@ export interface Dialing {
  * Connects and asks for frames.
  *
  * @param tls undefined: plain HTTP
- * @param timeoutMs includes the wait for `lookup`. A DNS lookup that takes longer goes on, and a later dial uses its answer
+ * @param timeoutMs for each of TCP, TLS and the upgrade. The first includes the wait for `lookup`. A DNS lookup that takes longer goes on, and a later dial uses its answer
  * @param done exactly one of the callbacks is called, never synchronously
  */
 export function dialUpgrade(
@@ -101,6 +101,10 @@ export function dialUpgrade(
   const timer = setTimeout(() => {
     outgoing.destroy(new Error(`no answer ${isResolving ? 'from DNS ' : ''}in ${timeoutMs} ms`));
   }, timeoutMs);
+  // Each step takes a round trip, and the distance is not known before the first connection.
+  outgoing.on('socket', (socket) =>
+    socket.on('connect', () => timer.refresh()).on('secureConnect', () => timer.refresh()),
+  );
   let settled = false;
   const settle = (run: () => void): void => {
     clearTimeout(timer);

@@ -23,6 +23,8 @@ import { StorageFailures } from '../base/storage-failures.ts';
 import { TimeSlices } from '../base/time-slices.ts';
 import { Handshake } from '../cluster/calls/handshake.ts';
 import { PeerRequests } from '../cluster/calls/peer-requests.ts';
+import { CentreLinks } from '../cluster/calls/centre-links.ts';
+import { RemoteWrites } from '../cluster/calls/remote-writes.ts';
 import type { Responsiveness } from '../cluster/calls/responsiveness.ts';
 import { BallotCeiling } from '../cluster/clocks/ballot-ceiling.ts';
 import { BallotSource } from '../cluster/clocks/ballot-source.ts';
@@ -174,7 +176,9 @@ export class Parts extends PartsBase implements Basics {
   readonly stateOf = (member: string): MemberState => this.membership.stateOf(member);
   /** The first voter that this member believes alive. The leader runs the rebalance and the autoscaler. */
   readonly leader = (): string | undefined => this.topology().state.voters.find((id) => this.stateOf(id) === 'alive');
-  readonly responsiveness: Responsiveness = this.strategies.responsiveness(this.lag);
+  readonly links: CentreLinks = new CentreLinks(this);
+  readonly responsiveness: Responsiveness = this.strategies.responsiveness(this.lag, this.links);
+  readonly remoteWrites: RemoteWrites = new RemoteWrites(this);
   readonly work: WorkQueue = this.strategies.workQueue(this);
   readonly peers: PeerRequests = new PeerRequests(this);
   readonly ownership: RangeOwnership = this.strategies.ownership(this.engine, this.self, this.topology);
@@ -247,6 +251,7 @@ export class Parts extends PartsBase implements Basics {
     clusterService(this),
     replicaService(this),
     coordinatorService(this),
+    this.remoteWrites,
     new IntentSweeper(this),
     antiEntropyService(this),
     handoffService(this),

@@ -138,6 +138,11 @@ export class Handshake {
     return members.filter(({ id }) => !this.knowsFeature(id, feature));
   }
 
+  /** Unlike {@link membersWithout}, it leaves out the members that have not said hello. */
+  isAnyKnownWithout(members: readonly TopologyMember[], feature: number): boolean {
+    return members.some(({ id }) => this.hasGreeted(id) && !this.knowsFeature(id, feature));
+  }
+
   /**
    * True once this node has stored that all members run this release: see format-upgrade.ts. Until then it writes no
    * new stored format, so that it can be rolled back. It stays true in every later topology.
@@ -172,8 +177,8 @@ export class Handshake {
    * @throws RequestError MEMBERS_TOO_OLD; NOT_READY while the release of a member is unknown
    */
   checkOlderServer({ members }: TopologyState): void {
+    if (this.isAnyKnownWithout(members, features.release5)) return;
     const mayBeOlder = this.membersWithout(members, features.release5);
-    if (mayBeOlder.some(({ id }) => this.hasGreeted(id))) return;
     if (mayBeOlder.length > 0) {
       const unheard = `${mayBeOlder.map(({ name }) => name).join(', ')} did not say yet which release they run`;
       throw new RequestError(

@@ -21,6 +21,7 @@ import type { Origin } from '../../base/tenants.ts';
 import type { MemberClocks } from '../clocks/member-clocks.ts';
 import { isVacant } from '../topology/places.ts';
 import type { PlacedTopology } from '../topology/topology.ts';
+import type { CentreLinks } from './centre-links.ts';
 import type { InboundRequest, Reply } from './handler.ts';
 import type { Handshake } from './handshake.ts';
 import { type Quorum, refusalLimitMs, type SpareOwnerParts } from './swamped.ts';
@@ -84,6 +85,7 @@ interface PeerRequestsParts
     Uses<'clock' | 'framePool' | 'options' | 'random' | 'timers' | 'transport'> {
   readonly clocks: MemberClocks;
   readonly handshake: Handshake;
+  readonly links: CentreLinks;
   readonly membership: SpareOwnerParts['membership'] & { addressOf(member: string): string };
   readonly server: LocalServer;
   readonly topology: () => PlacedTopology;
@@ -179,8 +181,8 @@ export class PeerRequests {
   }
 
   /**
-   * Asks several members at once. Resolves to the replies that have arrived when all have ended, or after `withinMs`.
-   * It never rejects.
+   * Asks several members at once. Resolves to the replies that have arrived when all have ended, or after `withinMs`
+   * and the round trip to the farthest member. It never rejects.
    * @param questionFor returns the question for a member, which concerns no keyspace
    */
   askAll<Asking extends Question>(
@@ -193,8 +195,9 @@ export class PeerRequests {
     questionFor: (member: string) => Question,
     withinMs: number,
   ): Promise<ReadonlyMap<string, Message>> {
-    const { clock, timers } = this.#parts;
-    const deadline = clock.monotonicMs() + withinMs;
+    const { clock, links, timers } = this.#parts;
+    const timeoutMs = withinMs + links.roundTripToNearestMs(members);
+    const deadline = clock.monotonicMs() + timeoutMs;
     const replies = new Map<string, Message>();
     const calls = members.map(async (to) => {
       const reply = await this.call({ to, keyspaceId: 0, message: questionFor(to), deadline });
@@ -202,7 +205,7 @@ export class PeerRequests {
     });
     return new Promise((resolve) => {
       // A call to this member itself does not end at its deadline, and its disk may hang.
-      const timer = timers.set(withinMs, () => resolve(new Map(replies)));
+      const timer = timers.set(timeoutMs, () => resolve(new Map(replies)));
       void Promise.all(calls).then(() => {
         timer.cancel();
         resolve(replies);
@@ -251,7 +254,8 @@ export class PeerRequests {
     const open = this.#open.get(operationId);
     if (open === undefined || open.request.to !== from) return false;
     this.#open.delete(open);
-    const { request, sentAt } = open;
+    const { request, sentAt, relayed } = open;
+    this.#parts.links.answered(from, sentAt ?? (relayed?.at as number));
     if (sentAt !== undefined)
       this.#parts.responsiveness.answered(from, sentAt, request.quorum && answer.type === 'error');
     // An owner that was to replace the member may have failed meanwhile.
@@ -281,8 +285,12 @@ export class PeerRequests {
 
   /** Ends the requests whose deadline has passed. Their callers have nearly always stopped waiting already. */
   sweep(now: number): void {
+    const { links, options } = this.#parts;
     this.#end(({ request }) => request.deadline < now, deadlinePassed);
-    this.#resendDirectly(({ at }) => now >= at + this.#parts.options.hintAfterMs);
+    // A second copy would only wait behind one that is still queued on the link.
+    this.#resendDirectly(
+      ({ at, by }) => now >= at + options.hintAfterMs + links.roundTripMs(by) && !links.mayBeQueued(by, at),
+    );
     this.#pingQuietMembers(now);
   }
 
@@ -293,7 +301,7 @@ export class PeerRequests {
 
   /** A member whose only request waits for its disk would otherwise look silent. */
   #pingQuietMembers(now: number): void {
-    const { handshake, options, responsiveness } = this.#parts;
+    const { handshake, links, options, responsiveness } = this.#parts;
     const [owing, pinged] = [new Set<string>(), new Set<string>()];
     for (const { request } of this.#open.all()) {
       if ('key' in request.message) owing.add(request.to);
@@ -302,7 +310,8 @@ export class PeerRequests {
     for (const to of owing) {
       if (pinged.has(to) || !responsiveness.isSilent(to, pingAfterMs)) continue;
       if (!handshake.knowsFeature(to, features.release5)) continue;
-      void this.call({ to, keyspaceId: 0, message: { type: 'ping' }, deadline: now + options.hintAfterMs });
+      const deadline = now + options.hintAfterMs + links.roundTripMs(to);
+      void this.call({ to, keyspaceId: 0, message: { type: 'ping' }, deadline });
     }
   }
 

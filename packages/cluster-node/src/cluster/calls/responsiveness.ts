@@ -4,6 +4,7 @@
  * Only replies count, because a member that merely sends may not hear this one. Each reply names its sender's lag.
  */
 import { type LagMonitor, lagsPerIteration, type Load, loadAt, starvedLagMs } from '../../base/lag-monitor.ts';
+import type { CentreLinks } from './centre-links.ts';
 
 interface Peer {
   /** The last reply, or the first request after it, by {@link LagMonitor.listenedMs}. */
@@ -33,15 +34,19 @@ const busyShare = 0.6;
 /** Higher: changes wait at a slow owner until they time out. Lower: equally busy members outbid each other, and abort each other's attempts. */
 const starvedFactor = 2;
 
+type Distances = Pick<CentreLinks, 'longestRoundTripMs' | 'roundTripMs'>;
+
 export class Responsiveness {
   readonly #lag: LagMonitor;
+  readonly #links: Distances | undefined;
   readonly #peers = new Map<string, Peer>();
   /** Counts since the last call of {@link sampleLoad}. */
   #replies = 0;
   #busyReplies = 0;
 
-  constructor(lag: LagMonitor) {
+  constructor(lag: LagMonitor, links?: Distances) {
     this.#lag = lag;
+    this.#links = links;
   }
 
   /** Records a request that the member should answer soon. Do not call it for a long poll. */
@@ -112,12 +117,13 @@ export class Responsiveness {
   }
 
   /**
-   * How long to wait for work that takes at most `baseMs` between calm nodes. Each of its rounds may wait for an
-   * iteration of the event loop, here or at the peer.
+   * How long to wait for work that takes at most `baseMs` between calm nodes of one data centre. Each of its rounds may
+   * wait for an iteration of the event loop, here or at the peer, and takes the round trip to the peer's data centre.
    * @param peer undefined if the work may involve any node that has answered lately
    */
   timeoutFor(peer: string | undefined, baseMs: number, rounds: number): number {
-    return baseMs + rounds * lagsPerIteration * this.#lagWith(peer);
+    const roundTripMs = peer === undefined ? this.#links?.longestRoundTripMs : this.#links?.roundTripMs(peer);
+    return baseMs + rounds * lagsPerIteration * this.#lagWith(peer) + rounds * (roundTripMs ?? 0);
   }
 
   /** The load of the peer, or that of this node if it was higher in the last seconds. */
@@ -151,7 +157,8 @@ export class Responsiveness {
   likelyLagOf(member: string): number {
     const peer = this.#peers.get(member);
     if (peer?.isAsked !== true) return peer?.delayMs ?? 0;
-    return Math.max(peer.delayMs, (this.#lag.listenedMs() - peer.silentSince) / lagsPerIteration);
+    const owedMs = this.#lag.listenedMs() - peer.silentSince;
+    return Math.max(peer.delayMs, (owedMs - (this.#links?.roundTripMs(member) ?? 0)) / lagsPerIteration);
   }
 
   #lagWith(peer: string | undefined): number {

@@ -26,6 +26,7 @@ describe('TopologyFollower', () => {
       clock: new VirtualTime(),
       topologyCalls: { ask: (request: PeerRequest) => asked.push(request) },
       stateOf: () => 'alive',
+      links: { roundTripToNearestMs: () => 0 },
       store,
     } as unknown as TopologyFollowerParts);
   });

@@ -9,11 +9,13 @@ import type { TopologyState } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
+import type { CentreLinks } from '../calls/centre-links.ts';
 import type { TopologyStore } from '../topology/topology-store.ts';
 import { isSameSet } from '../topology/voters.ts';
 import type { TopologyCalls } from './topology-calls.ts';
 
 export interface TopologyFollowerParts extends Uses<'clock'> {
+  readonly links: CentreLinks;
   readonly stateOf: StateOf;
   readonly store: TopologyStore;
   readonly topologyCalls: TopologyCalls;
@@ -106,10 +108,10 @@ export class TopologyFollower {
   }
 
   #askVoters(): void {
-    const { clock, stateOf, store } = this.#parts;
+    const { clock, links, stateOf, store } = this.#parts;
     const { voters } = store.current.state;
     const reachable = voters.filter((id) => stateOf(id) !== 'down');
-    const deadline = clock.monotonicMs() + answerWithinMs;
+    const deadline = clock.monotonicMs() + answerWithinMs + links.roundTripToNearestMs(reachable);
     let [answers, pending, isOver] = [0, reachable.length, false];
     this.#lastError = tooFewVoters(voters, answers);
     const endIfOver = (): void => {

@@ -1,6 +1,6 @@
 /**
  * Runs the gossip protocol and its failure detector, and says which members are up. Each exchange also samples the
- * peer's clock.
+ * peer's clock and the round trip.
  *
  * It also runs the check that this member's folder is not an older copy, which must end before the member serves
  * (`start-check.ts`).
@@ -12,6 +12,7 @@ import type { GossipState, IncarnationReport } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { ClusterNodeError } from '../../base/errors.ts';
 import type { MemberState } from '../../base/member-state.ts';
+import type { CentreLinks } from '../calls/centre-links.ts';
 import type { PeerRequests } from '../calls/peer-requests.ts';
 import type { MemberClocks } from '../clocks/member-clocks.ts';
 import type { Health } from '../health/health.ts';
@@ -41,6 +42,7 @@ interface MembershipParts
   readonly clocks: MemberClocks;
   readonly health: Health;
   readonly incarnations: Incarnations;
+  readonly links: CentreLinks;
   readonly membership: Membership;
   readonly peers: PeerRequests;
   readonly topology: () => PlacedTopology;
@@ -351,7 +353,7 @@ export class Membership {
 
   /** @param operationId for an ack: the operation id of the frame that it answers */
   #send(to: string, message: GossipMessage, operationId = 0): void {
-    const { addresses, clock, clocks, peers } = this.#parts;
+    const { addresses, clock, clocks, links, peers } = this.#parts;
     if (message.type === 'gossip-ack2') return peers.send(to, message);
     // The stored numbers go first, because the gossip reply may allow a starting member to serve.
     this.#parts.incarnations.sendTo(to);
@@ -365,7 +367,9 @@ export class Membership {
     const sentAt = clock.monotonicMs();
     const answered = ({ wallMs }: AckFrame): void => {
       this.#hearsay.end(to);
-      clocks.offsets.heard({ member: to, sentAt, receivedAt: clock.monotonicMs(), wallMs });
+      const receivedAt = clock.monotonicMs();
+      clocks.offsets.heard({ member: to, sentAt, receivedAt, wallMs });
+      links.measured(to, receivedAt - sentAt);
     };
     const deadline = sentAt + maxRoundTripMs;
     peers.ask({ to, keyspaceId: 0, message: synFrame(message), deadline, answered, failed: () => undefined });

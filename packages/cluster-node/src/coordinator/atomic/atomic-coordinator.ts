@@ -14,6 +14,7 @@ import { refusal } from '../../base/refusals.ts';
 import { awaitedIn, noteAwaited } from '../../base/request-timing.ts';
 import { type Origin, originOf } from '../../base/tenants.ts';
 import type { InboundRequest, Reply } from '../../cluster/calls/handler.ts';
+import type { CentreLinks } from '../../cluster/calls/centre-links.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import type { AddressBook } from '../../cluster/membership/address-book.ts';
@@ -51,6 +52,7 @@ interface AtomicParts
     RequirementParts,
     Uses<'durations' | 'log' | 'self' | 'timers' | 'traffic'> {
   readonly addresses: AddressBook;
+  readonly links: CentreLinks;
   readonly membership: Membership;
   readonly peers: PeerRequests;
   readonly responsiveness: Responsiveness;

@@ -5,11 +5,13 @@
 import { formatVersion, type Version } from '@kv/quorum';
 import type { Uses } from '../../base/basics.ts';
 import { deadlinePassed } from '../../base/refusals.ts';
+import type { CentreLinks } from '../../cluster/calls/centre-links.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import { memberOfActor } from '../../replica/dot-actor.ts';
 
 export interface AttemptParts extends Uses<'clock' | 'timers'> {
+  readonly links: CentreLinks;
   readonly peers: PeerRequests;
   readonly responsiveness: Responsiveness;
   readonly strong: { readonly roundMs: number };
@@ -64,12 +66,13 @@ export class RunningAttempts {
 
   /** Asks the coordinator of an attempt. If it does not answer in time but answers other requests, the attempt counts as running. */
   stateOf(attempt: Version): Promise<AttemptState> {
-    const { clock, peers, responsiveness, strong, timers } = this.#parts;
+    const { clock, links, peers, responsiveness, strong, timers } = this.#parts;
     const to = memberOfActor(attempt.actor);
-    const waitMs = Math.max(minSilenceMs, 3 * strong.roundMs);
+    const silenceMs = Math.max(minSilenceMs, 3 * strong.roundMs);
+    const waitMs = silenceMs + links.roundTripMs(to);
     return new Promise((resolve) => {
       const running = (): AttemptState => (responsiveness.isStarved(to) ? 'starved' : 'running');
-      const unanswered = (): AttemptState => (responsiveness.isSilent(to, waitMs) ? 'silent' : running());
+      const unanswered = (): AttemptState => (responsiveness.isSilent(to, silenceMs) ? 'silent' : running());
       const timer = timers.set(waitMs, () => resolve(unanswered()));
       const end = (state: AttemptState): void => {
         timer.cancel();

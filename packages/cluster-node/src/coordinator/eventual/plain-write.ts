@@ -27,7 +27,7 @@ export interface WrittenRecord {
 export class PlainWrite extends RequestDriver<WriteEffect, PutResult> {
   protected machine!: WriteOperation;
   protected readonly version: Version;
-  readonly #message: ReplicaWrite;
+  protected readonly message: ReplicaWrite;
   /** When the present attempt began, in monotonic milliseconds. */
   #begunAt = 0;
 
@@ -40,7 +40,7 @@ export class PlainWrite extends RequestDriver<WriteEffect, PutResult> {
     super(dependencies, requestContext, done);
     const { partition, key } = requestContext.plan.recordKey;
     this.version = version;
-    this.#message = { type: 'replica-write', partition, key, meta: record.meta, value: record.value };
+    this.message = { type: 'replica-write', partition, key, meta: record.meta, value: record.value };
   }
 
   protected begin(now: number): readonly WriteEffect[] {
@@ -60,25 +60,26 @@ export class PlainWrite extends RequestDriver<WriteEffect, PutResult> {
 
   /**
    * A hint adds one more write to the owner's load. So once the client has its answer, hints are stored only after
-   * {@link slowOwnerWaits}, and for an owner that is busy only at the deadline.
+   * {@link slowOwnerWaits}, and for an owner that is busy, or behind a queue on the link, only at the deadline.
    */
   protected override onTimer(now: number): void {
     if (now < this.lateAt) return;
-    const { options, responsiveness } = this.dependencies;
+    const { links, options, responsiveness } = this.dependencies;
     const { answered, awaited } = this.machine;
     const hintAt = this.#begunAt + slowOwnerWaits * options.hintAfterMs;
     this.lateAt = now + (answered ? options.hintAfterMs : lookAgainMs);
     const isBusy = (owner: string): boolean =>
-      !responsiveness.isSilent(owner, options.hintAfterMs) && responsiveness.loadWith(owner) !== 'calm';
+      !responsiveness.isSilent(owner, options.hintAfterMs) &&
+      (responsiveness.loadWith(owner) !== 'calm' || links.mayBeQueued(owner, this.#begunAt));
     if (!answered) this.run(this.machine.late(replaceableOwners(this.dependencies, this.requestContext, awaited, now)));
     else if (now < hintAt) this.lateAt = hintAt;
     else if (!awaited.some(isBusy)) this.run(this.machine.expire());
   }
 
   protected execute(effect: WriteEffect): void {
-    if (effect.type === 'send') this.ask(effect.to, this.#message);
+    if (effect.type === 'send') this.ask(effect.to, this.message);
     else if (effect.type === 'answer') this.#answer(effect.result);
-    else this.ask(effect.to, { ...this.#message, type: 'hint-write', intendedOwner: effect.intendedOwner });
+    else this.ask(effect.to, { ...this.message, type: 'hint-write', intendedOwner: effect.intendedOwner });
   }
 
   protected onReply({ to, message }: ReplicaCall, answer: Answer, now: number): readonly WriteEffect[] {
@@ -99,19 +100,19 @@ export class PlainWrite extends RequestDriver<WriteEffect, PutResult> {
     return this.machine.fail(to, failure, reason, now);
   }
 
-  /** Sends the write once to a remote data centre. One of these owners gets it and relays it to the others. */
-  protected sendViaRelay(owners: readonly string[]): void {
-    const calls = owners.map((owner) => new ReplicaCall(this, owner, this.#message));
-    this.dependencies.peers.askViaRelay(calls, this.#message);
-  }
-
-  /** Executes the sends to other data centres. @returns the remaining effects */
+  /**
+   * Sends the write once to each other data centre, where one owner relays it to the others.
+   * @returns the remaining effects
+   */
   #sendToRemoteCentres(effects: readonly WriteEffect[]): readonly WriteEffect[] {
     const { remoteGroups } = this.plan;
     if (remoteGroups === undefined || remoteGroups.length === 0) return effects;
     const isSent = (owner: string): boolean => effects.some((effect) => effect.type === 'send' && effect.to === owner);
     const groups = remoteGroups.map((owners) => owners.filter(isSent));
-    for (const owners of groups) this.sendViaRelay(owners);
+    for (const owners of groups) {
+      const calls = owners.map((owner) => new ReplicaCall(this, owner, this.message));
+      this.dependencies.peers.askViaRelay(calls, this.message);
+    }
     return effects.filter((effect) => effect.type !== 'send' || !groups.some((owners) => owners.includes(effect.to)));
   }
 

@@ -35,19 +35,45 @@ export function startWrite(
     const { others = [], inEach = false, keyspace } = first.plan;
     const isKnown = dependencies.topology().keyspaceById(keyspace.id) !== undefined;
     if (others.length === 0 || !isKnown || result.outcome === 'rejected') return finish(result);
+    const contextIn = (centre: string): RequestContext<RequestPlan> => {
+      const planAgain = (): RequestPlan => planIn(centre, first.plan, plans, dependencies);
+      return { ...requestContext, plan: planAgain(), planAgain, refused: undefined };
+    };
+    if (!inEach) {
+      for (const centre of others) writeInBackground(dependencies, contextIn(centre), write);
+      return finish(result);
+    }
     const results = [result];
     const onRemoteResult = (other: PutResult): void => {
-      results.push(unknownIfRejected(other));
-      if (inEach && results.length > others.length) finish(combineResults(results));
+      if (results.push(unknownIfRejected(other)) > others.length) finish(combineResults(results));
     };
-    for (const centre of others) {
-      const planAgain = (): RequestPlan => planIn(centre, first.plan, plans, dependencies);
-      const remote = { ...requestContext, plan: planAgain(), planAgain, refused: undefined };
-      new PlainWrite(dependencies, remote, write, onRemoteResult).start();
-    }
-    if (!inEach) finish(result);
+    for (const centre of others) new PlainWrite(dependencies, contextIn(centre), write, onRemoteResult).start();
   });
   first.start();
+}
+
+/** Sends the write to another data centre once the link has room for it. If it has none, this member stores hints instead. */
+function writeInBackground(
+  dependencies: CoordinatorDependencies,
+  context: RequestContext<RequestPlan>,
+  write: WrittenRecord,
+): void {
+  const { clock, options, remoteWrites, self } = dependencies;
+  const { plan } = context;
+  const start = (planned: RequestPlan, done: (result: PutResult) => void): void => {
+    // The client's deadline may be shorter than the round trip, and the write would then cross the link again as a hint.
+    const startedAt = clock.monotonicMs();
+    const deadline = Math.max(context.deadline, startedAt + options.requestTimeoutMs);
+    new PlainWrite(dependencies, { ...context, plan: planned, startedAt, deadline }, write, done).start();
+  };
+  const to = plan.replicas.find((owner) => plan.down?.includes(owner) !== true);
+  if (to === undefined) return start(plan, () => undefined);
+  remoteWrites.add({
+    to,
+    bytes: plan.recordKey.key.length + write.record.value.length,
+    send: (ended) => start(plan, ({ outcome, receipt }) => ended(outcome !== 'unknown' && receipt.mode === 'strict')),
+    skip: () => start({ ...plan, down: plan.replicas, fallbacks: [self] }, () => undefined),
+  });
 }
 
 /** Plans the write for the owners in one other data centre. @throws RequestError UNKNOWN_KEYSPACE */

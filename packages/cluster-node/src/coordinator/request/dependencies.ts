@@ -1,8 +1,10 @@
 /** The parts of a member that the coordinator and its request drivers use. */
 import type { ReadOperation, ReplicaPlan, WriteOperation } from '@kv/quorum';
 import type { Factory, Uses } from '../../base/basics.ts';
+import type { CentreLinks } from '../../cluster/calls/centre-links.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { RemoteWrites } from '../../cluster/calls/remote-writes.ts';
 import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { StampSource } from '../../cluster/clocks/stamp-source.ts';
@@ -22,6 +24,7 @@ export interface CoordinatorDependencies
   readonly clocks: MemberClocks;
   readonly handshake: Handshake;
   readonly health: Health;
+  readonly remoteWrites: RemoteWrites;
   readonly replica: Replica;
   readonly responsiveness: Responsiveness;
   readonly stamps: StampSource;
@@ -40,5 +43,6 @@ export interface RequestDriverDependencies extends Uses<'alarm' | 'clock'> {
 export interface ReadDriverDependencies
   extends RequestDriverDependencies,
     Uses<'counters' | 'hedges' | 'latencies' | 'options' | 'self'> {
+  readonly links: CentreLinks;
   readonly membership: Membership;
 }

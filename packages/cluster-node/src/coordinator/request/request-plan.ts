@@ -13,6 +13,7 @@ import { kindOf } from '../../base/keyspace-kind.ts';
 import type { MemberSpeeds } from '../../base/member-speeds.ts';
 import type { RecordKey } from '../../base/range.ts';
 import type { RequestOptions } from '../../base/requests.ts';
+import type { CentreLinks } from '../../cluster/calls/centre-links.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import { takesExtraReads } from '../../cluster/calls/usable-owners.ts';
@@ -253,6 +254,7 @@ function spareOwners({ replicas }: PartitionPlan): number {
 
 interface NearnessParts extends Uses<'clock' | 'self'> {
   readonly latencies: Pick<MemberSpeeds, 'usualMs'>;
+  readonly links?: Pick<CentreLinks, 'roundTripMs'>;
   readonly membership: Membership;
   /** Knows each owner's lag. Every reply reports it, so no read has to find out that an owner is overloaded. */
   readonly responsiveness?: Pick<Responsiveness, 'lagOf'>;
@@ -266,7 +268,7 @@ interface NearnessParts extends Uses<'clock' | 'self'> {
  */
 export function nearestFirst(
   plan: Pick<RequestPlan, 'replicas' | 'receiver' | 'askFirst'>,
-  { self, clock, membership, latencies, responsiveness }: NearnessParts,
+  { self, clock, links, membership, latencies, responsiveness }: NearnessParts,
 ): void {
   const now = clock.monotonicMs();
   const replicas: string[] = [];
@@ -276,7 +278,8 @@ export function nearestFirst(
     if (replica === plan.askFirst) distance = -2;
     else if (replica !== plan.receiver) {
       const queuedMs = lagsPerIteration * (responsiveness?.lagOf(replica) ?? 0);
-      const latencyMs = replica === self ? -1 : Math.max(latencies.usualMs(replica, now), queuedMs);
+      const leastMs = queuedMs + (links?.roundTripMs(replica) ?? 0);
+      const latencyMs = replica === self ? -1 : Math.max(latencies.usualMs(replica, now), leastMs);
       distance = membership.suspicionOf(replica) * suspicionPenaltyMs + latencyMs;
     }
     let index = replicas.length;

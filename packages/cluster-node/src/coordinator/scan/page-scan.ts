@@ -38,10 +38,11 @@ export class Scanner {
   readonly #readAhead = new ReadAheadLimit();
 
   constructor(parts: ScannerParts) {
-    const { alarm, clock, counters, follower, hedges, membership, options, peers, self, slices, topology } = parts;
+    const { alarm, clock, counters, follower, hedges, links, membership, options, peers, self, slices, topology } =
+      parts;
     this.#parts = parts;
     this.#readerParts = {
-      ...{ alarm, clock, counters, follower, hedges, membership, options, peers, self, slices, topology },
+      ...{ alarm, clock, counters, follower, hedges, links, membership, options, peers, self, slices, topology },
       // Scans share the hedge budget with other reads, but not the latencies: many keys take longer than one.
       latencies: new MemberSpeeds(),
       plans: new PartitionPlans(parts),

@@ -153,11 +153,36 @@ class SetWrite extends PlainWrite {
     const { remoteGroups = [], replicas } = this.plan;
     // At a level that counts only the owners in this data centre, the write does not wait for the other data centres.
     const others = effect.type === 'answer' ? remoteGroups : [];
-    for (const owners of others) this.sendViaRelay(owners.filter((owner) => !replicas.includes(owner)));
+    for (const owners of others) this.#sendInBackground(owners.filter((owner) => !replicas.includes(owner)));
     // This member has just stored the set. If the write is planned again, it is asked too: it may have given its copy away since.
     const isMade = effect.type === 'send' && effect.to === self && this.attempt === 0;
     if (isMade) this.run(this.machine.acknowledge(self, this.version, this.now()));
     else super.execute(effect);
+  }
+
+  /** If the link has no room for the set, anti-entropy brings it later. */
+  #sendInBackground(owners: readonly string[]): void {
+    const { clock, options, peers, remoteWrites } = this.dependencies;
+    const { message, plan, requestContext } = this;
+    const { keyspaceId, origin } = requestContext;
+    const [first] = owners;
+    if (first === undefined) return;
+    const send = (ended: (isAnswered: boolean) => void): void => {
+      const deadline = clock.monotonicMs() + options.requestTimeoutMs;
+      let awaited = owners.length;
+      const end = (isAnswered: boolean): void => {
+        if (awaited === 0) return;
+        awaited = isAnswered ? 0 : awaited - 1;
+        if (awaited === 0) ended(isAnswered);
+      };
+      const request = { keyspaceId, epoch: plan.epoch, message, deadline, origin };
+      const callbacks = { answered: () => end(true), failed: () => end(false) };
+      peers.askViaRelay(
+        owners.map((to) => ({ to, ...request, ...callbacks })),
+        message,
+      );
+    };
+    remoteWrites.add({ to: first, bytes: message.key.length + message.value.length, send, skip: () => undefined });
   }
 
   /** An owner answers when it has merged this set into its own: then it holds this write, or a write that replaced it. */

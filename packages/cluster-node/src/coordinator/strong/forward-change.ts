@@ -8,6 +8,7 @@ import {
   type Change,
   type ChangeReply,
   decodeRecordMeta,
+  features,
   type Sleeper,
 } from '@kv/wire';
 import { failedForDiskSpace, type OrderedChanges, type RegisterConfirm } from '@kv/wire/internal';
@@ -21,6 +22,8 @@ import {
   type OwnerRecords,
   takesChanges,
 } from '../../cluster/calls/usable-owners.ts';
+import { ownersByCentre } from '../../cluster/topology/needed-owners.ts';
+import type { RequestPlan } from '../request/request-plan.ts';
 import { appliedResult } from './change-messages.ts';
 import type { StampedChange, StrongDependencies, StrongRequest, Withdraw } from './dependencies.ts';
 import type { PlannedChange } from './plan-change.ts';
@@ -106,12 +109,28 @@ export function forwardToOwner(
   const { self, clock } = dependencies;
   const now = clock.monotonicMs();
   const isUsable = (owner: string): boolean => owner === self || takesChanges(dependencies, owners.of(owner), job, now);
-  const first = job.request.plan.replicas.find(isUsable);
+  const first = proposersOf(dependencies, job.request.plan).find(isUsable);
   if (first === undefined || first === self) return false;
   const forwarding = new Forwarding(dependencies, owners.of(first), job, now);
   if (!forwarding.hasTimeToTakeOver && job.unheard?.includes(first) === true) return false;
   forwarding.start();
   return true;
+}
+
+/**
+ * Returns the owners in the order in which they make the key's changes. Those of a data centre with a majority come first, because
+ * their rounds need no other. All members must use the same order, so it applies only while none is known to run a release before 0.8.0.
+ */
+function proposersOf({ handshake, topology }: StrongDependencies, plan: RequestPlan): readonly string[] {
+  const { keyspace, recordKey, replicas, needed } = plan;
+  const centres = ownersByCentre({ topology: topology(), keyspace, partition: recordKey.partition });
+  const deciding = centres.find((centre) => centre.replicas.length >= needed)?.replicas;
+  if (deciding === undefined || handshake.isAnyKnownWithout(topology().state.members, features.release8))
+    return replicas;
+  return [
+    ...replicas.filter((owner) => deciding.includes(owner)),
+    ...replicas.filter((owner) => !deciding.includes(owner)),
+  ];
 }
 
 /**
@@ -147,8 +166,9 @@ class Forwarding implements Sleeper {
     this.#sentAt = now;
     this.#unreadAt = now;
     this.#totalMs = totalMs;
+    const leastMs = minTimeoutMs + dependencies.links.roundTripMs(owner.id);
     // If the owner has died, this node needs the other half of the time.
-    this.#timeoutMs = Math.max(minTimeoutMs, Math.min(timeoutFactor * owner.usualMs, totalMs / 2));
+    this.#timeoutMs = Math.max(leastMs, Math.min(timeoutFactor * owner.usualMs, totalMs / 2));
     this.#latestStart = now + Math.max(totalMs / 2, totalMs - owner.usualMs);
   }
 

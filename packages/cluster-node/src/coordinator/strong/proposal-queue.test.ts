@@ -32,6 +32,7 @@ function start() {
     counters: createCounters(),
     soleOwner: { owns: () => false },
     membership: { reachable: (members: readonly string[]) => members },
+    links: { roundTripMs: () => 0, roundTripToNearestMs: () => 0 },
     peers: { ask: (request: PeerRequest) => asked.push(request) },
   } as unknown as StrongDependencies;
   const recordKey = { partition: 0, keyspaceId: 1, key: Uint8Array.of(1) };

@@ -112,6 +112,12 @@ export class ProposalQueue {
     return this.#dependencies.membership.reachable(replicas).length >= needed;
   }
 
+  /** Like {@link roundMs}, but at least the round trip to the nearest majority of this key's owners. */
+  #roundMsOf({ replicas, needed }: RequestPlan): number {
+    const { links, membership } = this.#dependencies;
+    return Math.max(this.roundMs, links.roundTripToNearestMs(membership.reachable(replicas), needed));
+  }
+
   #reassureLater(): void {
     if (this.#isReassuring) return;
     this.#isReassuring = true;
@@ -125,8 +131,8 @@ export class ProposalQueue {
   #reassure(): void {
     const { atomic, clock } = this.#dependencies;
     const now = clock.monotonicMs();
-    for (const { batch, queued, askedAt = now, isOutbid } of this.#rounds.values()) {
-      const isStalled = !isOutbid && now - askedAt > stalledFactor * this.roundMs;
+    for (const { batch, queued, askedAt = now, isOutbid, plan } of this.#rounds.values()) {
+      const isStalled = !isOutbid && now - askedAt > stalledFactor * this.#roundMsOf(plan);
       for (const { job } of [...batch, ...queued]) {
         const { forwardedBy, startedAt } = job.request;
         if (forwardedBy === undefined) continue;
@@ -169,7 +175,7 @@ export class ProposalQueue {
       round.ownCopy = new OwnCopy(this.#dependencies, request, this.#roundTimer.roundMs);
     }
     const { proposer, above } = ballots.next();
-    const options = { random, pauseMs: 2 * this.#roundTimer.roundMs, last, proposer, above };
+    const options = { random, pauseMs: 2 * this.#roundMsOf(plan), last, proposer, above };
     const operation = new RegisterOperation(new Voters(plan.replicas), (current) => round.change(current), options);
     round.expire = driveRegister({
       operation,
@@ -187,7 +193,7 @@ export class ProposalQueue {
   /** If the other voters refuse too, the changes are rejected, and not unknown. A silent one must not block the key. */
   #awaitRefusals(key: string, round: Round): void {
     const { ready, timers } = this.#dependencies;
-    const waitMs = Math.max(refusalsWaitMs, stalledFactor * this.roundMs);
+    const waitMs = Math.max(refusalsWaitMs, stalledFactor * this.#roundMsOf(round.plan));
     const timer = timers.set(waitMs, () => (ready() ? end() : undefined));
     const end = (): void => {
       timer.cancel();

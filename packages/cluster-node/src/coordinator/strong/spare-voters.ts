@@ -16,7 +16,7 @@ const lateFactor = 3;
 /** After a voter was late, this many requests go to all voters, because it may still rank first. */
 const cautiousRequests = 16;
 
-type Parts = Pick<StrongDependencies, 'alarm' | 'clock' | 'membership' | 'responsiveness' | 'self'>;
+type Parts = Pick<StrongDependencies, 'alarm' | 'clock' | 'links' | 'membership' | 'responsiveness' | 'self'>;
 
 export class SpareVoters {
   readonly #parts: Parts;
@@ -26,10 +26,10 @@ export class SpareVoters {
   #cautionLeft = 0;
 
   constructor(parts: Parts, rounds: { readonly roundMs: number }) {
-    const { self, clock, membership } = parts;
+    const { self, clock, links, membership } = parts;
     this.#parts = parts;
     this.#rounds = rounds;
-    this.#ranking = { self, clock, membership, latencies: new LatencyTracker() };
+    this.#ranking = { self, clock, links, membership, latencies: new LatencyTracker() };
   }
 
   /** Records how long a voter took to accept, or has been waited for. */

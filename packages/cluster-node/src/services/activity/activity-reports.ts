@@ -5,6 +5,7 @@ import type { StateOf } from '../../base/member-state.ts';
 import type { ClusterNodePorts } from '../../base/ports.ts';
 import type { Handlers } from '../../cluster/calls/handler.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
+import type { CentreLinks } from '../../cluster/calls/centre-links.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Service } from '../../cluster/service.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
@@ -16,6 +17,7 @@ interface ActivityParts extends Uses<'clock' | 'corrected' | 'engine' | 'failure
   readonly caughtUp: { readonly rangesLeft: number };
   readonly handshake: Handshake;
   readonly hints: HintStore;
+  readonly links: CentreLinks;
   readonly peers: PeerRequests;
   readonly repairer: Repairer;
   readonly stateOf: StateOf;
@@ -108,15 +110,16 @@ export class ActivityReports implements Service {
   }
 
   async #askAll(samples: boolean, now: number): Promise<CollectedActivity> {
-    const { corrected, timers, topology } = this.#parts;
+    const { corrected, links, timers, topology } = this.#parts;
+    const timeoutMs = waitMs + links.longestRoundTripMs;
     const atMs = Math.floor(corrected.wallMs());
     const awaited = topology().state.members.flatMap(({ id }) => {
       if (this.#isDown(id)) return [];
       // A member that is late already is neither asked again nor waited for.
-      return now - (this.#askedAt.get(id) ?? now) >= waitMs ? [] : [this.#ask(id, samples, now)];
+      return now - (this.#askedAt.get(id) ?? now) >= timeoutMs ? [] : [this.#ask(id, samples, now)];
     });
     await new Promise<void>((resolve) => {
-      const timer = timers.set(waitMs, resolve);
+      const timer = timers.set(timeoutMs, resolve);
       void Promise.all(awaited).then(() => {
         timer.cancel();
         resolve();

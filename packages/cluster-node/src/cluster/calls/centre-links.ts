@@ -1,0 +1,100 @@
+/**
+ * Measures the link to each other data centre, so that a far member does not count as a failed one. All members of a data centre
+ * share its link, so the first reply of any of them sets the round trip for all. Within a data centre the round trip counts as 0.
+ * All times are monotonic milliseconds.
+ */
+import type { Uses } from '../../base/basics.ts';
+import type { Topology } from '../topology/topology.ts';
+
+/** The round trip is the median of this many samples, so that one paused member does not change it. */
+const keptSamples = 5;
+/** A longer time is a queue or a pause, and not a distance. Without a limit, a link that has failed would be awaited for too long. */
+const maxRoundTripMs = 1500;
+
+interface CentreLinksParts extends Uses<'self'> {
+  readonly topology: () => Topology;
+}
+
+class Link {
+  roundTripMs = 0;
+  /** The round trip without a queue. It is 0 before the first sample. */
+  shortestMs = 0;
+  /** When the latest request that was answered over this link was sent. */
+  carriedUpTo: number = Number.NEGATIVE_INFINITY;
+  readonly #samples: number[] = [];
+
+  measured(ms: number): void {
+    const sample = Math.min(maxRoundTripMs, ms);
+    this.shortestMs = this.#samples.length === 0 ? sample : Math.min(this.shortestMs, sample);
+    if (this.#samples.push(sample) > keptSamples) this.#samples.shift();
+    this.roundTripMs = this.#samples.toSorted((a, b) => a - b)[this.#samples.length >> 1] as number;
+  }
+}
+
+export class CentreLinks {
+  readonly #parts: CentreLinksParts;
+  #topology: Topology | undefined;
+  /** It has only the members of other data centres. */
+  #byMember: ReadonlyMap<string, Link> = new Map();
+
+  constructor(parts: CentreLinksParts) {
+    this.#parts = parts;
+  }
+
+  /** Records the round trip of a request that the member answers without its disk. */
+  measured(member: string, ms: number): void {
+    this.#links().get(member)?.measured(ms);
+  }
+
+  /** Records that the member has answered a request which was sent at this time, directly or through a relay. */
+  answered(member: string, sentAt: number): void {
+    const link = this.#links().get(member);
+    if (link !== undefined) link.carriedUpTo = Math.max(link.carriedUpTo, sentAt);
+  }
+
+  /** True if a request that was sent to the member at this time may still wait in a queue of the link. */
+  mayBeQueued(member: string, sentAt: number): boolean {
+    return (this.#links().get(member)?.carriedUpTo ?? sentAt) < sentAt;
+  }
+
+  roundTripMs(member: string): number {
+    return this.#links().get(member)?.roundTripMs ?? 0;
+  }
+
+  /** Like {@link roundTripMs}, while the link has no queue. */
+  shortestRoundTripMs(member: string): number {
+    return this.#links().get(member)?.shortestMs ?? 0;
+  }
+
+  /** The round trip to the nearest `count` of these members. Default: to all of them. */
+  roundTripToNearestMs(members: readonly string[], count: number = members.length): number {
+    if (this.#links().size === 0) return 0;
+    const nearestFirst = members.map((member) => this.roundTripMs(member)).sort((a, b) => a - b);
+    return nearestFirst[Math.min(count, members.length) - 1] ?? 0;
+  }
+
+  /** The round trip to the farthest data centre. */
+  get longestRoundTripMs(): number {
+    return this.roundTripToNearestMs([...this.#links().keys()]);
+  }
+
+  #links(): ReadonlyMap<string, Link> {
+    const topology = this.#parts.topology();
+    if (topology !== this.#topology) this.#adopt(topology);
+    return this.#byMember;
+  }
+
+  /** Links are found by their members, so that a data centre keeps its measurements when it gets another name. */
+  #adopt(topology: Topology): void {
+    const home = topology.member(this.#parts.self)?.dataCentre;
+    const far = topology.state.members.filter(({ dataCentre }) => dataCentre !== home);
+    const byCentre = new Map<string | undefined, Link>();
+    for (const { id, dataCentre } of far) {
+      const known = this.#byMember.get(id);
+      if (known !== undefined && !byCentre.has(dataCentre)) byCentre.set(dataCentre, known);
+    }
+    for (const { dataCentre } of far) if (!byCentre.has(dataCentre)) byCentre.set(dataCentre, new Link());
+    this.#topology = topology;
+    this.#byMember = new Map(far.map(({ id, dataCentre }) => [id, byCentre.get(dataCentre) as Link]));
+  }
+}
