@@ -8,11 +8,14 @@ import { MemberServer } from '../../node/member-server.ts';
 import type { Parts } from '../../node/parts.ts';
 import { replicaService } from '../../replica/replica-service.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
+import { CentreLinks } from './centre-links.ts';
 import { PeerRequests } from './peer-requests.ts';
 import { Responsiveness } from './responsiveness.ts';
 
 const question: ReplicaRead = { type: 'replica-read', partition: 1, key: Uint8Array.of(7), want: 'version' };
 const answer: Message = { type: 'replica-read-reply', found: 'absent' };
+
+const oneCentre = { state: { members: [] }, member: () => undefined } as never;
 
 describe('PeerRequests', () => {
   let time: VirtualTime;
@@ -48,6 +51,7 @@ describe('PeerRequests', () => {
       },
       lag,
       timers: time,
+      links: new CentreLinks({ self, topology: () => oneCentre }),
       responsiveness: new Responsiveness(lag),
       random: { next: () => 0.999_999_999_9 },
       clocks: { outgoingStamp: () => ({ ms: 5, counter: 6 }) },

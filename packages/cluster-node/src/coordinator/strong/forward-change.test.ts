@@ -29,9 +29,11 @@ function forwarded(timeoutMs = 5000, owners = new OwnerRecords()) {
     alarm: new Alarm({ clock: time, timers: time }),
     membership: { stateOf: () => 'alive' },
     handshake: { hasGreeted: () => true },
+    links: { roundTripMs: () => 0 },
+    topology: () => ({ state: {} }),
     peers: { ask: (request: PeerRequest) => asked.push(request) },
   } as unknown as StrongDependencies;
-  const plan = { replicas: ['first', 'second', 'third'], needed: 2, epoch: 1 };
+  const plan = { replicas: ['first', 'second', 'third'], needed: 2, epoch: 1, keyspace: {}, recordKey: {} };
   const request = { keyspaceId: 1, plan, deadline: timeoutMs } as unknown as StrongRequest;
   const condition = { type: 'none' } as const;
   const to = { type: 'delete' } as const;
