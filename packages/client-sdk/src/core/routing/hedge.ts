@@ -43,6 +43,8 @@ export interface QuickReplicas {
   lateAt(dependencies: HedgeDependencies, attempt: WatchedAttempt, kind: RequestKind): number;
   /** Returns the address to hedge to now, or else the moment of the next check. */
   spareFor(dependencies: HedgeDependencies, attempt: WatchedAttempt, kind: RequestKind, now: number): string | number;
+  /** Returns how much longer a node that answers its ping may take, because it may wait for another data centre. */
+  linkWaitMs(dependencies: HedgeDependencies, attempt: WatchedAttempt): number;
   /** Returns the message for an early hedge. */
   asEarlyHedge(message: Message, session: Session): Message;
 }
@@ -115,11 +117,12 @@ export class Hedge {
 
   /** True if the request must leave its node. All requests then avoid that node. */
   isUnresponsive(now: number): boolean {
-    const { hedges, peers, queue } = this.#dependencies;
+    const { hedges, peers, queue, quick } = this.#dependencies;
     if (this.#silenceCheckAt > now || this.#attempt === undefined) return false;
     const { session, askedAt } = this.#attempt;
     const isEarly = this.#pingedAt === never && this.#delayMs < maxHedgeDelayMs;
-    const limitMs = isEarly ? this.#delayMs : this.#limitMs(this.#attempt, now);
+    const linkMs = quick && !this.#ignoresPing(session) ? quick.linkWaitMs(this.#dependencies, this.#attempt) : 0;
+    const limitMs = isEarly ? this.#delayMs : this.#limitMs(this.#attempt, now) + linkMs;
     const leftMs = Math.max(askedAt, session.heardAt) + limitMs - now;
     if (leftMs > 0) {
       // The answer of another node may lower the limit.
@@ -127,7 +130,7 @@ export class Hedge {
       return false;
     }
     const peer = peers.at(session.address);
-    const isKnownSlow = queue.isOverloaded(now) || session.delayMs > this.#delayMs;
+    const isKnownSlow = linkMs > 0 || queue.isOverloaded(now) || session.delayMs > this.#delayMs;
     const isCostly = this.#request.rules?.isCostly === true;
     if (isEarly && (this.#lateCheckAt !== never || isKnownSlow || isCostly || !hedges.take())) {
       const next = this.#attempts.best();

@@ -14,9 +14,11 @@ import type { HedgeDependencies, QuickReplicas, WatchedAttempt } from './hedge.t
  * of the first.
  */
 const maxHedgedBytes = 64 * 1024;
+/** Together with the usual limit, it covers the three round trips of a strong write, at 600 ms each. */
+const maxLinkWaitMs = 1000;
 const never = Number.POSITIVE_INFINITY;
 
-export const quickReplicas: QuickReplicas = { Speed: ReplicaSpeed, choose, lateAt, spareFor, asEarlyHedge };
+export const quickReplicas: QuickReplicas = { Speed: ReplicaSpeed, choose, lateAt, spareFor, linkWaitMs, asEarlyHedge };
 
 function choose(peers: Peers, replicas: readonly string[], kind: RequestKind, now: number): string | undefined {
   return chooseReplica(replicas, (address) => peers.at(address).speedAt(kind), now);
@@ -55,6 +57,12 @@ function spareFor(
   if (speed === undefined || spare === undefined) return never;
   if (speed.isStalled(spare, askedAt, now) || (speed.isLate(spare, askedAt, now) && hedges.take())) return to;
   return Math.max(nextHedgeCheck(askedAt, now), askedAt + speed.lateMs(spare, now));
+}
+
+/** If its own nodes counted as unresponsive, the client would turn to the other data centre, which is slower still. */
+function linkWaitMs({ topology }: HedgeDependencies, { request }: WatchedAttempt): number {
+  const { replicas, alternatives = replicas } = topology().ownersNow(request.to);
+  return alternatives.length < replicas.length ? maxLinkWaitMs : 0;
 }
 
 /** The first byte of a large answer may arrive after the hedge has left, so the node checks the size. */
