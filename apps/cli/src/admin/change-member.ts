@@ -2,7 +2,7 @@
 import type { Invocation, Report } from '../command-line/command.ts';
 import { CommandError } from '../terminal/command-error.ts';
 import { askMember } from './ask.ts';
-import { findEndpoint } from './endpoint.ts';
+import { type Endpoint, findEndpoint } from './endpoint.ts';
 import { findNode } from './find-node.ts';
 import { type Plan, reportDryRun, reportMove } from './plan.ts';
 
@@ -13,14 +13,18 @@ export interface MoveOptions {
   readonly wait: boolean;
 }
 
-interface MemberChange {
+interface MoveRequest {
   readonly method: string;
-  /** Follows the path of the member. */
-  readonly suffix?: string;
+  readonly path: string;
   readonly query?: Readonly<Record<string, string>>;
   readonly body?: object;
   /** Begins the message of a refusal. */
   readonly refused: string;
+}
+
+interface MemberChange extends Omit<MoveRequest, 'path'> {
+  /** Follows the path of the member. */
+  readonly suffix?: string;
   readonly begun: string;
 }
 
@@ -30,20 +34,32 @@ const timeoutMs = 65_000;
 /** Changes the member that the first argument names. @throws CommandError */
 export async function changeMember(
   { options, args: [name = ''], kv }: Invocation<MoveOptions>,
-  { method, suffix = '', query, body, refused, begun }: MemberChange,
+  { suffix = '', begun, ...request }: MemberChange,
 ): Promise<Report> {
   const endpoint = findEndpoint(options.ca);
   const { address } = await findNode(endpoint, kv);
-  const isDry = options['dry-run'];
-  const flags = { ...(isDry && { dry: 'true' }), ...(options['ignore-room'] && { 'ignore-room': 'true' }) };
+  const path = `/v1/cluster/members/${encodeURIComponent(name)}${suffix}`;
+  const answer = await askForMove(endpoint, address, options, { ...request, path });
+  return options['dry-run'] ? reportDryRun(answer as Plan) : reportMove(endpoint, begun, { wait: options.wait, kv });
+}
+
+/** Returns the plan if it is a dry run. @throws CommandError */
+export function askForMove(
+  endpoint: Endpoint,
+  address: string,
+  options: MoveOptions,
+  { method, path, query, body, refused }: MoveRequest,
+): Promise<unknown> {
+  const flags = {
+    ...(options['dry-run'] && { dry: 'true' }),
+    ...(options['ignore-room'] && { 'ignore-room': 'true' }),
+  };
   const search = new URLSearchParams({ ...query, ...flags }).toString();
-  const path = `/v1/cluster/members/${encodeURIComponent(name)}${suffix}${search && `?${search}`}`;
-  const answer = await askMember(endpoint, address, { method, path, body, timeoutMs }).catch(
+  return askMember(endpoint, address, { method, path: `${path}${search && `?${search}`}`, body, timeoutMs }).catch(
     ({ message, code }: CommandError) => {
       const hint =
         code === 'NO_ROOM' ? '. With --ignore-room the move begins anyway, and pauses before a disk is full' : '';
       throw new CommandError(`${refused}: ${message}${hint}`, code);
     },
   );
-  return isDry ? reportDryRun(answer as Plan) : reportMove(endpoint, begun, { wait: options.wait, kv });
 }

@@ -174,6 +174,25 @@ describe('kv leave, kv remove and kv recover', () => {
     await expect(type('recover', [], {})).rejects.toThrow('the names of all nodes that are lost');
   });
 
+  it('show what giving up a data centre changes, and ask for it unless it is a dry run', async () => {
+    const there = { name: 'there', before: { paris: 3 }, after: { berlin: 2 }, isEmptied: true, readLevel: 'all' };
+    const centreRemoval = { nodes: ['node-4'], isRecovery: true, keyspaces: [there], dataLoss: 'writes may be lost' };
+    const answer = { body: { members: [], copies: { left: 0 }, centreRemoval } };
+    const path = 'POST http://127.0.0.1:7800/v1/cluster/data-centres/paris/remove?accept-data-loss=';
+    const dry = await type('remove', ['--data-centre', 'paris', '--dry-run'], answer);
+    expect(dry.asked.filter((each) => each.startsWith('POST'))).toEqual([`${path}false&dry=true`]);
+    expect(dry.printed.split('\n').slice(0, 4)).toEqual([
+      'these nodes will be removed, and can never return: node-4',
+      expect.stringContaining('they have most voters'),
+      'keyspace there will lose all its keys, and will have the replicas berlin=2 instead of paris=3, and the read level all',
+      'writes may be lost',
+    ]);
+    await kv('remove', '--data-centre', 'paris', '--accept-data-loss');
+    expect(dry.asked.slice(-2)).toEqual([`${path}true&dry=true`, `${path}true`]);
+    for (const argv of [[], ['node-4', '--data-centre', 'paris']])
+      await expect(kv('remove', ...argv)).rejects.toThrow('name either one node, or a data centre');
+  });
+
   it.each([
     [[], false],
     [['--accept-data-loss'], true],

@@ -25,15 +25,23 @@ export const members: Section = {
     }),
     define({
       name: 'remove',
-      summary: 'remove a node that is down for good',
+      summary: 'remove a node or a data centre that is down for good',
       about: [
         'The others make new replicas of its data, so there must be enough of them. The node can never return.',
         'To put a new node in its place instead, use kv invite --replace, or in a cluster of kv start kv node --replace.',
+        'A data centre is also taken out of all keyspaces. That needs no spare server, and no majority of the voters.',
       ],
-      forms: ['NAME'],
-      options: { 'accept-data-loss': acceptDataLoss, ...move },
-      args: [1, 1],
-      examples: [['node-2 --wait', 'go on without node-2']],
+      forms: ['NAME', '--data-centre NAME'],
+      options: {
+        'data-centre': text('NAME', 'give up this data centre, or several with commas between them'),
+        'accept-data-loss': acceptDataLoss,
+        ...move,
+      },
+      args: [0, 1],
+      examples: [
+        ['node-2 --wait', 'go on without node-2'],
+        ['--data-centre paris --dry-run', 'show what giving up paris would change, and what may be lost'],
+      ],
       load: () => import('../commands/remove.ts'),
     }),
     define({

@@ -109,18 +109,26 @@ export class TestCluster {
     instead,
     rack,
     formerly,
+    acceptDataLoss,
   }: {
     name?: string;
     instead?: string;
     rack?: string;
     /** The member that healing has removed, and whose server this is. */
     formerly?: TestMember;
+    acceptDataLoss?: boolean;
   } = {}): Promise<TestMember> {
     const number = this.members.length + 1;
     const member = newMember(number);
     const location = { id: member.id, name: name ?? `node-${number}`, address: `memory:${number}`, weight: 1, rack };
     const first = this.members.find(({ node }) => node !== undefined) as TestMember;
-    const result = await this.changeMembers(first, { kind: 'join', member: location, instead, formerly: formerly?.id });
+    const result = await this.changeMembers(first, {
+      kind: 'join',
+      member: location,
+      instead,
+      formerly: formerly?.id,
+      acceptDataLoss,
+    });
     if (result.outcome !== 'changed') throw new Error(`the member did not join: ${JSON.stringify(result)}`);
     member.joined = result.topology;
     if (formerly !== undefined) member.predecessors.push(...formerly.predecessors, formerly);

@@ -96,3 +96,17 @@ export function mayHoldAlone(
   const homes = new Set(placed.topology.state.members.map(({ dataCentre }) => dataCentre));
   return [...homes].some((home) => areEnough(neededOwners(placed, level, home), isAmong));
 }
+
+/**
+ * Returns the data centres in which these members may be the only owners with a write at `local-quorum`. A call may choose
+ * that level in any eventual keyspace with replicas by data centre, whatever the keyspace's own levels are.
+ */
+export function localMajoritiesAmong(placed: PlacedPartition, isAmong: (member: string) => boolean): CentreOwners[] {
+  const { topology, keyspace, partition } = placed;
+  if (keyspace.mode === 'strong' || centresOf(topology.state, keyspace) === undefined) return [];
+  // A data centre that the keyspace no longer names still has its writes, until its copies are dropped.
+  const present = topology.owners(keyspace, partition).flatMap((owner) => topology.member(owner)?.dataCentre ?? []);
+  return [...new Set(present)]
+    .map((dataCentre) => ({ dataCentre, replicas: ownersInDataCentre(dataCentre, topology, keyspace, partition) }))
+    .filter((owners) => areEnough(neededByCentre([owners], 'local-quorum', owners.dataCentre), isAmong));
+}

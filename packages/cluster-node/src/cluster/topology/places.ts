@@ -95,7 +95,10 @@ export function countSharing(state: TopologyState): number {
  * number.
  */
 export function copiesWanted({ elastic }: TopologyState, { id, replicas }: TopologyKeyspace): number {
-  const { resizing } = elastic ?? {};
+  const { resizing, spread = [] } = elastic ?? {};
+  // `resizing` names one keyspace, but all of them lose copies when a data centre is removed.
+  const inCentres = spread.reduce((sum, { keyspaceId, copies }) => (keyspaceId === id ? sum + copies : sum), 0);
+  if (inCentres > 0) return inCentres;
   return resizing?.keyspaceId === id ? resizing.replicas : replicas;
 }
 

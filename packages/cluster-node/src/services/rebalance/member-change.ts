@@ -17,6 +17,7 @@ import { copiesWanted, countSharing, isLeaving, stayingOwners } from '../../clus
 import { awaitedUntilMs, withRemoved, withSuccessor } from '../../cluster/topology/removed-members.ts';
 import { type MemberConfig, nextName } from '../../cluster/topology/topology-config.ts';
 import { mostPartitions } from '../split/split.ts';
+import { withoutCentres } from './centre-removal.ts';
 import { addressTaken, checkCanJoin } from './join-checks.ts';
 import {
   deadNamed,
@@ -58,7 +59,9 @@ export type MemberChange =
   | (RemovalOptions &
       RoomOptions & { readonly kind: 'remove'; readonly name: string; readonly alongWith?: readonly string[] })
   /** Removes all lost members when most voters are lost for good. `lost` has the names of these members. */
-  | (RemovalOptions & { readonly kind: 'recover'; readonly lost: readonly string[] });
+  | (RemovalOptions & { readonly kind: 'recover'; readonly lost: readonly string[] })
+  /** Gives up data centres that are down for good, also if most voters were there. Their keyspaces keep the other replicas. */
+  | (RemovalOptions & RoomOptions & { readonly kind: 'remove-centres'; readonly dataCentres: readonly string[] });
 
 /**
  * @returns the same state if the member has already joined, is already leaving, or already has that weight
@@ -82,7 +85,8 @@ export function* changeMembersInSteps(
   const isKnown = change.kind === 'join' && state.members.some(({ id }) => id === change.member.id);
   if (changed !== state && !isKnown && mustCountMoves(state)) yield* countMoves(changed, change);
   // A recovery must go on with the machines that are left.
-  const problem = change.kind === 'recover' ? undefined : newMachineProblem(state, changed);
+  const problem =
+    change.kind === 'recover' || change.kind === 'remove-centres' ? undefined : newMachineProblem(state, changed);
   if (problem !== undefined) throw problem;
   return changed;
 }
@@ -90,7 +94,7 @@ export function* changeMembersInSteps(
 /** @throws RequestError NOT_SUPPORTED */
 function* countMoves(changed: TopologyState, change: MemberChange): Steps<void> {
   const { kind } = change;
-  const isRepair = kind === 'remove' || kind === 'recover' || (kind === 'join' && change.instead !== undefined);
+  const isRepair = kind === 'join' ? change.instead !== undefined : kind !== 'leave' && kind !== 'weigh';
   // A join or a leave moves nothing yet: the leader changes the ring in a later epoch.
   const planned = isRepair || kind === 'weigh' ? changed : withRing(changed, yield* growRing(changed));
   checkMoveCount(planned.elastic?.moving.length ?? 0, isRepair ? 'repair' : 'planned');
@@ -122,6 +126,8 @@ function* changedBy(state: TopologyState, change: MemberChange, stateOf: StateOf
     }
     case 'recover':
       return yield* recovered(state, change, stateOf);
+    case 'remove-centres':
+      return yield* withoutCentres(state, change, stateOf);
   }
 }
 
@@ -176,7 +182,7 @@ function* joined(
   const next = { ...state, elastic, members: [...members, member] };
   checkClocks(state, { ...next, members: [...members.filter(({ name }) => name !== instead), member] }, member);
   if (instead === undefined) return { ...next, epoch: state.epoch + 1 };
-  return yield* withoutDead(next, [deadNamed(state, instead, stateOf)], options, stateOf, member.id);
+  return yield* withoutDead(next, [deadNamed(state, instead, stateOf)], options, stateOf, { heir: member.id });
 }
 
 /** Each member needs a partition of its own. */

@@ -14,6 +14,7 @@ import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { RoomCheck } from '../room/room.ts';
 import { partitionsForBalance, withSplit } from '../split/split.ts';
+import { type CentreRemoval, describeCentreRemoval } from './centre-removal.ts';
 import type { MemberChange } from './member-change.ts';
 import { needsRoom, proposeMembers, type ProposeMembersParts, topologyAfter } from './propose-members.ts';
 import type { Rebalancer } from './rebalancer.ts';
@@ -47,6 +48,8 @@ export interface MovePlan {
   readonly split?: { readonly from: number; readonly to: number };
   /** Only in a dry run that was checked against room. */
   readonly room?: RoomCheck;
+  /** Only in the dry run of a removal of data centres. */
+  readonly centreRemoval?: CentreRemoval;
 }
 
 export interface MemberPlan {
@@ -133,8 +136,23 @@ export class MovePlans {
     });
   }
 
-  /** Describes the moves that this change would cause. Rejects with the RequestError that the change would get. */
+  /**
+   * Describes the moves that this change would cause. Rejects with the RequestError that the change would get. Only the
+   * plan for a removal of data centres has the refusal DATA_LOSS inside, because the operator decides by both.
+   */
   async preview(change: MemberChange): Promise<MovePlan> {
+    if (change.kind !== 'remove-centres') return this.#preview(change);
+    const centreRemoval = describeCentreRemoval(this.#parts.topology().state, change.dataCentres);
+    try {
+      return { ...(await this.#preview({ ...change, acceptDataLoss: false })), centreRemoval };
+    } catch (error) {
+      if (!(error instanceof RequestError) || error.code !== 'DATA_LOSS') throw error;
+      const plan = await this.#preview({ ...change, acceptDataLoss: true });
+      return { ...plan, centreRemoval: { ...centreRemoval, dataLoss: error.message } };
+    }
+  }
+
+  async #preview(change: MemberChange): Promise<MovePlan> {
     const { options, room, slices, topology } = this.#parts;
     const { state } = topology();
     const next = await topologyAfter(this.#parts, state, change);

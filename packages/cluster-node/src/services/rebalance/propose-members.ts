@@ -9,6 +9,7 @@ import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import { growRing, withRing } from '../../cluster/topology/next-ring.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Room } from '../room/room.ts';
+import { describeCentreRemoval } from './centre-removal.ts';
 import { changeMembers, changeMembersInSteps, type MemberChange } from './member-change.ts';
 
 export interface ProposeMembersParts extends Uses<'clock' | 'ready' | 'slices'> {
@@ -40,8 +41,9 @@ export function proposeMembers(
   };
   const decide = (): void => {
     const leftMs = deadline - clock.monotonicMs();
-    if (change.kind === 'recover') void changer.recover(change.lost, next, leftMs).then(done);
-    else agree(next, leftMs, done);
+    const lost = lostInRecovery(topology().state, change);
+    if (lost === undefined) agree(next, leftMs, done);
+    else void changer.recover(lost, next, leftMs).then(done);
   };
   const decideIfRoom = async (changed: TopologyState): Promise<void> => {
     if (!needsRoom(room, change)) return decide();
@@ -54,6 +56,13 @@ export function proposeMembers(
   // `next` runs synchronously when the voters have answered, so the ring is computed ahead, in time slices. An error
   // here is ignored, because the voters' topology may allow the change.
   void topologyAfter(parts, topology().state, change).then(decideIfRoom, decide);
+}
+
+/** Returns the names of the lost members if the voters cannot decide on the change without them. */
+function lostInRecovery(state: TopologyState, change: MemberChange): readonly string[] | undefined {
+  if (change.kind !== 'remove-centres') return change.kind === 'recover' ? change.lost : undefined;
+  const { isRecovery, nodes } = describeCentreRemoval(state, change.dataCentres);
+  return isRecovery ? nodes : undefined;
 }
 
 /** True if the change must be checked against room. A joining server cannot be asked yet, and a recovery must use the disks that are left. */

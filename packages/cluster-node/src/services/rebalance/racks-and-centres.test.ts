@@ -83,7 +83,7 @@ describe('a data centre that is gone for good', () => {
 
   it('gets new servers, which leave when the keyspace has no copies there any more', async () => {
     await lostParis(['berlin', 'berlin', 'berlin', 'paris', 'paris'], { berlin: 3, paris: 2 });
-    for (const name of ['node-4', 'node-5']) await cluster.addMember({ name, instead: name });
+    for (const name of ['node-4', 'node-5']) await cluster.addMember({ name, instead: name, acceptDataLoss: true });
     await settled(5);
     expect(placesIn('dataCentre')).toEqual(['berlin,berlin,berlin,paris,paris']);
     await keepOnlyInBerlin(3);

@@ -4,13 +4,14 @@
  * alive.
  */
 import { majority } from '@kv/quorum';
-import { type MoveStep, type MovingRange, type TopologyMember, type TopologyState, vacant } from '@kv/wire';
+import { type MoveStep, type TopologyMember, type TopologyState, vacant } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import type { MemberState, StateOf } from '../../base/member-state.ts';
 import type { Steps } from '../../base/time-slices.ts';
 import { withoutLostJournals } from '../../cluster/topology/journal-keepers.ts';
 import { emptyElastic, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
 import { epochsAhead, votersFor, votersOf } from '../../cluster/topology/voters.ts';
+import { dataLoss, localWritesAtRisk } from './data-loss.ts';
 import { type Places, withoutMember } from './next-places.ts';
 
 export interface RemovalOptions {
@@ -32,15 +33,23 @@ export function* recovered(
   stateOf: StateOf,
 ): Steps<TopologyState> {
   const gone = options.lost.map((name) => deadNamed(state, name, stateOf));
-  const isLeft = (voter: string): boolean => !gone.includes(voter);
-  if (votersOf(state).every((set) => 2 * set.filter(isLeft).length > set.length)) {
+  if (!needsRecovery(state, gone)) {
     const why = 'most nodes that decide about the topology are left';
     throw new RequestError('MEMBER_ALIVE', `${why}: remove or replace the lost ones, one after the other`);
   }
-  const { elastic = emptyElastic, epoch } = state;
-  // Pending leaves are cancelled, because few enough members remain.
-  const kept = { ...state, epoch: epoch + epochsAhead, elastic: { ...elastic, leaving: [], votersBefore: [] } };
-  return yield* withoutDead(kept, gone, options, stateOf);
+  return yield* withoutDead(beforeLargeRemoval(state, gone), gone, options, stateOf);
+}
+
+/** True if too few voters are left without these members to decide on an epoch. */
+export function needsRecovery(state: TopologyState, gone: readonly string[]): boolean {
+  return votersOf(state).some((set) => set.filter((voter) => !gone.includes(voter)).length < majority(set.length));
+}
+
+/** Cancels pending leaves, because few enough members remain. For a recovery it also skips {@link epochsAhead} epochs. */
+export function beforeLargeRemoval(state: TopologyState, gone: readonly string[]): TopologyState {
+  const elastic = { ...(state.elastic ?? emptyElastic), leaving: [] };
+  if (!needsRecovery(state, gone)) return { ...state, elastic };
+  return { ...state, epoch: state.epoch + epochsAhead, elastic: { ...elastic, votersBefore: [] } };
 }
 
 /** @throws RequestError UNKNOWN_MEMBER */
@@ -76,10 +85,16 @@ export function deadNamed(state: TopologyState, name: string, stateOf: StateOf):
   return id;
 }
 
+interface Successors {
+  /** The id of a new member that inherits the share of the dead ones. Default: all others divide it. */
+  readonly heir?: string;
+  /** The same topology with the settings that its keyspaces have afterwards. Default: they stay. */
+  readonly planned?: TopologyState;
+}
+
 /**
  * Returns the next epoch without members that are down for good.
  * @param gone the ids of these members
- * @param heir the id of a new member that inherits their share of the data. Default: all others divide it
  * @throws RequestError DATA_LOSS
  */
 export function* withoutDead(
@@ -87,7 +102,7 @@ export function* withoutDead(
   gone: readonly string[],
   { acceptDataLoss = false }: RemovalOptions,
   stateOf: StateOf,
-  heir?: string,
+  { heir, planned = state }: Successors = {},
 ): Steps<TopologyState> {
   const { members } = state;
   const dead = [...members.keys()].filter((member) => gone.includes(members[member]?.id ?? ''));
@@ -95,17 +110,20 @@ export function* withoutDead(
   const to = members.findIndex((member) => member.id === heir);
   const ring =
     heir === undefined
-      ? yield* ringWithout(state, dead, isAlive)
+      ? yield* ringWithout(planned, dead, isAlive)
       : state.owners.map((owner) => (dead.includes(owner) ? to : owner));
-  const next = withRing(state, { owners: ring });
+  const next = withRing(state, { ...planned, owners: ring });
   const ranges = next.elastic.moving.map((range) => ({ range, left: leftOf(range, dead) }));
-  const lost = ranges.flatMap(({ range, left }) => (losesNothing(range, left) ? [] : [range]));
-  if (lost.length > 0 && !acceptDataLoss) throw dataLoss(dead, lost, state);
+  if (!acceptDataLoss) {
+    const lost = ranges.flatMap(({ range, left }) => (losesNothing(range, left) ? [] : [range]));
+    const local = localWritesAtRisk(state, next.elastic.moving, gone, (member) => !answers(stateOf(member)));
+    if (lost.length > 0 || local.length > 0) throw dataLoss(state, gone, lost, local);
+  }
   const moving = ranges.map(({ range, left }) => {
     const places = losesNothing(range, left) ? left : leftOf(givenBack(range, dead), dead);
     return { partition: range.partition, keyspaceId: range.keyspaceId, ...places };
   });
-  const keyspaces = state.keyspaces.map((keyspace) => ({ ...keyspace, since: next.epoch }));
+  const keyspaces = next.keyspaces.map((keyspace) => ({ ...keyspace, since: next.epoch }));
   // A pause of other moves does not apply to lost copies.
   const whole = { ...next, keyspaces, elastic: { ...next.elastic, moving, paused: false } };
   const rest = withoutMembers(whole, (member) => dead.includes(member));
@@ -176,23 +194,6 @@ function givenBack(places: Places, dead: readonly number[]): Places {
   const isGone = (owner: number): boolean => owner === vacant || dead.includes(owner);
   if (kind === 'drop') return owners.every(isGone) ? { owners: owners.with(0, from) } : places;
   return dead.includes(to) ? { owners: owners.map((owner) => (owner === to ? from : owner)) } : places;
-}
-
-function dataLoss(
-  dead: readonly number[],
-  lost: readonly MovingRange[],
-  { keyspaces, members }: TopologyState,
-): RequestError {
-  const names = dead.map((member) => members[member]?.name).join(', ');
-  const ranges = keyspaces.flatMap((keyspace) => {
-    const partitions = lost.flatMap(({ partition, keyspaceId }) => (keyspaceId === keyspace.id ? [partition] : []));
-    return partitions.length === 0 ? [] : [`${keyspace.name} (${partitions.join(', ')})`];
-  });
-  const why = `without ${names} too few replicas are left of these partitions to know all that was acknowledged`;
-  return new RequestError(
-    'DATA_LOSS',
-    `${why}: ${ranges.join('; ')}. Start ${names} again, or accept the loss with --accept-data-loss, or with KV_ACCEPT_DATA_LOSS=true for kv join`,
-  );
 }
 
 /**

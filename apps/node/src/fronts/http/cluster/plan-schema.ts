@@ -5,6 +5,31 @@ import { z } from 'zod';
 const count = z.number().int().nonnegative();
 const share = z.number().min(0).max(1);
 
+const replicas = z.union([count, z.record(z.string(), count)]);
+const loweredLevel = z
+  .literal('all')
+  .optional()
+  .meta({ description: 'Only if its level needs more replicas than are left.' });
+
+const centreRemovalSchema = z.object({
+  nodes: z.array(z.string()).readonly().meta({ description: 'Names of the nodes that are removed.' }),
+  isRecovery: z.boolean().meta({ description: 'Most voters are among them, so all other nodes must run.' }),
+  keyspaces: z
+    .array(
+      z.object({
+        name: z.string(),
+        before: replicas,
+        after: replicas,
+        isEmptied: z.boolean().meta({ description: 'All its replicas are lost. It continues without any key.' }),
+        readLevel: loweredLevel,
+        writeLevel: loweredLevel,
+      }),
+    )
+    .readonly()
+    .meta({ description: 'The keyspaces whose replicas change.' }),
+  dataLoss: z.string().optional().meta({ description: 'Why the removal needs `accept-data-loss`, if it does.' }),
+});
+
 export const planSchema = z
   .object({
     epoch: count,
@@ -53,6 +78,7 @@ export const planSchema = z
         description:
           'In a dry run that fits: `unchecked` names the nodes that get data and did not report their free space.',
       }),
+    centreRemoval: centreRemovalSchema.optional().meta({ description: 'In the dry run of `removeDataCentre`.' }),
   })
   .meta({ description: 'Which replicas move, or would move.' });
 

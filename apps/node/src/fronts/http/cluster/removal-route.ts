@@ -1,10 +1,7 @@
-/**
- * `POST /v1/cluster/members/{name}/remove`: a member has failed permanently, and the others take over its ranges. `POST
- * /v1/cluster/recover`: so many have failed that the rest have no majority.
- */
+/** The routes for permanent failures: of a member, of a data centre, and of so many members that the rest have no majority. */
 import type { HttpBindings } from '@hono/node-server';
 import type { ClusterNode, TopologyChangeResult } from '@kv/cluster-node';
-import type { Hono } from 'hono';
+import type { Context, Hono } from 'hono';
 import { describeRoute, type DescribeRouteOptions } from 'hono-openapi';
 import { Problem } from '../../../base/problem-details.ts';
 import { jsonAnswer, problemResponses, timeoutParameter } from '../openapi/openapi-parts.ts';
@@ -21,8 +18,14 @@ const acceptsLossParameter = {
   schema: { type: 'boolean' },
   description:
     'Removes the node even if the remaining replicas may lack acknowledged writes. Without it the answer is ' +
-    '`DATA_LOSS` then, and names the partitions.',
+    '`DATA_LOSS` then, and names the keyspaces.',
 } as const;
+
+const removalResponses = {
+  200: jsonAnswer('The plan of a dry run.', planSchema),
+  202: { description: 'It is decided. To copy what it had takes a while.' },
+  ...problemResponses([400, 404, 409, 503, 504]),
+};
 
 const describeRemoval: DescribeRouteOptions = {
   summary: 'A node is gone for good',
@@ -38,11 +41,29 @@ const describeRemoval: DescribeRouteOptions = {
     timeoutParameter,
     dryParameter,
   ],
-  responses: {
-    200: jsonAnswer('The plan of a dry run.', planSchema),
-    202: { description: 'It is decided. To copy what it had takes a while.' },
-    ...problemResponses([400, 404, 409, 503, 504]),
-  },
+  responses: removalResponses,
+};
+
+const describeCentreRemoval: DescribeRouteOptions = {
+  summary: 'A data centre is gone for good',
+  description:
+    'Removes its nodes, and takes it out of all keyspaces. If it had most voters, all other nodes have to run. A repetition changes nothing.',
+  operationId: 'removeDataCentre',
+  tags: ['cluster'],
+  parameters: [
+    {
+      name: 'name',
+      in: 'path',
+      required: true,
+      schema: { type: 'string' },
+      description: 'The name of the data centre, or several with commas between them.',
+    },
+    acceptsLossParameter,
+    ignoreRoomParameter,
+    timeoutParameter,
+    dryParameter,
+  ],
+  responses: removalResponses,
 };
 
 const describeRecovery: DescribeRouteOptions = {
@@ -70,15 +91,21 @@ const describeRecovery: DescribeRouteOptions = {
 
 type Change = Parameters<ClusterNode['changeMembers']>[0];
 
+type Removed = { readonly kind: 'remove'; readonly name: string } | Extract<Change, { kind: 'remove-centres' }>;
+
+const adviceIfUnknown: Partial<Record<Change['kind'], string>> = {
+  recover: 'repeat it until it succeeds or there is no such node, and start no lost node before that',
+  'remove-centres': 'repeat it until it succeeds, and start no lost node before that',
+};
+
 export function addRemovalRoute(app: Hono<{ Bindings: HttpBindings }>, { member }: MemberRoutesDependencies): void {
   const decide = async (change: Change, timeoutMs: number): Promise<void> => {
     const here = member();
     const result = await new Promise<TopologyChangeResult>((done) => here.changeMembers(change, timeoutMs, done));
-    const again = 'repeat it until it succeeds or there is no such node, and start no lost node before that';
-    requireDecided(result, here.topology, change.kind === 'recover' ? again : 'look at the nodes to find out');
+    requireDecided(result, here.topology, adviceIfUnknown[change.kind] ?? 'look at the nodes to find out');
   };
 
-  app.post('/v1/cluster/members/:name/remove', describeRoute(describeRemoval), async (context) => {
+  const remove = async (context: Context<{ Bindings: HttpBindings }>, removed: Removed): Promise<Response> => {
     const { parameters, timeoutMs } = readParameters(context.env.incoming, [
       acceptsLoss,
       'ignore-room',
@@ -86,13 +113,20 @@ export function addRemovalRoute(app: Hono<{ Bindings: HttpBindings }>, { member 
       'dry',
     ]);
     const acceptDataLoss = booleanOf(parameters, acceptsLoss);
-    const ignoreRoom = booleanOf(parameters, 'ignore-room');
-    const change = { kind: 'remove', name: context.req.param('name'), acceptDataLoss, ignoreRoom } as const;
+    const change = { ...removed, acceptDataLoss, ignoreRoom: booleanOf(parameters, 'ignore-room') };
     if (booleanOf(parameters, 'dry'))
       return context.json(viewPlan(await member().plans.preview(change), member().topology));
     await decide(change, timeoutMs);
     return context.body(null, 202);
-  });
+  };
+
+  app.post('/v1/cluster/members/:name/remove', describeRoute(describeRemoval), (context) =>
+    remove(context, { kind: 'remove', name: context.req.param('name') }),
+  );
+
+  app.post('/v1/cluster/data-centres/:name/remove', describeRoute(describeCentreRemoval), (context) =>
+    remove(context, { kind: 'remove-centres', dataCentres: context.req.param('name').split(',') }),
+  );
 
   app.post('/v1/cluster/recover', describeRoute(describeRecovery), async (context) => {
     const { parameters, timeoutMs } = readParameters(context.env.incoming, ['lost', acceptsLoss, 'timeout']);

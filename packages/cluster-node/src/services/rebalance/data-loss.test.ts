@@ -1,0 +1,91 @@
+import type { TopologyState } from '@kv/wire';
+import { describe, expect, it } from 'vitest';
+import { firstTopology } from '../../cluster/topology/first-topology.ts';
+import type { NamedKeyspace } from '../../cluster/topology/keyspace-settings.ts';
+import { startResizing } from '../../cluster/topology/next-ring.ts';
+import { changeMembers, type MemberChange } from './member-change.ts';
+
+const idOf = (n: number): string => `00000000-0000-4000-8000-${String(n).padStart(12, '0')}`;
+const local = { readLevel: 'local-quorum', writeLevel: 'local-quorum' } as const;
+
+/** The members are called b1, b2, p1 and so on, after their data centres. */
+function clusterOf(sizes: Record<string, number>, keyspace: Omit<NamedKeyspace, 'name'>): TopologyState {
+  const places = Object.entries(sizes).flatMap(([dataCentre, size]) =>
+    Array.from({ length: size }, (_, n) => ({ name: `${dataCentre[0]}${n + 1}`, dataCentre })),
+  );
+  return firstTopology({
+    clusterId: idOf(0),
+    partitions: 32,
+    members: places.map((place, n) => ({ ...place, id: idOf(n + 1), address: `${place.name}:1` })),
+    keyspaces: [{ id: 1, name: 'orders', ...keyspace }],
+  });
+}
+
+function changed(state: TopologyState, change: MemberChange, down: string): TopologyState {
+  const isDown = (id: string): boolean => state.members.some((one) => one.id === id && down.includes(one.name));
+  return changeMembers(state, change, (id) => (isDown(id) ? 'down' : 'alive'));
+}
+
+const replace = (instead: string): MemberChange & { kind: 'join' } => ({
+  kind: 'join',
+  instead,
+  member: { id: idOf(100 + Number(instead[1])), name: `new-${instead[1]}`, address: `new-${instead}:1` },
+});
+
+const refusal = (centre: string): Error =>
+  expect.objectContaining({
+    code: 'DATA_LOSS',
+    message: expect.stringMatching(`down in ${centre} may be the only ones .* keyspaces: orders`) as string,
+  }) as Error;
+
+describe('the loss of writes at local-quorum needs consent', () => {
+  it.each([local, {}])('in a recovery from the loss of a data centre, with the levels %j', (levels) => {
+    const state = clusterOf({ berlin: 3, paris: 3 }, { replicas: { berlin: 3, paris: 3 }, ...levels });
+    const recover = { kind: 'recover', lost: ['b1', 'b2', 'b3'] } as const;
+    expect(() => changed(state, recover, 'b1 b2 b3')).toThrow(refusal('berlin'));
+    expect(changed(state, { ...recover, acceptDataLoss: true }, 'b1 b2 b3').members).toHaveLength(3);
+  });
+
+  it.each([replace('p1'), { kind: 'remove', name: 'p1' } as const])(
+    'for the first node of a local majority that is down: $kind',
+    (change) => {
+      const state = clusterOf({ berlin: 3, paris: 4 }, { replicas: { berlin: 3, paris: 3 } });
+      expect(() => changed(state, change, 'p1 p2')).toThrow(refusal('paris'));
+    },
+  );
+
+  it('for a second node, while the place of the first is vacant', () => {
+    const state = clusterOf({ berlin: 3, paris: 3 }, { replicas: { berlin: 3, paris: 3 }, ...local });
+    expect(() => changed(changed(state, replace('p1'), 'p1'), replace('p2'), 'p2')).toThrow(refusal('paris'));
+  });
+
+  it('for the only replica of a data centre, if the write level is local or more nodes are down there', () => {
+    const [sizes, replicas] = [
+      { berlin: 3, paris: 3 },
+      { berlin: 2, paris: 1 },
+    ];
+    expect(() => changed(clusterOf(sizes, { replicas, ...local }), replace('p1'), 'p1')).toThrow(refusal('paris'));
+    expect(() => changed(clusterOf(sizes, { replicas }), replace('p1'), 'p1 p2 p3')).toThrow(refusal('paris'));
+  });
+
+  it('while the copies of a data centre that the keyspace no longer names are not dropped', () => {
+    const whole = clusterOf({ berlin: 3, paris: 3 }, { replicas: { berlin: 3, paris: 2 }, ...local });
+    const state = startResizing(whole, whole, 1, { berlin: 3 });
+    expect(() => changed(state, replace('p1'), 'p1 p2 p3')).toThrow(refusal('paris'));
+  });
+});
+
+describe('no consent is needed', () => {
+  it.each<[string, Omit<NamedKeyspace, 'name'>, string]>([
+    ['for one node of three in its data centre', { replicas: { berlin: 3, paris: 3 }, ...local }, 'p1'],
+    ['for one node of two, which both have each write', { replicas: { berlin: 2, paris: 2 }, ...local }, 'p1'],
+    ['for one node with the only replica there, at quorum', { replicas: { berlin: 2, paris: 1 } }, 'p1'],
+    ['because another data centre is dark', { replicas: { berlin: 3, paris: 3 }, ...local }, 'p1 b1 b2 b3'],
+    ['in a strong keyspace', { replicas: { berlin: 3, paris: 2 }, mode: 'strong' }, 'p1 p2 p3'],
+    ['in a keyspace with a total of replicas', { replicas: 3, ...local }, 'p1 p2'],
+    ['in a keyspace with one data centre, where a fill waits for a majority', { replicas: { paris: 3 } }, 'p1 p2'],
+  ])('%s', (_, keyspace, down) => {
+    const after = changed(clusterOf({ berlin: 3, paris: 3 }, keyspace), replace('p1'), down);
+    expect(after.members.map(({ name }) => name)).not.toContain('p1');
+  });
+});
