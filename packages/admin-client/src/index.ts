@@ -24,6 +24,8 @@ export {
   type MemberStatus,
   parseStatus,
 } from './cluster-status.ts';
+export { type DataCentreStatus, describeDataCentre, fetchDataCentres } from './data-centres.ts';
 export { findProblems, type HealthStatus } from './health.ts';
-export { describeBytes, describeOutlook, describePlan, describeSeconds, fetchOutlook } from './outlook.ts';
+export { describeOutlook, describePlan, fetchOutlook } from './outlook.ts';
 export { type JsonAnswer, type JsonRequest, requestJson, requestText } from './request-json.ts';
+export { describeBytes, describeSeconds } from './units.ts';

@@ -1,7 +1,9 @@
 /** The lines of `kv status` below the members: how many more nodes may fail, and the progress of recovery and rebalancing. */
 import type { ClusterActivity, MemberActivity } from './activity.ts';
 import { askNode, type Credentials } from './ask-node.ts';
+import { type DataCentreStatus, describeDataCentre } from './data-centres.ts';
 import { describeHandBack, type HandBack } from './hand-backs.ts';
+import { describeBytes, describeSeconds } from './units.ts';
 
 interface Losable {
   readonly data: number;
@@ -46,11 +48,13 @@ export async function fetchOutlook(address: string, credentials?: Credentials): 
 export function describeOutlook(status: unknown, plan: unknown, activity?: unknown): string[] {
   const {
     canLose,
+    dataCentres = [],
     healing,
     handBacks = [],
     members = [],
   } = (status ?? {}) as {
     readonly canLose?: Losable;
+    readonly dataCentres?: readonly DataCentreStatus[];
     readonly healing?: Healing;
     readonly handBacks?: readonly HandBack[];
     readonly members?: readonly Member[];
@@ -59,6 +63,7 @@ export function describeOutlook(status: unknown, plan: unknown, activity?: unkno
     ...members.flatMap(describeHealth),
     ...describeOverload(members),
     ...((activity as Partial<ClusterActivity> | undefined)?.members ?? []).flatMap(describeCatchingUp),
+    ...dataCentres.map(describeDataCentre),
     ...(canLose === undefined ? [] : [describeLosable(canLose)]),
     ...(canLose?.rack === undefined ? [] : [describeDomain('rack', canLose.rack)]),
     ...(canLose?.dataCentre === undefined ? [] : [describeDomain('data centre', canLose.dataCentre)]),
@@ -141,15 +146,4 @@ export function describePlan(plan: Plan): string[] {
   const isNews = waitingForRoom !== undefined && waitingForRoom.because !== stalled?.because;
   const room = isNews ? [`paused for lack of disk space: ${waitingForRoom.because}`] : [];
   return [`${what}: ${copies.left} of ${copies.left + copies.moved} left${size}${waiting}`, ...room, ...stall];
-}
-
-export function describeSeconds(seconds: number): string {
-  return seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} minutes`;
-}
-
-const units = ['bytes', 'kB', 'MB', 'GB', 'TB'] as const;
-
-export function describeBytes(bytes: number): string {
-  const unit = Math.min(units.length - 1, Math.floor(Math.log10(Math.max(1, bytes)) / 3));
-  return `${(bytes / 1000 ** unit).toFixed(unit === 0 ? 0 : 1)} ${units[unit]}`;
 }

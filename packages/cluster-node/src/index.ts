@@ -113,6 +113,7 @@ export {
   type StoredValue,
 } from './services/backup/stored-values.ts';
 export { type Hint, type HintsOfRange, HintStore, type HintStoreDependencies } from './services/handoff/hint-store.ts';
+export type { DataCentreStatus } from './services/data-centres/data-centres.ts';
 export type { HintStatus } from './services/handoff/hinted-handoff.ts';
 export { PurgeRound, type PurgePlan, type PurgeRoundDependencies } from './services/purge/purge-round.ts';
 export type { PurgeDebt } from './services/purge/purger.ts';

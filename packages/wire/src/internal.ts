@@ -10,6 +10,7 @@ export type {
   LatencyReport,
   SlowCauses,
 } from './messages/activity.ts';
+export type { CatchUpStage, CentreBacklog, CentreReport, CentreState, MissedWrites } from './messages/centres.ts';
 export { type AbsenceReply, type HandBackProgress, maxDamagedRanges, maxReportedFolders } from './messages/healing.ts';
 export { describeFullDisks, failedForDiskSpace } from './messages/full-disks.ts';
 export type { HealthProblem, HealthReport } from './messages/health.ts';

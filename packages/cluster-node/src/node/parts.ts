@@ -85,6 +85,7 @@ import type { HintStore } from '../services/handoff/hint-store.ts';
 import { HintTraffic } from '../services/anti-entropy/hint-traffic.ts';
 import { DirtyRanges, openHints } from '../services/handoff/hinted-handoff.ts';
 import { handoffService } from '../services/handoff/service.ts';
+import type { DataCentres } from '../services/data-centres/data-centres.ts';
 import { DamageRepair } from '../services/damage/damage-repair.ts';
 import { LostMembers } from '../services/lost-members/lost-members.ts';
 import { ExpirySweeper } from '../services/purge/expiry-sweeper.ts';
@@ -220,6 +221,7 @@ export class Parts extends PartsBase implements Basics {
   readonly hints: HintStore = openHints(this);
   readonly replayer: HintReplayer = new HintReplayer(this);
   readonly hintTraffic: HintTraffic = new HintTraffic(this);
+  readonly dataCentres: DataCentres = this.strategies.dataCentres(this);
   readonly handBack: HandBack = new HandBack(this, this.inputs.opened.removedFolders);
   readonly purges: PurgeServer = new PurgeServer(this);
   readonly purger: Purger = new Purger(this);
@@ -255,6 +257,8 @@ export class Parts extends PartsBase implements Basics {
     new IntentSweeper(this),
     antiEntropyService(this),
     handoffService(this),
+    // After anti-entropy: it notes when the repairer has followed an epoch.
+    this.dataCentres,
     this.handBack,
     purgeService(this),
     new ExpirySweeper(this),

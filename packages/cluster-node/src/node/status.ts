@@ -9,6 +9,7 @@ import { type KeyspaceView, viewKeyspace } from '../cluster/topology/data-centre
 import { changeOf } from '../cluster/topology/places.ts';
 import type { KeyspaceSize } from '../replica/trees/keyspace-sizes.ts';
 import type { RepairDebt } from '../services/anti-entropy/repairer.ts';
+import type { DataCentreStatus } from '../services/data-centres/data-centres.ts';
 import type { HandBackStatus } from '../services/hand-back/hand-back.ts';
 import { type HintStatus, hintStatus } from '../services/handoff/hinted-handoff.ts';
 import type { HealingStatus } from '../services/lost-members/lost-members.ts';
@@ -45,6 +46,8 @@ export interface NodeStatus {
   readonly clockOffsets: readonly ClockOffset[];
   readonly members: readonly MemberStatus[];
   readonly canLose: CanLose;
+  /** In the order of their names. Absent if the cluster has fewer than two. */
+  readonly dataCentres?: readonly DataCentreStatus[];
   readonly keyspaces: readonly KeyspaceView[];
   /** Absent unless the option `sizeIntervalMs` is finite. It lacks the keyspaces of which this member has counted no range. */
   readonly estimatedSizes?: readonly KeyspaceSize[];
@@ -61,7 +64,8 @@ export interface NodeStatus {
   readonly repairDebt?: RepairDebt;
   /**
    * True if the member is ready, and has the writes that it missed before it started or while it was out of contact. A
-   * member that replaces another must also have received the lost replicas.
+   * member that replaces another must also have received the lost replicas. After the outage of a data centre, all
+   * data centres may lack writes. It then stays true in one of them, and {@link dataCentres} calls that one `behind`.
    */
   readonly caughtUp: boolean;
   /** The range whose purge has been held back longest, and the member responsible. Absent if no purge is held back. */
@@ -130,6 +134,7 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
   const purgeDebt = parts.purger.debt();
   const waitingForRoom = parts.room.waiting()?.names;
   const handBacks = parts.handBack.status();
+  const dataCentres = parts.dataCentres.status();
   const ready = parts.ready() && !health.hasSteppedBack;
   const topology = parts.topology();
   const { clusterId, partitions, keyspaces } = topology.state;
@@ -150,6 +155,7 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
     clockOffsets: clocks.offsets.all(),
     members: membersOf(parts),
     canLose: canLose(parts),
+    ...(dataCentres !== undefined && { dataCentres }),
     keyspaces: keyspaces.map((each) => viewKeyspace(topology.state, each)),
     ...(parts.sizes.isOn && { estimatedSizes: parts.sizes.estimates(keyspaces) }),
     storage: parts.engine.stats(),

@@ -34,6 +34,7 @@ import type { SiblingStrategies } from '../replica/sibling-decisions.ts';
 import { RangeTree } from '../replica/trees/range-tree.ts';
 import { CaughtUp } from '../services/anti-entropy/caught-up.ts';
 import { isNewerVersion } from '../services/anti-entropy/exchange-driver.ts';
+import { DataCentres } from '../services/data-centres/data-centres.ts';
 import { mergeRecord } from '../services/hand-back/merge-record.ts';
 import { HintStore } from '../services/handoff/hint-store.ts';
 import { type HealingRules, healingRules } from '../services/lost-members/rules.ts';
@@ -87,6 +88,7 @@ export class AllStrategies {
   readonly workQueue: Factory<typeof WorkQueue> = (...given) => new WorkQueue(...given);
   readonly responsiveness: Factory<typeof Responsiveness> = (...given) => new Responsiveness(...given);
   readonly caughtUp: Factory<typeof CaughtUp> = (...given) => new CaughtUp(...given);
+  readonly dataCentres: Factory<typeof DataCentres> = (...given) => new DataCentres(...given);
 }
 
 interface OldNames {
@@ -109,6 +111,7 @@ type Later =
   | 'responsiveness'
   | 'replicaSpeed'
   | 'caughtUp'
+  | 'dataCentres'
   | 'journals'
   | 'watches'
   | 'recallLives'

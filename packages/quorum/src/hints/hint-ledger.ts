@@ -107,8 +107,16 @@ export class HintLedger {
     return [...ranges].filter(([, { count }]) => count > 0).map(([range]) => range);
   }
 
-  has({ owner, range }: HintGroup): boolean {
-    return (this.#owners.get(owner)?.ranges.get(range)?.count ?? 0) > 0;
+  get isEmpty(): boolean {
+    return this.#owners.size === 0;
+  }
+
+  has(group: HintGroup): boolean {
+    return this.countOf(group) > 0;
+  }
+
+  countOf({ owner, range }: HintGroup): number {
+    return this.#owners.get(owner)?.ranges.get(range)?.count ?? 0;
   }
 
   /** Returns the groups that may hold expired hints. */

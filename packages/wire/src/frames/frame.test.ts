@@ -380,6 +380,23 @@ describe('the frozen bytes', () => {
     [{ type: 'room-report', sizes: [3] }, '00 00000001 0000000000000003'],
     [{ type: 'room-lacking', free: 1, kept: 2 }, '0000000000000001 0000000000000002'],
     [{ type: 'scaling-told', acts: true, members: 5, rule: 'ab', because: 'c' }, '01 0005 0002 6162 0001 63'],
+    [
+      { type: 'centre-query', state: { stage: 'reunited', backlogs: [], missed: [{ dataCentre: 'a', writes: 2 }] } },
+      '03 00000000 00000001 0001 61 0000000000000002',
+    ],
+    [
+      {
+        type: 'centre-report',
+        state: {
+          stage: 'done',
+          backlogs: [{ dataCentre: 'a', writes: 1, oldestAgeMs: 2, isOverdue: true }],
+          missed: [],
+        },
+        epoch: 3,
+        compared: { ageMs: 4, epoch: 5 },
+      },
+      '04 00000001 0001 61 0000000000000001 0000000000000002 01 00000000 0000000000000003 01 0000000000000004 0000000000000005 00',
+    ],
     [{ type: 'absence-query', members: [] }, '00000000'],
     [
       { type: 'absence-reply', dueInMs: 2, damaged: [{ partition: 3, keyspaceId: 4 }] },

@@ -126,6 +126,8 @@ it('the codes of the message types never change', () => {
     'absence-reply': 161,
     'healing-verdict': 162,
     'hand-back-report': 175,
+    'centre-query': 176,
+    'centre-report': 177,
     'activity-request': 110,
     'activity-report': 111,
     'history-request': 112,

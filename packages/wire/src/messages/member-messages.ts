@@ -2,6 +2,7 @@
 import type { MessageLayouts } from '../layout/composites.ts';
 import { type ActivityMessage, activityMessages } from './activity.ts';
 import { type AtomicStepMessage, atomicStepMessages } from './atomic.ts';
+import { type CentreMessage, centreMessages } from './centres.ts';
 import { type KeptJournalMessage, keptJournalMessages } from './kept-journal.ts';
 import { type JournalMessage, journalMessages } from './prefix-watch.ts';
 import { type GossipMessage, gossipMessages } from './gossip.ts';
@@ -23,6 +24,7 @@ import { type ReplicaWatchMessage, replicaWatchMessages } from './watch.ts';
 export type MemberMessage =
   | ActivityMessage
   | AtomicStepMessage
+  | CentreMessage
   | GossipMessage
   | HealingMessage
   | HealthMessage
@@ -44,6 +46,7 @@ export type MemberMessage =
 export const memberMessages: MessageLayouts<MemberMessage> = {
   ...activityMessages,
   ...atomicStepMessages,
+  ...centreMessages,
   ...gossipMessages,
   ...healingMessages,
   ...healthMessages,

@@ -43,6 +43,7 @@ const replyTypes = {
   'room-request': 'room-report',
   'load-told': 'scaling-told',
   'absence-query': 'absence-reply',
+  'centre-query': 'centre-report',
   'activity-request': 'activity-report',
   'history-request': 'history-report',
   'topology-request': 'topology',

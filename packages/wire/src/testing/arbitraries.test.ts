@@ -20,6 +20,7 @@ import {
 } from '../index.ts';
 import { activityMessages } from './activity-arbitraries.test.ts';
 import { changeMessages } from './change-arbitraries.test.ts';
+import { centreMessages } from './centre-arbitraries.test.ts';
 import { healingMessages } from './healing-arbitraries.test.ts';
 import { roomMessages } from './room-arbitraries.test.ts';
 import { atomicMessages, atomicState } from './atomic-arbitraries.test.ts';
@@ -527,6 +528,7 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
     { journals: record({ keeper: uuid, epoch: safe }) },
   ),
   ...scalingMessages,
+  ...centreMessages,
   ...healingMessages,
   'sibling-write': record(
     { type: fc.constant('sibling-write'), partition: u16, key, version, w: u8 },

@@ -8,7 +8,7 @@ import type { Uses } from '../../base/basics.ts';
 import type { PlacedTopology } from '../topology/topology.ts';
 
 /** A little less than the shortest silence after which the failure detector declares a member down. */
-const maxSilenceMs = 5000;
+export const maxSilenceMs = 5000;
 /** In a large cluster, two members may not gossip with each other for a long time. So an accusation must expire. */
 const accusationMs = 10_000;
 
@@ -20,13 +20,20 @@ interface MajorityContactParts extends Uses<'clock' | 'self'> {
 export class MajorityContact {
   readonly #parts: MajorityContactParts;
   readonly #gossiper: Pick<Gossiper, 'member'>;
+  readonly #voters: () => readonly string[];
   /** When each voter last reported this member as suspect or down, unless it has withdrawn that or has answered since. */
   readonly #accusedAt = new Map<string, number>();
   #answeredAt = Number.NEGATIVE_INFINITY;
   #contactAt = Number.NEGATIVE_INFINITY;
   #wasInterrupted = false;
 
-  constructor(parts: MajorityContactParts, gossiper: Pick<Gossiper, 'member'>) {
+  /** @param voters the members whose majority counts */
+  constructor(
+    parts: MajorityContactParts,
+    gossiper: Pick<Gossiper, 'member'>,
+    voters = (): readonly string[] => parts.topology().state.voters,
+  ) {
+    this.#voters = voters;
     this.#parts = parts;
     this.#gossiper = gossiper;
   }
@@ -38,16 +45,16 @@ export class MajorityContact {
 
   /** A member that receives gossip but cannot send still sees fresh heartbeats. Only acks and accusations reveal that. */
   received(from: string, { type, suspects }: GossipMessage): void {
-    const { clock, self, topology } = this.#parts;
+    const { clock, self } = this.#parts;
     if (type === 'gossip-ack') this.#answeredAt = clock.monotonicMs();
-    const accuses = type === 'gossip-syn' && suspects.includes(self) && topology().state.voters.includes(from);
+    const accuses = type === 'gossip-syn' && suspects.includes(self) && this.#voters().includes(from);
     if (accuses) this.#accusedAt.set(from, clock.monotonicMs());
     else this.#accusedAt.delete(from);
   }
 
   tick(): void {
-    const { clock, self, topology } = this.#parts;
-    const { voters } = topology().state;
+    const { clock, self } = this.#parts;
+    const voters = this.#voters();
     const now = clock.monotonicMs();
     const heardAt = (voter: string): number => {
       if (voter === self) return now;
@@ -62,4 +69,12 @@ export class MajorityContact {
   #isOverdue(): boolean {
     return this.#parts.clock.monotonicMs() - this.#contactAt >= maxSilenceMs;
   }
+}
+
+/** Returns the members of this member's data centre, itself included, or none if it has no data centre. */
+export function neighboursOf(self: string, topology: PlacedTopology): string[] {
+  const home = topology.member(self)?.dataCentre;
+  return home === undefined
+    ? []
+    : topology.state.members.flatMap(({ id, dataCentre }) => (dataCentre === home ? id : []));
 }

@@ -31,7 +31,7 @@ import {
 } from './gossip-frames.ts';
 import { Hearsay } from './hearsay.ts';
 import type { Incarnations } from './incarnations.ts';
-import { MajorityContact } from './majority-contact.ts';
+import { MajorityContact, neighboursOf } from './majority-contact.ts';
 import { MemberSearch } from './member-search.ts';
 import { StartCheck } from './start-check.ts';
 import { folderBehind, hasLeft, wasRemoved } from './stop-errors.ts';
@@ -61,6 +61,8 @@ export class Membership {
   /** Rises whenever {@link stateOf} may return another state for a member. */
   changes = 0;
   readonly contact: MajorityContact;
+  /** The same for the members of this member's data centre. */
+  readonly localContact: MajorityContact;
   readonly #parts: MembershipParts;
   readonly #gossiper: Gossiper;
   readonly #search: MemberSearch;
@@ -92,6 +94,7 @@ export class Membership {
     );
     this.#hearsay = new Hearsay(parts, this.#gossiper);
     this.contact = new MajorityContact(parts, this.#gossiper);
+    this.localContact = new MajorityContact(parts, this.#gossiper, () => neighboursOf(self, topology()));
   }
 
   /** The new topology may have other members, or other addresses for them. */
@@ -128,6 +131,7 @@ export class Membership {
     if (this.#parts.clock.monotonicMs() >= this.#silenceEnds) this.#giveUpOnUnheard();
     this.#execute(this.#gossiper.tick(this.#parts.clock.monotonicMs()));
     this.contact.tick();
+    this.localContact.tick();
   }
 
   /** @param operationId the operation id in the frame's header */
@@ -144,6 +148,7 @@ export class Membership {
       this.#search.end(from);
     }
     this.contact.received(from, message);
+    this.localContact.received(from, message);
     const { changes } = this;
     const silent = 'summary' in frame ? this.#hearsay.longSilent() : [];
     const effects = this.#gossiper.receive(from, message, clock.monotonicMs());

@@ -4,9 +4,13 @@
  * It falls behind when it starts, steps back or loses contact with the majority. When it is back, it notes the time. It
  * has caught up once each of its ranges has been compared with every live owner after that time. Later writes do not
  * count, so the result then stays true. A member that replaces another must first receive the lost replicas.
+ *
+ * With several data centres, a member that stays in contact with its own one has not been away. It falls behind when
+ * another data centre returns, unless no data centre is better off than its own.
  */
 import type { MemberView } from '@kv/gossip';
 import { type MovingRange, vacant } from '@kv/wire';
+import type { CatchUpStage } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import { numberOfRange } from '../../base/range.ts';
@@ -25,9 +29,16 @@ interface Comparisons {
 }
 
 interface CaughtUpParts extends Uses<'clock' | 'identity' | 'ready' | 'self'> {
+  readonly dataCentres: {
+    readonly areTracked: boolean;
+    readonly awaitsWrites: boolean;
+    readonly returnedAt: number;
+    mustPass(stage: 'comparing' | 'reunited'): boolean;
+  };
   readonly health: { readonly hasSteppedBack: boolean };
   readonly membership: {
     readonly contact: { readonly isLost: boolean };
+    readonly localContact: { readonly isLost: boolean };
     viewOf(member: string): MemberView | undefined;
   };
   readonly repairer: Comparisons;
@@ -41,7 +52,7 @@ type Phase = 'not-serving' | 'cut-off' | 'restoring' | 'serving';
 /** A member that hears no other owner stops waiting for them after this time: they may be down for good. */
 const aloneMs = 60_000;
 /** After a partition, gossip needs a few rounds to show which of the members that seemed down are alive. */
-const rediscoveryMs = 3000;
+export const rediscoveryMs = 3000;
 /** A founder is late if another one has been running for more heartbeats than this. One takes a second. */
 const maxFoundingHeartbeats = 5;
 
@@ -76,10 +87,21 @@ export class CaughtUp {
       this.#hasHadContact ||= phase === 'serving' || phase === 'restoring';
     }
     // In the other phases, an owner that returns must make the result false again.
-    if (phase === 'serving') this.#hasCaughtUp ||= this.isTrue;
+    if (phase === 'serving') this.#hasCaughtUp ||= this.#isBack();
   }
 
   get isTrue(): boolean {
+    const { stage } = this;
+    return stage === 'done' || (stage !== 'absent' && this.#parts.dataCentres.mustPass(stage));
+  }
+
+  get stage(): CatchUpStage {
+    if (this.#isBack()) return this.#parts.dataCentres.awaitsWrites ? 'reunited' : 'done';
+    return this.#phase === 'serving' && this.#phaseNow() === 'serving' ? 'comparing' : 'absent';
+  }
+
+  /** True if this member has the writes that it missed while it was away itself. */
+  #isBack(): boolean {
     const { repairer, stateOf, topology } = this.#parts;
     const phase = this.#phaseNow();
     if (phase === 'not-serving') return false;
@@ -95,8 +117,9 @@ export class CaughtUp {
   /** The number of ranges that this member has yet to receive or to compare. */
   get rangesLeft(): number {
     if (this.isTrue) return 0;
-    const { clock, repairer } = this.#parts;
-    const since = this.#phaseNow() === this.#phase ? this.#since : clock.monotonicMs();
+    const { clock, dataCentres, repairer } = this.#parts;
+    const since =
+      this.#phaseNow() === this.#phase ? Math.max(this.#since, dataCentres.returnedAt) : clock.monotonicMs();
     const left = new Set(this.#missingRanges().map(numberOfRange));
     for (const peer of [...repairer.peers].filter(this.#mayBeAlive)) {
       for (const range of repairer.unconfirmedSince(since, peer)) left.add(range);
@@ -110,9 +133,9 @@ export class CaughtUp {
   }
 
   #phaseNow(): Phase {
-    const { health, membership, ready } = this.#parts;
+    const { dataCentres, health, membership, ready } = this.#parts;
     if (!ready() || health.hasSteppedBack) return 'not-serving';
-    if (membership.contact.isLost) return 'cut-off';
+    if (membership.contact.isLost && (membership.localContact.isLost || !dataCentres.areTracked)) return 'cut-off';
     return this.isRestoring ? 'restoring' : 'serving';
   }
 

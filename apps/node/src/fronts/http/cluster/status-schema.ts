@@ -15,6 +15,18 @@ const lostDomainSchema = z.object({
   voters: z.boolean().meta({ description: 'A majority of the voters still answers.' }),
 });
 
+const dataCentreSchema = z.object({
+  name: z.string(),
+  reachable: z.boolean().meta({ description: 'True if at least one of its nodes is alive.' }),
+  waitingWrites: count.meta({ description: 'Writes that the nodes which are not down keep as hints for it.' }),
+  oldestWaitingMs: count.optional().meta({ description: 'The age of the oldest of these writes.' }),
+  completeUntil: z.number().int().optional().meta({
+    description:
+      'Its replicas hold all writes that were acknowledged before this moment, in milliseconds since 1970. Absent: not known.',
+  }),
+  behind: z.boolean().meta({ description: 'True if it is unreachable, or known to lack writes.' }),
+});
+
 const memberSchema = z.object({
   id: z.string(),
   name: z.string(),
@@ -192,6 +204,11 @@ export const statusSchema = z.object({
       dataCentre: lostDomainSchema.optional().meta({ description: 'The same for any one data centre.' }),
     })
     .meta({ description: 'How many more nodes may be lost, whichever they are.' }),
+  dataCentres: z
+    .array(dataCentreSchema)
+    .readonly()
+    .optional()
+    .meta({ description: 'Absent if the cluster has fewer than two.' }),
   keyspaces: z.array(keyspaceSchema),
   estimatedSizes: z
     .array(z.object({ keyspace: z.string(), keys: count, bytes: count }))

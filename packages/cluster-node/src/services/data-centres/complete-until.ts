@@ -1,0 +1,137 @@
+/**
+ * Derives the moment up to which each data centre is known to hold all acknowledged writes. The proof has three steps.
+ *
+ * 1. A sloppy write may exist only as hints. Once no member keeps a hint from before some moment, every write that was
+ *    acknowledged before it is at an owner. A checkpoint records this.
+ * 2. Once each member of a data centre has compared all its ranges with all other owners after a checkpoint, the data
+ *    centre holds those writes.
+ * 3. A range that changes owners may escape the comparisons. It keeps the moment that the whole cluster had before,
+ *    until all members have compared their ranges in the new epoch.
+ *
+ * Moments are milliseconds since 1970, and other times are monotonic milliseconds. `never` stands for an unknown one.
+ */
+import type { CentreReport } from '@kv/wire/internal';
+
+/** Every write that was acknowledged before `moment` was at one of its owners at the time `at`. */
+interface Checkpoint {
+  readonly at: number;
+  readonly moment: number;
+}
+
+interface Proof {
+  readonly comparedAt: number;
+  readonly comparedEpoch: number;
+  readonly hintsFrom: number;
+}
+
+/** The moment for ranges whose owners changed in this epoch. */
+interface Cap {
+  readonly epoch: number;
+  readonly moment: number;
+}
+
+export const never: number = Number.NEGATIVE_INFINITY;
+const noProof: Proof = { comparedAt: never, comparedEpoch: never, hintsFrom: never };
+/** Checkpoints pile up while comparisons stall. Beyond this number every second one is dropped. */
+const maxCheckpoints = 256;
+
+export class CompleteUntil {
+  readonly #proofs = new Map<string, Proof>();
+  /** The oldest first. */
+  #checkpoints: Checkpoint[] = [];
+  #checkedHintsFrom = never;
+  /** These two hold for the ranges without a cap. */
+  readonly #ofCentres = new Map<string, number>();
+  #ofCluster: number;
+  /** By the number of the range. */
+  readonly #caps = new Map<number, Cap>();
+  #capOfAll: Cap | undefined;
+  #lowestCap: number;
+
+  /** @param moment what was known of the whole cluster before. Any range may have changed owners between then and `epoch` */
+  constructor(epoch: number, moment: number) {
+    this.#ofCluster = this.#lowestCap = moment;
+    this.#capOfAll = { epoch, moment };
+  }
+
+  of(dataCentre: string): number {
+    return Math.min(Math.max(this.#ofCentres.get(dataCentre) ?? never, this.#ofCluster), this.#lowestCap);
+  }
+
+  /** It holds for every replica, so no move can make it false. */
+  get ofCluster(): number {
+    return Math.min(this.#ofCluster, this.#lowestCap);
+  }
+
+  /** The report must not come from a later epoch than the last one that {@link changed} was told. */
+  heard(
+    member: string,
+    askedAt: number,
+    { compared, hintsAgeMs }: Pick<CentreReport, 'compared' | 'hintsAgeMs'>,
+  ): void {
+    const known = this.#proofs.get(member) ?? noProof;
+    this.#proofs.set(member, {
+      comparedAt: Math.max(known.comparedAt, askedAt - (compared?.ageMs ?? Infinity)),
+      comparedEpoch: Math.max(known.comparedEpoch, compared?.epoch ?? never),
+      hintsFrom: Math.max(known.hintsFrom, askedAt - (hintsAgeMs ?? Infinity)),
+    });
+  }
+
+  /** @param ranges the numbers of the ranges whose owners may have changed */
+  changed(epoch: number, ranges: ReadonlySet<number> | 'all'): void {
+    const ofUnmoved = Math.min(this.#ofCluster, this.#capOfAll?.moment ?? Infinity);
+    if (ranges === 'all') {
+      this.#capOfAll = { epoch, moment: this.ofCluster };
+      this.#caps.clear();
+    } else {
+      const first = { epoch, moment: ofUnmoved };
+      for (const range of ranges) {
+        const earlier = this.#caps.get(range);
+        this.#caps.set(range, earlier === undefined ? first : { epoch, moment: earlier.moment });
+      }
+    }
+    if (ranges === 'all' || ranges.size > 0) this.#lowestCap = this.ofCluster;
+  }
+
+  /** @param nowMs a moment that has surely been reached at the time `now` */
+  advance(
+    members: readonly { readonly id: string; readonly dataCentre?: string | undefined }[],
+    now: number,
+    nowMs: number,
+  ): void {
+    const ids = new Set(members.map(({ id }) => id));
+    for (const id of this.#proofs.keys()) if (!ids.has(id)) this.#proofs.delete(id);
+    const least = (field: keyof Proof, among = members): number =>
+      Math.min(...among.map(({ id }) => (this.#proofs.get(id) ?? noProof)[field]));
+    for (const name of new Set(members.flatMap(({ dataCentre }) => dataCentre ?? []))) {
+      const own = members.filter(({ dataCentre }) => dataCentre === name);
+      this.#ofCentres.set(name, this.#proven(least('comparedAt', own), this.#ofCentres.get(name)));
+    }
+    const comparedAt = least('comparedAt');
+    this.#ofCluster = this.#proven(comparedAt, this.#ofCluster);
+    this.#checkpoints = this.#checkpoints.filter(({ at }) => at > comparedAt);
+    this.#liftCaps(least('comparedEpoch'));
+    this.#addCheckpoint(least('hintsFrom'), now, nowMs);
+  }
+
+  #proven(comparedAt: number, known = never): number {
+    return Math.max(known, ...this.#checkpoints.filter(({ at }) => at <= comparedAt).map(({ moment }) => moment));
+  }
+
+  #liftCaps(comparedEpoch: number): void {
+    if ((this.#capOfAll?.epoch ?? never) <= comparedEpoch) this.#capOfAll = undefined;
+    this.#lowestCap = this.#capOfAll?.moment ?? Infinity;
+    for (const [range, { epoch, moment }] of this.#caps) {
+      if (epoch <= comparedEpoch) this.#caps.delete(range);
+      else this.#lowestCap = Math.min(this.#lowestCap, moment);
+    }
+  }
+
+  #addCheckpoint(hintsFrom: number, now: number, nowMs: number): void {
+    if (hintsFrom <= this.#checkedHintsFrom || nowMs === never) return;
+    this.#checkedHintsFrom = hintsFrom;
+    if (this.#checkpoints.length >= maxCheckpoints)
+      this.#checkpoints = this.#checkpoints.filter((_, at) => at % 2 === 0);
+    this.#checkpoints.push({ at: now, moment: Math.floor(nowMs - (now - hintsFrom)) });
+  }
+}

@@ -1,0 +1,120 @@
+/**
+ * Notices when another data centre falls silent and when it returns. After the return this member compares its ranges
+ * with that data centre. Only the writes from before the return count.
+ */
+import type { MemberView } from '@kv/gossip';
+import type { MissedWrites } from '@kv/wire/internal';
+import type { Uses } from '../../base/basics.ts';
+import { maxSilenceMs } from '../../cluster/membership/majority-contact.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import { rediscoveryMs } from '../anti-entropy/caught-up.ts';
+import type { Repairer } from '../anti-entropy/repairer.ts';
+import { type Centre, centresIn } from './centres-in.ts';
+import type { OwnProgress } from './own-progress.ts';
+
+export interface OutagesParts extends Uses<'clock' | 'counters' | 'self'> {
+  readonly membership: { viewOf(member: string): MemberView | undefined };
+  readonly repairer: Repairer;
+  readonly topology: () => PlacedTopology;
+}
+
+/** What this member knows of one other data centre. Times are monotonic milliseconds. */
+interface Link {
+  phase: 'joined' | 'silent' | 'comparing';
+  heardAt: number;
+  /** The writes that this member had taken by `heardAt`. */
+  writesThen: number;
+  returnedAt: number;
+  /** It stays fixed from the return on, so that all members rank the data centres alike while the hints drain. */
+  missed: number | undefined;
+}
+
+/** The missed writes are reported for at least this long after a return. By then every member has told its new stage. */
+const reportedForMs = 30_000;
+
+export class Outages {
+  readonly #parts: OutagesParts;
+  readonly #own: OwnProgress;
+  readonly #links = new Map<string, Link>();
+
+  constructor(parts: OutagesParts, own: OwnProgress) {
+    this.#parts = parts;
+    this.#own = own;
+  }
+
+  /** Returns the data centres that have just fallen silent. */
+  tick(): Centre[] {
+    const { self, topology } = this.#parts;
+    const others = centresIn(topology()).filter(({ members }) => !members.includes(self));
+    for (const name of this.#links.keys()) if (!others.some((each) => each.name === name)) this.#links.delete(name);
+    return others.filter((centre) => this.#follow(centre));
+  }
+
+  /** The data centres that have returned, and whose writes this member may still lack. */
+  get awaited(): string[] {
+    return [...this.#links].flatMap(([name, { phase }]) => (phase === 'comparing' ? name : []));
+  }
+
+  /** The latest return among these, in monotonic milliseconds. */
+  get returnedAt(): number {
+    return Math.max(...this.awaited.map((name) => this.#links.get(name)?.returnedAt ?? -Infinity));
+  }
+
+  get missed(): MissedWrites[] {
+    return [...this.#links].flatMap(([dataCentre, { missed }]) =>
+      missed === undefined ? [] : { dataCentre, writes: missed },
+    );
+  }
+
+  /** Call it while all members that answer have caught up. */
+  forgetPast(): void {
+    const now = this.#parts.clock.monotonicMs();
+    for (const link of this.#links.values()) {
+      if (link.phase === 'joined' && now - link.returnedAt >= reportedForMs) link.missed = undefined;
+    }
+  }
+
+  /** Returns true if the data centre has just fallen silent. */
+  #follow(centre: Centre): boolean {
+    const { clock, membership, repairer } = this.#parts;
+    const now = clock.monotonicMs();
+    const link = this.#links.get(centre.name) ?? this.#addLink(centre);
+    const alive = centre.members.flatMap((id) => membership.viewOf(id) ?? []).filter((it) => it.liveness === 'alive');
+    const heardAt = Math.max(...alive.map(({ lastHeardAt }) => lastHeardAt));
+    const wasSilent = link.phase === 'silent';
+    if (now - Math.max(heardAt, link.heardAt) >= maxSilenceMs) {
+      link.phase = 'silent';
+      // Some kinds of keyspaces have no hints, and the counters begin anew at a restart.
+      link.missed = Math.max(this.#writesTaken() - link.writesThen, this.#hintedFor(centre) ?? 0);
+      return !wasSilent;
+    }
+    if (heardAt > link.heardAt) [link.heardAt, link.writesThen] = [heardAt, this.#writesTaken()];
+    if (wasSilent) {
+      [link.phase, link.returnedAt] = ['comparing', now];
+      repairer.compareAgain();
+    } else if (link.phase === 'comparing') {
+      const isAwaited = (peer: string): boolean =>
+        centre.members.includes(peer) &&
+        (now < link.returnedAt + rediscoveryMs || (membership.viewOf(peer)?.liveness ?? 'down') !== 'down');
+      if (repairer.isConfirmedSince(link.returnedAt, isAwaited)) link.phase = 'joined';
+    }
+    return false;
+  }
+
+  #addLink(centre: Centre): Link {
+    const now = this.#parts.clock.monotonicMs();
+    const [writesThen, missed] = [this.#writesTaken(), this.#hintedFor(centre)];
+    const link: Link = { phase: 'joined', heardAt: now, writesThen, returnedAt: now, missed };
+    this.#links.set(centre.name, link);
+    return link;
+  }
+
+  #hintedFor({ name }: Centre): number | undefined {
+    return this.#own.backlogs().find(({ dataCentre }) => dataCentre === name)?.writes;
+  }
+
+  #writesTaken(): number {
+    const { acceptorAccepts, replicaWrites } = this.#parts.counters;
+    return replicaWrites + acceptorAccepts;
+  }
+}
