@@ -92,6 +92,7 @@ export async function startNode(config: Config, events: NodeEvents): Promise<Run
     const isOpen = config.insecure === true || (!isLoopback && credentials === undefined);
     if (isOpen) log.warn('listening-without-authentication', { host, port });
   }
+  for (const advice of origin.advice ?? []) log.warn('data-centre-advice', { advice });
   checkMemoryBudget(config, log);
   const node = new Node(log, origin, config, credentials);
   try {
@@ -305,6 +306,10 @@ class Node implements RunningNode {
         this.log.info('ready');
         events.ready();
         updateWeight(member, config, this.log);
+        const { dataCentre: configured } = config;
+        const present = member.topology.member(member.id)?.dataCentre;
+        if (configured !== undefined && configured !== present)
+          this.log.warn('data-centre-differs', { configured, present });
       },
     );
   }

@@ -11,6 +11,7 @@ interface Losable {
   readonly reads?: number;
   readonly rack?: LosableDomain;
   readonly dataCentre?: LosableDomain;
+  readonly unspread?: readonly { readonly keyspace: string; readonly replicas: string }[];
 }
 
 type LosableDomain = Readonly<Record<'data' | 'availability' | 'voters', boolean>>;
@@ -18,6 +19,7 @@ type LosableDomain = Readonly<Record<'data' | 'availability' | 'voters', boolean
 interface Member {
   readonly name: string;
   readonly state: string;
+  readonly dataCentre?: string | undefined;
   readonly health?: { readonly reason?: string; readonly slow?: true; readonly overloaded?: true };
 }
 
@@ -67,6 +69,7 @@ export function describeOutlook(status: unknown, plan: unknown, activity?: unkno
     ...(canLose === undefined ? [] : [describeLosable(canLose)]),
     ...(canLose?.rack === undefined ? [] : [describeDomain('rack', canLose.rack)]),
     ...(canLose?.dataCentre === undefined ? [] : [describeDomain('data centre', canLose.dataCentre)]),
+    ...describeUnspread(canLose?.unspread ?? [], members),
     ...(healing === undefined ? [] : describeHealing(healing)),
     ...(healing?.awaited ?? []).map(describeAwaited),
     ...handBacks.map(describeHandBack),
@@ -113,6 +116,15 @@ function describeDomain(domain: string, { data, availability, voters }: LosableD
     ...(voters ? [] : ['most voters may be gone']),
   ];
   return `if a ${domain} fails, ${harms.join(', and ')}`;
+}
+
+function describeUnspread(unspread: NonNullable<Losable['unspread']>, members: readonly Member[]): string[] {
+  const lines = unspread.map(
+    ({ keyspace, replicas }) =>
+      `keyspace ${keyspace} would lose keys with one data centre. To mend that: kv keyspace change ${keyspace} --replicas ${replicas}`,
+  );
+  const needsNames = lines.length > 0 && members.some(({ dataCentre }) => dataCentre === undefined);
+  return needsNames ? ['some nodes have no data centre. Give them one first: kv data-centre NAME', ...lines] : lines;
 }
 
 function describeHealing({ maintenanceMs, members }: Healing): string[] {

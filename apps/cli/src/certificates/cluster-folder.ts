@@ -131,6 +131,24 @@ export class ClusterFolder {
     rmSync(join(this.path, `${name}.invitation`), { force: true });
   }
 
+  /** Remembers the data centre of these members, so that later invitations name it. */
+  nameDataCentre(dataCentre: string, names: readonly string[]): void {
+    const named = (each: MemberConfig): MemberConfig => (names.includes(each.name) ? { ...each, dataCentre } : each);
+    const { topology, joined = [] } = this.#cluster;
+    const members = topology.members.map(named);
+    // A topology must have the data centres that its keyspaces name.
+    const renamed = (name: string): string => (members.some((each) => each.dataCentre === name) ? name : dataCentre);
+    const keyspaces = topology.keyspaces.map(({ replicas, ...keyspace }) => ({
+      ...keyspace,
+      replicas:
+        typeof replicas === 'number'
+          ? replicas
+          : Object.fromEntries(Object.entries(replicas).map(([name, count]) => [renamed(name), count])),
+    }));
+    this.#cluster = { ...this.#cluster, topology: { ...topology, members, keyspaces }, joined: joined.map(named) };
+    this.#writeCluster();
+  }
+
   /** @throws CommandError if this folder cannot sign certificates */
   checkSigner(): void {
     this.#signer();

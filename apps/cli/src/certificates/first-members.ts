@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { isIP } from 'node:net';
 import { checkTopologyConfig, type MemberConfig, nextName, type TopologyConfig } from '@kv/cluster-node';
 import { CommandError, usageError } from '../terminal/command-error.ts';
+import { withVotersInTurn } from './data-centres.ts';
 import { layOutMachine } from './machines.ts';
 import { isShared, labelOf, portOf, readServer, type TypedServer, unbracketed } from './typed-server.ts';
 
@@ -13,7 +14,7 @@ import { isShared, labelOf, portOf, readServer, type TypedServer, unbracketed } 
 export function layOutCluster(typed: readonly string[], perMachine = 1): TopologyConfig {
   const servers = typed.map((each) => readServer(each));
   if (servers.some(({ host }) => isShared(host))) throw usageError('a new cluster needs the name of each server');
-  const members = perMachine === 1 ? layOutServers(servers) : layOutMachines(servers, perMachine);
+  const members = withVotersInTurn(perMachine === 1 ? layOutServers(servers) : layOutMachines(servers, perMachine));
   const keyspaces = [{ id: 1, name: 'default', replicas: Math.min(3, members.length) }];
   const topology = { clusterId: randomUUID(), partitions: partitionsFor(members.length), members, keyspaces };
   checkTopologyConfig(topology);

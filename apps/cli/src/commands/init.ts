@@ -1,4 +1,5 @@
 /** `kv init`: makes the certificates of a cluster, and prints the command for each of its servers. */
+import { adviceForFounders } from '@kv/cluster-node/internal';
 import { drawToken, readTopologyFile } from '@kv/node/formats';
 import { type Cluster, readCluster } from '../certificates/cluster-description.ts';
 import { ClusterFolder } from '../certificates/cluster-folder.ts';
@@ -43,8 +44,10 @@ export async function run({ options, args, kv, usage }: Invocation<Options>): Pr
       : invited.flatMap(({ member, line }) => [`on ${member.address}:`, joinCommand(line, kv), '']);
   const { export: admin } = await folder.certifyClient('admin');
   const applications = options.topology === undefined ? folder.export({ KV_TOKEN }) : undefined;
+  const advice = options.topology === undefined ? adviceForFounders(cluster.topology) : [];
   const text = [
     `${folder.path} holds the keys of this cluster: keep it where only you can read it`,
+    ...advice,
     '',
     ...lines,
     ...(applications !== undefined
@@ -52,7 +55,10 @@ export async function run({ options, args, kv, usage }: Invocation<Options>): Pr
       : ['to administer it:', admin, '', `each application gets a token: ${kv} token create --help`]),
   ].join('\n');
   const members = invited.map((each) => viewInvited(each, folder.path, kv));
-  return { text, json: { folder: folder.path, members, exports: { admin, applications } } };
+  return {
+    text,
+    json: { folder: folder.path, members, exports: { admin, applications }, ...(advice.length > 0 && { advice }) },
+  };
 }
 
 const allKeys = { verbs: ['get', 'put', 'delete', 'scan'], keyspace: '', prefix: '' } as const;

@@ -5,6 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import type { MemberConfig } from '@kv/cluster-node';
 import { ClusterFolder } from '../certificates/cluster-folder.ts';
+import { adviceForNewcomer } from '../certificates/data-centres.ts';
 import { layOutNewcomer, movedAddress } from '../certificates/first-members.ts';
 import { describeServices, type Invited, viewInvited } from '../certificates/instructions.ts';
 import { joinCommand } from '../certificates/invitation.ts';
@@ -12,6 +13,7 @@ import { layOutMachine, maxPerMachine, membersOn, perMachineIn, pickPlace, place
 import { hostOf, portOf, readServer } from '../certificates/typed-server.ts';
 import type { Invocation, Report } from '../command-line/command.ts';
 import { CommandError, usageError } from '../terminal/command-error.ts';
+import { warn } from '../terminal/say.ts';
 import { readWholeNumber } from '../terminal/units.ts';
 
 interface Options {
@@ -36,7 +38,9 @@ export async function run({ options, args: [arg], kv, usage }: Invocation<Option
   const sharesMachines = perMachineIn(folder.members) > 1;
   const invited: Invited[] = [];
   if (adds) {
-    for (const member of newcomers(folder.members, asked, count)) invited.push(await inviteNew(folder, member));
+    const { members } = folder;
+    for (const member of newcomers(members, asked, count)) invited.push(await inviteNew(folder, member));
+    for (const advice of invited.slice(0, 1).flatMap(({ member }) => adviceForNewcomer(members, member))) warn(advice);
   } else if (replace !== undefined && arg !== undefined && folder.find(asked) === undefined) {
     // The folder does not list members that joined with a shared invitation.
     invited.push(await inviteNew(folder, layOutNewcomer(arg, folder.members, asked), asked));

@@ -84,6 +84,14 @@ describe('kv init', () => {
     expect(holderOf(certificate)).toMatchObject({ type: 'member', id: third?.topology.members[2]?.id });
   });
 
+  it('gives the first of two data centres most voters, and says whose loss would stop what', async () => {
+    const servers = ['berlin', 'Berlin'].flatMap((site, at) => [1, 2, 3].map((n) => `10.0.${at}.${n}@${site}/${n}`));
+    const printed = await kv('init', ...servers, '--out', out());
+    expect(printed).toContain('the loss of berlin would stop strong keyspaces and changes of the cluster');
+    expect(printed).toContain('the loss of Berlin would stop neither');
+    expect(printed).toContain('Berlin and berlin differ only in letter case');
+  });
+
   it('numbers servers that have no names of their own', async () => {
     const printed = await kv('init', '10.0.0.1', '[fd00::7]:1', 'kv.a.example', '--out', out());
     const { topology } = readInvitation(linesIn(printed)[1] ?? '');

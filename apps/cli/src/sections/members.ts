@@ -82,6 +82,23 @@ export const members: Section = {
       load: () => import('../commands/weight.ts'),
     }),
     define({
+      name: 'data-centre',
+      summary: 'give running nodes a data centre, or rename one',
+      about: [
+        'Without nodes, all nodes that have no data centre get this one. Keyspaces and running clients follow a new name, and nodes keep it if they restart with their old options.',
+        'It is refused if replicas would move. But nodes that hold none yet can enter any data centre, and then get their share.',
+      ],
+      forms: ['NAME [NODE…]', 'NAME --rename OLD'],
+      options: { rename: text('OLD', 'rename this data centre'), ca },
+      args: [1, Infinity],
+      examples: [
+        ['berlin', 'name the first site, before a second one joins'],
+        ['frankfurt --rename berlin', 'change that name'],
+      ],
+      synonyms: ['datacenter', 'data-center', 'site', 'region'],
+      load: () => import('../commands/data-centre.ts'),
+    }),
+    define({
       name: 'split',
       summary: 'double the number of partitions',
       about: [

@@ -36,6 +36,12 @@ const urlOf = (port: number | string, key: string): string =>
   `http://127.0.0.1:${port}/v1/keyspaces/default/keys/${key}`;
 
 describe('a node that joins', () => {
+  it('learns how to extend a keyspace to its new data centre', async () => {
+    cluster = await TestCluster.start();
+    const { advice } = await joinCluster(`127.0.0.1:${cluster.ports[0]}`, configOf('new', { dataCentre: 'paris' }));
+    expect(advice).toEqual([expect.stringContaining('kv keyspace change default --replicas first=3,paris=3')]);
+  });
+
   it('needs the address of a member and a folder, takes over its part, starts again by the same command, and leaves', async () => {
     cluster = await TestCluster.start();
     const [port = 0] = cluster.ports;

@@ -41,13 +41,19 @@ export interface Joined {
   readonly topology: TopologyState;
   readonly self: TopologyMember;
   readonly create: boolean;
+  /** What the cluster told the operator when the node joined. It is empty at later starts. */
+  readonly advice: readonly string[];
   /** To be called once the node has its identity on disk. */
   readonly started: () => Promise<void>;
 }
 
 type Clock = Pick<typeof performance, 'now'>;
 
-const answerSchema = z.object({ topology: z.string(), founding: z.guid().optional() });
+const answerSchema = z.object({
+  topology: z.string(),
+  founding: z.guid().optional(),
+  advice: z.array(z.string()).default([]),
+});
 type Answer = z.output<typeof answerSchema>;
 const problemSchema = z.object({ detail: z.string(), code: z.string().optional() });
 /** How long a cluster may take to agree, to have a majority again, or to declare a stopped member down. */
@@ -90,6 +96,7 @@ export async function joinCluster(
     };
     await keep(kept);
   }
+  const advice: string[] = [];
   if (!kept.hasStarted) {
     const { id, address } = kept;
     const instead = replace !== undefined && { instead: replace, acceptDataLoss };
@@ -97,7 +104,8 @@ export async function joinCluster(
     const weight = weightIn(config);
     const size = weight !== undefined && { weight };
     const asked = { address, ...(node !== undefined && { name: node }), ...place, ...size, ...instead, formerly };
-    const { topology, founding } = await askToJoin(members, { id, files, asked }, clock);
+    const { topology, founding, ...answer } = await askToJoin(members, { id, files, asked }, clock);
+    advice.push(...answer.advice);
     if (founding !== undefined) await writeFounding(data, { founding });
     kept = { ...kept, topology };
     await keep(kept);
@@ -111,7 +119,7 @@ export async function joinCluster(
   // A new address is kept only when the node has started at it, so that later starts do not repeat a typing error.
   const isKept = hasStarted && address === found?.address;
   const started = async (): Promise<void> => (isKept ? undefined : keep({ ...kept, hasStarted: true }));
-  return { topology, self: { ...self, address }, create: !hasStarted, started };
+  return { topology, self: { ...self, address }, create: !hasStarted, advice, started };
 }
 
 /** True if the cluster refused a join because the node's id belongs to a former member. */

@@ -17,6 +17,8 @@ export interface Origin {
   readonly create: boolean;
   /** The founding id if the folder has stored none. Undefined for a member that joined and was not told any. */
   readonly founding: string | undefined;
+  /** What the cluster told the operator when the node joined. */
+  readonly advice?: readonly string[];
   readonly started: () => Promise<void>;
 }
 
@@ -44,9 +46,9 @@ function joinAgain({ formerly, address: last, members }: Rejoin, config: Config)
   return joinCluster([...at].join(), given, formerly);
 }
 
-function originOfJoined({ topology, self, create, started }: Joined): Origin {
+function originOfJoined({ topology, self, create, advice, started }: Joined): Origin {
   const { clusterId, members } = topology;
-  return { clusterId, self, members, topology, create, founding: undefined, started };
+  return { clusterId, self, members, topology, create, founding: undefined, advice, started };
 }
 
 function originInFile({ topology: path = '', node = '', address, create }: Config): Origin {

@@ -3,6 +3,7 @@ import { majority } from '@kv/quorum';
 import type { TopologyMember } from '@kv/wire';
 import type { StateOf } from '../base/member-state.ts';
 import type { HealthProblem, MemberHealth } from '../cluster/health/member-health.ts';
+import { type UnspreadKeyspace, unspreadKeyspaces } from '../cluster/topology/centre-advice.ts';
 import { distinctRanges } from '../cluster/topology/distinct-ranges.ts';
 import { dataCentreOf, type DomainOf, largestShare, rackOf } from '../cluster/topology/failure-domains.ts';
 import { ownersIn } from '../cluster/topology/ranges.ts';
@@ -23,6 +24,8 @@ export interface CanLose {
   readonly rack?: CanLoseDomain;
   /** Absent if no member names a data centre. */
   readonly dataCentre?: CanLoseDomain;
+  /** The keyspaces that keep some keys in only one of several data centres. Absent if there are none. */
+  readonly unspread?: UnspreadKeyspace[];
 }
 
 /** The guarantees that survive the loss of any one rack or data centre. */
@@ -73,11 +76,13 @@ export function canLose({ health, membership, stateOf, topology: current }: CanL
     };
   };
   const [availability, reads] = [margin(writable, healthy, majority), margin(alive, intact, majority)];
+  const unspread = unspreadKeyspaces(topology);
   return {
     data: margin(alive, intact, () => 1),
     availability,
     ...(reads !== availability && { reads }),
     ...(members.some(({ rack }) => rack !== undefined) && { rack: afterLosing(rackOf) }),
     ...(members.some(({ dataCentre }) => dataCentre !== undefined) && { dataCentre: afterLosing(dataCentreOf) }),
+    ...(unspread.length > 0 && { unspread }),
   };
 }

@@ -16,6 +16,7 @@ import { addBatchRoutes } from './batches/batch-routes.ts';
 import { addClusterRoutes, type ClusterRoutesDependencies } from './cluster/cluster-routes.ts';
 import { addFoundingRoute } from './cluster/founding-route.ts';
 import { addFramesRoute } from './cluster/frames-route.ts';
+import { addDataCentreRoute } from './cluster/data-centre-route.ts';
 import { addDiskRoutes, type DiskRoutesDependencies } from './cluster/disk-routes.ts';
 import { addMaintenanceRoutes, type MaintenanceRoutesDependencies } from './cluster/maintenance-routes.ts';
 import { addMemberRoutes, type MemberRoutesDependencies } from './cluster/member-routes.ts';
@@ -125,6 +126,7 @@ export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
   addActivityRoute(app, withEntrance);
   addHistoryRoute(app, dependencies);
   addMemberRoutes(app, dependencies);
+  addDataCentreRoute(app, dependencies);
   addMaintenanceRoutes(app, dependencies);
   addPlanRoutes(app, dependencies);
   addSplitRoute(app, dependencies);

@@ -12,12 +12,13 @@ import {
   type TopologyState,
 } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
-import { centresOf, copiesOf, nameOfCopies, withCentres } from './data-centres.ts';
+import { maxNamedCentres, placeCopies, withPlaced } from './automatic-placement.ts';
+import { centresOf, copiesOf, isAutomatic, nameOfCopies, withCentres } from './data-centres.ts';
 import { withJournal } from './journal-settings.ts';
 import { keyspaceOf, keyspaceProblems, type NamedKeyspace, ownersOnly } from './keyspace-settings.ts';
 import { newMachineProblem } from './machines.ts';
 import { emptyElastic, startResizing } from './next-ring.ts';
-import { stayingOwners } from './places.ts';
+import { copiesWanted, stayingOwners } from './places.ts';
 import { maxRanges, maxRangesOfMember, roomForRanges } from './range-limit.ts';
 import { isRestoring } from './restoring-name.ts';
 
@@ -26,26 +27,39 @@ export const maxKeyspaces = 256;
 const earlierMaxKeyspaces = 64;
 /** The temporary keyspaces of restores are extra, so that a cluster at the limit can be restored too. */
 const maxRestoring = 8;
-/** The most pairs of keyspace and data centre that a topology can list. */
-const maxNamedCentres = 1024;
 /** The number of recent changes whose retries are recognised. */
 const rememberedChanges = 16;
 const defaultReplicas = 3;
 
+/** Returns how the ring places these copies. */
+type Place = (copies: Copies) => Copies;
+
 /**
  * @param id the id of the change. If the topology already has it, the same object is returned
+ * @param mayPlace false leaves a plain number of copies to the ring, also in a cluster with several data centres
  * @throws RequestError KEYSPACE_EXISTS, UNKNOWN_KEYSPACE, INVALID_KEYSPACE, KEYSPACE_FIXED, KEYSPACE_RESIZING,
  *   TOO_MANY_KEYSPACES; OPERATION_FORGOTTEN if the change may have been made already
  */
-export function changeKeyspace(state: TopologyState, id: string, change: KeyspaceChange): TopologyState {
+export function changeKeyspace(
+  state: TopologyState,
+  id: string,
+  change: KeyspaceChange,
+  mayPlace = true,
+): TopologyState {
   if (state.changes.includes(id)) return state;
   const next = { ...state, epoch: state.epoch + 1, changes: remember(state.changes, id) };
+  const place: Place = (copies) =>
+    typeof copies === 'number' && mayPlace ? placeCopies(copies, state, stayingOwners(state)) : copies;
   switch (change.kind) {
     case 'create':
-      return withJournal(checked(state, created(next, change)), next.nextKeyspaceId, change.settings.changesKeptMs);
+      return withJournal(
+        checked(state, created(next, change, place)),
+        next.nextKeyspaceId,
+        change.settings.changesKeptMs,
+      );
     case 'alter':
       return withJournal(
-        checked(state, altered(state, next, change)),
+        checked(state, altered(state, next, change, place)),
         keyspaceNamed(state, change.name).id,
         change.settings.changesKeptMs,
       );
@@ -101,7 +115,7 @@ function byTime(a: string, b: string): number {
   return difference === 0 ? Number(a > b) - Number(a < b) : difference;
 }
 
-function created(next: TopologyState, change: KeyspaceChange & { kind: 'create' }): TopologyState {
+function created(next: TopologyState, change: KeyspaceChange & { kind: 'create' }, place: Place): TopologyState {
   const { elastic, keyspaces, nextKeyspaceId } = next;
   const { name, settings } = change;
   if (keyspaces.some((keyspace) => keyspace.name === name)) {
@@ -111,11 +125,13 @@ function created(next: TopologyState, change: KeyspaceChange & { kind: 'create' 
   const copies = requestedCopies(change);
   const requested = { name, replicas: copies ?? Math.min(defaultReplicas, stayingOwners(next).length), ...settings };
   refuseProblems(problemsOf(requested, next));
+  const placed = place(requested.replicas);
+  const withCounts = typeof copies === 'object' ? withCentres : withPlaced;
   const made = {
     ...next,
     keyspaces: [...keyspaces, keyspaceOf(requested, nextKeyspaceId, next.epoch)],
     nextKeyspaceId: nextKeyspaceId + 1,
-    ...(typeof copies === 'object' && { elastic: withCentres(elastic ?? emptyElastic, nextKeyspaceId, copies) }),
+    ...(typeof placed === 'object' && { elastic: withCounts(elastic ?? emptyElastic, nextKeyspaceId, placed) }),
   };
   // Earlier releases allowed any number of ranges until the members changed.
   const isBeyondEarlier = !isRestoring({ name }) && countLasting(keyspaces) >= earlierMaxKeyspaces;
@@ -169,7 +185,12 @@ function problemsOf(requested: NamedKeyspace, state: TopologyState): string[] {
 }
 
 /** The mode and the conflict rule of a keyspace cannot change, because its data depends on them. */
-function altered(state: TopologyState, next: TopologyState, change: KeyspaceChange & { kind: 'alter' }): TopologyState {
+function altered(
+  state: TopologyState,
+  next: TopologyState,
+  change: KeyspaceChange & { kind: 'alter' },
+  place: Place,
+): TopologyState {
   const { name, settings } = change;
   const keyspace = keyspaceNamed(state, name);
   for (const field of ['mode', 'conflict'] as const) {
@@ -187,13 +208,23 @@ function altered(state: TopologyState, next: TopologyState, change: KeyspaceChan
   const requested = { ...kept, sloppy, readLevel, writeLevel, compressed, ...(ttlMs && { ttlMs }) };
   const changed = { ...next, keyspaces: replaced(next, { ...requested, since: next.epoch }) };
   const copies = requestedCopies(change);
-  if (copies === undefined || nameOfCopies(copies) === nameOfCopies(copiesOf(state, keyspace))) {
+  if (copies === undefined || hasAlready(state, keyspace, copies, place(copies))) {
     const replicas = centresOf(state, keyspace) ?? keyspace.replicas;
     refuseProblems(keyspaceProblems({ ...requested, changesKeptMs, replicas }, state.members));
     return changed;
   }
   refuseProblems(problemsOf({ ...requested, changesKeptMs, replicas: copies }, state));
-  return startResizing(state, changed, keyspace.id, copies);
+  return startResizing(state, changed, keyspace.id, copies, place(copies));
+}
+
+/**
+ * True if the keyspace has these copies. A plain number counts as a change if it would reach more data centres now, so
+ * that users can spread a keyspace by setting its number again.
+ */
+function hasAlready(state: TopologyState, keyspace: TopologyKeyspace, copies: Copies, placed: Copies): boolean {
+  if (nameOfCopies(copies) !== nameOfCopies(centresOf(state, keyspace) ?? copiesWanted(state, keyspace))) return false;
+  if (typeof copies !== 'number' || typeof placed === 'number') return true;
+  return isAutomatic(state, keyspace) && Object.keys(copiesOf(state, keyspace)).length >= Object.keys(placed).length;
 }
 
 /** The data stays under the keyspace's id, so writes to the keyspace that had the name before can never mix with it. */

@@ -4,6 +4,7 @@
  */
 import { type ConsistencyLevel, majority } from '@kv/quorum';
 import type { TopologyKeyspace, TopologyState } from '@kv/wire';
+import { isAutomatic } from './data-centres.ts';
 import { emptyElastic } from './next-ring.ts';
 
 /**
@@ -29,9 +30,9 @@ export function clientView({
   return { ...state, owners: state.owners.map(ownerOf) };
 }
 
-/** The {@link clientView} plus the copies per data centre, for clients that request them. */
+/** The {@link clientView} plus the copies per data centre that users have set, for clients that request them. */
 export function clientViewWithSpread(state: TopologyState): TopologyState {
-  const spread = state.elastic?.spread ?? [];
+  const spread = state.elastic?.spread.filter(({ keyspaceId: id }) => !isAutomatic(state, { id })) ?? [];
   if (spread.length === 0) return clientView(state);
   return { ...clientView(state), elastic: { ...emptyElastic, spread } };
 }

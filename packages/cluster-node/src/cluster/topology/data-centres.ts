@@ -21,8 +21,22 @@ export interface KeyspaceView extends TopologyKeyspace {
 /** The limit for all data centres together. A receipt cannot hold more answers. */
 const maxCopies = 12;
 
-/** Returns the keyspace's target number of copies per data centre, or `undefined` if it has only a total. */
-export function centresOf(
+/** Returns the target number of copies per data centre that a user gave the keyspace, or `undefined` if it has only a total. */
+export function centresOf(state: TopologyState, keyspace: Pick<TopologyKeyspace, 'id'>): CopiesByCentre | undefined {
+  return isAutomatic(state, keyspace) ? undefined : placedCentresOf(state, keyspace);
+}
+
+/**
+ * True if the keyspace has a plain number of copies, which the cluster has divided among data centres. An entry with 0
+ * copies marks such counts. The next entry names the same data centre and overrides it, so releases before 0.8.0 place
+ * the copies alike.
+ */
+export function isAutomatic({ elastic }: TopologyState, { id }: Pick<TopologyKeyspace, 'id'>): boolean {
+  return elastic?.spread.some(({ keyspaceId, copies }) => keyspaceId === id && copies === 0) === true;
+}
+
+/** Like {@link centresOf}, but it also returns counts that the cluster has chosen. */
+export function placedCentresOf(
   { elastic }: TopologyState,
   { id }: Pick<TopologyKeyspace, 'id'>,
 ): CopiesByCentre | undefined {
@@ -30,9 +44,9 @@ export function centresOf(
   return own.length === 0 ? undefined : Object.fromEntries(own.map(({ dataCentre, copies }) => [dataCentre, copies]));
 }
 
-/** Returns the keyspace's target number of copies. */
+/** Returns the keyspace's target number of copies, as the ring places them. */
 export function copiesOf(state: TopologyState, keyspace: TopologyKeyspace): Copies {
-  return centresOf(state, keyspace) ?? copiesWanted(state, keyspace);
+  return placedCentresOf(state, keyspace) ?? copiesWanted(state, keyspace);
 }
 
 export function countCopies(copies: Copies): number {
@@ -49,11 +63,12 @@ export function nameOfCopies(copies: Copies): number | string {
   return typeof copies === 'number' ? copies : JSON.stringify(Object.entries(copies).sort());
 }
 
-export function withCentres(elastic: Elastic, keyspaceId: number, copies: Copies): Elastic {
+export function withCentres(elastic: Elastic, keyspaceId: number, copies: Copies, origin?: 'automatic'): Elastic {
   const others = elastic.spread.filter((each) => each.keyspaceId !== keyspaceId);
   const own = Object.entries(typeof copies === 'number' ? {} : copies);
   const named = own.map(([dataCentre, count]): DataCentreCopies => ({ keyspaceId, dataCentre, copies: count }));
-  return { ...elastic, spread: [...others, ...named] };
+  const mark = origin === 'automatic' ? named.slice(0, 1).map((first) => ({ ...first, copies: 0 })) : [];
+  return { ...elastic, spread: [...others, ...mark, ...named] };
 }
 
 export function viewKeyspace(state: TopologyState, keyspace: TopologyKeyspace): KeyspaceView {

@@ -18,3 +18,10 @@ export function largestShare(members: readonly TopologyMember[], domainOf: Domai
   const domains = members.map(domainOf);
   return Math.max(0, ...domains.map((domain) => domains.filter((other) => other === domain).length));
 }
+
+/** The first item with the lowest cost. Costs are compared number by number. */
+export function lowestBy<T>(items: readonly T[], costOf: (item: T) => readonly number[]): T | undefined {
+  const compare = (a: readonly number[], b: readonly number[]): number =>
+    a.reduce((order, each, at) => order || each - (b[at] ?? 0), 0);
+  return items.map((item) => ({ item, cost: costOf(item) })).sort((a, b) => compare(a.cost, b.cost))[0]?.item;
+}

@@ -1,10 +1,14 @@
-/** Computes the first epoch of a cluster from the configuration alone, so every member gets the same result. */
-import { allocate } from '@kv/hash-ring';
+/**
+ * Computes the first epoch of a cluster from the configuration alone, so every member gets the same result. So do
+ * members of earlier releases, unless a keyspace with a plain number of copies is divided among data centres.
+ */
+import { allocate, type Copies } from '@kv/hash-ring';
 import type { TopologyMember, TopologyState } from '@kv/wire';
+import { placeCopies, withPlaced } from './automatic-placement.ts';
 import { maxCopiesOf, withCentres } from './data-centres.ts';
 import { withJournal } from './journal-settings.ts';
 import { keyspaceOf } from './keyspace-settings.ts';
-import { emptyElastic, ownerTable } from './next-ring.ts';
+import { emptyElastic, maxAutomaticCopies, ownerTable } from './next-ring.ts';
 import type { MemberConfig, TopologyConfig } from './topology-config.ts';
 import { maxVoters } from './voters.ts';
 
@@ -17,8 +21,17 @@ export function firstTopology(config: TopologyConfig): TopologyState {
   if (known !== undefined) return known;
   const { clusterId, partitions, keyspaces, access } = config;
   const members = config.members.map(memberOf);
-  const elastic = keyspaces.reduce((all, { id, replicas }) => withCentres(all, id, replicas), emptyElastic);
-  const copies = maxCopiesOf(keyspaces.map(({ replicas }) => replicas));
+  const voters = votersAmong(members);
+  // The keyspaces of a smaller cluster are placed when they gain their next copy.
+  const placed = (replicas: Copies): Copies =>
+    typeof replicas === 'number' && members.length >= maxAutomaticCopies
+      ? placeCopies(replicas, { members, voters }, members)
+      : replicas;
+  const elastic = keyspaces.reduce(
+    (all, { id, replicas }) => (typeof replicas === 'number' ? withPlaced : withCentres)(all, id, placed(replicas)),
+    emptyElastic,
+  );
+  const copies = maxCopiesOf(keyspaces.map(({ replicas }) => placed(replicas)));
   const bare: TopologyState = {
     epoch: 1,
     clusterId,
@@ -27,7 +40,7 @@ export function firstTopology(config: TopologyConfig): TopologyState {
     owners: ownerTable(allocate({ servers: members, partitions, copies }), members),
     keyspaces: keyspaces.map((keyspace) => keyspaceOf(keyspace, keyspace.id, 1)),
     nextKeyspaceId: Math.max(...keyspaces.map(({ id }) => id)) + 1,
-    voters: votersAmong(members),
+    voters,
     changes: [],
     ...(access !== undefined && { access }),
     ...(elastic.spread.length > 0 && { elastic }),

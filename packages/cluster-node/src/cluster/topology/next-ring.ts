@@ -10,7 +10,8 @@ import {
 } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import type { Steps } from '../../base/time-slices.ts';
-import { centresOf, countCopies, maxCopiesOf, withCentres } from './data-centres.ts';
+import { fittedTo, placeCopies, withPlaced } from './automatic-placement.ts';
+import { centresOf, countCopies, maxCopiesOf, placedCentresOf, withCentres } from './data-centres.ts';
 import { copiesWanted, stayingOwners } from './places.ts';
 import { RingTopology } from './ring-topology.ts';
 
@@ -27,7 +28,7 @@ export const emptyElastic: Elastic = {
 };
 
 /** As a small cluster grows, its keyspaces gain copies automatically, up to this number. */
-const maxAutomaticCopies = 3;
+export const maxAutomaticCopies = 3;
 
 /**
  * Caches the last owner table with its input, because computing one is slow. If the voters agree on another change
@@ -47,8 +48,9 @@ export function* ownersInSteps(
 ): Steps<readonly number[]> {
   const { members, owners, partitions, keyspaces } = state;
   const owning = new Set(owners);
-  const copies = maxCopiesOf(keyspaces.map((keyspace) => centresOf(state, keyspace) ?? keyspace.replicas));
   const staying = stayingOwners(state, isReady);
+  const fitted = fittedTo(staying, state);
+  const copies = maxCopiesOf(keyspaces.map((keyspace) => placedCentresOf(fitted, keyspace) ?? keyspace.replicas));
   const eligible = members.filter((member, index) => owning.has(index) || staying.includes(member));
   const before = membersBefore.filter((_, index) => owning.has(index));
   const table = owners.map((owner) => before.indexOf(membersBefore[owner] as TopologyMember));
@@ -82,7 +84,8 @@ export function withRing(
   state: TopologyState,
   changed: Partial<TopologyState>,
 ): TopologyState & { readonly elastic: Elastic } {
-  const next = { ...state, ...changed, epoch: state.epoch + 1 };
+  const asked = { ...state, ...changed, epoch: state.epoch + 1 };
+  const next = fittedTo(ringMembersOf(asked), asked);
   const { elastic = emptyElastic } = next;
   const [topology, target] = [state, next].map(withoutMoves) as [RingTopology, RingTopology];
   const indexes = new Map(state.members.map(({ id }, index) => [id, index]));
@@ -114,6 +117,11 @@ export function withRing(
   return { ...next, elastic: { ...elastic, moving, ringBefore: moving.length === 0 ? [] : ringBefore } };
 }
 
+function ringMembersOf({ members, owners }: TopologyState): TopologyMember[] {
+  const owning = new Set(owners);
+  return members.filter((_, index) => owning.has(index));
+}
+
 /** Only the targets are needed, and reading a long list of moves takes time. */
 function withoutMoves(state: TopologyState): RingTopology {
   return new RingTopology({ ...state, elastic: state.elastic && { ...state.elastic, moving: [] } });
@@ -124,13 +132,21 @@ function withoutMoves(state: TopologyState): RingTopology {
  * at a time. Until all ranges are done, the keyspace has the higher of the two numbers, and requests count the copies
  * that their range has.
  * @param next the topology with all other changes; the keyspace still has its old number of copies there
+ * @param placed where the cluster puts the copies, if `copies` is a plain number
  * @throws RequestError KEYSPACE_RESIZING
  */
-export function startResizing(state: TopologyState, next: TopologyState, id: number, copies: Copies): TopologyState {
+export function startResizing(
+  state: TopologyState,
+  next: TopologyState,
+  id: number,
+  copies: Copies,
+  placed: Copies = copies,
+): TopologyState {
   const { elastic = emptyElastic, keyspaces } = next;
   const replicas = countCopies(copies);
   const before = keyspaces.find((keyspace) => keyspace.id === id)?.replicas ?? replicas;
-  const { resizing, ...rest } = withCentres(elastic, id, copies);
+  const { resizing, ...rest } =
+    typeof copies === 'number' ? withPlaced(elastic, id, placed) : withCentres(elastic, id, copies);
   const other = resizing?.keyspaceId === id ? undefined : resizing;
   if (replicas < before && other !== undefined) {
     const name = keyspaces.find((keyspace) => keyspace.id === other.keyspaceId)?.name ?? 'another keyspace';
@@ -172,14 +188,18 @@ export function finishResizing(state: TopologyState): TopologyState {
 export function* growRing(
   state: TopologyState,
   isReady: (member: string) => boolean = () => true,
-): Steps<Pick<TopologyState, 'owners' | 'keyspaces'>> {
+): Steps<Pick<TopologyState, 'owners' | 'keyspaces' | 'elastic'>> {
   const before = new Set(state.owners).size;
-  const after = Math.max(before, Math.min(stayingOwners(state, isReady).length, maxAutomaticCopies));
+  const staying = stayingOwners(state, isReady);
+  const after = Math.max(before, Math.min(staying.length, maxAutomaticCopies));
   // A cluster that began with one or two servers has too few copies. Each new server adds one, up to three.
   const keyspaces = state.keyspaces.map((keyspace) => {
     const isSmall =
       keyspace.replicas === before && before < maxAutomaticCopies && centresOf(state, keyspace) === undefined;
     return isSmall ? { ...keyspace, replicas: after } : keyspace;
   });
-  return { owners: yield* ownersInSteps({ ...state, keyspaces }, isReady), keyspaces };
+  const elastic = keyspaces
+    .filter(({ replicas }, index) => replicas !== state.keyspaces[index]?.replicas)
+    .reduce((all, { id }) => all && withPlaced(all, id, placeCopies(after, state, staying)), state.elastic);
+  return { owners: yield* ownersInSteps({ ...state, keyspaces, elastic }, isReady), keyspaces, elastic };
 }

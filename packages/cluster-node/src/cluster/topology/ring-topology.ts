@@ -2,7 +2,7 @@
 import { tokenOf } from '@kv/hash-ring';
 import type { TopologyKeyspace, TopologyMember, TopologyState } from '@kv/wire';
 import { numberOfRange, type Range } from '../../base/range.ts';
-import { centresOf, copiesOf, countCopies } from './data-centres.ts';
+import { copiesOf, countCopies, placedCentresOf } from './data-centres.ts';
 import { type Placement, Placements } from './placements.ts';
 import { haveSameCopies, placedRanges } from './places.ts';
 import type { PlacedRange, PlacedTopology } from './topology.ts';
@@ -108,7 +108,7 @@ export class RingTopology implements PlacedTopology {
   }
 
   shareOf(id: string, keyspace: TopologyKeyspace): { readonly share: number; readonly copies: number } {
-    const wanted = centresOf(this.state, keyspace) ?? keyspace.replicas;
+    const wanted = placedCentresOf(this.state, keyspace) ?? keyspace.replicas;
     const { copyShare = 0, copies = 0 } = this.#placements.of(wanted).shareOf(id) ?? {};
     return { share: copyShare / countCopies(wanted), copies };
   }

@@ -197,7 +197,7 @@ describe('the choice of voters', () => {
     ['a b c a b', 3, 'a a b b c'],
     ['a a a a a b', 5, 'a a a a b'],
     ['x/a x/b x/c y/a y/b z/a z/b', 5, 'x/a x/b y/a y/b z/a'],
-    ['x/a x/a x/a y/a y/b y/c', 5, 'x/a x/a y/a y/b y/c'],
+    ['x/a x/a x/a y/a y/b y/c', 5, 'x/a x/a x/a y/a y/b'],
   ])('spreads them over %s, and is then stable', (places, count, expected) => {
     const before = placed(places, count);
     const voters = votersFor(before, all);

@@ -4,7 +4,7 @@
  */
 import type { TopologyMember, TopologyState } from '@kv/wire';
 import type { StateOf } from '../../base/member-state.ts';
-import { dataCentreOf, largestShare, rackOf } from './failure-domains.ts';
+import { dataCentreOf, largestShare, lowestBy, rackOf } from './failure-domains.ts';
 import { emptyElastic } from './next-ring.ts';
 import { stayingOwners } from './places.ts';
 
@@ -42,7 +42,7 @@ export function withVotersBefore(current: TopologyState, next: TopologyState): T
 /**
  * Chooses the best voters, and returns the present list itself if no other is better. Voters are spread over data
  * centres, and then over racks. Five are better than three, unless only five would give one rack or data centre a
- * majority.
+ * majority. Of exactly two data centres one has a majority in any case, and the one that has it keeps it.
  */
 export function votersFor(state: TopologyState, isAlive: (member: string) => boolean): readonly string[] {
   const { voters } = state;
@@ -51,17 +51,41 @@ export function votersFor(state: TopologyState, isAlive: (member: string) => boo
   const present = voters.flatMap((voter) => staying.find(({ id }) => id === voter) ?? []);
   const others = staying.filter((member) => !present.includes(member) && isAlive(member.id));
   // Present voters win ties, because a new one must catch up. This also keeps the rebalance leader first in the list.
-  const ranked = spreadOut([...present, ...others.sort((a, b) => (a.id < b.id ? -1 : 1))], isAlive);
+  const isInMain = mainCentreOf(staying, present);
+  const ranked = spreadOut([...present, ...others.sort((a, b) => (a.id < b.id ? -1 : 1))], isAlive, isInMain);
   const choices = counts.filter((count) => count <= ranked.length).map((count) => ranked.slice(0, count));
   const mayStay = present.length === voters.length && counts.includes(voters.length);
-  const best = lowestBy(mayStay ? [present, ...choices] : choices, weaknessOf);
+  const cost = (choice: readonly TopologyMember[]): number[] => [
+    Number(2 * choice.filter(isInMain).length < choice.length),
+    ...weaknessOf(choice),
+  ];
+  const best = lowestBy(mayStay ? [present, ...choices] : choices, cost);
   return best === undefined || best === present ? voters : best.map(({ id }) => id);
 }
 
+type MemberTest = (member: TopologyMember) => boolean;
+
+/**
+ * Returns a test for the members of the data centre that must keep most voters: the one that has more, or else the
+ * older one. Every member passes unless there are exactly two data centres.
+ */
+function mainCentreOf(members: readonly TopologyMember[], voters: readonly TopologyMember[]): MemberTest {
+  const centres = [...new Set(members.map(dataCentreOf))];
+  const main = lowestBy(centres, (centre) => [-voters.filter((voter) => dataCentreOf(voter) === centre).length]);
+  return (member) => centres.length !== 2 || dataCentreOf(member) === main;
+}
+
 /** Picks up to five candidates. Each one is alive if possible, and from the data centre and the rack that have the fewest so far. */
-function spreadOut(candidates: readonly TopologyMember[], isAlive: (member: string) => boolean): TopologyMember[] {
+function spreadOut(
+  candidates: readonly TopologyMember[],
+  isAlive: (member: string) => boolean,
+  isInMain: MemberTest,
+): TopologyMember[] {
   const picked: TopologyMember[] = [];
-  const cost = (member: TopologyMember): number[] => [Number(!isAlive(member.id)), ...neighbours(member, picked)];
+  const cost = (member: TopologyMember): number[] => {
+    const [inCentre = 0, inRack = 0] = neighbours(member, picked);
+    return [Number(!isAlive(member.id)), inCentre, Number(!isInMain(member)), inRack];
+  };
   for (;;) {
     const left = candidates.filter((member) => !picked.includes(member));
     const next = picked.length < maxVoters ? lowestBy(left, cost) : undefined;
@@ -82,13 +106,6 @@ function weaknessOf(voters: readonly TopologyMember[]): number[] {
 /** How many of `among` are in the member's data centre, and how many in its rack. */
 function neighbours(member: TopologyMember, among: readonly TopologyMember[]): number[] {
   return domains.map((domainOf) => among.filter((other) => domainOf(other) === domainOf(member)).length);
-}
-
-/** The first item with the lowest cost. Costs are compared number by number. */
-function lowestBy<T>(items: readonly T[], costOf: (item: T) => readonly number[]): T | undefined {
-  const compare = (a: readonly number[], b: readonly number[]): number =>
-    a.reduce((order, each, at) => order || each - (b[at] ?? 0), 0);
-  return items.map((item) => ({ item, cost: costOf(item) })).sort((a, b) => compare(a.cost, b.cost))[0]?.item;
 }
 
 /**

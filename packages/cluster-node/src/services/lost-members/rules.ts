@@ -5,6 +5,7 @@
 import { majority } from '@kv/quorum';
 import type { TopologyMember, TopologyState } from '@kv/wire';
 import type { Range } from '../../base/range.ts';
+import { serversFor } from '../../cluster/topology/automatic-placement.ts';
 import { centresOf } from '../../cluster/topology/data-centres.ts';
 import { distinctRanges } from '../../cluster/topology/distinct-ranges.ts';
 import { dataCentreOf, rackOf } from '../../cluster/topology/failure-domains.ts';
@@ -137,7 +138,8 @@ function enoughMembers([member]: Lost, { topology: { state }, isUp }: Situation)
     const copies = copiesWanted(state, keyspace);
     const copiesNear = centresOf(state, keyspace)?.[centre] ?? 0;
     if (near.length < copiesNear) return tooFew(near.length, copiesNear, ` in ${centre}`);
-    if (left.length < copies) return tooFew(left.length, copies);
+    const usable = serversFor(state, keyspace, left).length;
+    if (usable < copies) return tooFew(usable, copies);
   }
   return undefined;
 }

@@ -7,9 +7,17 @@ import type { TopologyKeyspace, TopologyMember, TopologyState } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import type { Steps } from '../../base/time-slices.ts';
-import { centresOf, copiesOf, countCopies, nameOfCopies, withCentres } from '../../cluster/topology/data-centres.ts';
+import {
+  centresOf,
+  isAutomatic,
+  placedCentresOf,
+  countCopies,
+  nameOfCopies,
+  withCentres,
+} from '../../cluster/topology/data-centres.ts';
 import { maxReplicas } from '../../cluster/topology/keyspace-settings.ts';
 import { emptyElastic, finishResizing } from '../../cluster/topology/next-ring.ts';
+import { copiesWanted } from '../../cluster/topology/places.ts';
 import { answers, beforeLargeRemoval, needsRecovery, type RemovalOptions, withoutDead } from './removal.ts';
 
 /** What the removal of data centres changes. */
@@ -86,12 +94,13 @@ function changedKeyspaces(state: TopologyState, lost: readonly string[]): Map<To
   const left = state.members.filter((member) => member.weight > 0 && !gone.includes(member));
   const changed = new Map<TopologyKeyspace, ChangedKeyspace>();
   for (const keyspace of state.keyspaces) {
-    const before = copiesOf(state, keyspace);
-    const kept = Object.entries(centresOf(state, keyspace) ?? {}).filter(([centre]) => !lost.includes(centre));
-    const isEmptied = typeof before !== 'number' && kept.length === 0;
+    const before = centresOf(state, keyspace) ?? copiesWanted(state, keyspace);
+    const placed = placedCentresOf(state, keyspace);
+    const kept = Object.entries(placed ?? {}).filter(([centre]) => !lost.includes(centre));
+    const isEmptied = placed !== undefined && kept.length === 0;
     const inKept = isEmptied ? inLargestCentre(countCopies(before), left) : Object.fromEntries(kept);
     const after = typeof before === 'number' ? Math.min(before, left.length) : inKept;
-    if (nameOfCopies(after) === nameOfCopies(before)) continue;
+    if (!isEmptied && nameOfCopies(after) === nameOfCopies(before)) continue;
     const isTooHigh = (level: string): boolean => ['one', 'two', 'three'].indexOf(level) >= countCopies(after);
     const levels = {
       ...(isTooHigh(keyspace.readLevel) && { readLevel: 'all' as const }),
@@ -119,6 +128,9 @@ function withSettings(state: TopologyState, [keyspace, changed]: [TopologyKeyspa
   return {
     ...state,
     keyspaces: state.keyspaces.map((each) => (each === keyspace ? { ...each, readLevel, writeLevel } : each)),
-    elastic: withCentres(state.elastic ?? emptyElastic, keyspace.id, after),
+    // The new ring adapts automatic counts.
+    elastic: isAutomatic(state, keyspace)
+      ? state.elastic
+      : withCentres(state.elastic ?? emptyElastic, keyspace.id, after),
   };
 }

@@ -7,6 +7,7 @@ import type { TopologyMember, TopologyState } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import { atOnce, type Steps } from '../../base/time-slices.ts';
+import { serversFor } from '../../cluster/topology/automatic-placement.ts';
 import { centresOf } from '../../cluster/topology/data-centres.ts';
 import { memberOf } from '../../cluster/topology/first-topology.ts';
 import { withKeepers } from '../../cluster/topology/journal-keepers.ts';
@@ -18,6 +19,7 @@ import { awaitedUntilMs, withRemoved, withSuccessor } from '../../cluster/topolo
 import { type MemberConfig, nextName } from '../../cluster/topology/topology-config.ts';
 import { mostPartitions } from '../split/split.ts';
 import { withoutCentres } from './centre-removal.ts';
+import { type CentreNaming, hasCentre, readyFor, usualCentre, withCentreNamed } from './centre-changes.ts';
 import { addressTaken, checkCanJoin } from './join-checks.ts';
 import {
   deadNamed,
@@ -55,6 +57,8 @@ export type MemberChange =
   | (RoomOptions & { readonly kind: 'leave'; readonly name: string })
   /** Changes a member's share of the data. `weight` is its capacity relative to the other members. */
   | (RoomOptions & { readonly kind: 'weigh'; readonly name: string; readonly weight: number })
+  /** Gives members a data centre, or another name for it. No copy moves. */
+  | CentreNaming
   /** Removes a member that is down for good. `alongWith` names further such members, which go in the same epoch. */
   | (RemovalOptions &
       RoomOptions & { readonly kind: 'remove'; readonly name: string; readonly alongWith?: readonly string[] })
@@ -108,6 +112,8 @@ function* changedBy(state: TopologyState, change: MemberChange, stateOf: StateOf
       return leaving(state, memberNamed(state, change.name), stateOf);
     case 'weigh':
       return yield* weighed(state, memberNamed(state, change.name), change.weight, stateOf);
+    case 'name-data-centre':
+      return withCentreNamed(state, change);
     case 'remove': {
       const leaver = memberNamed(state, change.name);
       // Copies that are being dropped need no member. They cannot be dropped while this member is down, so they must
@@ -141,8 +147,18 @@ function afterHealing(state: TopologyState, change: Join): Join {
   const gone = change.instead === undefined ? undefined : removedByHealing(state, change.instead);
   if (gone === undefined) return change;
   const place = neighbourOf(state, change.member.address) ?? gone;
-  const { name = gone.name, weight = gone.weight, rack = place.rack, dataCentre = place.dataCentre } = change.member;
+  const { name = gone.name, weight = gone.weight, rack = place.rack } = change.member;
+  const dataCentre = centreOnReturn(state, change.member, place);
   return { ...change, instead: undefined, member: { ...change.member, name, weight, rack, dataCentre } };
+}
+
+/** A server's own settings may still have the name that its data centre had before it was renamed. */
+function centreOnReturn(
+  state: TopologyState,
+  { dataCentre }: Join['member'],
+  known: Pick<TopologyMember, 'dataCentre'>,
+): string | undefined {
+  return dataCentre !== undefined && hasCentre(state, dataCentre) ? dataCentre : (known.dataCentre ?? dataCentre);
 }
 
 /** If healing has removed the joining server, gives it its earlier settings, and takes it off the list of removed members. */
@@ -152,7 +168,12 @@ function asFormerMember(state: TopologyState, change: Join): [TopologyState, Joi
   if (former === undefined) return [state, change];
   const { name, ...settings } = former;
   const isFree = !members.some((member) => member.name === name);
-  const member = { ...settings, ...(isFree && { name }), ...change.member };
+  const member = {
+    ...settings,
+    ...(isFree && { name }),
+    ...change.member,
+    dataCentre: centreOnReturn(state, change.member, former),
+  };
   return [withSuccessor(state, former.id, member.id), { ...change, member }];
 }
 
@@ -161,7 +182,7 @@ function* joined(
   { member: given, instead, ...options }: Join,
   stateOf: StateOf,
 ): Steps<TopologyState> {
-  const { members, elastic = emptyElastic } = state;
+  const { members } = state;
   // A replacement must be in the data centre of the member whose copies it gets.
   const { dataCentre, rack, weight } = members.find(({ name }) => name === instead) ?? {};
   const neighbour = neighbourOf(state, given.address);
@@ -170,7 +191,7 @@ function* joined(
     name: given.name ?? instead ?? nextName(members),
     weight: given.weight ?? weight,
     rack: given.rack ?? neighbour?.rack ?? rack,
-    dataCentre: given.dataCentre ?? neighbour?.dataCentre ?? dataCentre,
+    dataCentre: given.dataCentre ?? neighbour?.dataCentre ?? dataCentre ?? usualCentre(state),
   });
   const known = members.find(({ id }) => id === member.id);
   if (known !== undefined) return withAddress(state, known, member.address, stateOf);
@@ -179,7 +200,10 @@ function* joined(
     throw new RequestError('NOT_SUPPORTED', `${why}: do not name another one`);
   }
   checkCanJoin(state, member, instead, stateOf);
-  const next = { ...state, elastic, members: [...members, member] };
+  // A server that returns or replaces another one takes no copies to a new place.
+  const isNew = instead === undefined && options.formerly === undefined;
+  const { elastic = emptyElastic, ...ready } = isNew ? readyFor(member, state) : state;
+  const next = { ...ready, elastic, members: [...ready.members, member] };
   checkClocks(state, { ...next, members: [...members.filter(({ name }) => name !== instead), member] }, member);
   if (instead === undefined) return { ...next, epoch: state.epoch + 1 };
   return yield* withoutDead(next, [deadNamed(state, instead, stateOf)], options, stateOf, { heir: member.id });
@@ -216,11 +240,13 @@ function checkEnoughRemain(
   const { name, dataCentre = '' } = leaver;
   const there = left.filter((member) => member.dataCentre === dataCentre).length;
   const short = keyspaces.find((keyspace) => (centresOf(state, keyspace)?.[dataCentre] ?? 0) > there);
-  const most = Math.max(1, ...keyspaces.map(({ replicas }) => replicas));
-  if (short === undefined && left.length >= most) return;
+  const crowded = keyspaces.filter((keyspace) => serversFor(state, keyspace, left).length < keyspace.replicas);
+  const most = Math.max(1, ...crowded.map(({ replicas }) => replicas));
+  const usable = Math.min(left.length, ...crowded.map((keyspace) => serversFor(state, keyspace, left).length));
+  if (short === undefined && usable >= most) return;
   const found =
     short === undefined
-      ? `${left.length} nodes for its data, and a keyspace has ${most} replicas`
+      ? `${usable} nodes for its data, and a keyspace has ${most} replicas`
       : `${there} nodes in ${dataCentre}, and keyspace ${short.name} has more replicas there`;
   throw new RequestError('TOO_FEW_MEMBERS', `without ${name} there are ${found}: add a server first, or ${remedy}`);
 }

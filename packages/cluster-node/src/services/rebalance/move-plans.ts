@@ -5,7 +5,7 @@ import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { Range } from '../../base/range.ts';
 import type { TopologyChanger } from '../../cluster/consensus/topology-changer.ts';
-import { centresOf } from '../../cluster/topology/data-centres.ts';
+import { placedCentresOf } from '../../cluster/topology/data-centres.ts';
 import { distinctRanges } from '../../cluster/topology/distinct-ranges.ts';
 import { checkMoveCount } from '../../cluster/topology/move-checks.ts';
 import { emptyElastic, growRing, withRing } from '../../cluster/topology/next-ring.ts';
@@ -312,7 +312,7 @@ function idealBetween(before: PlacedTopology, state: TopologyState): number {
   const { members, keyspaces, partitions, elastic } = state;
   const staying = members.filter((_, index) => elastic?.leaving.includes(index) !== true);
   const lacking = (keyspace: TopologyKeyspace): number => {
-    const ideal = idealCopies(staying, partitions, centresOf(state, keyspace) ?? keyspace.replicas);
+    const ideal = idealCopies(staying, partitions, placedCentresOf(state, keyspace) ?? keyspace.replicas);
     return [...ideal].reduce((sum, [id, copies]) => sum + Math.max(0, copies - before.shareOf(id, keyspace).copies), 0);
   };
   return Math.round(keyspaces.reduce((sum, keyspace) => sum + lacking(keyspace), 0));

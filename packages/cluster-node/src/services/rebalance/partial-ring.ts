@@ -8,7 +8,7 @@ import type { Steps } from '../../base/time-slices.ts';
 import { growRing, ownersInSteps } from '../../cluster/topology/next-ring.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 
-export type RingChange = Pick<TopologyState, 'owners' | 'keyspaces'>;
+export type RingChange = Pick<TopologyState, 'owners' | 'keyspaces' | 'elastic'>;
 
 type Owners = TopologyState['owners'];
 

@@ -67,7 +67,8 @@ function lostInRecovery(state: TopologyState, change: MemberChange): readonly st
 
 /** True if the change must be checked against room. A joining server cannot be asked yet, and a recovery must use the disks that are left. */
 export function needsRoom(room: Room, change: MemberChange): boolean {
-  return change.kind !== 'join' && change.kind !== 'recover' && change.ignoreRoom !== true && room.isKnown;
+  if (change.kind === 'join' || change.kind === 'recover' || change.kind === 'name-data-centre') return false;
+  return change.ignoreRoom !== true && room.isKnown;
 }
 
 /** Computes the topology after the change, in time slices. @throws RequestError NOT_READY */

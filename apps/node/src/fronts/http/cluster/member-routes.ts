@@ -7,6 +7,7 @@ import type { IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
 import type { HttpBindings } from '@hono/node-server';
 import type { ClusterNode, TopologyChangeResult } from '@kv/cluster-node';
+import { adviceAfterJoin } from '@kv/cluster-node/internal';
 import { encodeTopologyRecord, type TopologyState } from '@kv/wire';
 import type { Handler, Hono } from 'hono';
 import { describeRoute, type DescribeRouteOptions } from 'hono-openapi';
@@ -39,7 +40,7 @@ const joinSchema = z.strictObject({
   address: z.string().refine(isAddress, { error: addressForm }),
   weight: weightSchema.optional().meta({ description: 'Default: that of `instead`, or 1.' }),
   rack: z.string().max(64).optional().meta({ description: 'Default: that of `instead`.' }),
-  dataCentre: z.string().max(64).optional(),
+  dataCentre: z.string().max(64).optional().meta({ description: 'Default: that of `instead`, or the only one.' }),
   instead: z.string().optional().meta({
     description: 'Name of a node that is down for good: it is removed, and this one gets all that it had.',
   }),
@@ -54,6 +55,7 @@ const joinedSchema = z.object({
   name: z.string(),
   topology: z.string().meta({ description: 'The topology with which the node starts, in Base64.' }),
   founding: z.string().optional().meta({ description: 'The bootstrap id of the cluster, if this node knows it.' }),
+  advice: z.array(z.string()).optional().meta({ description: 'What is left to do about its data centre.' }),
 });
 
 export const dryParameter = {
@@ -160,10 +162,13 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
     if (isDry) return context.json(viewPlan(await here.plans.preview(change), here.topology));
     const result = await new Promise<TopologyChangeResult>((done) => here.changeMembers(change, timeoutMs, done));
     const { topology } = requireDecided(result, here.topology, 'ask again under the same id');
+    const joined = topology.members.find((each) => each.id === id);
+    const advice = joined === undefined ? [] : adviceAfterJoin(topology, joined);
     return context.json({
-      name: topology.members.find((each) => each.id === id)?.name,
+      name: joined?.name,
       topology: Buffer.from(encodeTopologyRecord(topology)).toString('base64'),
       founding: here.founding,
+      ...(advice.length > 0 && { advice }),
     });
   });
 

@@ -202,6 +202,13 @@ export const statusSchema = z.object({
       }),
       rack: lostDomainSchema.optional().meta({ description: 'After the loss of any one rack. Absent: no racks.' }),
       dataCentre: lostDomainSchema.optional().meta({ description: 'The same for any one data centre.' }),
+      unspread: z
+        .array(z.object({ keyspace: z.string(), replicas: z.string() }))
+        .optional()
+        .meta({
+          description:
+            'Keyspaces that would lose keys with one data centre, each with the replicas that would mend it.',
+        }),
     })
     .meta({ description: 'How many more nodes may be lost, whichever they are.' }),
   dataCentres: z

@@ -1,0 +1,106 @@
+/**
+ * The ring ignores data centres when it places a plain number of copies: it would put all copies of some keys into one
+ * data centre, and move copies to each new one. So a cluster with several data centres divides that number among them.
+ * Only the placement follows these counts. Consistency levels and clients still see the plain number.
+ */
+import type { Copies } from '@kv/hash-ring';
+import type { Elastic, TopologyMember, TopologyState } from '@kv/wire';
+import { type CopiesByCentre, copiesOf, countCopies, isAutomatic, nameOfCopies, withCentres } from './data-centres.ts';
+import { lowestBy, rackOf } from './failure-domains.ts';
+import { copiesWanted, stayingOwners } from './places.ts';
+
+/** The most pairs of keyspace and data centre that a topology can list. */
+export const maxNamedCentres = 1024;
+/** A witness has at most this weight, and at most this fraction of the highest weight. */
+const witnessWeight = 0.1;
+
+type Members = readonly TopologyMember[];
+
+/** True if the members are not all in the same data centre. Those without one count as a data centre too. */
+export function spansCentres(members: Members): boolean {
+  return members.some(({ dataCentre }) => dataCentre !== members[0]?.dataCentre);
+}
+
+/** Leaves out the witnesses: data centres whose members are all so light that they are there only to vote. */
+export function withoutWitnesses(members: Members): Members {
+  const limit = witnessWeight * Math.min(1, Math.max(...members.map(({ weight }) => weight)));
+  const storing = new Set(members.filter(({ weight }) => weight > limit).map(({ dataCentre }) => dataCentre));
+  return members.filter(({ dataCentre }) => storing.has(dataCentre));
+}
+
+/**
+ * Divides copies as evenly as possible among the data centres of these servers, and uses every rack before it uses one
+ * twice. An odd copy goes to the data centre with most voters, so that the loss of another one stops neither the strong
+ * keyspaces nor the voters.
+ * @param kept these copies stay in their data centres, as far as those have servers for them
+ * @returns the plain number if the data centres have too few servers
+ */
+function divide(count: number, servers: Members, voters: readonly string[], kept: CopiesByCentre = {}): Copies {
+  const storing = withoutWitnesses(servers);
+  const names = [...new Set(storing.flatMap(({ dataCentre }) => dataCentre ?? []))];
+  const centres = names.map((name) => {
+    const there = storing.filter(({ dataCentre }) => dataCentre === name);
+    return {
+      name,
+      servers: there.length,
+      racks: new Set(there.map(rackOf)).size,
+      weight: there.reduce((sum, { weight }) => sum + weight, 0),
+      hasMostVoters: 2 * there.filter(({ id }) => voters.includes(id)).length > voters.length,
+      copies: Math.min(Object.hasOwn(kept, name) ? (kept[name] ?? 0) : 0, there.length),
+    };
+  });
+  for (let placed = centres.reduce((sum, { copies }) => sum + copies, 0); placed < count; placed += 1) {
+    const next = lowestBy(
+      centres.filter(({ copies, servers }) => copies < servers),
+      ({ copies, racks, hasMostVoters, weight }) => [Number(copies >= racks), copies, Number(!hasMostVoters), -weight],
+    );
+    if (next === undefined) return count;
+    next.copies += 1;
+  }
+  return Object.fromEntries(centres.filter(({ copies }) => copies > 0).map(({ name, copies }) => [name, copies]));
+}
+
+/**
+ * Returns where the copies of a keyspace belong when it gets this plain number. Returns the number itself if the ring
+ * places them: in a single data centre, or if the named data centres have too few servers.
+ * @param servers the members that may hold copies
+ */
+export function placeCopies(
+  count: number,
+  { members, voters }: Pick<TopologyState, 'members' | 'voters'>,
+  servers: Members,
+): Copies {
+  if (!spansCentres(members)) return count;
+  const placed = divide(count, servers, voters);
+  // Counts would leave out the servers without a data centre, and these may be the only second site.
+  const leavesOutSite = Object.keys(placed).length < 2 && servers.some(({ dataCentre }) => dataCentre === undefined);
+  return leavesOutSite ? count : placed;
+}
+
+/** Records the cluster's choice for a keyspace with a plain number. If the list is full, the ring places the copies. */
+export function withPlaced(elastic: Elastic, keyspaceId: number, placed: Copies): Elastic {
+  const next = withCentres(elastic, keyspaceId, placed, 'automatic');
+  return next.spread.length <= maxNamedCentres ? next : withCentres(elastic, keyspaceId, countCopies(placed));
+}
+
+/**
+ * Adapts the automatic counts to these servers. A copy goes to another data centre only if its own has too few servers
+ * left, or has become a witness. Returns the same state if all counts fit.
+ */
+export function fittedTo(servers: Members, state: TopologyState): TopologyState {
+  let { elastic } = state;
+  for (const keyspace of state.keyspaces) {
+    const present = copiesOf(state, keyspace);
+    if (elastic === undefined || typeof present === 'number' || !isAutomatic(state, keyspace)) continue;
+    const placed = divide(copiesWanted(state, keyspace), servers, state.voters, present);
+    if (nameOfCopies(placed) !== nameOfCopies(present)) elastic = withPlaced(elastic, keyspace.id, placed);
+  }
+  return elastic === state.elastic ? state : { ...state, elastic };
+}
+
+/** Returns those of these members that may hold copies of the keyspace, as far as witnesses are concerned. */
+export function serversFor(state: TopologyState, keyspace: { readonly id: number }, members: Members): Members {
+  if (!isAutomatic(state, keyspace)) return members;
+  const storing = new Set(withoutWitnesses(stayingOwners(state, () => true)).map(({ dataCentre }) => dataCentre));
+  return members.filter(({ dataCentre }) => dataCentre !== undefined && storing.has(dataCentre));
+}

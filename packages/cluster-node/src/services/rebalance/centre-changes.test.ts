@@ -1,0 +1,298 @@
+import {
+  changeIdAt,
+  decodeTopologyRecord,
+  encodeTopologyRecord,
+  type KeyspaceChange,
+  type TopologyState,
+} from '@kv/wire';
+import { describe, expect, it } from 'vitest';
+import { atOnce } from '../../base/time-slices.ts';
+import { adviceAfterJoin, adviceForFounders, unspreadKeyspaces } from '../../cluster/topology/centre-advice.ts';
+import { changeKeyspace } from '../../cluster/topology/change-keyspace.ts';
+import { clientViewWithSpread } from '../../cluster/topology/client-view.ts';
+import { centresOf } from '../../cluster/topology/data-centres.ts';
+import { firstTopology } from '../../cluster/topology/first-topology.ts';
+import type { NamedKeyspace } from '../../cluster/topology/keyspace-settings.ts';
+import { neededOwners } from '../../cluster/topology/needed-owners.ts';
+import { emptyElastic, finishResizing, growRing, withRing } from '../../cluster/topology/next-ring.ts';
+import { RingTopology } from '../../cluster/topology/ring-topology.ts';
+import type { TopologyConfig } from '../../cluster/topology/topology-config.ts';
+import { withVotersFor } from '../../cluster/topology/voters.ts';
+import { changeMembers, type MemberChange, withoutIdle } from './member-change.ts';
+
+const idOf = (n: number): string => `00000000-0000-4000-8000-${String(n).padStart(12, '0')}`;
+
+/** @param place such as `berlin`, `berlin/a` with a rack, `-` without a data centre, or `rome~` for a witness */
+function server(place: string, n: number) {
+  const [centre = '', rack] = place.replace('~', '').split('/');
+  const location = { dataCentre: centre === '-' ? undefined : centre, rack };
+  return { id: idOf(n), name: `m${n}`, address: `m${n}:1`, weight: place.endsWith('~') ? 0.01 : 1, ...location };
+}
+
+function configOf(places: string, more: readonly NamedKeyspace[] = []): TopologyConfig {
+  const members = places.split(' ').map((place, index) => server(place, 50 + index));
+  const keyspaces = [{ name: 'default', replicas: Math.min(3, members.length) }, ...more];
+  return {
+    clusterId: idOf(0),
+    partitions: 32,
+    members,
+    keyspaces: keyspaces.map((each, index) => ({ id: index + 1, ...each })),
+  };
+}
+
+const founded = (...given: Parameters<typeof configOf>): TopologyState => settled(firstTopology(configOf(...given)));
+/** A cluster of a release before 0.8.0, whose ring places the copies. */
+const upgraded = (places: string): TopologyState => ({ ...firstTopology(configOf(places)), elastic: undefined });
+
+/** Does what the leader does, and finishes the moves at once. */
+function settled(state: TopologyState): TopologyState {
+  const grown = withRing(state, atOnce(growRing(state)));
+  const moved = finishResizing({ ...grown, elastic: { ...grown.elastic, moving: [], ringBefore: [] } });
+  const done = withoutIdle(
+    withVotersFor(moved, () => true),
+    { isDrained: () => true, isMissing: () => false },
+  );
+  return decodeTopologyRecord(encodeTopologyRecord(done));
+}
+
+function changed(state: TopologyState, change: MemberChange, down = ''): TopologyState {
+  return changeMembers(state, change, (id) =>
+    state.members.find((each) => each.id === id)?.name === down ? 'down' : 'alive',
+  );
+}
+
+/** New servers have lower ids than the founders, and so win every tie. */
+function joined(state: TopologyState, places: string): TopologyState {
+  return places
+    .split(' ')
+    .reduce(
+      (before, place) => settled(changed(before, { kind: 'join', member: server(place, before.members.length) })),
+      state,
+    );
+}
+
+const left = (state: TopologyState, name: string): TopologyState => settled(changed(state, { kind: 'leave', name }));
+const named = (state: TopologyState, dataCentre: string, more = {}): TopologyState =>
+  changed(state, { kind: 'name-data-centre', dataCentre, ...more });
+const withKeyspace = (state: TopologyState, change: KeyspaceChange, mayPlace?: boolean): TopologyState =>
+  changeKeyspace(state, changeIdAt(state.epoch, '0'.repeat(19)), change, mayPlace);
+const altered = (state: TopologyState, replicas: number): TopologyState =>
+  withKeyspace(state, { kind: 'alter', name: 'default', replicas, settings: {} });
+
+const centresWith = ({ members }: TopologyState, ids: readonly string[]): string =>
+  ids
+    .map((id) => members.find((each) => each.id === id)?.dataCentre ?? '-')
+    .sort()
+    .join(' ');
+
+/** Each different answer to the question in which data centres a partition has its copies. */
+function placesOf(state: TopologyState, name = 'default'): string[] {
+  const topology = new RingTopology(state);
+  const places = state.owners.map((_, partition) =>
+    centresWith(state, topology.targetOwners(topology.keyspace(name)!, partition)),
+  );
+  return [...new Set(places)].sort();
+}
+
+const twoSites = 'berlin berlin berlin paris paris paris';
+
+describe('a keyspace with a plain number of replicas', () => {
+  it.each([
+    [twoSites, 'berlin berlin paris'],
+    ['berlin paris paris paris paris', 'berlin paris paris'],
+    ['berlin berlin paris paris rome', 'berlin paris rome'],
+    ['berlin berlin paris paris rome~', 'berlin berlin paris'],
+    ['berlin/a berlin/a berlin/a paris/a paris/b', 'berlin paris paris'],
+  ])('in a new cluster of %s has each key in %s', (places, expected) => {
+    const state = founded(places);
+    expect(placesOf(state)).toEqual([expected]);
+    expect(placesOf(withKeyspace(state, { kind: 'create', name: 'new', settings: {} }), 'new')).toEqual([expected]);
+    expect(unspreadKeyspaces(new RingTopology(state))).toEqual([]);
+  });
+
+  it('shows no counts to clients, and needs as many answers at a local level as at quorum', () => {
+    const state = founded(twoSites);
+    const topology = new RingTopology(state);
+    const keyspace = topology.keyspace('default')!;
+    expect(clientViewWithSpread(state).elastic).toBeUndefined();
+    expect(neededOwners({ topology, keyspace, partition: 0 }, 'local-quorum', 'paris')).toMatchObject([{ needed: 2 }]);
+  });
+
+  it('has counts that a release before 0.8.0 reads as the same placement', () => {
+    const { spread } = founded(twoSites).elastic ?? emptyElastic;
+    expect(Object.fromEntries(spread.map(({ dataCentre, copies }) => [dataCentre, copies]))).toEqual({
+      berlin: 2,
+      paris: 1,
+    });
+  });
+
+  it('is left to the ring in a single data centre, and while an older member runs', () => {
+    expect(firstTopology(configOf('berlin berlin berlin')).elastic).toBeUndefined();
+    const made = withKeyspace(founded(twoSites), { kind: 'create', name: 'new', settings: {} }, false);
+    expect(placesOf(made, 'new').length).toBeGreaterThan(1);
+  });
+
+  it('stays spread when its number changes, and does not move when it gets the same number', () => {
+    const state = founded(twoSites);
+    expect(altered(state, 3).elastic).toBe(state.elastic);
+    expect(placesOf(altered(state, 5))).toEqual(['berlin berlin berlin paris paris']);
+    expect(placesOf(altered(state, 2))).toEqual(['berlin paris']);
+  });
+
+  it('follows the servers when a data centre is retired', () => {
+    const one = left(founded(twoSites), 'm50');
+    expect(placesOf(one)).toEqual(['berlin berlin paris']);
+    expect(placesOf(left(one, 'm51'))).toEqual(['berlin paris paris']);
+    expect(placesOf(left(left(one, 'm51'), 'm52'))).toEqual(['paris paris paris']);
+  });
+
+  it('restores the copies of a lost server in another data centre if its own has none left', () => {
+    const state = changed(founded('berlin berlin berlin paris'), { kind: 'remove', name: 'm53' }, 'm53');
+    expect(placesOf(state)).toEqual(['berlin berlin berlin']);
+  });
+
+  it('keeps its number when a data centre is given up, even if it was only there', () => {
+    for (const state of [founded(twoSites), joined(founded('berlin berlin berlin'), 'paris paris paris')]) {
+      const stateOf = (id: string) => (centresWith(state, [id]) === 'berlin' ? 'down' : 'alive');
+      const next = changeMembers(
+        state,
+        { kind: 'remove-centres', dataCentres: ['berlin'], acceptDataLoss: true },
+        stateOf,
+      );
+      expect(placesOf(next)).toEqual(['paris paris paris']);
+      expect(centresOf(next, { id: 1 })).toBeUndefined();
+    }
+  });
+
+  it('leaves a data centre that becomes a witness, and lets no server go that a witness would have to replace', () => {
+    const state = settled(changed(founded('berlin berlin paris rome'), { kind: 'weigh', name: 'm53', weight: 0.01 }));
+    expect(placesOf(state)).toEqual(['berlin berlin paris']);
+    expect(() => left(state, 'm50')).toThrow('without m50 there are 2 nodes for its data');
+  });
+
+  it('stays where it is after an upgrade, until it gets the replicas that the status suggests', () => {
+    const state = upgraded('berlin berlin berlin berlin paris');
+    expect(placesOf(settled(state))).toContain('berlin berlin berlin');
+    expect(unspreadKeyspaces(new RingTopology(state))).toEqual([{ keyspace: 'default', replicas: '3' }]);
+    expect(withKeyspace(state, { kind: 'alter', name: 'default', settings: { ttlMs: 5 } }).elastic).toBeUndefined();
+    expect(placesOf(altered(state, 3))).toEqual(['berlin berlin paris']);
+    expect(unspreadKeyspaces(new RingTopology(altered(state, 3)))).toEqual([]);
+  });
+});
+
+describe('servers of a new data centre', () => {
+  it.each([
+    ['berlin berlin berlin', 'berlin'],
+    ['berlin/a berlin/b berlin/c berlin/a berlin/b', 'berlin'],
+    ['- - - -', 'first'],
+  ])('take no replica and not most voters from %s', (places, name) => {
+    let state = founded(places);
+    for (const place of ['paris/a', 'paris/b', 'paris/c', 'paris/d']) {
+      state = joined(state, place);
+      expect(placesOf(state)).toEqual([`${name} ${name} ${name}`]);
+      expect(
+        2 *
+          centresWith(state, state.voters)
+            .split(' ')
+            .filter((each) => each === name).length,
+      ).toBeGreaterThan(state.voters.length);
+    }
+    expect(centresWith(state, state.voters)).toBe(`${name} ${name} ${name} paris paris`);
+    expect(clientViewWithSpread(state).elastic).toBeUndefined();
+    expect(placesOf(altered(state, 3))).toEqual([`${name} ${name} paris`]);
+  });
+
+  it('take no replica of a keyspace that is created before they have started', () => {
+    const admitted = changed(founded('berlin berlin berlin'), { kind: 'join', member: server('paris', 1) });
+    const state = settled(withKeyspace(admitted, { kind: 'create', name: 'new', settings: {} }));
+    expect(placesOf(state, 'new')).toEqual(['berlin berlin berlin']);
+  });
+
+  it('take no replica from two data centres, and a third one gets a voter', () => {
+    const state = joined(founded(twoSites), 'rome');
+    expect(placesOf(state)).toEqual(['berlin berlin paris']);
+    expect(centresWith(state, state.voters)).toBe('berlin berlin paris paris rome');
+  });
+
+  it('are refused while a keyspace has its replicas in two data centres at random', () => {
+    expect(() => joined(upgraded(twoSites), 'rome')).toThrow('first run kv keyspace change default --replicas 3');
+    expect(placesOf(joined(altered(upgraded(twoSites), 3), 'rome'))).toEqual(['berlin berlin paris']);
+  });
+
+  it.each([
+    ['berlin', 'paris rome', 'berlin paris rome'],
+    ['berlin', 'paris paris paris', 'berlin paris paris'],
+    ['berlin berlin', 'paris paris paris', 'berlin berlin paris'],
+    ['-', 'paris paris', '- paris paris'],
+  ])('give the small cluster %s more replicas: with %s', (places, more, expected) => {
+    expect(placesOf(joined(founded(places), more))).toEqual([expected]);
+  });
+
+  it('learn how to extend a keyspace, and that their name resembles another', () => {
+    const state = joined(founded('berlin berlin berlin'), 'Berlin berlin');
+    expect(adviceAfterJoin(state, state.members[3]!)).toEqual([
+      'Berlin and berlin differ only in letter case, and count as two data centres',
+      expect.stringContaining('kv keyspace change default --replicas berlin=3,Berlin=3'),
+    ]);
+    expect(adviceAfterJoin(founded(twoSites), state.members[0]!)).toEqual([]);
+  });
+
+  it('let the status suggest counts for a keyspace that has counts', () => {
+    const state = joined(founded('berlin berlin berlin', [{ name: 'own', replicas: { berlin: 3 } }]), 'paris paris');
+    expect(unspreadKeyspaces(new RingTopology(state))).toEqual([
+      { keyspace: 'default', replicas: '3' },
+      { keyspace: 'own', replicas: 'berlin=3,paris=2' },
+    ]);
+  });
+});
+
+describe('naming a data centre', () => {
+  it('moves nothing, can be repeated, and lets servers without a name join it', () => {
+    const state = named(founded('-/a -/b -/c -/a'), 'berlin');
+    expect(state.elastic?.moving).toEqual([]);
+    expect(named(state, 'berlin')).toBe(state);
+    expect(placesOf(joined(state, '-'))).toEqual(['berlin berlin berlin']);
+  });
+
+  it('can divide the nodes among two, unless that divides a rack', () => {
+    const members = ['m50', 'm51'];
+    expect(named(founded('- - - -'), 'berlin', { members }).elastic?.moving).toEqual([]);
+    expect(() => named(founded('-/a -/b -/a -/b -/c'), 'berlin', { members })).toThrow(
+      'replicas of keyspace default would move',
+    );
+  });
+
+  it('renames it in the keyspaces, and for a server that returns with the old name', () => {
+    const before = founded(`${twoSites} berlin`, [{ name: 'own', replicas: { berlin: 3, paris: 2 } }]);
+    const removed = [{ id: idOf(1), name: 'm1', weight: 1, dataCentre: 'berlin' }];
+    const state = named({ ...before, healing: { removed } as never }, 'zurich', { from: 'berlin' });
+    expect(state.elastic?.moving).toEqual([]);
+    expect(centresOf(state, { id: 2 })).toEqual({ zurich: 3, paris: 2 });
+    expect(centresOf(state, { id: 1 })).toBeUndefined();
+    expect(placesOf(state)).toEqual(['paris zurich zurich']);
+    const back = changed(state, { kind: 'join', member: server('berlin', 2), formerly: idOf(1) });
+    expect(back.members.at(-1)?.dataCentre).toBe('zurich');
+  });
+
+  it('mends the typing error of a server that holds nothing', () => {
+    const state = named(joined(founded('berlin berlin berlin'), 'Berlin'), 'berlin', { from: 'Berlin' });
+    expect(new RingTopology(state).shareOf(idOf(3), state.keyspaces[0]!).copies).toBeGreaterThan(0);
+    expect(state.elastic?.moving.length).toBeGreaterThan(0);
+  });
+
+  it('refuses to merge or divide data centres that hold replicas, and names that nobody has', () => {
+    const state = founded(twoSites);
+    expect(() => named(state, 'berlin', { from: 'paris' })).toThrow('two data centres that would both be berlin');
+    expect(() => named(state, 'rome', { members: ['m50'] })).toThrow('would move if m50 were in rome');
+    expect(() => named(state, 'rome', { from: 'pari' })).toThrow('rename one of berlin, paris');
+    expect(() => named(state, 'rome')).toThrow('every node has a data centre');
+  });
+});
+
+it('the founders of two data centres learn whose loss stops what', () => {
+  expect(adviceForFounders(configOf(twoSites)).slice(0, 2)).toEqual([
+    'the loss of berlin would stop strong keyspaces and changes of the cluster',
+    'the loss of paris would stop neither strong keyspaces nor changes of the cluster',
+  ]);
+  expect(adviceForFounders(configOf('berlin paris rome'))).toEqual([]);
+});
