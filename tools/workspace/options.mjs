@@ -21,7 +21,7 @@ import { Refusal } from './refusal.mjs';
  * @returns {{ options: Map<string, string>, positionals: string[] }}
  */
 export function parseOptions(argv, env, line) {
-  const kept = line.names.filter((name) => env[`npm_config_${name}`] !== undefined);
+  const kept = line.names.filter((name) => keptByNpm(name, env) !== undefined);
   /** @type {Map<string, string>} */
   const options = new Map();
   /** @type {string[]} */
@@ -48,6 +48,14 @@ export function parseOptions(argv, env, line) {
 }
 
 /**
+ * @param {string} name
+ * @param {NodeJS.ProcessEnv} env
+ */
+function keptByNpm(name, env) {
+  return env[`npm_config_${name.replace(/-/g, '_')}`];
+}
+
+/**
  * @param {string} argument
  * @returns {[string, string | undefined]}
  */
@@ -64,7 +72,7 @@ function splitOption(argument) {
  * @param {CommandLine} line
  */
 function describeKept(kept, env, positionals, given, line) {
-  const values = kept.map((name) => /** @type {string} */ (env[`npm_config_${name}`]));
+  const values = kept.map((name) => /** @type {string} */ (keptByNpm(name, env)));
   // npm turns `--nodes 5` into the flag `nodes` and the argument `5`, and `--nodes=5` into an option with its value.
   const lost = values.filter((value) => value === 'true').length;
   const known = lost === 0 || (kept.length === 1 && positionals.length === 1);

@@ -11,6 +11,8 @@ import { nodeProgram } from './command-line/installation.ts';
 export interface TestClusterOptions {
   /** The number of nodes. Default: 3. */
   readonly nodes?: number;
+  /** In place of `nodes`: the number of nodes in each data centre, such as `{ berlin: 3, paris: 3 }`. */
+  readonly dataCentres?: Readonly<Record<string, number>>;
 }
 
 export interface TestNode {
@@ -22,11 +24,19 @@ export interface TestNode {
   restart(): Promise<void>;
 }
 
+/** Its methods act on all of its nodes at once. */
+export interface TestDataCentre extends Omit<TestNode, 'address'> {
+  /** The argument for `connect`, for a client in this data centre. It names these nodes first, and then the others. */
+  readonly url: string;
+}
+
 export interface TestCluster extends AsyncDisposable {
   /** The argument for `connect`. It names all nodes. */
   readonly url: string;
   /** The first node has the number 1. Throws an error with the code `UNKNOWN_NODE`. */
   node(number: number): TestNode;
+  /** Throws an error with the code `UNKNOWN_NODE` if no node is in it. */
+  dataCentre(name: string): TestDataCentre;
   /** Stops all nodes and deletes their data. Idempotent. */
   close(): Promise<void>;
 }
@@ -36,12 +46,14 @@ export interface TestCluster extends AsyncDisposable {
  * also stop if this process dies. After a failed start the directory stays, because the error names the logs in it.
  */
 export async function startCluster(options?: TestClusterOptions): Promise<TestCluster> {
-  const nodes = options?.nodes ?? 3;
-  if (typeof (options ?? {}) !== 'object' || typeof nodes !== 'number') {
+  const { dataCentres } = options ?? {};
+  const nodes = options?.nodes ?? (dataCentres === undefined ? 3 : undefined);
+  if (typeof (options ?? {}) !== 'object' || typeof (nodes ?? 0) !== 'number') {
     throw new LocalClusterError('INVALID_OPTION', 'startCluster takes options such as { nodes: 3 }');
   }
   const data = await mkdtemp(join(tmpdir(), 'kv-test-'));
-  const cluster = await LocalCluster.start({ nodes, data, port: 'free', program: nodeProgram() });
+  const size = { ...(nodes !== undefined && { nodes }), ...(dataCentres !== undefined && { dataCentres }) };
+  const cluster = await LocalCluster.start({ ...size, data, port: 'free', program: nodeProgram() });
   try {
     await cluster.waitReady();
   } catch (error) {
@@ -53,10 +65,27 @@ export async function startCluster(options?: TestClusterOptions): Promise<TestCl
     await rm(data, { recursive: true, force: true });
   };
   return {
-    url: `kv://${cluster.nodes.map(({ address }) => address).join(',')}`,
+    url: urlOf(cluster.nodes),
     node: (number) => testNodeOf(cluster.node(number)),
+    dataCentre: (name) => testDataCentreOf(name, cluster.nodes),
     close,
     [Symbol.asyncDispose]: close,
+  };
+}
+
+function urlOf(nodes: readonly LocalNode[]): string {
+  return `kv://${nodes.map(({ address }) => address).join(',')}`;
+}
+
+function testDataCentreOf(name: string, all: readonly LocalNode[]): TestDataCentre {
+  const own = all.filter(({ dataCentre }) => dataCentre === name);
+  if (own.length === 0)
+    throw new LocalClusterError('UNKNOWN_NODE', `no node is in the data centre ${JSON.stringify(name)}`);
+  const nodes = own.map(testNodeOf);
+  return {
+    url: urlOf([...own, ...all.filter((node) => !own.includes(node))]),
+    kill: async () => void (await Promise.all(nodes.map((node) => node.kill()))),
+    restart: async () => void (await Promise.all(nodes.map((node) => node.restart()))),
   };
 }
 

@@ -8,6 +8,7 @@ export interface MemberStatus {
   readonly state: 'alive' | 'suspect' | 'down';
   /** The part of the ring that the member owns, 0 to 1. */
   readonly share: number;
+  readonly dataCentre?: string;
 }
 
 const states = ['alive', 'suspect', 'down'] as const;
@@ -59,9 +60,9 @@ export function parseStatus(document: unknown): readonly MemberStatus[] | undefi
 }
 
 function parseMember(value: unknown): MemberStatus | undefined {
-  const { id, name, address, state, share } = (value ?? {}) as Record<string, unknown>;
+  const { id, name, address, state, share, dataCentre } = (value ?? {}) as Record<string, unknown>;
   const known = states.find((candidate) => candidate === state);
   if (typeof id !== 'string' || typeof name !== 'string' || typeof address !== 'string') return undefined;
   if (known === undefined || typeof share !== 'number') return undefined;
-  return { id, name, address, state: known, share };
+  return { id, name, address, state: known, share, ...(typeof dataCentre === 'string' && { dataCentre }) };
 }

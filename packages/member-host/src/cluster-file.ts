@@ -15,6 +15,7 @@ export interface RememberedMember {
   readonly name: string;
   /** True once the member has its identity on disk. */
   readonly created: boolean;
+  readonly dataCentre?: string;
 }
 
 export interface RememberedCluster {
@@ -30,6 +31,7 @@ export interface LocalMember {
   readonly address: string;
   /** Its share of the ring, relative to the others. */
   readonly weight: number;
+  readonly dataCentre?: string;
 }
 
 export interface LocalTopology {
@@ -44,19 +46,29 @@ export function numberOf(name: string): number {
   return Number(/^node-([1-9]\d*)$/.exec(name)?.[1]);
 }
 
-/** Returns a cluster that has never run, with new ids. */
-export function inventCluster(nodes: number): RememberedCluster {
+/**
+ * Returns a cluster that has never run, with new ids.
+ * @param dataCentres the data centre of each member
+ */
+export function inventCluster(nodes: number, dataCentres: readonly string[] = []): RememberedCluster {
   const members = Array.from({ length: nodes }, (_, index) => ({
     id: randomUUID(),
     name: `node-${index + 1}`,
     created: false,
+    ...inDataCentre(dataCentres[index]),
   }));
   return { clusterId: randomUUID(), members };
 }
 
 /** Returns the founding topology: equal members, and a keyspace `default` with three replicas, or one on each member. */
 export function topologyOf(cluster: RememberedCluster, addressAt: (index: number) => string): LocalTopology {
-  const members = cluster.members.map(({ id, name }, index) => ({ id, name, address: addressAt(index), weight: 1 }));
+  const members = cluster.members.map(({ id, name, dataCentre }, index) => ({
+    id,
+    name,
+    address: addressAt(index),
+    weight: 1,
+    ...inDataCentre(dataCentre),
+  }));
   const replicas = Math.min(3, members.length);
   return { clusterId: cluster.clusterId, partitions: 256, members, keyspaces: [{ id: 1, name: 'default', replicas }] };
 }
@@ -108,11 +120,15 @@ function parseCluster(folder: string, text: string): RememberedCluster {
 }
 
 function parseMember(folder: string, value: unknown, index: number): RememberedMember {
-  const { id, name, created } = (value ?? {}) as Record<string, unknown>;
+  const { id, name, created, dataCentre } = (value ?? {}) as Record<string, unknown>;
   if (typeof id !== 'string' || typeof name !== 'string' || typeof created !== 'boolean' || !(numberOf(name) > index)) {
     throw damaged(folder, `its node ${index + 1} is not one of ours`);
   }
-  return { id, name, created };
+  return { id, name, created, ...inDataCentre(dataCentre) };
+}
+
+function inDataCentre(dataCentre: unknown): { readonly dataCentre?: string } {
+  return typeof dataCentre === 'string' ? { dataCentre } : {};
 }
 
 /** Without `cluster.json`, existing node folders would get new identities and lose their data. */

@@ -7,7 +7,7 @@ import { createTerminal } from '../terminal.mjs';
 
 const line = {
   command: 'npm start --',
-  names: ['nodes', 'port', 'redis', 'data', 'autoscale'],
+  names: ['nodes', 'data-centres', 'port', 'redis', 'data', 'autoscale'],
   usage: 'npm start -- --nodes 5 --port 7500 --data DIR',
 };
 
@@ -16,6 +16,7 @@ export async function main(argv) {
   const { options } = parseOptions(argv, process.env, line);
   const cluster = {
     ...readNumber(options, 'nodes'),
+    ...(options.has('data-centres') && { dataCentres: options.get('data-centres') }),
     ...readNumber(options, 'port'),
     ...readNumber(options, 'redis'),
     ...readAutoscale(options),

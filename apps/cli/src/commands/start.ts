@@ -8,6 +8,7 @@ import { readDuration, readWholeNumber } from '../terminal/units.ts';
 
 interface Options {
   readonly nodes?: string;
+  readonly 'data-centres'?: string;
   readonly port?: string;
   readonly redis?: string;
   readonly cors?: string;
@@ -19,7 +20,9 @@ interface Options {
 export async function run({ options, json, kv }: Invocation<Options>): Promise<number> {
   const launcher = launcherOf(kv);
   const { nodes, port, redis, cors, autoscale, 'heal-after': healAfter, data = launcher.data } = options;
+  const { 'data-centres': dataCentres } = options;
   const cluster = {
+    ...(dataCentres !== undefined && { dataCentres }),
     ...(nodes !== undefined && { nodes: readNumber('nodes', nodes) }),
     ...(port !== undefined && { port: readNumber('port', port) }),
     ...(redis !== undefined && { redis: readNumber('redis', redis) }),

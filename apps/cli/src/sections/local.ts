@@ -17,6 +17,7 @@ export const local: Section = {
       forms: ['--nodes 5 --port 7500 --data DIR'],
       options: {
         nodes: text('NUMBER', 'how many nodes a new cluster has (default: 3)'),
+        'data-centres': text('LIST', 'in place of --nodes: how many nodes each data centre has'),
         port: text('PORT', 'the port of the first node; the others take the next ones (default: 7400)'),
         redis: text('PORT', 'serve Redis clients too: the port of the first node; the others take the next ones'),
         cors: text('ORIGIN', 'let web pages of this origin read and change all data; commas separate several'),
@@ -27,6 +28,7 @@ export const local: Section = {
       args: [0, 0],
       examples: [
         ['', 'start three nodes'],
+        ['--data-centres berlin=3,paris=3', 'start two data centres'],
         ['--redis 6379', 'start three nodes that Redis clients can use'],
         ['--cors http://localhost:5173', 'start three nodes that pages of this origin can use'],
         ['--autoscale 3..6', 'start a cluster that adds and removes nodes by its load'],

@@ -23,6 +23,7 @@ export interface Asked {
   /** Default: the npm scripts. */
   readonly launcher?: Launcher | undefined;
   readonly nodes?: number | undefined;
+  readonly dataCentres?: Readonly<Record<string, number>> | undefined;
   /** `'free'` cannot be asked for on the command line. */
   readonly port?: number | 'free' | undefined;
   readonly redis?: number | 'free' | undefined;
@@ -67,10 +68,11 @@ export class CommandLines {
   }
 
   #start(changes: Asked, dataArgument: readonly string[]): string {
-    const { nodes, port, redis, cors, autoscale, healAfter } = { ...this.#asked, ...changes };
+    const { nodes, dataCentres, port, redis, cors, autoscale, healAfter } = { ...this.#asked, ...changes };
     const words: (string | number)[] = [];
     // With autoscaling the cluster chooses its size, and may have grown since the start.
     if (nodes !== undefined && autoscale === undefined) words.push('--nodes', nodes);
+    if (dataCentres !== undefined) words.push('--data-centres', formatDataCentres(dataCentres));
     if (typeof port === 'number') words.push('--port', port);
     if (typeof redis === 'number') words.push('--redis', redis);
     if (cors !== undefined) words.push('--cors', shellWord(cors));
@@ -88,6 +90,12 @@ export class CommandLines {
   #dataArgument(): readonly string[] {
     return this.#data === this.#launcher.data ? [] : ['--data', shellWord(this.#data)];
   }
+}
+
+function formatDataCentres(counts: Readonly<Record<string, number>>): string {
+  return Object.entries(counts)
+    .map((entry) => entry.join('='))
+    .join(',');
 }
 
 export function formatBounds({ from, to }: Bounds): string {

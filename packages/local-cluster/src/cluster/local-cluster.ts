@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { askNode, askToLeave, type Credentials, type MemberStatus, parseStatus } from '@kv/admin-client';
 import { inventCluster, numberOf, topologyOf } from '@kv/member-host';
 import type { CommandLines, Launcher } from './command-lines.ts';
+import { listDataCentres, requireSameCentres } from './data-centres.ts';
 import { DataFolder } from './data-folder.ts';
 import { asLocalClusterError, LocalClusterError } from './errors.ts';
 import { clusterLimits } from './limits.ts';
@@ -25,6 +26,8 @@ interface HealingView {
 export interface LocalClusterOptions {
   /** The size of a new cluster, within `clusterLimits`. An existing cluster starts with its own members. Default: 3. */
   readonly nodes?: number;
+  /** In place of `nodes`: the number of nodes in each data centre of a new cluster. An existing one must have these names. */
+  readonly dataCentres?: Readonly<Record<string, number>>;
   /** The port of node 1; the others follow. `'free'` picks consecutive free ports. Default: 7400. */
   readonly port?: number | 'free';
   /** The port on which node 1 serves Redis clients; the others follow. Default: none. */
@@ -114,7 +117,7 @@ export class LocalCluster implements AsyncDisposable {
     const program = findNodeProgram(options.program);
     folder.prepare();
     const claimed = claim(folder.lockFile);
-    if (claimed.type === 'held') throw await inUse(folder, claimed.holder.process.pid, options.nodes);
+    if (claimed.type === 'held') throw await inUse(folder, claimed.holder.process.pid, foundersOf(options).nodes);
     try {
       return await LocalCluster.#startClaimed(folder, program, options);
     } catch (error) {
@@ -125,7 +128,9 @@ export class LocalCluster implements AsyncDisposable {
 
   static async #startClaimed(folder: DataFolder, program: string, options: LocalClusterOptions): Promise<LocalCluster> {
     const remembered = folder.readCluster();
-    const settled = remembered ?? inventCluster(options.nodes ?? defaultNodes);
+    const founders = foundersOf(options);
+    const settled = remembered ?? inventCluster(founders.nodes, founders.dataCentres);
+    if (options.dataCentres !== undefined) requireSameCentres(folder, settled.members, options.dataCentres);
     await Promise.all(settled.members.map(({ name }) => requireStopped(folder, name)));
     const numbers = settled.members.map(({ name }) => numberOf(name));
     const last = Math.max(...numbers);
@@ -320,7 +325,22 @@ export class LocalCluster implements AsyncDisposable {
   }
 }
 
-function checkOptions({ nodes, port }: LocalClusterOptions): void {
+/** Returns the size of a new cluster, and the data centre of each node. Throws `INVALID_OPTION`. */
+function foundersOf(options: LocalClusterOptions): { readonly nodes: number; readonly dataCentres: readonly string[] } {
+  if (options.dataCentres === undefined) return { nodes: options.nodes ?? defaultNodes, dataCentres: [] };
+  if (options.nodes !== undefined) {
+    throw new LocalClusterError(
+      'INVALID_OPTION',
+      'data centres have their own numbers of nodes: leave out nodes and autoscale',
+    );
+  }
+  const dataCentres = listDataCentres(options.dataCentres);
+  return { nodes: dataCentres.length, dataCentres };
+}
+
+function checkOptions(options: LocalClusterOptions): void {
+  const { nodes } = foundersOf(options);
+  const { port } = options;
   for (const [name, value] of Object.entries({ nodes, port })) {
     const { from, to } = clusterLimits[name as keyof typeof clusterLimits];
     if (typeof value !== 'number' || (Number.isInteger(value) && value >= from && value <= to)) continue;
@@ -328,7 +348,7 @@ function checkOptions({ nodes, port }: LocalClusterOptions): void {
   }
 }
 
-async function inUse(folder: DataFolder, pid: number, nodes = defaultNodes): Promise<LocalClusterError> {
+async function inUse(folder: DataFolder, pid: number, nodes: number): Promise<LocalClusterError> {
   const [port] = await findFreePorts(nodes);
   return new LocalClusterError(
     'DATA_IN_USE',

@@ -32,16 +32,18 @@ export class LocalNode {
   readonly name: string;
   /** `host:port`. */
   readonly address: string;
+  readonly dataCentre: string | undefined;
   readonly #options: LocalNodeOptions;
   #id: string;
   #process: NodeProcess | undefined;
   #isWanted = false;
 
   constructor(options: LocalNodeOptions) {
-    const { id, name, address } = options.member;
+    const { id, name, address, dataCentre } = options.member;
     this.number = numberOf(name);
     this.name = name;
     this.address = address;
+    this.dataCentre = dataCentre;
     this.#id = id;
     this.#options = options;
   }
@@ -118,9 +120,10 @@ export class LocalNode {
     const known = members.find((member) => member.name === name);
     const created = known?.created ?? false;
     const instead = replaces === true ? ['--replace', name] : [];
+    const place = this.dataCentre === undefined ? [] : ['--data-centre', this.dataCentre];
     const joining =
       (this.#id === '' || known === undefined) && joinAt !== undefined
-        ? ['--join', joinAt, '--listen', address, ...instead]
+        ? ['--join', joinAt, '--listen', address, ...instead, ...place]
         : undefined;
     const nodes = members.length + (known === undefined ? 1 : 0);
     const starter = folder.readStarter();

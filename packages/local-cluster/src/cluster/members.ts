@@ -9,12 +9,15 @@ import { readTopology, writeTopology } from './topology-file.ts';
 
 /** Records a member that has joined and has an identity on disk. */
 export function addMember(folder: DataFolder, member: LocalMember): void {
-  const { id, name } = member;
+  const { id, name, dataCentre } = member;
   const topology = readTopology(folder);
   writeTopology(folder, { ...topology, members: inOrder([...without(topology.members, name), member]) });
   const cluster = folder.readCluster();
   if (cluster === undefined) return;
-  const members = inOrder([...without(cluster.members, name), { id, name, created: true }]);
+  const members = inOrder([
+    ...without(cluster.members, name),
+    { id, name, created: true, ...(dataCentre !== undefined && { dataCentre }) },
+  ]);
   folder.writeCluster({ ...cluster, members });
 }
 

@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { fetchStatus, type MemberStatus } from '@kv/admin-client';
 import { type LocalMember, numberOf } from '@kv/member-host';
 import type { Launcher } from './command-lines.ts';
+import { smallestCentre } from './data-centres.ts';
 import { DataFolder } from './data-folder.ts';
 import { LocalClusterError } from './errors.ts';
 import { clusterLimits } from './limits.ts';
@@ -43,7 +44,7 @@ export async function openOrAddNode(options: NodeCommandOptions): Promise<LocalN
 
 /** Opens a new node with the name and the address of one whose data is lost. Throws `UNKNOWN_NODE`, `DATA_IN_USE` and `NOT_READY`. */
 async function openHeir(folder: DataFolder, options: NodeCommandOptions): Promise<LocalNode> {
-  const { name, address } = openLocalNode(options);
+  const { name, address, dataCentre } = openLocalNode(options);
   if (folder.hasData(name)) {
     const remedy = `start it again with ${folder.commands.node(options.number)}, or delete that directory if it is corrupted`;
     throw new LocalClusterError('DATA_IN_USE', `${name} still has its data in ${folder.nodeFolder(name)}: ${remedy}`);
@@ -52,7 +53,8 @@ async function openHeir(folder: DataFolder, options: NodeCommandOptions): Promis
   // If the cluster has removed the member already, the new one simply joins.
   const replaces = members.some((member) => member.name === name);
   const program = findNodeProgram(options.program);
-  return new LocalNode({ member: { id: '', name, address, weight: 1 }, folder, program, launch: {}, joinAt, replaces });
+  const member = { id: '', name, address, weight: 1, ...(dataCentre !== undefined && { dataCentre }) };
+  return new LocalNode({ member, folder, program, launch: {}, joinAt, replaces });
 }
 
 /** The first number that no member has. */
@@ -78,7 +80,8 @@ export async function openNewNode(
   // If an earlier attempt to join was interrupted, the others expect the node at that address.
   const begun = members.find((member) => member.name === name);
   const address = begun?.address ?? (await freeAddress(number, known, members));
-  const member = { id: begun?.id ?? '', name, address, weight: 1 };
+  const dataCentre = smallestCentre(known);
+  const member = { id: begun?.id ?? '', name, address, weight: 1, ...(dataCentre !== undefined && { dataCentre }) };
   return new LocalNode({ member, folder, program, launch, joinAt });
 }
 

@@ -4,6 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import type { LocalTopology } from '@kv/member-host';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Bounds } from '../cluster/command-lines.ts';
 import { nodeCommand } from './node-command.ts';
@@ -75,6 +76,53 @@ function isAlive(pid: number): boolean {
 }
 
 const names = ['node-1', 'node-2', 'node-3'];
+
+describe('npm start -- --data-centres', () => {
+  const start = (dataCentres: string, more: object = {}) => {
+    const terminal = new RecordedTerminal();
+    return { terminal, code: startCommand({ dataCentres, port: 'free', data, program, ...more }, terminal) };
+  };
+  const centres = (): unknown[] => {
+    const { members } = JSON.parse(readFileSync(join(data, 'topology.json'), 'utf8')) as LocalTopology;
+    return members.map(({ dataCentre }) => dataCentre);
+  };
+
+  it('adds a node to the smallest data centre, and remembers the data centres for the next start', async () => {
+    const first = start('berlin=2,paris=1');
+    await first.terminal.shows('cluster ready');
+    const fourth = new RecordedTerminal();
+    const ended = nodeCommand({ number: 4, data, program }, fourth);
+    await first.terminal.shows('node-4 has joined');
+    for (const terminal of [fourth, first.terminal]) terminal.interrupt();
+    await Promise.all([ended, first.code]);
+
+    const again = run();
+    await again.terminal.shows('cluster ready');
+    again.terminal.interrupt();
+    await again.code;
+    expect(centres()).toEqual(['berlin', 'berlin', 'paris', 'paris']);
+
+    const other = start('berlin=2,rome=2');
+    expect(await other.code).toBe(1);
+    expect(other.terminal.lines.at(-1)).toBe(
+      `${data} holds a cluster in berlin, paris: choose another directory: npm start -- --data-centres berlin=2,rome=2 --data DIR`,
+    );
+  });
+
+  it.each([
+    ['berlin', {}, 'such as berlin=3,paris=3, got "berlin"'],
+    ['berlin=1,berlin=2', {}, 'needs different names'],
+    ['berlin=0,paris=3', {}, 'needs at least one node'],
+    ['a/b=1', {}, 'a name of letters'],
+    ['berlin=30,paris=3', {}, 'at most 32 nodes'],
+    ['berlin=3', { nodes: 3 }, 'leave out nodes and autoscale'],
+    ['berlin=3', { autoscale: { from: 3, to: 4 } }, 'leave out nodes and autoscale'],
+  ])('refuses %s with %j', async (dataCentres, more, message) => {
+    const { terminal, code } = start(dataCentres, more);
+    expect([await code, terminal.lines.at(-1)]).toEqual([1, expect.stringContaining(message)]);
+    expect(existsSync(join(data, 'cluster.json'))).toBe(false);
+  });
+});
 
 describe('npm start', () => {
   it('starts nodes, and has them leave, as the cluster wants it', async () => {

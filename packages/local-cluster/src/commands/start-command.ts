@@ -1,6 +1,7 @@
 /** `npm start` and `kv start`: starts a local cluster, reports when it is ready, and watches it until it is stopped. */
 import type { MemberStatus } from '@kv/admin-client';
 import { type Bounds, formatBounds } from '../cluster/command-lines.ts';
+import { parseDataCentres } from '../cluster/data-centres.ts';
 import { LocalClusterError } from '../cluster/errors.ts';
 import { followAutoscaler } from './follow-autoscaler.ts';
 import { LocalCluster, type LocalClusterOptions } from '../cluster/local-cluster.ts';
@@ -14,6 +15,8 @@ export interface StartCommandOptions
   readonly data: string;
   /** The wanted number of nodes: more join, or the last ones leave. Default: the existing nodes, or 3. */
   readonly nodes?: number;
+  /** In place of `nodes`: the nodes of a new cluster in each data centre, such as `berlin=3,paris=3`. */
+  readonly dataCentres?: string;
   /** Lets the cluster choose its size within these bounds, by its load. A new cluster starts with the minimum. */
   readonly autoscale?: Bounds;
 }
@@ -29,14 +32,22 @@ export async function startCommand(options: StartCommandOptions, terminal: Termi
   });
   const tryIt = await TryItServer.listen();
   try {
-    const done = terminal.step('starting the nodes');
+    const { dataCentres, ...given } = options;
     const { nodes, autoscale } = options;
+    const spread = dataCentres !== undefined && { dataCentres: parseDataCentres(dataCentres) };
+    const done = terminal.step('starting the nodes');
     const scaled = autoscale && {
       nodes: nodes ?? autoscale.from,
       // A node keeps its memory budget while it runs, so it leaves room for all that may come.
       environment: { KV_AUTOSCALE: formatBounds(autoscale), KV_NODES_ON_MACHINE: String(autoscale.to) },
     };
-    cluster = await LocalCluster.start({ ...options, ...scaled, starter: tryIt.origin, signal: interrupted.signal });
+    cluster = await LocalCluster.start({
+      ...given,
+      ...spread,
+      ...scaled,
+      starter: tryIt.origin,
+      signal: interrupted.signal,
+    });
     const beginning = { nodes, started: done, isScaled: autoscale !== undefined };
     return await runCluster(cluster, beginning, tryIt, terminal, interrupted.signal);
   } catch (error) {
@@ -138,14 +149,23 @@ export function formatMembers(
   members: readonly MemberStatus[],
   pids?: ReadonlyMap<string, number | undefined>,
 ): string[] {
-  const rows = members.map(({ name, address, state, share }) => [
+  const hasCentres = members.some(({ dataCentre }) => dataCentre !== undefined);
+  const rows = members.map(({ name, address, dataCentre, state, share }) => [
     name,
+    ...(hasCentres ? [dataCentre ?? '-'] : []),
     address,
     ...(pids === undefined ? [] : [String(pids.get(name) ?? '-')]),
     state,
     `${(share * 100).toFixed(1)} %`,
   ]);
-  const heading = ['node', 'address', ...(pids === undefined ? [] : ['process']), 'state', 'share of the ring'];
+  const heading = [
+    'node',
+    ...(hasCentres ? ['data centre'] : []),
+    'address',
+    ...(pids === undefined ? [] : ['process']),
+    'state',
+    'share of the ring',
+  ];
   return alignTable([heading, ...rows]);
 }
 

@@ -1,4 +1,5 @@
 /** What the buttons of "Try it" do to a local cluster. */
+import { countByCentre } from '../cluster/data-centres.ts';
 import { LocalClusterError } from '../cluster/errors.ts';
 import type { LocalCluster } from '../cluster/local-cluster.ts';
 import type { LocalNode } from '../cluster/local-node.ts';
@@ -16,6 +17,7 @@ export interface TryItNode {
   readonly number: number;
   readonly name: string;
   readonly address: string;
+  readonly dataCentre?: string;
   readonly state: 'running' | 'starting' | 'stopped';
   readonly pid?: number;
   readonly isDiskHung?: boolean;
@@ -45,18 +47,26 @@ export class Controls {
 
   get #nodes(): readonly TryItNode[] {
     return this.#cluster.nodes.map((node) => {
-      const { number, name, address, runningPid: pid } = node;
-      if (this.#starting.has(node)) return { number, name, address, state: 'starting' };
-      if (pid === undefined || pid === this.#killed.get(node)) return { number, name, address, state: 'stopped' };
-      return { number, name, address, state: 'running', pid, ...(node.isDiskHung && { isDiskHung: true }) };
+      const { number, name, address, dataCentre, runningPid: pid } = node;
+      const named = { number, name, address, ...(dataCentre !== undefined && { dataCentre }) };
+      if (this.#starting.has(node)) return { ...named, state: 'starting' };
+      if (pid === undefined || pid === this.#killed.get(node)) return { ...named, state: 'stopped' };
+      return { ...named, state: 'running', pid, ...(node.isDiskHung && { isDiskHung: true }) };
     });
   }
 
   /** Does what the path of a request names. Returns undefined if it names nothing. */
   press(path: string): Promise<void> | undefined {
-    if (path === '/load/start') return this.#load.start(this.running.map(({ address }) => address));
+    if (path === '/load/start')
+      return this.#load.start(
+        this.running.map(({ address }) => address),
+        countByCentre(this.#cluster.nodes),
+      );
     if (path === '/load/stop') return Promise.resolve(this.#load.stop());
     if (path === '/nodes') return this.#add();
+    const [, centre, toCentre] = /^\/data-centres\/([\w-]+)\/(kill|start)$/.exec(path) ?? [];
+    const inCentre = this.#nodes.filter(({ dataCentre }) => centre !== undefined && dataCentre === centre);
+    if (inCentre.length > 0) return toCentre === 'kill' ? this.#killAll(inCentre) : this.#startAll(inCentre);
     const [, number, action] = /^\/nodes\/(\d{1,2})\/(kill|start|remove|hang|resume)$/.exec(path) ?? [];
     if (action === 'kill') return this.#kill(Number(number));
     if (action === 'start') return this.#start(Number(number));
@@ -82,6 +92,19 @@ export class Controls {
     process.kill(pid, 'SIGKILL');
     this.#killed.set(node, pid);
     await node.exitOf(pid);
+  }
+
+  async #killAll(nodes: readonly TryItNode[]): Promise<void> {
+    const running = nodes.filter(({ state }) => state === 'running');
+    if (running.length === this.running.length) {
+      const reason = 'no other data centre runs, and the cluster would end with this one: start another one first';
+      throw new LocalClusterError('NODES_DIFFER', reason);
+    }
+    await Promise.all(running.map(({ number }) => this.#kill(number)));
+  }
+
+  async #startAll(nodes: readonly TryItNode[]): Promise<void> {
+    await Promise.all(nodes.filter(({ state }) => state === 'stopped').map(({ number }) => this.#start(number)));
   }
 
   async #start(number: number): Promise<void> {

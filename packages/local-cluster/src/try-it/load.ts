@@ -1,5 +1,6 @@
 /** The demo load of "Try it": one client reads and writes small values in a keyspace of its own, at a steady rate. */
 import { randomInt } from 'node:crypto';
+import type { NodesByCentre } from '../cluster/data-centres.ts';
 
 export interface LoadState {
   readonly isRunning: boolean;
@@ -11,6 +12,7 @@ export interface LoadState {
 
 const keyspace = 'try-it';
 const keyCount = 5000;
+const replicasPerCentre = 3;
 const tickMs = 20;
 const requestsPerTick = 4;
 /** A cluster that is too slow gets fewer requests, and not a growing queue. */
@@ -31,12 +33,12 @@ export class DemoLoad {
   }
 
   /** Resolves when the load runs. @throws KvError if no node answers, or the keyspace cannot be created */
-  async start(addresses: readonly string[]): Promise<void> {
+  async start(addresses: readonly string[], centres: NodesByCentre = {}): Promise<void> {
     if (this.#run !== undefined) return;
     const run = (this.#run = new AbortController());
     this.#counts = { succeeded: 0, failed: 0 };
     try {
-      await this.#send(addresses, run.signal);
+      await this.#send(addresses, centres, run.signal);
     } catch (error) {
       if (run.signal.aborted) return;
       this.stop();
@@ -49,13 +51,15 @@ export class DemoLoad {
     this.#run = undefined;
   }
 
-  async #send(addresses: readonly string[], signal: AbortSignal): Promise<void> {
+  async #send(addresses: readonly string[], centres: NodesByCentre, signal: AbortSignal): Promise<void> {
     // Most starts never need the client.
     const { connect } = await import('@kv/client-sdk');
     const kv = await connect(`kv://${addresses.join(',')}`);
     if (signal.aborted) return kv.close();
     signal.addEventListener('abort', () => void kv.close());
-    await kv.keyspaces.ensure(keyspace, { ttlMs });
+    // It may have been created with fewer nodes, and so with fewer replicas.
+    const exists = (await kv.keyspaces.list()).some(({ name }) => name === keyspace);
+    if (!exists) await kv.keyspaces.ensure(keyspace, { ttlMs, ...spreadOver(centres) });
     if (signal.aborted) return;
     const users = kv.keyspace(keyspace);
     const counts = this.#counts;
@@ -79,6 +83,14 @@ export class DemoLoad {
     }, tickMs);
     signal.addEventListener('abort', () => clearInterval(timer));
   }
+}
+
+/** With several data centres, each has replicas of its own, and serves without the others. */
+function spreadOver(centres: NodesByCentre): object {
+  const replicas = Object.entries(centres).map(([name, nodes]) => [name, Math.min(replicasPerCentre, nodes)] as const);
+  // A keyspace has at most twelve replicas.
+  const fitting = Object.fromEntries(replicas.slice(0, 4));
+  return replicas.length < 2 ? {} : { replicas: fitting, readLevel: 'local-quorum', writeLevel: 'local-quorum' };
 }
 
 function userOf(id: number): object {
