@@ -66,6 +66,25 @@ describe.skipIf(lacksChromium)(titled('a new user'), () => {
     await page.getByText('All 4 nodes are up').waitFor();
   });
 
+  it("kills one of the README's two data centres: the load goes on, and its writes arrive after the start", async () => {
+    const [, dataCentres = ''] = /npm start -- --data-centres ([\w=,]+)/.exec(read('README.md')) ?? [];
+    await openTryIt(await startCluster(dataCentres));
+    const paris = page.getByRole('region', { name: 'Data centres' }).getByRole('row', { name: /^paris/ });
+    const waiting = async () => Number((await paris.getByRole('cell').nth(1).innerText()).replaceAll(',', ''));
+
+    await button('Start the load').click();
+    await expect.poll(() => countOf('Succeeded')).toBeGreaterThan(100);
+    await button('Kill paris').click();
+    await page.getByText('Data centre paris is unreachable.').waitFor();
+    const [succeeded, waited] = [await countOf('Succeeded'), await waiting()];
+    await expect.poll(() => countOf('Succeeded')).toBeGreaterThan(succeeded + 100);
+    await expect.poll(waiting).toBeGreaterThan(waited + 20);
+
+    await button('Start paris').click();
+    await paris.getByText('Up to date').waitFor();
+    await expect.poll(waiting).toBe(0);
+  });
+
   // The load must keep its rate, which needs an idle machine. The tests of the autoscaler cover its rules.
   it('runs the command for autoscaling, and the cluster grows with the demo load and shrinks after it', {
     tags: 'soak',

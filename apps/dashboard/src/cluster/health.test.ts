@@ -11,6 +11,24 @@ function health(states: string, availability: number, more: object = {}, canLose
 }
 
 describe('the health', () => {
+  it('names a data centre that is unreachable in place of its nodes, and one that is behind', () => {
+    const members = ['berlin', 'paris', 'paris', 'rome'].map(
+      (dataCentre, at) => ({ name: `n${at}`, dataCentre, state: dataCentre === 'paris' ? 'down' : 'up' }) as Member,
+    );
+    const dataCentres = [
+      { name: 'berlin', reachable: true, behind: false },
+      { name: 'paris', reachable: false, behind: true },
+      { name: 'rome', reachable: true, behind: true },
+    ];
+    const keyspaces = [{ writeLevel: 'local-quorum' }];
+    const status: object = { ready: true, canLose: { data: 0, availability: -1 }, keyspaces, dataCentres };
+    expect(healthOf(status as Status, members, 0)).toMatchObject({
+      headline: 'Data centre paris is unreachable.',
+      outlook: expect.stringMatching(/^Keyspaces at local levels need only/) as string,
+      warnings: ['Data centre rome lacks recent writes.'],
+    });
+  });
+
   it('does not say that every key is available while one member is down and another has damaged data', () => {
     const members = [{ state: 'up', health: { problems: ['damaged'] } }, { state: 'up' }, { state: 'down' }];
     const named = members.map((member, at) => ({ ...member, name: `n${at + 1}` }) as unknown as Member);

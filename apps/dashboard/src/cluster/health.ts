@@ -22,11 +22,16 @@ export function healthOf(status: Status, members: readonly Member[], nowMs: numb
   const warnings = warningsOf(status, members, nowMs);
   const isFine = away.length === 0 && warnings.length === 0;
   const tone = status.canLose.availability < 0 ? 'bad' : isFine ? 'good' : 'warning';
-  return { tone, headline: headlineOf(members, away), outlook: outlookOf(status, members, away), warnings };
+  return { tone, headline: headlineOf(status, members, away), outlook: outlookOf(status, members, away), warnings };
 }
 
-function headlineOf(members: readonly Member[], away: readonly Member[]): string {
+function headlineOf({ dataCentres = [] }: Status, members: readonly Member[], away: readonly Member[]): string {
   if (away.length === 0) return members.length === 1 ? 'The only node is up.' : `All ${members.length} nodes are up.`;
+  const dark = dataCentres.filter(({ reachable }) => !reachable).map(({ name }) => name);
+  if (away.every(({ dataCentre = '' }) => dark.includes(dataCentre)))
+    return dark.length === 1
+      ? `Data centre ${dark[0]} is unreachable.`
+      : `Data centres ${formatNames(dark)} are unreachable.`;
   const names = formatNames(away.map(({ name }) => name));
   if (away.every(({ state }) => state === 'stepped-back'))
     return `${names} ${away.length === 1 ? 'has' : 'have'} stepped back.`;
@@ -35,7 +40,14 @@ function headlineOf(members: readonly Member[], away: readonly Member[]): string
   return `${names} ${away.length === 1 ? 'does' : 'do'} not answer.`;
 }
 
-function outlookOf({ canLose }: Status, members: readonly Member[], away: readonly Member[]): string {
+function outlookOf(
+  { canLose, keyspaces, dataCentres = [] }: Status,
+  members: readonly Member[],
+  away: readonly Member[],
+): string {
+  const isDark = dataCentres.some(({ reachable }) => !reachable);
+  if (canLose.availability < 0 && isDark && keyspaces.some(({ writeLevel }) => writeLevel.startsWith('local-')))
+    return 'Keyspaces at local levels need only the replicas in their own data centre. Requests to the others can fail.';
   if (canLose.data < 0) return 'Some keys have no replica on a node that is up.';
   if (canLose.availability < 0 && (canLose.reads ?? -1) >= 0)
     return 'Too few replicas of some keys have disk space, so writes to them can fail.';
@@ -69,6 +81,9 @@ function warningsOf(status: Status, members: readonly Member[], nowMs: number): 
       .slice(0, maxNamed),
     overloaded.length > 0 &&
       `${formatNames(overloaded)} ${overloaded.length === 1 ? 'is' : 'are'} overloaded: requests wait for CPU time. Send fewer, or add cores or servers.`,
+    ...(status.dataCentres ?? []).map(
+      ({ name: centre, reachable, behind }) => reachable && behind && `Data centre ${centre} lacks recent writes.`,
+    ),
     ...members.flatMap(describeCatchingUp).slice(0, maxNamed),
     ...(healing?.members ?? [])
       .slice(0, maxNamed)

@@ -14,8 +14,9 @@ export interface StartedCluster {
   stop(): Promise<void>;
 }
 
+/** @param size the number of nodes, or the value of `--data-centres` */
 export async function startCluster(
-  nodes = 3,
+  size: number | string = 3,
   more: Pick<StartCommandOptions, 'autoscale'> = {},
 ): Promise<StartedCluster> {
   const data = mkdtempSync(join(tmpdir(), 'kv-dashboard-'));
@@ -24,7 +25,7 @@ export async function startCluster(
   let announce = (_url: string): void => undefined;
   const announced = new Promise<string>((resolve) => (announce = resolve));
   const ended = startCommand(
-    { nodes, port: 'free', data, ...more },
+    { ...(typeof size === 'number' ? { nodes: size } : { dataCentres: size }), port: 'free', data, ...more },
     {
       line: (text) => text.startsWith('dashboard ') && announce(text.replace(/^dashboard +/, '')),
       problem: (text) => problems.push(text),

@@ -4,6 +4,7 @@ import { asSentence, formatBytes, formatCount, formatDuration, plural } from '..
 import { type Member, sumOf } from '../../cluster/members.ts';
 import type { ClusterViewProps } from '../../cluster/view-props.ts';
 import { Charts } from '../../parts/charts.tsx';
+import { DataCentres } from '../../parts/data-centres.tsx';
 import { HealthBanner } from '../../parts/health-banner.tsx';
 import { Badge, Card, Facts } from '../../parts/layout.tsx';
 import { Rebalance } from '../../parts/rebalance.tsx';
@@ -19,6 +20,7 @@ export function Overview(props: ClusterViewProps): VNode {
       <Charts {...props} live={cluster.history} />
       <div class="columns">
         <div class="stack wide">
+          <DataCentres status={status} />
           <MemberTable members={cluster.members} />
           <KeyspaceTable {...props} />
         </div>

@@ -1,4 +1,4 @@
-import type { VNode } from 'preact';
+import { Fragment, type VNode } from 'preact';
 import type { Keyspace, TryItNode, TryItState } from '../../api/types.ts';
 import { formatRate, plural } from '../../base/format.ts';
 import { useAction } from '../../base/hooks.ts';
@@ -6,7 +6,7 @@ import type { Member } from '../../cluster/members.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { Badge, Card, Failure, Notice } from '../../parts/layout.tsx';
 import { MemberBadge, MemberName } from '../../parts/member.tsx';
-import { quorumWarningOf } from './quorum-warning.ts';
+import { byDataCentre, quorumWarningOf } from './quorum-warning.ts';
 
 /** Sends the path of a button to the starter. */
 export type Press = (path: string) => Promise<void>;
@@ -37,16 +37,21 @@ export function Nodes({ state: { nodes, isAdding, isScaled }, members, keyspaces
   return (
     <Card title="Nodes" aside={isScaled ? 'The autoscaler adds and removes them' : add}>
       <div class="body stack">
-        <ul class="nodes">
-          {nodes.map((node) => (
-            <Node
-              key={node.name}
-              {...{ node, hasSpare, press }}
-              isGateway={node.name === gateway}
-              member={members.find(({ name }) => name === node.name)}
-            />
-          ))}
-        </ul>
+        {byDataCentre(nodes).map((group) => (
+          <Fragment key={group[0]?.dataCentre}>
+            <DataCentre nodes={group} {...{ gateway, press }} />
+            <ul class="nodes">
+              {group.map((node) => (
+                <Node
+                  key={node.name}
+                  {...{ node, hasSpare, press }}
+                  isGateway={node.name === gateway}
+                  member={members.find(({ name }) => name === node.name)}
+                />
+              ))}
+            </ul>
+          </Fragment>
+        ))}
         {warning && (
           <Notice tone={warning.tone}>
             <strong>{warning.headline}</strong> {warning.advice}
@@ -55,6 +60,37 @@ export function Nodes({ state: { nodes, isAdding, isScaled }, members, keyspaces
         <Failure error={adding.error} />
       </div>
     </Card>
+  );
+}
+
+/** The heading of the nodes in one data centre, with the button that kills or starts all of them. */
+function DataCentre({
+  nodes,
+  gateway,
+  press,
+}: Pick<Props, 'gateway' | 'press'> & Pick<TryItState, 'nodes'>): VNode | null {
+  const action = useAction();
+  const name = nodes[0]?.dataCentre;
+  if (name === undefined) return null;
+  const runs = nodes.some(({ state }) => state === 'running');
+  const mustStay = nodes.some((node) => node.name === gateway);
+  return (
+    <>
+      <div class="row">
+        <h3>{name}</h3>
+        {!mustStay && (
+          <button
+            type="button"
+            class={`push ${runs ? 'danger' : 'primary'}`}
+            aria-disabled={action.isBusy || nodes.some(({ state }) => state === 'starting')}
+            onClick={() => action.run(() => press(`data-centres/${name}/${runs ? 'kill' : 'start'}`))}
+          >
+            {runs ? 'Kill' : 'Start'} {name}
+          </button>
+        )}
+      </div>
+      <Failure error={action.error} />
+    </>
   );
 }
 

@@ -12,11 +12,27 @@ export interface QuorumWarning {
 }
 
 /**
- * @param members the nodes that belong to the cluster
+ * With several data centres the demo load needs a quorum in only one, so the warning is about the one that has the most nodes running.
+ * @param nodes the nodes that belong to the cluster
  * @returns undefined if the quorum survives the next fault
  */
-export function quorumWarningOf(members: readonly TryItNode[], replicas: number): QuorumWarning | undefined {
-  const faulty = members.filter(({ state, isDiskHung }) => state !== 'running' || isDiskHung === true);
+export function quorumWarningOf(nodes: readonly TryItNode[], replicas: number): QuorumWarning | undefined {
+  const running = (group: readonly TryItNode[]): number => group.filter((node) => !isFaulty(node)).length;
+  const [best = [], other] = byDataCentre(nodes).sort((a, b) => running(b) - running(a));
+  return warningIn(best, other === undefined ? replicas : Math.min(replicas, best.length));
+}
+
+export function byDataCentre(nodes: readonly TryItNode[]): TryItNode[][] {
+  const names = new Set(nodes.map(({ dataCentre }) => dataCentre));
+  return [...names].map((name) => nodes.filter(({ dataCentre }) => dataCentre === name));
+}
+
+function isFaulty({ state, isDiskHung }: TryItNode): boolean {
+  return state !== 'running' || isDiskHung === true;
+}
+
+function warningIn(members: readonly TryItNode[], replicas: number): QuorumWarning | undefined {
+  const faulty = members.filter(isFaulty);
   const quorum = Math.floor(replicas / 2) + 1;
   const spare = replicas - quorum - faulty.length;
   if (spare > 0) return undefined;

@@ -11,6 +11,7 @@ import { useRing } from '../../cluster/use-ring.ts';
 import type { ClusterViewProps } from '../../cluster/view-props.ts';
 import { Chart } from '../../parts/chart.tsx';
 import { chartKinds } from '../../parts/chart-kinds.ts';
+import { DataCentres } from '../../parts/data-centres.tsx';
 import { HealthBanner } from '../../parts/health-banner.tsx';
 import { Icon } from '../../parts/icon.tsx';
 import { Card, Empty, Facts, Failure, Loading } from '../../parts/layout.tsx';
@@ -38,7 +39,8 @@ export function TryIt(props: ClusterViewProps): VNode {
       <HealthBanner status={status} cluster={cluster} />
       <div class="columns try-it">
         <div class="stack wide">
-          <Load load={state.load} press={press} />
+          <Load load={state.load} press={press} hasCentres={status.dataCentres !== undefined} />
+          <DataCentres status={status} />
           <Nodes {...{ state, keyspaces, press, gateway }} members={cluster.members} />
           <div class="charts pair">
             <Chart kind={chartKinds.operations} history={samples} />
@@ -75,7 +77,12 @@ function useStarter(connection: Connection): { state: TryItState | undefined; is
   return { state, isGone, press };
 }
 
-function Load({ load, press }: Pick<TryItState, 'load'> & { readonly press: Press }): VNode {
+interface LoadProps extends Pick<TryItState, 'load'> {
+  readonly press: Press;
+  readonly hasCentres: boolean;
+}
+
+function Load({ load, press, hasCentres }: LoadProps): VNode {
   const { isRunning, keyspace, succeeded, failed } = load;
   const action = useAction();
   const button = (
@@ -95,9 +102,15 @@ function Load({ load, press }: Pick<TryItState, 'load'> & { readonly press: Pres
         <div class="load">
           <p class="muted">
             One client sends about 200 reads and writes a second to the keyspace{' '}
-            {succeeded > 0 ? <a href={linkTo({ view: 'keys', keyspace })}>{keyspace}</a> : keyspace}. Kill one node or
-            hang its disk: requests go on, and hints wait for the node's return. In a cluster that was started with{' '}
-            <code>--heal-after 20s</code>, the others restore its replicas.
+            {succeeded > 0 ? <a href={linkTo({ view: 'keys', keyspace })}>{keyspace}</a> : keyspace}.{' '}
+            {hasCentres ? (
+              'Each data centre has replicas of it. Kill one: requests go on in the other, and the writes wait for its return.'
+            ) : (
+              <>
+                Kill one node or hang its disk: requests go on, and hints wait for the node's return. In a cluster that
+                was started with <code>--heal-after 20s</code>, the others restore its replicas.
+              </>
+            )}
           </p>
           <div class="figures">
             <Facts of={{ Succeeded: formatCount(succeeded), Failed: formatCount(failed) }} />
