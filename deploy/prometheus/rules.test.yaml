@@ -170,3 +170,18 @@ tests:
         exp_samples:
           - { labels: '{alertname="KvBackupOld", job="stopped"}', value: 1 }
           - { labels: '{alertname="KvNoBackup", job="never"}', value: 1 }
+
+  - name: paris stays behind, rome catches up after a short outage, and only a node that is cut off misses berlin
+    interval: 1m
+    input_series:
+      - { series: 'kv_data_centre_behind{job="kv", instance="a", data_centre="paris"}', values: '1+0x20' }
+      - { series: 'kv_data_centre_behind{job="kv", instance="b", data_centre="paris"}', values: '1+0x20' }
+      - { series: 'kv_data_centre_behind{job="kv", instance="a", data_centre="rome"}', values: '1+0x3 0+0x16' }
+      - { series: 'kv_data_centre_behind{job="kv", instance="a", data_centre="berlin"}', values: '0+0x20' }
+      - { series: 'kv_data_centre_behind{job="kv", instance="b", data_centre="berlin"}', values: '0+0x20' }
+      - { series: 'kv_data_centre_behind{job="kv", instance="cut-off", data_centre="berlin"}', values: '1+0x20' }
+    promql_expr_test:
+      - expr: count by (alertname, data_centre) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 19m
+        exp_samples:
+          - { labels: '{alertname="KvDataCentreBehind", data_centre="paris"}', value: 1 }

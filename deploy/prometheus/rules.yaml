@@ -177,6 +177,14 @@ groups:
           summary: '{{ $labels.instance }} may have acknowledged writes that it could not hand back to the cluster'
           runbook: docs/operations/healing.md#writes-that-cannot-be-merged
 
+      # A single node that is cut off calls all other data centres behind, so half of the nodes must agree.
+      - alert: KvDataCentreBehind
+        expr: avg by (job, data_centre) (kv_data_centre_behind) >= 0.5
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: 'the data centre {{ $labels.data_centre }} is behind: kv status says up to when it is complete'
+          runbook: docs/operations/monitoring.md#how-far-a-data-centre-is-behind
       - alert: KvHintsOld
         expr: kv_hints_oldest_seconds > 7200
         labels: { severity: warning }

@@ -13,6 +13,8 @@ export interface Centre {
 }
 
 const centresByEpoch = new WeakMap<PlacedTopology, readonly Centre[]>();
+/** Each epoch has its own objects. */
+const lackingByCentre = new WeakMap<Centre, boolean>();
 
 /** Returns them in the order of their names, or none if there are fewer than two. */
 export function centresIn(topology: PlacedTopology): readonly Centre[] {
@@ -33,7 +35,13 @@ export function centresIn(topology: PlacedTopology): readonly Centre[] {
 }
 
 /** True if a keyspace asks for replicas in the data centre, and one of its ranges has no complete replica there yet. */
-export function lacksReplicas(topology: PlacedTopology, { name, members }: Centre): boolean {
+export function lacksReplicas(topology: PlacedTopology, centre: Centre): boolean {
+  const isLacking = lackingByCentre.get(centre) ?? findsLackingRange(topology, centre);
+  lackingByCentre.set(centre, isLacking);
+  return isLacking;
+}
+
+function findsLackingRange(topology: PlacedTopology, { name, members }: Centre): boolean {
   const { state } = topology;
   const asking = new Set(state.keyspaces.filter((each) => centresOf(state, each)?.[name]).map(({ id }) => id));
   return distinctRanges(topology).some((range) => {

@@ -145,7 +145,7 @@ it('does not call a data centre behind because one of its members is down', asyn
   await sites.cluster.kill(sites.membersOf('paris')[2]!);
   await sites.write('berlin', 9);
   await sites.cluster.elapse(15_000);
-  expect(sites.statusOf('paris', 'berlin')).toMatchObject({ behind: false, waitingWrites: expect.any(Number) });
+  expect(sites.statusOf('paris', 'berlin')?.behind).toBe(false);
   expect(sites.statusOf('paris', 'berlin')?.waitingWrites).toBeGreaterThan(0);
 });
 

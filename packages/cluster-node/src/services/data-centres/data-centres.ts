@@ -97,7 +97,7 @@ export class DataCentres implements Service {
   }
 
   start(): void {
-    this.#own.adopted(this.#parts.topology().epoch);
+    this.#own.adopted(this.#parts.topology());
   }
 
   onTopology(topology: PlacedTopology, changed: ReadonlySet<number>): void {
@@ -105,7 +105,7 @@ export class DataCentres implements Service {
     const isTracked = centresIn(topology).length > 0;
     this.#moments.changed(epoch, isTracked && partitions === this.#partitions ? changed : 'all');
     this.#partitions = partitions;
-    this.#own.adopted(epoch);
+    this.#own.adopted(topology);
     for (const known of [this.#states, this.#askAt]) {
       for (const member of known.keys()) if (topology.member(member) === undefined) known.delete(member);
     }

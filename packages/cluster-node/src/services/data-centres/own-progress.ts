@@ -36,8 +36,10 @@ export class OwnProgress {
   }
 
   /** Call it after the repairer has followed the epoch. */
-  adopted(epoch: number): void {
-    this.#epochs.push({ epoch, at: this.#parts.clock.monotonicMs() });
+  adopted(topology: PlacedTopology): void {
+    // With one data centre nobody asks, so nothing else would shorten the list.
+    if (centresIn(topology).length === 0) this.#epochs.length = 0;
+    this.#epochs.push({ epoch: topology.epoch, at: this.#parts.clock.monotonicMs() });
   }
 
   /** Call it in each tick. */

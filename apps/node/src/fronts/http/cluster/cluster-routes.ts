@@ -60,7 +60,8 @@ export function addClusterRoutes(
           schema: { type: 'string' },
           description:
             'If it is given, with any value, the node must also have the writes that it missed while it was down, paused or ' +
-            'cut off. A replacement must have received the lost replicas. Ask every node before you stop the next one.',
+            'cut off. A replacement must have received the lost replicas. Ask every node before you stop the next one. ' +
+            'If all data centres lack writes after an outage, one of them still passes.',
         },
         {
           name: 'healthy',

@@ -30,6 +30,7 @@ beforeAll(async () => {
     work: { processorDelayMs: 25, limit: 32, running: 33, waiting: 400 },
     estimatedSizes: [{ keyspace: 'default', keys: 1, bytes: 1 }],
     hints: [{ owner: id, count: 1, bytes: 1, oldestAgeMs: 1, replayed: 1, dropped: 1 }],
+    dataCentres: [{ name: 'paris', reachable: true, behind: true, waitingWrites: 1, completeUntil: 1 }],
     repairDebt: { ...range, peer: id },
     purgeDebt: { ...range, member: id, reason: 'MEMBER_AWAY' },
     scaling: { members: 1, wanted: 1, decision: { acts: true, members: 1, rule: 'waits', because: '' } },

@@ -11,6 +11,7 @@ import {
   type MeasuredBackup,
   type MeasuredGate,
 } from './collectors.ts';
+import { addDataCentreMetrics } from './data-centre-metrics.ts';
 import { addClockOffsetMetric, addHintMetrics, nameOf } from './peer-metrics.ts';
 import { addHandBackMetrics, addHealthMetrics, addSizeMetrics, addWorkMetrics } from './status-metrics.ts';
 
@@ -109,6 +110,7 @@ export class NodeMetrics {
   readonly #recordSizes = addSizeMetrics(this.#registry);
   readonly #recordClockOffsets = addClockOffsetMetric(this.#registry);
   readonly #recordHints = addHintMetrics(this.#registry);
+  readonly #recordDataCentres = addDataCentreMetrics(this.#registry);
   readonly #connections: Gauge;
   readonly #ready: Gauge;
   readonly #members: Gauge<'state'>;
@@ -230,6 +232,7 @@ export class NodeMetrics {
     this.#clockCorrection.set(status.clockCorrectionMs / 1000);
     this.#recordClockOffsets(status);
     this.#recordHints(status);
+    this.#recordDataCentres(status);
     this.#recordHealth(status);
     this.#recordWork(status);
     this.#recordHandBacks(status);

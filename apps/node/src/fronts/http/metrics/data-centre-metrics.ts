@@ -1,0 +1,43 @@
+/** The metrics about each data centre. A cluster with fewer than two has no samples of them. */
+import type { DataCentreStatus, NodeStatus } from '@kv/cluster-node';
+import { Gauge, type Registry } from 'prom-client';
+
+/** An undefined value gives no sample. */
+type Measure = readonly [name: string, help: string, valueOf: (centre: DataCentreStatus) => number | undefined];
+
+const measures: readonly Measure[] = [
+  ['kv_data_centre_reachable', '1 if a node of the data centre is alive.', ({ reachable }) => Number(reachable)],
+  ['kv_data_centre_behind', '1 if it is unreachable, or known to lack writes.', ({ behind }) => Number(behind)],
+  [
+    'kv_data_centre_waiting_writes',
+    'Writes that all nodes together keep as hints for it.',
+    ({ waitingWrites }) => waitingWrites,
+  ],
+  [
+    'kv_data_centre_oldest_waiting_seconds',
+    'Age of the oldest of these writes.',
+    ({ oldestWaitingMs = 0 }) => oldestWaitingMs / 1000,
+  ],
+  [
+    'kv_data_centre_complete_timestamp_seconds',
+    'The Unix time up to which it is known to hold all acknowledged writes.',
+    ({ completeUntil }) => completeUntil && completeUntil / 1000,
+  ],
+];
+
+/** Returns the function that sets the metrics. */
+export function addDataCentreMetrics(registry: Registry): (status: Pick<NodeStatus, 'dataCentres'>) => void {
+  const gauges = measures.map(([name, help, valueOf]) => ({
+    gauge: new Gauge({ name, help, labelNames: ['data_centre'], registers: [registry] }),
+    valueOf,
+  }));
+  return ({ dataCentres = [] }) => {
+    for (const { gauge, valueOf } of gauges) {
+      gauge.reset();
+      for (const centre of dataCentres) {
+        const value = valueOf(centre);
+        if (value !== undefined) gauge.set({ data_centre: centre.name }, value);
+      }
+    }
+  };
+}

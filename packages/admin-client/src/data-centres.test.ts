@@ -1,0 +1,22 @@
+import { expect, it } from 'vitest';
+import { describeOutlook } from './outlook.ts';
+
+const completeUntil = Date.parse('2026-03-01T09:30:05.900Z');
+
+it.each([
+  [
+    { reachable: true, behind: false, waitingWrites: 0, completeUntil },
+    'reachable: no writes wait for it; it is complete up to 2026-03-01T09:30:05Z',
+  ],
+  [
+    { reachable: true, behind: true, waitingWrites: 1, oldestWaitingMs: 7000 },
+    'behind: 1 write waits for it, for 7 s; it is not known to be complete yet',
+  ],
+  [
+    { reachable: false, behind: true, waitingWrites: 600, oldestWaitingMs: 180_000, completeUntil },
+    'unreachable and behind: 600 writes wait for it, the oldest for 3 minutes; it is complete up to 2026-03-01T09:30:05Z',
+  ],
+])('the outlook has a line for a data centre, and rounds its moment down: %o', (centre, line) => {
+  const dataCentres = [{ name: 'paris', ...centre }];
+  expect(describeOutlook({ dataCentres }, undefined)).toEqual([`data centre paris is ${line}`]);
+});

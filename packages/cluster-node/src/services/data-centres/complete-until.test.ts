@@ -1,0 +1,70 @@
+import { beforeEach, expect, it } from 'vitest';
+import { CompleteUntil, never } from './complete-until.ts';
+
+const members = [
+  { id: 'b', dataCentre: 'berlin' },
+  { id: 'p', dataCentre: 'paris' },
+];
+
+let moments: CompleteUntil;
+beforeEach(() => {
+  moments = new CompleteUntil(1, never);
+});
+
+/** These members report that they have just compared all their ranges, and keep no hints. Both clocks show `now`. */
+function compare(now: number, epoch: number, ids = ['b', 'p']): void {
+  for (const { id } of members) {
+    moments.heard(id, now, { hintsAgeMs: 0, compared: ids.includes(id) ? { ageMs: 1, epoch } : undefined });
+  }
+  moments.advance(members, now, now);
+}
+
+const both = (): number[] => members.map(({ dataCentre }) => moments.of(dataCentre));
+
+it('needs a comparison that began after all earlier hints were delivered', () => {
+  compare(10, 1);
+  expect(both()).toEqual([never, never]);
+  compare(20, 1);
+  expect(both()).toEqual([10, 10]);
+  compare(30, 1, ['p']);
+  expect(both()).toEqual([10, 20]);
+});
+
+it('stands still while a member keeps an old hint', () => {
+  for (const now of [10, 20, 30]) {
+    for (const { id } of members) moments.heard(id, now, { hintsAgeMs: now - 5, compared: { ageMs: 0, epoch: 1 } });
+    moments.advance(members, now, now);
+  }
+  expect(both()).toEqual([5, 5]);
+});
+
+it.each([[new Set([7])], ['all' as const]])(
+  'gives moved ranges the moment of the slowest data centre, until all have compared them: %o',
+  (ranges) => {
+    for (const now of [10, 20]) compare(now, 1);
+    compare(30, 1, ['p']);
+    moments.changed(2, ranges);
+    expect(both()).toEqual([10, 10]);
+    compare(40, 1);
+    compare(50, 2, ['p']);
+    expect(both()).toEqual([10, 10]);
+    compare(60, 2);
+    expect(both()).toEqual([50, 50]);
+  },
+);
+
+it('advances during a rebalance that always has a range in motion', () => {
+  for (let epoch = 2; epoch <= 20; epoch += 1) {
+    moments.changed(epoch, new Set([epoch - 1, epoch]));
+    compare(10 * epoch, epoch - 1);
+  }
+  expect(moments.ofCluster).toBe(170);
+});
+
+it('keeps the recalled moment after a restart, until all members have compared in the present epoch', () => {
+  moments = new CompleteUntil(5, 3);
+  for (const now of [10, 20]) compare(now, 4);
+  expect(both()).toEqual([3, 3]);
+  compare(30, 5);
+  expect(both()).toEqual([20, 20]);
+});
