@@ -86,3 +86,4 @@ export {
 } from './messages/rebalance.ts';
 export { metaWithVersion } from './records/record-meta.ts';
 export { WaitQueue, waitShare } from './connection/wait-queue.ts';
+export { mayMissPurgeAfterMs, NewestStates } from './watch/newest-states.ts';

@@ -82,6 +82,11 @@ export function decodeContext(bytes: Uint8Array, keyspaceId: number, key: Uint8A
   return context;
 }
 
+/** Like {@link decodeContext}, for a context that comes straight from a node. It does not check the key. */
+export function peekContext(bytes: Uint8Array): Context {
+  return token.decode(bytes).context;
+}
+
 interface Checked {
   readonly keyspaceId: number;
   readonly key: Uint8Array;

@@ -1,6 +1,7 @@
 /** Watches of a prefix. The client polls only when its consumer has taken all changes of the last reply. */
 import { formatVersion } from '@kv/quorum';
-import { ChangesFollower, type ChangesReply, type KeyState, type Message } from '@kv/wire';
+import { ChangesFollower, type ChangesReply, type KeyState, type Message, nameOfBytes } from '@kv/wire';
+import { NewestStates } from '@kv/wire/internal';
 import { abortError } from '../routing/call-context.ts';
 import { Poller } from '../routing/poller.ts';
 import type { Verdict } from '../routing/request.ts';
@@ -10,7 +11,7 @@ import { decodeKey, encodePrefix, type Key } from '../values/key.ts';
 import type { EntryReader } from './entry-reader.ts';
 import { decodeCursor, type ScanEntry } from './scan.ts';
 import { noAnswer } from './verdict.ts';
-import type { WatchDependencies, WatchOptions } from './watch.ts';
+import { stallReporter, type WatchDependencies, type WatchOptions } from './watch.ts';
 
 export interface ChangesOptions extends WatchOptions {
   /** Only keys with this prefix. Default: all keys. */
@@ -53,16 +54,19 @@ export async function* changesOf<Value>(
   reader: EntryReader<Value>,
   options: ChangesOptions,
 ): AsyncGenerator<Change<Value>, void, undefined> {
-  const { nowMs, observed, ports } = dependencies;
+  const { nowMs, observed, ports, topology } = dependencies;
   const { signal, onCursor, onUnreadable } = options;
   const prefix = encodePrefix(options.prefix ?? '');
   // Any node serves equally well, so watchers spread over them.
   const poller = new Poller(dependencies, keyspace, ports.random.bytes(8));
   let handedOut = options.cursor ?? undefined;
   const follower = new ChangesFollower({ prefix, cursor: handedOut, encode: toBase64url, decode: decodeCursor });
+  const stalls = stallReporter(options);
+  let newest = new NewestStates();
   for (;;) {
     const message = { ...follower.nextPoll(nowMs(), poller.waitMs), wantsUnreadable: true };
-    const [reply] = await poller.ask({ message, judge, signal });
+    const [reply, { keyspaceId }] = await poller.ask({ message, judge, signal, stalls });
+    const readsLocally = topology().readsLocally(keyspaceId);
     const last = reply.event === undefined ? reply.states.at(-1) : undefined;
     for (const state of reply.states) {
       if (signal?.aborted === true) throw abortError({ signal });
@@ -70,6 +74,8 @@ export async function* changesOf<Value>(
       follower.deliver(state);
       // Only the last change of a reply may pass the others.
       if (state === last) follower.end(reply, nowMs());
+      // Only a purge leaves a key without a version after a journal has named it.
+      if (readsLocally && !newest.admits(nameOfBytes(state.key), state, true)) continue;
       let change: Change<Value>;
       try {
         change = await changeOf(reader, state, follower.cursorText ?? '');
@@ -82,6 +88,7 @@ export async function* changesOf<Value>(
       yield change;
     }
     const event = last === undefined ? follower.end(reply, nowMs()) : undefined;
+    if (event === 'reset') newest = new NewestStates();
     const cursor = follower.cursorText;
     if (cursor === undefined) continue;
     if (event !== undefined) yield { type: event, cursor };

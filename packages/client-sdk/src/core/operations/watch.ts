@@ -14,6 +14,7 @@ import {
   Subscription,
   type WatchReply,
 } from '@kv/wire';
+import { mayMissPurgeAfterMs, NewestStates } from '@kv/wire/internal';
 import { abortError } from '../routing/call-context.ts';
 import { Poller, type PollerDependencies, pollWaitMs } from '../routing/poller.ts';
 import type { Verdict } from '../routing/request.ts';
@@ -27,6 +28,20 @@ export interface WatchOptions {
   readonly signal?: AbortSignal | undefined;
   /** Gets the error of each value that cannot be decoded. The watch then leaves this value out. */
   readonly onUnreadable?: ((error: KvError) => void) | undefined;
+  /**
+   * Gets `true` when the watch may be missing changes, because no node answers or too few replicas do. It gets `false` when the watch
+   * goes on. The watches of single keys in one keyspace stall together.
+   */
+  readonly onStalled?: ((isStalled: boolean) => void) | undefined;
+}
+
+/** Returns a function that passes only the changes on to `onStalled`. */
+export function stallReporter({ onStalled }: WatchOptions): (isStalled: boolean) => void {
+  let wasStalled = false;
+  return (isStalled) => {
+    if (isStalled !== wasStalled && onStalled) onStalled(isStalled);
+    wasStalled = isStalled;
+  };
 }
 
 export interface WatchDependencies extends PollerDependencies {
@@ -46,14 +61,25 @@ export interface WatchedState {
 class KeyWatch {
   /** False until a poll has carried the key. Earlier replies may be older than the watch. */
   isAsked = false;
+  /** True if the client was away so long that it may have missed a deletion and its purge. */
+  mayBePurged = false;
+  #isStalled = false;
+  readonly #order = new NewestStates();
   #last: StateMark | undefined;
   #lastKeyspaceId: number | undefined;
   #newest: WatchedState | undefined;
   #failure: { readonly error: unknown } | undefined;
   #wake: (() => void) | undefined;
 
-  offer(watched: WatchedState): void {
+  stall(isStalled: boolean): void {
+    if (isStalled !== this.#isStalled) this.#wake?.();
+    this.#isStalled = isStalled;
+  }
+
+  offer(watched: WatchedState, readsLocally: boolean): void {
     if (!this.isAsked) return;
+    if (readsLocally && !this.#order.admits(`${watched.route.keyspaceId}`, watched.state, this.mayBePurged)) return;
+    this.mayBePurged = false;
     this.#newest = watched;
     this.#wake?.();
   }
@@ -63,8 +89,10 @@ class KeyWatch {
     this.#wake?.();
   }
 
-  async next(): Promise<WatchedState> {
+  async next(stalls: (isStalled: boolean) => void): Promise<WatchedState> {
     for (;;) {
+      // The callback may abort the watch, so it comes first.
+      stalls(this.#isStalled);
       if (this.#failure !== undefined) throw this.#failure.error;
       const newest = this.#newest;
       this.#newest = undefined;
@@ -90,6 +118,9 @@ export class KeyWatches {
   readonly #watches = new Map<string, Set<KeyWatch>>();
   readonly #subscription: Subscription<WatchReply & { readonly route: Route }>;
   #poller: Poller | undefined;
+  /** When a node last answered without being stalled, in milliseconds since 1970. */
+  #heardAt = 0;
+  #wasStalled = false;
 
   constructor(dependencies: WatchDependencies, keyspace: string) {
     this.#dependencies = dependencies;
@@ -106,7 +137,9 @@ export class KeyWatches {
   }
 
   /** @throws KvError */
-  async *states(key: Uint8Array, { signal }: WatchOptions): AsyncGenerator<WatchedState, void, undefined> {
+  async *states(key: Uint8Array, options: WatchOptions): AsyncGenerator<WatchedState, void, undefined> {
+    const { signal } = options;
+    const stalls = stallReporter(options);
     if (signal?.aborted === true) throw abortError({ signal });
     const name = nameOfBytes(key);
     const watch = new KeyWatch();
@@ -119,7 +152,7 @@ export class KeyWatches {
       watch.fail(abortError({ signal }));
     });
     try {
-      for (;;) yield await watch.next();
+      for (;;) yield await watch.next(stalls);
     } finally {
       forgetSignal();
       this.#remove(name, watch);
@@ -146,8 +179,23 @@ export class KeyWatches {
     for (const key of poll.add) for (const watch of this.#watches.get(nameOfBytes(key)) ?? []) watch.isAsked = true;
     // The last removal is not retried: a node drops a watcher that is no longer polled.
     const mayRetry = (): boolean => isWanted() && this.#watches.size > 0;
-    const [reply, route] = await (this.#poller as Poller).ask({ message: { type: 'watch', ...poll }, judge, mayRetry });
+    const stalls = (isStalled: boolean): void => this.#noteStall(isStalled);
+    const [reply, route] = await (this.#poller as Poller).ask({ message: { type: 'watch', ...poll }, judge, mayRetry, stalls });
     return { route, ...reply };
+  }
+
+  #noteStall(isStalled: boolean): void {
+    const now = this.#dependencies.nowMs();
+    const wasAway = now - this.#heardAt > mayMissPurgeAfterMs;
+    if (!isStalled) this.#heardAt = now;
+    if (!wasAway && !isStalled && !this.#wasStalled) return;
+    this.#wasStalled = isStalled;
+    for (const watches of this.#watches.values()) {
+      for (const watch of watches) {
+        watch.mayBePurged ||= wasAway;
+        watch.stall(isStalled);
+      }
+    }
   }
 
   #deliver({ states, refused }: WatchReply, route: Route): void {
@@ -155,9 +203,10 @@ export class KeyWatches {
       const verdict = noAnswer({ type: 'error', code, message });
       if (verdict.type !== 'settled') this.#fail(nameOfBytes(key), verdict.error);
     }
+    const readsLocally = this.#dependencies.topology().readsLocally(route.keyspaceId);
     for (const state of states) {
       if (state.version !== undefined) this.#dependencies.observed(state.version);
-      for (const watch of this.#watches.get(nameOfBytes(state.key)) ?? []) watch.offer({ state, route });
+      for (const watch of this.#watches.get(nameOfBytes(state.key)) ?? []) watch.offer({ state, route }, readsLocally);
     }
   }
 }

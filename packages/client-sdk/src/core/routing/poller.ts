@@ -33,6 +33,8 @@ export interface Poll<Reply> {
   readonly signal?: AbortSignal | undefined;
   /** Once it returns false, a failed attempt rejects the poll. Default: always true. */
   readonly mayRetry?: () => boolean;
+  /** Is told after each reply whether its node is stalled, and `true` whenever several attempts in a row have failed. */
+  readonly stalls?: (isStalled: boolean) => void;
 }
 
 /** How long a poll waits for news. A node that dies silently is noticed soon after this. */
@@ -84,7 +86,10 @@ export class Poller {
     let gone: number | undefined;
     let rejections = 0;
     for (let failures = 0; ; failures += 1) {
-      if (failures > 1) await pause(ports.timers, backoffMs(failures, ports.random), poll.signal);
+      if (failures > 1) {
+        poll.stalls?.(true);
+        await pause(ports.timers, backoffMs(failures, ports.random), poll.signal);
+      }
       throwIfAborted(poll);
       const route = await this.#route(gone, poll.signal);
       throwIfAborted(poll);
@@ -93,7 +98,10 @@ export class Poller {
       const session = peers.at((this.#address ??= this.#choose(route) as string)).connect();
       if (session === undefined) throw closedError();
       const verdict = await this.#send(session, route, poll);
-      if (verdict.type === 'settled') return [this.#heard(verdict.result, route, poll.signal), route];
+      if (verdict.type === 'settled') {
+        poll.stalls?.(verdict.result.stalled);
+        return [this.#heard(verdict.result, route, poll.signal), route];
+      }
       const { error } = verdict;
       if (poll.mayRetry?.() === false) throw error;
       // Another keyspace may have the name now. Only a topology without the name ends the watch.

@@ -78,6 +78,11 @@ export class TopologyView {
     return this.#keyspaces.find((keyspace) => keyspace.name === name)?.id;
   }
 
+  /** True if the keyspace is read in one data centre, so that another one may have older states. */
+  readsLocally(keyspaceId: number): boolean {
+    return this.#keyspaces.some(({ id, readLevel }) => id === keyspaceId && readLevel.startsWith('local'));
+  }
+
   /** The name of the member at this address, if there is one. */
   nameAt(address: string): string | undefined {
     return this.info.members.find((member) => member.address === address)?.name;

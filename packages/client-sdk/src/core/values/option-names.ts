@@ -30,8 +30,8 @@ export const optionNames: Readonly<
   increment: ['timeoutMs', 'signal', 'ttlMs', 'min', 'max'],
   atomic: ['timeoutMs', 'signal'],
   getAtomic: ['timeoutMs', 'signal'],
-  watch: ['signal', 'onUnreadable'],
-  changes: ['prefix', 'cursor', 'signal', 'onCursor', 'onUnreadable'],
+  watch: ['signal', 'onUnreadable', 'onStalled'],
+  changes: ['prefix', 'cursor', 'signal', 'onCursor', 'onUnreadable', 'onStalled'],
   scan: `${ofCalls} prefix range order values limit pageSize cursor onUnreadable`.split(' '),
   lock: ['ttlMs', 'signal', 'timeoutMs', 'holder'],
   range: ['gt', 'gte', 'lt', 'lte'],
@@ -44,7 +44,7 @@ export const optionNames: Readonly<
 };
 
 /** A falsy value means no callback, as in `isVerbose && log`. */
-const callbacks = new Set(['resolve', 'onCursor', 'onUnreadable', ...optionNames.observer]);
+const callbacks = new Set(['resolve', 'onCursor', 'onUnreadable', 'onStalled', ...optionNames.observer]);
 
 /** Names that users know from other stores, and the option that they probably mean. */
 const meant: readonly (readonly [RegExp, string])[] = [

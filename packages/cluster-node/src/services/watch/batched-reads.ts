@@ -4,16 +4,17 @@
  * If a majority of a key's owners hold the same record, a get would return it and repair nothing. Every other key is left to a get. So is
  * every key of a keyspace that is strong or has siblings.
  */
-import { majority } from '@kv/quorum';
 import { compareMetas, type HeldKey, type KeyState, maxPollKeys, versionOfMeta, type Want } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { kindOf } from '../../base/keyspace-kind.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import { isLiveWithoutBytes, openRecord } from '../../base/record.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { PlacedPartition } from '../../cluster/topology/needed-owners.ts';
 import { isVacant } from '../../cluster/topology/places.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Reads, SharedRead } from './shared-reads.ts';
+import { watchedOwners } from './watch-level.ts';
 
 export interface BatchedReadsParts extends Uses<'clock' | 'codec' | 'counters' | 'deadlineClock' | 'self'> {
   readonly peers: PeerRequests;
@@ -65,7 +66,7 @@ export class BatchedReads implements Reads<KeyState> {
     const isBatched = reads.length > 1 && keyspace !== undefined && kindOf(keyspace) === 'plain';
     const asked: Record<Want, Map<string, Tally[]>> = { value: new Map(), version: new Map() };
     for (const read of reads) {
-      const owners = isBatched ? this.#choose(topology.owners(keyspace, topology.partitionOf(read.key)), read) : [];
+      const owners = isBatched ? this.#choose({ topology, keyspace, partition: topology.partitionOf(read.key) }, read) : [];
       if (owners.length === 0) this.#gets.read(read);
       const tally = { read, missing: owners.length, meta: undefined, value: undefined };
       const valueFrom = owners.includes(this.#parts.self) ? this.#parts.self : owners[0];
@@ -80,9 +81,9 @@ export class BatchedReads implements Reads<KeyState> {
   }
 
   /** Returns a majority of the owners with `askFirst` among them, or none if too few are alive. */
-  #choose(owners: readonly string[], { askFirst }: SharedRead<KeyState>): string[] {
+  #choose(placed: PlacedPartition, { askFirst }: SharedRead<KeyState>): string[] {
     const { self, stateOf } = this.#parts;
-    const needed = majority(owners.length);
+    const { replicas: owners, needed } = watchedOwners(placed, self);
     const chosen = askFirst !== undefined && owners.includes(askFirst) ? [askFirst] : [];
     if (chosen.length < needed && askFirst !== self && owners.includes(self)) chosen.push(self);
     for (const owner of owners) {

@@ -13,6 +13,7 @@ import {
   maxPollItems,
   nameOfBytes,
 } from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import { memberWaitMs, type Watcher } from '../../cluster/calls/long-polls.ts';
 import { keeperOf } from '../../cluster/topology/journal-keepers.ts';
@@ -22,11 +23,13 @@ import type { JournalPlace, Reported } from './brief-places.ts';
 import { cursorOf, type FeedCursorParts, sharesPosition } from './feed-cursor.ts';
 import { type FeedSources, isFinished, type Source } from './feed-sources.ts';
 import type { QuietFeeds, QuietWait } from './quiet-feeds.ts';
-import { readAgain, StateReader, type StateReaderParts, type WatchContext } from './state-reader.ts';
+import { RemoteEntries, type RemoteEntriesParts } from './remote-entries.ts';
+import { readAgain, type Signal, StateReader, type WatchContext } from './state-reader.ts';
+import { watchedCentre } from './watch-level.ts';
 
 export type ChangeFeedParts = AskMemberParts &
   FeedCursorParts &
-  StateReaderParts<KeyState> & { readonly quiet: QuietFeeds };
+  RemoteEntriesParts & Uses<'self'> & { readonly quiet: QuietFeeds };
 
 /** The polling of one source. */
 interface JournalPoll {
@@ -63,6 +66,7 @@ export class ChangeFeed implements Watcher {
   readonly #parts: ChangeFeedParts;
   readonly #context: WatchContext;
   readonly #reader: StateReader<KeyState>;
+  readonly #remote: RemoteEntries;
   readonly #sources: FeedSources;
   /** By member. */
   readonly #polls = new Map<string, JournalPoll>();
@@ -70,6 +74,8 @@ export class ChangeFeed implements Watcher {
   /** Set while the first reply is held back. `until` is in monotonic milliseconds. */
   #firstRound: { readonly unheard: Set<string>; readonly until: number } | undefined;
   #cursor: ChangesCursor;
+  /** Set if the feed reads only one data centre. */
+  #centre: ReturnType<typeof watchedCentre>;
   /** The number of polls that have `shared`. */
   #sharing = 0;
   #isClosed = false;
@@ -97,7 +103,10 @@ export class ChangeFeed implements Watcher {
     const until = parts.clock.monotonicMs() + firstRoundMs;
     this.#firstRound = { unheard: new Set(this.#advances ? sources.all.keys() : []), until };
     this.#reader = new StateReader(parts, context);
-    this.#reader.onRead = () => {
+    this.#remote = new RemoteEntries(parts, context, this.#reader);
+    this.#centre = watchedCentre(parts.topology(), context.keyspaceId, parts.self);
+    this.#reader.onRead = (tracked) => {
+      this.#remote.answered(tracked);
       if (this.#reader.open.size === maxOpenKeys / 2) this.#fetchAll();
       this.#endFirstRound();
     };
@@ -115,8 +124,8 @@ export class ChangeFeed implements Watcher {
 
   /** True if a key cannot be read, or if so many journals fail that a change could be hidden. */
   get isStalled(): boolean {
-    const replicas = this.#parts.topology().keyspaceById(this.#context.keyspaceId)?.replicas ?? 1;
-    const failing = [...this.#polls.values()].filter(({ isFailing, source }) => isFailing && !isFinished(source));
+    const { replicas = 1 } = this.#centre ?? this.#parts.topology().keyspaceById(this.#context.keyspaceId) ?? {};
+    const failing = [...this.#polls.values()].filter(({ member, isFailing, source }) => isFailing && !isFinished(source) && !this.#isRemote(member));
     return this.unreadable !== undefined || failing.length >= majority(replicas);
   }
 
@@ -143,11 +152,13 @@ export class ChangeFeed implements Watcher {
 
   tick(): void {
     this.#reader.tick();
+    this.#remote.tick();
     if (this.#sharing !== this.#sources.all.size) this.#fetchAll();
     this.#endFirstRound();
   }
 
   onTopology(): void {
+    this.#centre = watchedCentre(this.#parts.topology(), this.#context.keyspaceId, this.#parts.self);
     this.#sources.follow();
     this.#dropPolls();
     this.#fetchAll();
@@ -157,6 +168,7 @@ export class ChangeFeed implements Watcher {
     this.#isClosed = true;
     for (const { shared } of this.#polls.values()) shared?.cancel();
     this.#reader.close();
+    this.#remote.close();
     this.#context.memory.give(feedBytes);
   }
 
@@ -181,11 +193,10 @@ export class ChangeFeed implements Watcher {
     for (const [member, { fetched }] of this.#sources.all) {
       places.set(member, this.#polls.get(member)?.shared?.position() ?? fetched);
     }
-    for (const { signals, reading = [] } of this.#reader.open) {
-      for (const { from, after = Number.POSITIVE_INFINITY } of [...signals, ...reading]) {
-        const held = places.get(from);
-        if (held !== undefined && after < held.position) places.set(from, { ...held, position: after });
-      }
+    const open = [...this.#reader.open].flatMap(({ signals, reading = [] }) => [...signals, ...reading]);
+    for (const { from, after = Number.POSITIVE_INFINITY } of [...open, ...this.#remote.signals()]) {
+      const held = places.get(from);
+      if (held !== undefined && after < held.position) places.set(from, { ...held, position: after });
     }
     const progress = this.#sources.confirm(places);
     const { state } = this.#parts.topology();
@@ -217,8 +228,15 @@ export class ChangeFeed implements Watcher {
   }
 
   #fetch(poll: JournalPoll): void {
-    const isDue = poll.state === 'idle' && !isFinished(poll.source) && this.#reader.open.size < maxOpenKeys;
+    const openKeys = this.#reader.open.size + (this.#isRemote(poll.member) ? this.#remote.size : 0);
+    const isDue = poll.state === 'idle' && !isFinished(poll.source) && openKeys < maxOpenKeys;
     if (isDue && this.#isWanted(poll) && !this.hasGap) void this.#ask(poll);
+  }
+
+  /** True if the feed does not read the member's data centre. */
+  #isRemote(member: string): boolean {
+    const known = this.#centre && this.#parts.topology().member(member);
+    return known !== undefined && known.dataCentre !== this.#centre?.name;
   }
 
   #isWanted(poll: JournalPoll): boolean {
@@ -312,25 +330,31 @@ export class ChangeFeed implements Watcher {
 
   /** Returns false if there was no memory for all entries. */
   #accept({ member, source }: JournalPoll, { entries, through }: JournalReply): boolean {
-    const reader = this.#reader;
     if (through === undefined) {
       this.#noteGap();
       return true;
     }
     for (const { key, version, isExact, position } of entries) {
-      const name = nameOfBytes(key);
-      let tracked = reader.track(name, key);
-      if (tracked === undefined) reader.forgetIdle(0);
-      tracked ??= reader.track(name, key);
-      if (tracked === undefined) {
+      const signal = { from: member, version, isExact, after: position - 1 };
+      const isTaken = this.#signal(key, signal);
+      if (!isTaken) this.#reader.forgetIdle(0);
+      if (!isTaken && !this.#signal(key, signal)) {
         source.fetched = { journal: through.journal, position: position - 1 };
         return false;
       }
-      reader.signal(tracked, { from: member, version, isExact, after: position - 1 });
       this.#reported.positions.set(member, position);
     }
     source.fetched = through;
     return true;
+  }
+
+  /** Returns false if there is no memory for the key. */
+  #signal(key: Uint8Array, signal: Signal): boolean {
+    const name = nameOfBytes(key);
+    if (this.#isRemote(signal.from)) return this.#remote.add(name, key, signal);
+    const tracked = this.#reader.track(name, key);
+    if (tracked !== undefined) this.#reader.signal(tracked, signal);
+    return tracked !== undefined;
   }
 }
 

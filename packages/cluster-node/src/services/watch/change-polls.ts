@@ -35,6 +35,7 @@ import { cursorOf, formerAfter, progressOf, sharesPosition } from './feed-cursor
 import { FeedSources, narrowTo } from './feed-sources.ts';
 import { ListingSlots } from './listing-slots.ts';
 import type { WatchMemory } from './state-reader.ts';
+import { watchLevel } from './watch-level.ts';
 
 export interface ChangePollsParts extends ChangeFeedParts, Uses<'options' | 'random'> {
   readonly follower: TopologyFollower;
@@ -171,11 +172,11 @@ export class ChangePolls {
   ): Promise<Step | undefined> {
     const { options, topology } = this.#parts;
     const { listing, ...following } = cursor;
-    const { name: keyspace, mode } = knownKeyspace(topology(), keyspaceId);
+    const keyspace = knownKeyspace(topology(), keyspaceId);
     const request = {
-      ...{ keyspace, prefix, limit: maxPollItems, settled: true },
+      ...{ keyspace: keyspace.name, prefix, limit: maxPollItems, settled: true },
       cursor: listing?.length === 0 ? undefined : listing,
-      level: mode === 'strong' ? undefined : ('quorum' as const),
+      level: keyspace.mode === 'strong' ? undefined : watchLevel(keyspace),
     };
     // A page must fit into a small budget too.
     const bytes = Math.min(options.scanPageBytes, Math.floor(options.requestBytes / 16));

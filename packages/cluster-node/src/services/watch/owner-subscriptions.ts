@@ -1,22 +1,24 @@
 /**
- * Subscribes to the keys that this member's clients watch in one keyspace, at all their owners. There is one subscription for each owner,
- * however many keys and watchers there are.
+ * Subscribes to the keys that this member's clients watch in one keyspace, at all the owners that it reads. There is one subscription
+ * for each owner, however many keys and watchers there are.
  *
  * No change is missed. An owner signals each key when it is subscribed, and after each later write. If a subscription fails, its keys count
  * as signalled, because the owner may have stored a write and died.
  */
 import { nameOfBytes, type ReplicaWatchReply, Subscription } from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
 import { memberWaitMs } from '../../cluster/calls/long-polls.ts';
 import { isVacant } from '../../cluster/topology/places.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { askAgainMs, askMember, type AskMemberParts } from './ask-member.ts';
 import { readAgain, type Signal } from './state-reader.ts';
+import { watchedOwners } from './watch-level.ts';
 
 export interface KeyListener {
   signal(name: string, signal: Signal): void;
 }
 
-export interface OwnerSubscriptionsParts extends AskMemberParts {
+export interface OwnerSubscriptionsParts extends AskMemberParts, Uses<'self'> {
   readonly topology: () => PlacedTopology;
 }
 
@@ -67,7 +69,8 @@ export class OwnerSubscriptions {
   #ownersOf(key: Uint8Array): readonly string[] {
     const topology = this.#parts.topology();
     const keyspace = topology.keyspaceById(this.#keyspaceId);
-    return keyspace === undefined ? [] : topology.owners(keyspace, topology.partitionOf(key));
+    if (keyspace === undefined) return [];
+    return watchedOwners({ topology, keyspace, partition: topology.partitionOf(key) }, this.#parts.self).replicas;
   }
 
   /** Returns true if the key has lost an owner. */

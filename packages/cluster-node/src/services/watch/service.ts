@@ -19,7 +19,7 @@ import { OwnerSubscriptions } from './owner-subscriptions.ts';
 import { QuietFeeds } from './quiet-feeds.ts';
 import { SharedReads, type SharedReadsParts } from './shared-reads.ts';
 
-type WatchesParts = Omit<ChangePollsParts, 'reads' | 'quiet'> & BatchedReadsParts & SharedReadsParts;
+type WatchesParts = Omit<ChangePollsParts, 'reads' | 'repairs' | 'quiet'> & BatchedReadsParts & SharedReadsParts;
 
 /** Counts the watches of one member's clients. */
 export interface WatchLoad {
@@ -41,13 +41,15 @@ export class Watches implements Service {
 
   constructor(parts: WatchesParts) {
     const { clock, deadlineClock, follower, handshake, options, peers, random, ready } = parts;
-    const { exactMembers, stateOf, timers, topology } = parts;
+    const { exactMembers, self, stateOf, timers, topology } = parts;
     this.#parts = parts;
     this.#reads = new SharedReads(parts);
     this.#watcherParts = { clock, deadlineClock, topology, reads: this.#reads };
     this.#changes = new ChangePolls({
       ...{ clock, follower, handshake, options, peers, random, ready, stateOf, timers, topology },
       exactMembers,
+      self,
+      repairs: this.#reads,
       quiet: new QuietFeeds(parts, () => this.#changes.feeds.size),
       reads: new BatchedReads(parts, this.#reads),
     });

@@ -1,6 +1,6 @@
 /**
- * Reads keys for watchers, always from a majority of the owners and without fallbacks. So a watcher never gets an older state after a newer
- * one, and in a strong keyspace only committed ones.
+ * Reads keys for watchers, always from a majority of the owners (watch-level.ts) and without fallbacks. So a watcher never gets an older
+ * state after a newer one, and in a strong keyspace only committed ones.
  *
  * A member runs one such read of a key at a time, for all watchers that asked before it began. Reads of a key that keeps changing are
  * spaced out, so that they do not outbid its writers.
@@ -8,11 +8,12 @@
 import type { KeyState, ReadState, WatchedValue } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
-import type { GetResult } from '../../base/requests.ts';
+import type { GetRequest, GetResult } from '../../base/requests.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import { knownKeyspace } from '../../coordinator/request/request-plan.ts';
 import type { RecordCopy } from '../anti-entropy/record-copy.ts';
+import { watchLevel } from './watch-level.ts';
 
 export interface SharedReadsParts extends Uses<'clock' | 'timers'> {
   readonly coordinator: Coordinator;
@@ -72,6 +73,17 @@ export class SharedReads implements Reads<ReadState> {
     if (!queue.isBusy) this.#schedule(queue);
   }
 
+  /** Reads a key from a majority of all owners, with this one among them, and so repairs the others. Resolves to false if it fails. */
+  async repairFrom(askFirst: string | undefined, keyspaceId: number, key: Uint8Array): Promise<boolean> {
+    try {
+      const { name: keyspace } = knownKeyspace(this.#parts.topology(), keyspaceId);
+      return (await this.#state({ keyspace, key, level: 'quorum', sloppy: false, askFirst })) !== undefined;
+    } catch (error) {
+      if (error instanceof RequestError) return false;
+      throw error;
+    }
+  }
+
   tick(): void {
     const restedAt = this.#parts.clock.monotonicMs() - maxPauseMs;
     for (const [id, { isBusy, endedAt }] of this.#queues) if (!isBusy && endedAt < restedAt) this.#queues.delete(id);
@@ -104,18 +116,22 @@ export class SharedReads implements Reads<ReadState> {
 
   /** @throws RequestError */
   async #get(reads: readonly SharedRead[]): Promise<ReadState | undefined> {
-    const { coordinator, records, topology } = this.#parts;
+    const { records, topology } = this.#parts;
     const { keyspaceId, key, askFirst } = reads.at(-1) as SharedRead;
     if (reads.some(({ confirms }) => confirms)) {
       const recordKey = { keyspaceId, key, partition: topology().partitionOf(key), epoch: topology().epoch };
       if (!(await records.confirm(recordKey))) return undefined;
     }
-    const { name: keyspace, mode } = knownKeyspace(topology(), keyspaceId);
-    const request =
-      mode === 'strong'
-        ? { keyspace, key, timeoutMs, isForWatch: true }
-        : ({ keyspace, key, timeoutMs, isForWatch: true, level: 'quorum', sloppy: false, askFirst } as const);
-    return stateOf(key, await new Promise<GetResult>((done, refused) => coordinator.get(request, done, refused)));
+    const keyspace = knownKeyspace(topology(), keyspaceId);
+    const quorum = keyspace.mode === 'strong' ? {} : { level: watchLevel(keyspace), sloppy: false, askFirst };
+    return this.#state({ keyspace: keyspace.name, key, ...quorum });
+  }
+
+  /** @throws RequestError */
+  async #state(asked: GetRequest): Promise<ReadState | undefined> {
+    const request = { ...asked, timeoutMs, isForWatch: true };
+    const result = await new Promise<GetResult>((done, refused) => this.#parts.coordinator.get(request, done, refused));
+    return stateOf(asked.key, result);
   }
 }
 

@@ -243,12 +243,12 @@ function isAbove({ version }: Signal, other: { readonly version?: Version | unde
 }
 
 /** True if a read could find nothing that the signal announces and the watcher lacks. */
-function isCovered(signal: Signal, last: StateMark | undefined): boolean {
+export function isCovered(signal: Signal, last: StateMark | undefined): boolean {
   return signal.isExact && !isAbove(signal, last);
 }
 
 /** Adds a signal, or merges it with the earlier one of its sender. */
-function withSignal(signals: readonly Signal[], signal: Signal): readonly Signal[] {
+export function withSignal(signals: readonly Signal[], signal: Signal): readonly Signal[] {
   const earlier = signals.find(({ from }) => from === signal.from);
   if (earlier === undefined) return [...signals, signal];
   const version = isAbove(signal, earlier) ? signal.version : earlier.version;
@@ -256,7 +256,7 @@ function withSignal(signals: readonly Signal[], signal: Signal): readonly Signal
   return signals.map((each) => (each === earlier ? merged : each));
 }
 
-function newestSender(signals: readonly Signal[]): string | undefined {
+export function newestSender(signals: readonly Signal[]): string | undefined {
   let newest: Signal | undefined;
   for (const signal of signals) if (isAbove(signal, newest)) newest = signal;
   return newest?.from;

@@ -3,8 +3,9 @@ import { createHash } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import type { HttpBindings } from '@hono/node-server';
 import { type Entrance, type Operation, RequestError, type WatchEntrance } from '@kv/cluster-node';
-import { formatVersion } from '@kv/quorum';
-import { ChangesFollower, isNews, type KeyState, markOf, type StateMark, type WatchReply } from '@kv/wire';
+import { compareVersions, formatVersion, parseVersion } from '@kv/quorum';
+import { ChangesFollower, isNews, type KeyState, markOf, type StateMark, type TopologyKeyspace, type WatchReply } from '@kv/wire';
+import { mayMissPurgeAfterMs } from '@kv/wire/internal';
 import type { Hono } from 'hono';
 import { describeRoute } from 'hono-openapi';
 import type { Problem } from '../../../base/problem-details.ts';
@@ -27,7 +28,7 @@ export interface WatchRoutesDependencies extends EntranceDependencies {
 
 type Encoding = 'base64url' | undefined;
 /** Makes the next poll of a stream. */
-type Poll = (entrance: Entrance, sender: Sender, keyspaceId: number | undefined) => Promise<EventBatch>;
+type Poll = (entrance: Entrance, sender: Sender, keyspace: TopologyKeyspace | undefined) => Promise<EventBatch>;
 
 /** An idle stream has a comment this often. */
 const waitMs = 5000;
@@ -85,7 +86,7 @@ async function openStream(
   }
   // A poll after the end would create a watcher for nobody.
   const never = (): Promise<never> => new Promise(() => undefined);
-  const next = (): Promise<EventBatch> => poll(entrance, sender, entrance.topology.keyspace(keyspace)?.id);
+  const next = (): Promise<EventBatch> => poll(entrance, sender, entrance.topology.keyspace(keyspace));
   return eventStream(() => (hasEnded ? never() : next()), share, dependencies.problemOf);
 }
 
@@ -94,7 +95,8 @@ function keyPolls(key: Uint8Array, encoding: Encoding, knownId: string | undefin
   let reply: Pick<WatchReply, 'watcher' | 'sent'> = { watcher: 0, sent: 0 };
   let last: StateMark | undefined;
   let lastKeyspaceId: number | undefined;
-  return async (entrance, sender, keyspaceId) => {
+  return async (entrance, sender, keyspace) => {
+    const keyspaceId = keyspace?.id;
     const { watcher, sent: received } = reply;
     const asked = watcher === 0 ? { add: [key], waitMs: 0 } : { add: [], waitMs };
     const poll = { type: 'watch', watcher, sequence: 0, received, remove: [], ...asked } as const;
@@ -105,9 +107,12 @@ function keyPolls(key: Uint8Array, encoding: Encoding, knownId: string | undefin
     // Another keyspace may have taken the name. Its versions cannot be compared with those of the earlier one.
     const state = states.find((each) => keyspaceId !== lastKeyspaceId || isNews(last, each));
     if (state === undefined) return { events: [], stalled };
-    const isKnown = last === undefined && idOf(state) === knownId;
+    const readsLocally = keyspace?.readLevel.startsWith('local') === true;
+    const id = idOf(state) + (readsLocally ? orderOf(state, keyspace) : '');
+    if (readsLocally && last === undefined && isBehind(state, keyspace, knownId)) return { events: [], stalled };
+    const isKnown = last === undefined && idOf(state) === knownId?.split('.')[0];
     [last, lastKeyspaceId] = [markOf(state), keyspaceId];
-    return { events: isKnown ? [] : [{ id: idOf(state), data: stateText(state, encoding) }], stalled };
+    return { events: isKnown ? [] : [{ id, data: stateText(state, encoding) }], stalled };
   };
 }
 
@@ -143,6 +148,23 @@ function idOf({ values }: KeyState): string {
   return versions.length > 1
     ? createHash('sha256').update(versions.join()).digest('base64url')
     : (versions[0] ?? 'absent');
+}
+
+/**
+ * At a local level, a client may reconnect in a data centre that lacks its last state. So the id also has the keyspace and the highest
+ * version.
+ */
+function orderOf({ version }: KeyState, { id }: TopologyKeyspace): string {
+  return version === undefined ? '' : `.${id}.${formatVersion(version)}`;
+}
+
+/** True if the state is older than the one with this id. Only a recent version is certain not to be deleted and purged since. */
+function isBehind({ version }: KeyState, { id, conflict }: TopologyKeyspace, knownId = ''): boolean {
+  const [, keyspaceId, text] = /\.(\d+)\.([0-9a-f]{16}-[0-9a-f]{32})$/.exec(knownId) ?? [];
+  // A deletion of some siblings lowers the highest version.
+  if (text === undefined || Number(keyspaceId) !== id || conflict === 'siblings') return false;
+  const known = parseVersion(text);
+  return version === undefined ? Date.now() - known.ms < mayMissPurgeAfterMs : compareVersions(version, known) < 0;
 }
 
 /** A `set` has the members of an item of a scan. */
