@@ -87,3 +87,4 @@ export {
 export { metaWithVersion } from './records/record-meta.ts';
 export { WaitQueue, waitShare } from './connection/wait-queue.ts';
 export { mayMissPurgeAfterMs, NewestStates } from './watch/newest-states.ts';
+export { maxScanCursorBytes } from './messages/scan-cursor.ts';

@@ -61,7 +61,7 @@ const withoutMemberMessages = {
   name: 'without-member-messages',
   load: {
     filter: { id: /wire\/src\/messages\/member-(messages|parts)\.ts$/ },
-    handler: () => 'export const memberMessages = {}, memberParts = {};',
+    handler: () => 'export const memberMessages = {}, memberParts = {}, isForMembers = false;',
   },
 };
 

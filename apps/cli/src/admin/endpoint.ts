@@ -15,6 +15,8 @@ import { CommandError } from '../terminal/command-error.ts';
 
 export interface Endpoint {
   readonly addresses: readonly string[];
+  /** The data centre that `KV_URL` names. */
+  readonly dataCentre?: string | undefined;
   /** Undefined: the nodes do not speak TLS. */
   readonly tls?: TlsOptions | undefined;
   readonly token?: string | undefined;
@@ -81,9 +83,10 @@ function administratorEndpoint(folder: string): Endpoint {
  *   application.
  */
 function environmentEndpoint(administrator: Endpoint | undefined): Endpoint {
-  const { nodes, tls, token } = fromEnv();
-  if (administrator?.addresses.some((address) => nodes.includes(address))) return administrator;
-  return { addresses: nodes, tls: tls?.(), token: token?.(), variables: {} };
+  const { nodes, dataCentre, tls, token } = fromEnv();
+  const home = dataCentre === undefined ? {} : { dataCentre };
+  if (administrator?.addresses.some((address) => nodes.includes(address))) return { ...administrator, ...home };
+  return { addresses: nodes, ...home, tls: tls?.(), token: token?.(), variables: {} };
 }
 
 /** The nodes of the folder `.data`. If they speak TLS, the command uses the certificate of the member in this folder. */

@@ -31,12 +31,12 @@ export async function withKeyspace<Result>(
   work: (open: OpenKeyspace) => Promise<Result>,
   prepare?: (client: KvClient) => Promise<unknown>,
 ): Promise<Result> {
-  const { addresses: nodes, tls, token } = findEndpoint(options.ca);
+  const { addresses: nodes, dataCentre, tls, token } = findEndpoint(options.ca);
   const timeoutMs = options.timeout === undefined ? undefined : readDuration('timeout', options.timeout);
   if (timeoutMs === 0) throw usageError('--timeout must be longer than 0');
   let client: KvClient | undefined;
   try {
-    client = await connect({ nodes, tls, token, timeoutMs });
+    client = await connect({ nodes, dataCentre, tls, token, timeoutMs });
     await prepare?.(client);
     const info = infoOf(options.keyspace, client);
     return await work({ keyspace: client.keyspace(info.name, { raw: true }), info, client });

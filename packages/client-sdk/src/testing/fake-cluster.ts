@@ -35,6 +35,7 @@ export class FakeNode {
   address: string;
   clusterId = clusterId;
   isUp = true;
+  isCaughtUp = true;
   /** Has left the cluster. */
   isFormer = false;
   dataCentre: string | undefined;
@@ -97,7 +98,7 @@ export class FakeCluster {
   /** Those that nodes take. Undefined: they ask nobody who he is. */
   tokens: ReadonlySet<string> | undefined;
   /** Overrides for the settings of the keyspace. */
-  keyspace: { readonly ttlMs?: number } = {};
+  keyspace: Partial<Pick<TopologyKeyspace, 'ttlMs' | 'readLevel'>> = {};
   /** The stamp of every frame that a node sends, beside the time since the test began. */
   stampOf: () => Stamp = () => ({ ms: Math.trunc(this.time.clock.wallMs()), counter: 0 });
   /** How far those stamps are ahead of the clock that nodes tell. */
@@ -272,7 +273,9 @@ class FakeLink implements Link {
   }
 
   /** For a keyspace that it does not know, a node asks the voters first. */
-  #topologyFor({ header }: Frame): Message {
+  #topologyFor({ header, message }: Frame): Message {
+    if ('ifCaughtUp' in message && !this.#node?.isCaughtUp)
+      return { type: 'error', code: 'NOT_READY', message: 'behind' };
     const voters = this.#cluster.nodes.slice(0, 5);
     const isUnheard = 2 * voters.filter(({ isUp }) => isUp).length <= voters.length;
     if (header.keyspaceId === 0 || !(isUnheard || this.#node?.checksRights))

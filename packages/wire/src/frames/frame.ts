@@ -17,6 +17,7 @@ import { stamp } from '../layout/fields.ts';
 import { checkEnd, written } from '../layout/layout.ts';
 import { u32, u64 } from '../layout/scalars.ts';
 import { straight } from '../layout/straight.ts';
+import { isForMembers } from '../messages/member-parts.ts';
 import { formatOfCode, formatOfType, type Message } from '../messages/message.ts';
 
 /** The client for which a request is made. Tenants take turns at the disk. Both numbers have 32 bits. */
@@ -169,6 +170,8 @@ export function decodeFrameIn(bytes: Uint8Array, start: number, end: number, max
     throw malformed(`needed a frame of ${length} bytes after its length, got ${reader.remaining}`);
   }
   const code = reader.u8();
+  // Only requests have prefixes.
+  if (!isForMembers) return readFrame(code);
   if (code !== refuseAfterCode) return readWithTenant(code);
   const refuseAfterMs = reader.u16();
   const frame = readWithTenant(reader.u8());

@@ -6,6 +6,9 @@ import { u32, u48, u64, u8 } from '../layout/scalars.ts';
 import { accessEntries, type AccessEntry } from './access.ts';
 import { type AwaitedMember, awaitedMembers, type HealingPart, healingPart } from './healing.ts';
 
+/** False in the bundle of the client, so that bundlers drop the code that only members run. */
+export const isForMembers: boolean = true;
+
 /** The latest rename of a keyspace. */
 export interface KeyspaceRename {
   readonly keyspaceId: number;

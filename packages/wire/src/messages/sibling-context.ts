@@ -11,7 +11,7 @@ import { malformed } from '../bytes/errors.ts';
 import { hash128 } from '../bytes/hash128.ts';
 import { checked, list, mapped, struct } from '../layout/composites.ts';
 import { dotActor } from '../layout/fields.ts';
-import { encode, type Layout } from '../layout/layout.ts';
+import { decode, encode, type Layout } from '../layout/layout.ts';
 import { u32, u64 } from '../layout/scalars.ts';
 import { versionedRecord } from '../layout/versioned.ts';
 
@@ -84,7 +84,7 @@ export function decodeContext(bytes: Uint8Array, keyspaceId: number, key: Uint8A
 
 /** Like {@link decodeContext}, for a context that comes straight from a node. It does not check the key. */
 export function peekContext(bytes: Uint8Array): Context {
-  return token.decode(bytes).context;
+  return decode(contextLayout, bytes.subarray(headBytes));
 }
 
 interface Checked {

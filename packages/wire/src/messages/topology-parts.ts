@@ -14,6 +14,7 @@ import { type KeyspaceJournal, keyspaceJournals } from './prefix-watch.ts';
 import { type Elastic, elastic } from './elastic.ts';
 import type { AwaitedMember, HealingPart } from './healing.ts';
 import {
+  isForMembers,
   type JournalKeeper,
   type KeyspaceRename,
   memberParts,
@@ -63,6 +64,7 @@ const written = new WeakMap<object, Uint8Array>();
 export const topologyParts: Layout<TopologyParts> = {
   minSize: 0,
   write(writer, value) {
+    if (!isForMembers) throw malformed('a client writes no topology');
     for (const { name, tag, layout } of parts) {
       const part = value[name];
       if (part === undefined) continue;

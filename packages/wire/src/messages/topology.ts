@@ -10,6 +10,7 @@ import type { Layout } from '../layout/layout.ts';
 import { boolean, quantity, u16, u32, u64 } from '../layout/scalars.ts';
 import { checkElastic } from './elastic.ts';
 import { keyspace, type TopologyKeyspace } from './keyspace.ts';
+import { isForMembers } from './member-parts.ts';
 import { type TopologyParts, topologyParts } from './topology-parts.ts';
 
 export interface TopologyRequest {
@@ -18,6 +19,8 @@ export interface TopologyRequest {
   readonly spread?: boolean;
   /** A client asks for the part `journals` too. Only after `spread`, and for nodes with the feature `watches`. */
   readonly journals?: boolean;
+  /** A node that lacks writes from an outage refuses with `NOT_READY`. Only after `journals`, and for nodes with the feature `release8`. */
+  readonly ifCaughtUp?: boolean;
 }
 
 export interface TopologyMember {
@@ -104,7 +107,7 @@ function checkTopology({ partitions, owners, members, elastic }: TopologyState):
   if (stranger !== undefined) {
     throw malformed(`needed owners among ${members.length} members, got the index ${stranger}`);
   }
-  if (elastic !== undefined) checkElastic(elastic, partitions, members.length);
+  if (isForMembers && elastic !== undefined) checkElastic(elastic, partitions, members.length);
 }
 
 const topology = mapped<Topology, TopologyState>(
@@ -114,6 +117,6 @@ const topology = mapped<Topology, TopologyState>(
 );
 
 export const topologyMessages: MessageLayouts<TopologyMessage> = {
-  'topology-request': [40, { spread: trailing(boolean), journals: trailing(boolean) }],
+  'topology-request': [40, { spread: trailing(boolean), journals: trailing(boolean), ifCaughtUp: trailing(boolean) }],
   topology: [41, topology],
 };

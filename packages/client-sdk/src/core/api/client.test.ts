@@ -130,7 +130,7 @@ describe('a cluster that changes', () => {
     expect(moving.got('put').length).toBeGreaterThan(0);
   });
 
-  it('is asked in the data centre of the node that answered first, also once that one has left', async () => {
+  it('is asked in the data centre of its first node, also once that one has left', async () => {
     cluster = new FakeCluster();
     const [first, near, far] = [cluster.node(0), cluster.node(1), cluster.node(2)];
     first.dataCentre = 'berlin';

@@ -1,4 +1,5 @@
 /** The client that `connect` and `createClient` return. It opens keyspaces. */
+import { Home } from '../routing/home.ts';
 import { atSeeds } from '../routing/placement.ts';
 import { quickReplicas } from '../routing/quick-replicas.ts';
 import { onRing } from '../routing/ring-placement.ts';
@@ -138,6 +139,6 @@ export function clusterAt(ports: ClientPorts, given: string | ConnectOptions, re
     for (const method of methods) checkFunction(`ports.${port}.${method}`, implementation[method]);
   }
   const target = parseTarget(given);
-  const place = target.nodes.some(isWebSocketUrl) ? atSeeds : onRing;
-  return new Cluster(ports, target, { place, quick: quickReplicas, understoodWith, ...replaced });
+  const placing = target.nodes.some(isWebSocketUrl) ? { place: atSeeds } : { place: onRing, Home };
+  return new Cluster(ports, target, { ...placing, quick: quickReplicas, understoodWith, ...replaced });
 }

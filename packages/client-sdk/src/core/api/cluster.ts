@@ -25,6 +25,7 @@ import { KeyWatches, type WatchDependencies } from '../operations/watch.ts';
 import { CallClock, within } from '../routing/call-context.ts';
 import { makeContact, tryEachOnce } from '../routing/first-contact.ts';
 import type { QuickReplicas } from '../routing/hedge.ts';
+import type { Home } from '../routing/home.ts';
 import { KeyspaceSeeker } from '../routing/keyspace-seeker.ts';
 import { LazyContact } from '../routing/lazy-contact.ts';
 import type { Place } from '../routing/placement.ts';
@@ -32,7 +33,12 @@ import { type RequestDriverDependencies, runRequest } from '../routing/request-d
 import { RequestOutcome } from '../routing/request-outcome.ts';
 import type { QueuePorts } from '../routing/queue-wait.ts';
 import { SendQueue } from '../routing/send-queue.ts';
-import { type Fetched, type FetchOptions, fetchTopology } from '../routing/topology-fetch.ts';
+import {
+  type Fetched,
+  type FetchOptions,
+  fetchTopology,
+  type TopologyFetchDependencies,
+} from '../routing/topology-fetch.ts';
 import { type ClusterInfo, TopologyView } from '../routing/topology-view.ts';
 import { WriteClock } from '../routing/write-clock.ts';
 import { Observers } from '../telemetry/observer.ts';
@@ -54,6 +60,7 @@ type ChangedCluster = ClusterInfo & { readonly behind: readonly string[] };
 interface BuildParts extends Pick<PeerHandlers, 'understoodWith'>, ReplacedParts {
   readonly place: Place;
   readonly quick?: QuickReplicas;
+  readonly Home?: typeof Home;
 }
 
 /** The simulator replaces these classes to plant bugs. */
@@ -97,10 +104,7 @@ export class Cluster implements ClusterView {
   readonly #hello: Hello;
   /** The founding id that nodes name in their hello. A cluster that is founded again on empty disks keeps its id, but not this one. */
   #founding: string | undefined;
-  /** The id of the node that answered first. */
-  #first: string | undefined;
-  /** The data centre of that node. The client takes it as its own, even after the node has left. */
-  #home: string | undefined;
+  readonly #home: Home | undefined;
   #topology: TopologyView | undefined;
   /**
    * True if, since the last fetch, a node was lost or another member answered at its address. The node may have moved.
@@ -109,6 +113,7 @@ export class Cluster implements ClusterView {
   /** The last node whose frame had a later epoch than the topology had then. */
   #ahead: { readonly address: string; readonly epoch: number } | undefined;
   #refreshedAt = Number.NEGATIVE_INFINITY;
+  readonly #fetching: TopologyFetchDependencies;
   readonly #contact: LazyContact;
   readonly #seeker: KeyspaceSeeker;
   readonly #requests: RequestDriverDependencies;
@@ -184,6 +189,10 @@ export class Cluster implements ClusterView {
       lost: () => (this.#isStale = true),
       avoided: (address, reason) => this.#reportNode(address, reason),
     });
+    const stamp = (): Stamp => this.#clock.latest;
+    const learn = (state: TopologyState): void => this.#learn(state);
+    this.#fetching = { timers, peers: this.#peers, stamp, learn };
+    this.#home = parts.Home && new parts.Home({ ports, target, ...this.#fetching });
     this.#requests = {
       ...{ ports, alarm: new Alarm(ports), queue: this.#queue, peers: this.#peers, clock: this.#clock },
       Outcome,
@@ -204,7 +213,7 @@ export class Cluster implements ClusterView {
       ...this.#requests,
       seeker: this.#seeker,
       topology: () => this.topology,
-      stamp: () => this.#clock.latest,
+      stamp,
       nowMs: () => this.#clock.nowMs(),
       observed: (version) => this.observed(version),
     };
@@ -338,6 +347,7 @@ export class Cluster implements ClusterView {
   }
 
   #reportNode(address: string, reason: string | undefined): void {
+    this.#home?.review();
     const node = { address, name: this.#topology?.nameAt(address) };
     if (reason === undefined) this.observers.notify('nodeFound', node);
     else this.observers.notify('nodeLost', { ...node, reason });
@@ -350,7 +360,7 @@ export class Cluster implements ClusterView {
       throw new OtherCluster(`needed a node of cluster ${expected}, got one of ${theirs.clusterId}`);
     }
     this.#checkFounding(hex(theirs.authentication));
-    this.#first ??= theirs.nodeId;
+    this.#home?.greeted(address, theirs.nodeId);
     // A new address raises no epoch, so this is the only sign that the address now belongs to another member.
     this.#isStale ||=
       this.#topology?.info.members.some((each) => each.address === address && each.id !== theirs.nodeId) === true;
@@ -366,6 +376,7 @@ export class Cluster implements ClusterView {
   #heard(address: string, { stamp, epoch }: FrameHeader, clock: NodeClock | undefined): void {
     this.#clock.heard(stamp, clock);
     if (this.#topology === undefined) return;
+    this.#home?.heard();
     if (epoch > this.#topology.epoch) this.#ahead = { address, epoch };
     if (this.#isStale || epoch > this.#topology.epoch) this.#refreshSoon();
   }
@@ -381,10 +392,7 @@ export class Cluster implements ClusterView {
   }
 
   #fetch(address: string, options?: FetchOptions): Promise<Fetched> {
-    const { timers } = this.#ports;
-    const stamp = (): Stamp => this.#clock.latest;
-    const learn = (state: TopologyState): void => this.#learn(state);
-    return fetchTopology({ timers, peers: this.#peers, stamp, learn }, address, options);
+    return fetchTopology(this.#fetching, address, options);
   }
 
   #replaced(tried: () => readonly string[]): KvError | undefined {
@@ -400,8 +408,11 @@ export class Cluster implements ClusterView {
   /** @throws RingError when the owners are not those of a ring */
   #learn(state: TopologyState): void {
     if (this.#topology !== undefined && state.epoch < this.#topology.epoch) return;
-    this.#home ??= state.members.find(({ id }) => id === this.#first)?.dataCentre;
-    this.#topology = new TopologyView(state, this.#place(state, this.#target.nodes, this.#home), this.#ports.fitQuorum);
+    this.#topology = new TopologyView(
+      state,
+      this.#place(state, this.#target.nodes, this.#home?.centreIn(state)),
+      this.#ports.fitQuorum,
+    );
   }
 }
 

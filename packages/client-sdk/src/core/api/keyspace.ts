@@ -265,7 +265,9 @@ export class Keyspace<Value = unknown, Input = Value> {
   watch(key: Key, options: WatchOptions = {}): AsyncGenerator<WatchedEntry<Value>, void, undefined> {
     return stoppable((follow) => {
       checkOptions(options, optionNames.watch);
-      const states = this.#cluster.watchesIn(this.name).states(encodeKey(key), { ...options, signal: follow(options.signal) });
+      const states = this.#cluster
+        .watchesIn(this.name)
+        .states(encodeKey(key), { ...options, signal: follow(options.signal) });
       return this.#reader.watchedEntries(key, states, options.onUnreadable);
     });
   }

@@ -25,7 +25,6 @@ import type { EncodedValue } from '../values/value.ts';
 import { atomicChangeRequest, type AtomicResult, judgeAtomicRead, lowestKey, type NamedPart } from './atomic.ts';
 import { type ChangeAnswer, changes, type KeyChange, writtenBy } from './change.ts';
 import type { KeyQueues, OrderTerms, Ticket } from './key-queues.ts';
-import { startOf } from './scan.ts';
 import { type CurrentValue, update, type UpdateJob, type UpdateResult, updateSiblings } from './update.ts';
 import { judgeRead, judgeScan, judgeSiblings, type ReadAnswer, type SiblingsAnswer } from './verdict.ts';
 import { lastWriteWins, siblingWrites, type VersionedWrite } from './versioned-write.ts';
@@ -128,8 +127,7 @@ export class KeyspaceCall {
   scan(scan: Scan, options: ReadOptions): Promise<ScanReply> {
     const topology = this.#dependencies.topology();
     const quorum = { name: 'r', number: options.r, level: options.level } as const;
-    const begin = startOf(scan, (key) => topology.partitionOf(key));
-    const route = topology.routeToPartition(this.keyspace, begin, quorum);
+    const route = topology.routeToPartition(this.keyspace, topology.startOf(scan), quorum);
     const message: Message = {
       ...scan,
       ...(route.mode === 'eventual' && { r: route.needed }),

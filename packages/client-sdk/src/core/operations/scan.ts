@@ -1,16 +1,7 @@
 /** The options of a scan, and the messages for its pages. */
-import { hashTag } from '@kv/hash-ring';
 import { formatVersion, type Version } from '@kv/quorum';
-import {
-  decodeRecordMeta,
-  decodeScanCursor,
-  maxScanEntries,
-  narrowBounds,
-  type Scan,
-  type ScannedEntry,
-  type ScanOrder,
-  WireError,
-} from '@kv/wire';
+import { decodeRecordMeta, maxScanEntries, narrowBounds, type Scan, type ScannedEntry, type ScanOrder } from '@kv/wire';
+import { maxScanCursorBytes } from '@kv/wire/internal';
 import { fromBase64url } from '../values/base64url.ts';
 import { KvError } from '../values/errors.ts';
 import { decodeKey, encodeKey, encodePrefix, type Key } from '../values/key.ts';
@@ -110,7 +101,7 @@ export function scanMessage({
   return {
     type: 'scan',
     ...narrowBounds({ prefix: encodePrefix(prefix) }, { gt, gte, lt, lte }),
-    ...(cursor !== undefined && cursor !== null && { cursor: decodeCursor(cursor) }),
+    ...(cursor !== undefined && cursor !== null && { cursor: decodeCursor(cursor, maxScanCursorBytes) }),
     limit,
     values,
     ...(order !== undefined && { siblings: false, order }),
@@ -118,24 +109,10 @@ export function scanMessage({
 }
 
 /** The same text as over HTTP. @throws KvError INVALID_CURSOR */
-export function decodeCursor(text: string): Uint8Array {
+export function decodeCursor(text: string, maxBytes: number = Infinity): Uint8Array {
   const bytes = typeof text === 'string' ? fromBase64url(text) : undefined;
-  if (bytes !== undefined && bytes.length > 0) return bytes;
+  if (bytes !== undefined && bytes.length > 0 && bytes.length <= maxBytes) return bytes;
   throw new KvError('INVALID_CURSOR', 'pass the cursor unchanged');
-}
-
-/**
- * Returns the partition in which the page begins. Its owners can serve part of the page locally.
- * @throws KvError INVALID_CURSOR
- */
-export function startOf({ prefix, cursor }: Scan, partitionOf: (key: Uint8Array) => number): number {
-  if (cursor === undefined) return hashTag(prefix).length < prefix.length ? partitionOf(prefix) : 0;
-  try {
-    return decodeScanCursor(cursor).partition;
-  } catch (error) {
-    if (error instanceof WireError) throw new KvError('INVALID_CURSOR', error.message, { cause: error });
-    throw error;
-  }
 }
 
 /** Returns the entry without its value, and its parsed version. */

@@ -180,7 +180,12 @@ export class KeyWatches {
     // The last removal is not retried: a node drops a watcher that is no longer polled.
     const mayRetry = (): boolean => isWanted() && this.#watches.size > 0;
     const stalls = (isStalled: boolean): void => this.#noteStall(isStalled);
-    const [reply, route] = await (this.#poller as Poller).ask({ message: { type: 'watch', ...poll }, judge, mayRetry, stalls });
+    const [reply, route] = await (this.#poller as Poller).ask({
+      message: { type: 'watch', ...poll },
+      judge,
+      mayRetry,
+      stalls,
+    });
     return { route, ...reply };
   }
 

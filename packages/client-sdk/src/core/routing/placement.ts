@@ -1,5 +1,5 @@
 /** Decides at which addresses the client asks for a key. */
-import type { TopologyState } from '@kv/wire';
+import type { Scan, TopologyState } from '@kv/wire';
 
 export interface Owners {
   /**
@@ -14,16 +14,20 @@ export interface Owners {
 
 /** It belongs to one version of the topology. */
 export interface Placement {
+  /** The data centre whose nodes come first. */
+  readonly dataCentre?: string | undefined;
   /** All addresses that the client may use. */
   readonly addresses: readonly string[];
   partitionOf(key: Uint8Array): number;
+  /** Returns the partition in which a page of a scan begins. Its owners can serve part of the page locally. @throws KvError INVALID_CURSOR */
+  startOf(scan: Scan): number;
   /** A number beyond the last partition counts as 0. */
   ownersOf(replicas: number, partition: number): Owners;
 }
 
 /**
  * @param seeds the addresses that the client was given
- * @param home the client's data centre
+ * @param home the data centre that the client uses
  * @throws if the topology cannot be used
  */
 export type Place = (state: TopologyState, seeds: readonly string[], home?: string) => Placement;
@@ -31,5 +35,5 @@ export type Place = (state: TopologyState, seeds: readonly string[], home?: stri
 /** Sends everything to the seeds. Any node may be behind one, so none counts as a replica. */
 export const atSeeds: Place = (_state, seeds) => {
   const owners = { addresses: seeds, replicas: [] };
-  return { addresses: seeds, partitionOf: () => 0, ownersOf: () => owners };
+  return { addresses: seeds, partitionOf: () => 0, startOf: () => 0, ownersOf: () => owners };
 };

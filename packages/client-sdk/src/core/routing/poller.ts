@@ -1,5 +1,6 @@
 /**
- * Sends the long polls of one watcher. It stays with one node, which holds the watcher, until that node fails or cannot reach the owners.
+ * Sends the long polls of one watcher. It stays with one node, which holds the watcher, until that node fails or cannot reach the owners,
+ * or the client turns to another data centre.
  * Polls bypass the send queue and never hedge, because they are slow by design. They are retried for as long as the watch lasts.
  *
  * It takes the nodes in rounds, and not by their counts of attempts as a request does. After a long outage a new node would have the
@@ -60,6 +61,8 @@ export class Poller {
   readonly #keyspace: string;
   readonly #near: Uint8Array;
   #address: string | undefined;
+  /** The data centre that the client used at the last poll. */
+  #dataCentre: string | undefined;
   /** The nodes that the poller has left in this round. */
   readonly #tried = new Set<string>();
   /** When the poller last left a stalled node, or began to look for a better one. */
@@ -81,7 +84,7 @@ export class Poller {
 
   /** @throws KvError for a failure that no retry can mend */
   async ask<Reply extends PollReply>(poll: Poll<Reply>): Promise<[Reply, Route]> {
-    const { ports, peers, replaced } = this.#dependencies;
+    const { ports, peers, replaced, topology } = this.#dependencies;
     /** The last id that a node did not know. */
     let gone: number | undefined;
     let rejections = 0;
@@ -95,6 +98,11 @@ export class Poller {
       throwIfAborted(poll);
       if (failures > 0 && poll.mayRetry?.() === false) throw abortError({ signal: undefined });
       if (route === undefined) continue;
+      if (this.#dataCentre !== topology().dataCentre) {
+        this.#dataCentre = topology().dataCentre;
+        this.#leave();
+        this.#tried.clear();
+      }
       const session = peers.at((this.#address ??= this.#choose(route) as string)).connect();
       if (session === undefined) throw closedError();
       const verdict = await this.#send(session, route, poll);

@@ -1,9 +1,11 @@
 /** Sends each key to its owners, with the same ring that the nodes use. A bundle for browsers leaves this out. */
-import { ringOf, tokenOf } from '@kv/hash-ring';
+import { hashTag, ringOf, tokenOf } from '@kv/hash-ring';
+import { decodeScanCursor, WireError } from '@kv/wire';
+import { KvError } from '../values/errors.ts';
 import type { Owners, Place } from './placement.ts';
 
 /** Any node can coordinate any request, but no request is tried at more of them than this. */
-const maxMembers = 12;
+export const maxMembers = 12;
 
 /** The seeds are tried after the members. @throws RingError if the owners do not form a ring */
 export const onRing: Place = ({ members, owners: firstOwners, keyspaces }, seeds, home) => {
@@ -18,6 +20,7 @@ export const onRing: Place = ({ members, owners: firstOwners, keyspaces }, seeds
   /** By number of replicas and partition. Filled on first use. */
   const found = new Map<number, (Owners | undefined)[]>(keyspaces.map(({ replicas }) => [replicas, []]));
 
+  const partitionOf = (key: Uint8Array): number => ring.partitionOf(tokenOf(key));
   const findOwners = (replicas: number, partition: number): Owners => {
     const lists = ring.preferenceLists(replicas);
     const owners = lists.of(partition);
@@ -33,8 +36,18 @@ export const onRing: Place = ({ members, owners: firstOwners, keyspaces }, seeds
   };
 
   return {
+    dataCentre: home,
     addresses: [...new Set([...addressById.values(), ...seeds])],
-    partitionOf: (key) => ring.partitionOf(tokenOf(key)),
+    partitionOf,
+    startOf({ prefix, cursor }) {
+      if (cursor === undefined) return hashTag(prefix).length < prefix.length ? partitionOf(prefix) : 0;
+      try {
+        return decodeScanCursor(cursor).partition;
+      } catch (error) {
+        if (error instanceof WireError) throw new KvError('INVALID_CURSOR', error.message, { cause: error });
+        throw error;
+      }
+    },
     ownersOf(replicas, asked) {
       const partition = asked < ring.partitions ? asked : 0;
       const known = found.get(replicas);

@@ -1,6 +1,13 @@
 /** One version of the topology. It maps a key to the addresses to ask, and to the rules of its keyspace. */
 import { answersNeeded, QuorumError, type RequestedQuorum } from '@kv/quorum';
-import { type ConflictRule, type KeyspaceMode, packQuorum, type TopologyKeyspace, type TopologyState } from '@kv/wire';
+import {
+  type ConflictRule,
+  type KeyspaceMode,
+  packQuorum,
+  type Scan,
+  type TopologyKeyspace,
+  type TopologyState,
+} from '@kv/wire';
 import type { ClientPorts } from '../transport/ports.ts';
 import { KvError } from '../values/errors.ts';
 import type { NameOf } from '../values/receipt.ts';
@@ -47,6 +54,8 @@ export class TopologyView {
   readonly info: ClusterInfo;
   /** The addresses of the voters, a majority of which decides the topology. */
   readonly voters: readonly string[];
+  /** The data centre whose nodes come first. */
+  readonly dataCentre: string | undefined;
   readonly #keyspaces: readonly TopologyKeyspace[];
   readonly #placement: Placement;
   readonly #fitQuorum: ClientPorts['fitQuorum'];
@@ -70,6 +79,7 @@ export class TopologyView {
     this.#keyspaces = keyspaces;
     this.#names = new Map(members.map(({ id, name }) => [id, name]));
     this.#placement = placement;
+    this.dataCentre = placement.dataCentre;
     this.voters = voters.map((voter) => members.find(({ id }) => id === voter)?.address ?? voter);
   }
 
@@ -100,6 +110,11 @@ export class TopologyView {
 
   partitionOf(key: Uint8Array): number {
     return this.#placement.partitionOf(key);
+  }
+
+  /** See {@link Placement.startOf}. */
+  startOf(scan: Scan): number {
+    return this.#placement.startOf(scan);
   }
 
   /**

@@ -17,6 +17,11 @@ export interface ConnectOptions {
    */
   readonly nodes: readonly string[];
   /**
+   * The client's own data centre. It uses another one only from when all nodes there fail until they have caught up. In a URL:
+   * `?data-centre=berlin`. Not for WebSockets. Default: the data centre of the first of `nodes`.
+   */
+  readonly dataCentre?: string | undefined;
+  /**
    * The time for each call that does not name its own, in milliseconds, 1 to 2^31-1. Default 5000. It pauses while the call waits in the
    * client's queues or for busy nodes, so a call can take longer. If it is given, `connect` also waits this long for the cluster; if not, it
    * tries each address once.
@@ -37,6 +42,7 @@ export const defaultTimeoutMs = 5000;
 
 export interface Target {
   readonly nodes: readonly string[];
+  readonly dataCentre?: string;
   /** Undefined: the caller gave none. */
   readonly timeoutMs: number | undefined;
   /** Undefined: only `wss://` is encrypted. */
@@ -55,10 +61,29 @@ const unitMs: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h:
  * @throws KvError INVALID_TARGET, INVALID_OPTION
  */
 export function parseTarget(target: string | ConnectOptions, credentials?: Credentials): Target {
-  const options = optionsIn(target, credentials);
-  const { tls = false } = options;
+  const [rest, inUrl] = typeof target === 'string' ? takeDataCentre(target) : [target];
+  const options = optionsIn(rest, credentials, [...optionNames.connect, 'dataCentre']);
+  const { tls = false, dataCentre = inUrl } = options;
   const checked = checkedTarget(options);
-  return { ...checked, tls: checked.nodes.some(isWebSocketUrl) ? undefined : readTls(tls) };
+  const usesUrls = checked.nodes.some(isWebSocketUrl);
+  const parsed = { ...checked, tls: usesUrls ? undefined : readTls(tls) };
+  if (dataCentre === undefined) return parsed;
+  if (typeof dataCentre !== 'string' || dataCentre === '') {
+    throw invalid(`a data centre is a name such as "berlin", got ${quote(String(dataCentre))}`);
+  }
+  if (usesUrls) throw invalid('a client with WebSockets has no data centre: it asks its URLs in their order');
+  return { ...parsed, dataCentre };
+}
+
+/** Returns the URL without the parameter `data-centre`, and the value of that. @throws KvError INVALID_TARGET */
+function takeDataCentre(url: string): [rest: string, dataCentre?: string] {
+  const match = /(?<=[?&])data-centre=([^&#]*)&?/.exec(url);
+  if (match === null) return [url];
+  try {
+    return [url.replace(match[0], '').replace(/[?&]$/, ''), decodeURIComponent(match[1] ?? '')];
+  } catch {
+    throw invalid(`the data centre in a URL must be percent-encoded, got ${quote(url)}`);
+  }
 }
 
 /** Like {@link parseTarget}, for runtimes that have only WebSockets: `host:port` becomes a URL. */
@@ -71,9 +96,13 @@ export function parseWebTarget(target: string | ConnectOptions, credentials?: Cr
 
 type Credentials = Pick<ConnectOptions, 'tls' | 'token'>;
 
-function optionsIn(target: string | ConnectOptions, { tls = true, token }: Credentials = {}): ConnectOptions {
+function optionsIn(
+  target: string | ConnectOptions,
+  { tls = true, token }: Credentials = {},
+  names = optionNames.connect,
+): ConnectOptions {
   if (typeof target === 'object' && target !== null && 'nodes' in target) {
-    checkOptions(target, optionNames.connect);
+    checkOptions(target, names);
     return target;
   }
   const match = typeof target === 'string' ? form.exec(target) : null;

@@ -13,6 +13,7 @@ import type { Refused } from '../../coordinator/request/request-driver.ts';
 import { knownKeyspace } from '../../coordinator/request/request-plan.ts';
 import type { Scanner } from '../../coordinator/scan/page-scan.ts';
 import type { AccessControl, Caller } from '../../services/access/access-control.ts';
+import type { CaughtUp } from '../../services/anti-entropy/caught-up.ts';
 import type { ClientBudget } from './byte-budget.ts';
 
 /** The name of a keyspace, or its id. The id 0 stands for a request that has no keyspace. */
@@ -42,6 +43,7 @@ export interface HandlerParts extends KeyspaceChangeParts, Uses<'codec' | 'frame
   readonly access: AccessControl;
   readonly addresses: AddressBook;
   readonly atomic: AtomicCoordinator;
+  readonly caughtUp: Pick<CaughtUp, 'stage'>;
   readonly coordinator: Coordinator;
   readonly scanner: Scanner;
   readonly topology: () => PlacedTopology;

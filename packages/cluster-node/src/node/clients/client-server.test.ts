@@ -36,6 +36,16 @@ function abstain(member: TestMember): void {
   };
 }
 
+it('gives the topology for `ifCaughtUp` only once the member has caught up', { tags: 'thorough' }, async () => {
+  const asked = { type: 'topology-request', spread: false, journals: false, ifCaughtUp: true } as const;
+  for (const other of cluster.members.slice(1)) cluster.cut(a, other);
+  await cluster.elapse(6000);
+  expect(ask(a, asked, 0)).toMatchObject([{ type: 'error', code: 'NOT_READY' }]);
+  cluster.heal();
+  await cluster.elapseUntil(() => a.node!.status().caughtUp);
+  expect(ask(a, asked, 0)).toMatchObject([{ type: 'topology' }]);
+});
+
 it.each([
   { fault: 'does not fit into a frame', codec: 0, bytes: maxFrameBytes },
   { fault: 'cannot be decompressed', codec: 1, bytes: 1 },

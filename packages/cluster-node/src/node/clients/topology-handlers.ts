@@ -7,7 +7,12 @@ import { changeKeyspaces } from '../../cluster/consensus/topology-service.ts';
 import { clientView, clientViewWithSpread } from '../../cluster/topology/client-view.ts';
 import type { ClientCall, HandlerParts } from './client-call.ts';
 
-export function serveTopology(message: TopologyRequest, call: ClientCall, { addresses, topology }: HandlerParts): void {
+export function serveTopology(message: TopologyRequest, call: ClientCall, parts: HandlerParts): void {
+  const { addresses, caughtUp, topology } = parts;
+  // The probe passes in one data centre even if all lack writes. A client that is served elsewhere can wait for them.
+  if (message.ifCaughtUp === true && caughtUp.stage !== 'done') {
+    return call.answer(refusal('NOT_READY', 'this node serves, but is still catching up'));
+  }
   const view = message.spread === true ? clientViewWithSpread : clientView;
   const state = addresses.forClients(topology().state);
   call.answer({ type: 'topology', ...view(state), journals: message.journals ? state.journals : undefined });

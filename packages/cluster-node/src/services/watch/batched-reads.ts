@@ -66,7 +66,9 @@ export class BatchedReads implements Reads<KeyState> {
     const isBatched = reads.length > 1 && keyspace !== undefined && kindOf(keyspace) === 'plain';
     const asked: Record<Want, Map<string, Tally[]>> = { value: new Map(), version: new Map() };
     for (const read of reads) {
-      const owners = isBatched ? this.#choose({ topology, keyspace, partition: topology.partitionOf(read.key) }, read) : [];
+      const owners = isBatched
+        ? this.#choose({ topology, keyspace, partition: topology.partitionOf(read.key) }, read)
+        : [];
       if (owners.length === 0) this.#gets.read(read);
       const tally = { read, missing: owners.length, meta: undefined, value: undefined };
       const valueFrom = owners.includes(this.#parts.self) ? this.#parts.self : owners[0];

@@ -29,7 +29,8 @@ import { watchedCentre } from './watch-level.ts';
 
 export type ChangeFeedParts = AskMemberParts &
   FeedCursorParts &
-  RemoteEntriesParts & Uses<'self'> & { readonly quiet: QuietFeeds };
+  RemoteEntriesParts &
+  Uses<'self'> & { readonly quiet: QuietFeeds };
 
 /** The polling of one source. */
 interface JournalPoll {
@@ -125,7 +126,9 @@ export class ChangeFeed implements Watcher {
   /** True if a key cannot be read, or if so many journals fail that a change could be hidden. */
   get isStalled(): boolean {
     const { replicas = 1 } = this.#centre ?? this.#parts.topology().keyspaceById(this.#context.keyspaceId) ?? {};
-    const failing = [...this.#polls.values()].filter(({ member, isFailing, source }) => isFailing && !isFinished(source) && !this.#isRemote(member));
+    const failing = [...this.#polls.values()].filter(
+      ({ member, isFailing, source }) => isFailing && !isFinished(source) && !this.#isRemote(member),
+    );
     return this.unreadable !== undefined || failing.length >= majority(replicas);
   }
 

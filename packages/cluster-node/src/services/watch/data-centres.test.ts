@@ -24,7 +24,15 @@ beforeEach(async () => {
       { name: 'global', ...wide },
     ],
   });
-  [berlin, , , paris, , , witness] = cluster.members as [TestMember, unknown, unknown, TestMember, unknown, unknown, TestMember];
+  [berlin, , , paris, , , witness] = cluster.members as [
+    TestMember,
+    unknown,
+    unknown,
+    TestMember,
+    unknown,
+    unknown,
+    TestMember,
+  ];
   await cluster.elapse(1000);
 });
 afterEach(() => cluster.close());
@@ -58,7 +66,10 @@ describe.each(['plain', 'carts'])('at a local level, in the keyspace %s', (keysp
     await mirror.catchUp(paris);
     const latecomer = await new TestMirror(cluster, keyspace).catchUp(paris);
     expect(watcher.seen.toSorted()).toEqual(['far=', 'near=', 'near=1']);
-    expect([mirror.seen, latecomer.seen]).toEqual([['synced', 'near=1'], ['near=1', 'synced']]);
+    expect([mirror.seen, latecomer.seen]).toEqual([
+      ['synced', 'near=1'],
+      ['near=1', 'synced'],
+    ]);
     expect([watcher.isStalled, (await mirror.poll(paris)).stalled]).toEqual([false, false]);
 
     cluster.heal();
@@ -90,7 +101,11 @@ describe.each(['plain', 'carts'])('at a local level, in the keyspace %s', (keysp
 });
 
 it('a watch stalls if its level counts all owners, or its data centre has too few', async () => {
-  const watchers = [new TestWatcher(berlin, 'global'), new TestWatcher(witness, 'plain'), new TestWatcher(paris, 'plain')];
+  const watchers = [
+    new TestWatcher(berlin, 'global'),
+    new TestWatcher(witness, 'plain'),
+    new TestWatcher(paris, 'plain'),
+  ];
   for (const other of inParis().slice(1)) cluster.cut(paris, other);
   await cutOffParis();
   for (const watcher of watchers) watcher.add('k');

@@ -50,6 +50,20 @@ async function codeOf(path: string) {
   return [response.status, ((await response.json()) as { code: string }).code];
 }
 
+it('at a local level, gives a stream no state that is older than its last id', async () => {
+  await send('PUT', 'local', '{"readLevel":"local-quorum"}');
+  await send('PUT', 'local/keys/key', '1');
+  const first = await open(0, 'local/watch/key');
+  await first.next();
+  await first.close();
+  // The id of a later write, which only another data centre has.
+  const laterId = first.lastId!.replaceAll(/-[0-9a-f]{32}/g, `-${'f'.repeat(32)}`);
+  const stream = await open(0, 'local/watch/key', laterId);
+  await send('PUT', 'local/keys/key', '2');
+  expect(await stream.next()).toMatchObject({ type: 'set', value: { json: 2 } });
+  await stream.close();
+});
+
 it('gives a stream the value of the keyspace that has taken the name, although its version is older', async () => {
   for (const name of ['restored', 'live']) {
     await send('PUT', name, '{}');

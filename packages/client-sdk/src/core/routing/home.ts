@@ -1,0 +1,190 @@
+/**
+ * Decides in which data centre the client sends its requests. A bundle for browsers leaves this out.
+ *
+ * The client's _home_ is the data centre that it names, or else that of its first seed. While all nodes there have failed, it uses
+ * another data centre. It returns once its home has the writes that it missed.
+ */
+import type { Stamp } from '@kv/quorum';
+import type { TopologyMember, TopologyState } from '@kv/wire';
+import { webFeatures } from '@kv/wire/internal';
+import type { Peer } from '../transport/peer.ts';
+import type { Peers } from '../transport/peers.ts';
+import type { ClientPorts } from '../transport/ports.ts';
+import type { Session } from '../transport/session.ts';
+import type { Target } from '../transport/target.ts';
+import { maxMembers } from './ring-placement.ts';
+
+export interface HomeDependencies {
+  readonly ports: Pick<ClientPorts, 'clock' | 'warn'>;
+  readonly target: Pick<Target, 'nodes' | 'dataCentre'>;
+  readonly peers: Pick<Peers, 'at'>;
+  readonly stamp: () => Stamp;
+  /** Is called with the last topology when the client must use another data centre. */
+  readonly learn: (state: TopologyState) => void;
+}
+
+/** The data centre that the client belongs to. */
+interface Site {
+  readonly name: string | undefined;
+  /** The ids of its members. They identify it when it gets another name. */
+  readonly members: ReadonlySet<string>;
+  /** The index of the seed that chose it, or -1 if the client named it. */
+  readonly rank: number;
+}
+
+/** While the client is away, it asks its home this often. */
+const askEveryMs = 1000;
+
+export class Home {
+  readonly #dependencies: HomeDependencies;
+  /** The member that first answered at each seed. A seed may be another name of a member, or a load balancer. */
+  readonly #seedIds = new Map<string, string>();
+  #state: TopologyState | undefined;
+  /** The ids of the members by their addresses, seeds included, for each data centre. */
+  #addresses = new Map<string | undefined, Map<string, string>>();
+  #site: Site | undefined;
+  /** The data centre that gets the requests. */
+  #used: string | undefined;
+  /** Set while the client is away. It has the sessions whose node has caught up, or has not answered yet. */
+  #answers: WeakMap<Session, 'caught-up' | 'asked'> | undefined;
+  #askedAt = Number.NEGATIVE_INFINITY;
+
+  constructor(dependencies: HomeDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Returns the data centre to use with this topology. */
+  centreIn(state: TopologyState): string | undefined {
+    if (state !== this.#state) this.#adopt(state);
+    return (this.#used = this.#choose());
+  }
+
+  greeted(address: string, member: string): void {
+    if (this.#seedIds.has(address) || !this.#dependencies.target.nodes.includes(address)) return;
+    this.#seedIds.set(address, member);
+    if (this.#state !== undefined) this.#adopt(this.#state);
+    this.review();
+  }
+
+  /** Call it when a node has failed or answers again. */
+  review(): void {
+    if (this.#state !== undefined && this.#choose() !== this.#used) this.#dependencies.learn(this.#state);
+  }
+
+  /** Call it for each frame, so that an idle client sends nothing. */
+  heard(): void {
+    if (this.#answers === undefined) return;
+    const now = this.#dependencies.ports.clock.monotonicMs();
+    if (now < this.#askedAt + askEveryMs) return;
+    this.#askedAt = now;
+    for (const peer of this.#peersIn(this.#site?.name)) this.#ask(peer);
+    this.review();
+  }
+
+  #adopt(state: TopologyState): void {
+    const { ports, target } = this.#dependencies;
+    const { members } = state;
+    const seeds = target.nodes.map(
+      (seed) =>
+        members.find(({ id }) => id === this.#seedIds.get(seed)) ?? members.find(({ address }) => address === seed),
+    );
+    const before = this.#site;
+    const site = this.#siteAmong(members, seeds);
+    this.#state = state;
+    this.#site = site;
+    this.#addresses = new Map();
+    const note = (address: string, { id, dataCentre }: TopologyMember): unknown =>
+      this.#addresses.set(dataCentre, (this.#addresses.get(dataCentre) ?? new Map<string, string>()).set(address, id));
+    for (const [rank, member] of seeds.entries()) if (member !== undefined) note(target.nodes[rank] ?? '', member);
+    for (const member of members) note(member.address, member);
+    if (site !== undefined && before !== undefined && ![...site.members].some((id) => before.members.has(id))) {
+      // A home that appears late may have just started. One that replaces a removed home already has the requests.
+      this.#answers = site.rank < before.rank ? new WeakMap() : undefined;
+    }
+    if (target.dataCentre !== undefined && target.dataCentre !== site?.name) {
+      const names = [...this.#addresses.keys()].filter((name) => name !== undefined).join(', ') || 'no data centres';
+      const found = `no node is in the data centre ${JSON.stringify(target.dataCentre)}; the cluster has ${names}`;
+      ports.warn?.('KV_UNKNOWN_DATA_CENTRE', `${found}. The client prefers ${site?.name ?? 'none'}`);
+    }
+  }
+
+  /** @param seeds the member at each seed, if it is known */
+  #siteAmong(members: readonly TopologyMember[], seeds: readonly (TopologyMember | undefined)[]): Site | undefined {
+    const { dataCentre: named } = this.#dependencies.target;
+    const siteOf = (name: string | undefined, rank: number): Site => ({
+      ...{ name, rank },
+      members: new Set(members.flatMap(({ id, dataCentre }) => (dataCentre === name ? id : []))),
+    });
+    if (named !== undefined && members.some(({ dataCentre }) => dataCentre === named)) return siteOf(named, -1);
+    const before = this.#site;
+    const rank = seeds.findIndex((member) => member !== undefined);
+    const remaining = members.find(({ id }) => before?.members.has(id));
+    // The home stays when its seed has left the cluster.
+    if (before && remaining && (rank < 0 || before.rank < rank)) return siteOf(remaining.dataCentre, before.rank);
+    return rank < 0 ? undefined : siteOf(seeds[rank]?.dataCentre, rank);
+  }
+
+  #choose(): string | undefined {
+    const home = this.#site?.name;
+    const others = [...this.#addresses.keys()].filter((name) => name !== undefined && name !== home);
+    if (home === undefined || others.length === 0) this.#answers = undefined;
+    else if (this.#hasFailed(home)) this.#answers ??= new WeakMap();
+    else if (this.#hasCaughtUp()) this.#answers = undefined;
+    if (this.#answers === undefined) return home;
+    const usable = others.filter((name) => !this.#hasFailed(name));
+    // A data centre of one node is probably a witness, which has no replicas.
+    return usable.find((name) => new Set(this.#addresses.get(name)?.values()).size > 1) ?? usable[0] ?? home;
+  }
+
+  /** True if requests have found no node there. One request tries only some nodes of a large data centre. */
+  #hasFailed(name: string | undefined): boolean {
+    const peers = this.#peersIn(name);
+    if (peers.some(({ state }) => state === 'up')) return false;
+    const members = this.#addresses.get(name);
+    const failed = new Set(peers.flatMap(({ address, hasFailed }) => (hasFailed ? members?.get(address) : [])));
+    return failed.size >= Math.min(maxMembers, new Set(members?.values()).size);
+  }
+
+  /** True if most nodes at home have caught up, and so have all that answer. */
+  #hasCaughtUp(): boolean {
+    const answers = this.#answers;
+    if (answers === undefined || this.#site === undefined) return false;
+    const { name, members } = this.#site;
+    const up = this.#peersIn(name).filter(({ state }) => state === 'up');
+    const ids = new Set(up.map(({ address }) => this.#addresses.get(name)?.get(address)));
+    return 2 * ids.size > members.size && up.every(({ session }) => session && answers.get(session) === 'caught-up');
+  }
+
+  #peersIn(name: string | undefined): Peer[] {
+    return [...(this.#addresses.get(name)?.keys() ?? [])].map((address) => this.#dependencies.peers.at(address));
+  }
+
+  #ask(peer: Peer): void {
+    if (peer.state === 'down') peer.probe();
+    else peer.redial();
+    const answers = this.#answers;
+    const { session } = peer;
+    if (answers === undefined || session?.isOpen !== true) return;
+    if (answers.has(session)) return;
+    // A node of an earlier release cannot tell.
+    if (session.lacks(webFeatures.release8)) return void answers.set(session, 'caught-up');
+    answers.set(session, 'asked');
+    session.ask({
+      message: () => ({ type: 'topology-request', spread: false, journals: false, ifCaughtUp: true }),
+      header: (operationId) => ({
+        operationId,
+        epoch: 0,
+        keyspaceId: 0,
+        deadlineMs: 0,
+        stamp: this.#dependencies.stamp(),
+      }),
+      answered: ({ message }) => {
+        if (message.type === 'topology') answers.set(session, 'caught-up');
+        else answers.delete(session);
+        this.review();
+      },
+      lost: () => undefined,
+      unsendable: () => undefined,
+    });
+  }
+}
