@@ -1,4 +1,4 @@
-/** Runs many writes at once in bounded memory. The client's `setMany` does not fit: it keeps the outcome of every write. */
+/** Runs many writes at once in bounded memory. The client's `bulkLoad` does not fit: it gives all writes the same options, and ends at a failure. */
 
 /** Higher: fills a slow network better. Lower: takes less from the applications of the cluster. */
 export const maxWritesInFlight = 256;

@@ -15,6 +15,7 @@ export {
   type AtomicSetOptions,
   type BatchOperation,
   type BatchResult,
+  bulkLoad,
   type CallOptions,
   type CallReport,
   type ChangedKeyspace,

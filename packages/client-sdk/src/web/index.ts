@@ -4,6 +4,7 @@
  */
 export {
   AtomicChange,
+  bulkLoad,
   connectWith,
   createClientWith,
   Keyspace,

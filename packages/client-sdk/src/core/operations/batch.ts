@@ -36,7 +36,7 @@ export function checkedPair<Pair>(pair: Pair): Pair {
 }
 
 /** Higher: fills the connections of large clusters better. Lower: less memory in flight. */
-const concurrency = 64;
+export const concurrency = 64;
 
 /**
  * Returns the outcomes of the operations, in their order. An unexpected error becomes the outcome of its

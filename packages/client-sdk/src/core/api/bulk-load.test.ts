@@ -1,0 +1,83 @@
+import { beforeEach, expect, it } from 'vitest';
+import { refuse, writeReply } from '../../testing/fake-answers.ts';
+import { FakeCluster } from '../../testing/fake-cluster.ts';
+import { concurrency } from '../operations/batch.ts';
+import { bulkLoad } from './bulk-load.ts';
+import type { Keyspace } from './keyspace.ts';
+
+let cluster: FakeCluster;
+let values: Keyspace;
+/** The number of pairs that the load has read. */
+let read: number;
+
+beforeEach(async () => {
+  cluster = new FakeCluster();
+  values = (await cluster.connect()).keyspace();
+  read = 0;
+  cluster.everywhere((message, node) => {
+    const isBad = 'key' in message && new TextDecoder().decode(message.key) === 'bad';
+    return (isBad ? refuse('VALUE_TOO_LARGE') : writeReply(cluster, 'applied'))(message, node);
+  });
+});
+
+const puts = () => cluster.nodes.flatMap((node) => node.got('put'));
+
+function* pairs(count: number, keyOf = (number: number) => `key-${number}`): Iterable<[string, number]> {
+  while (read < count) yield [keyOf(read), read++];
+}
+
+async function* later<Item>(items: Iterable<Item>): AsyncIterable<Item> {
+  for (const item of items) yield await Promise.resolve(item);
+}
+
+it.each([
+  ['a generator', (count: number) => pairs(count)],
+  ['an async generator', (count: number) => later(pairs(count))],
+])('bulkLoad reads %s only as fast as its pairs are written, and returns their number', async (_, source) => {
+  let [answered, mostAhead] = [0, 0];
+  cluster.everywhere((message, node) => {
+    mostAhead = Math.max(mostAhead, read - answered++);
+    return writeReply(cluster, 'applied')(message, node);
+  });
+  expect(await cluster.settle(bulkLoad(values, source(300)))).toBe(300);
+  expect([puts().length, mostAhead]).toEqual([300, concurrency]);
+});
+
+it('bulkLoad stores each pair as it was when the generator gave it, with the options', async () => {
+  const bytes = new Uint8Array(1);
+  function* reusing(): Iterable<[Uint8Array, Uint8Array]> {
+    for (const byte of [1, 2]) yield [bytes.fill(byte), bytes];
+  }
+  await cluster.settle(bulkLoad(values, reusing(), { contentType: 'image/png' }));
+  const sent = puts().map(({ key, value, contentType }) => [...key, ...value, contentType].join());
+  expect(sent.sort()).toEqual(['1,1,image/png', '2,2,image/png']);
+});
+
+it('bulkLoad ends an endless load after a failed write, and names its key', async () => {
+  const entries = pairs(Infinity, (number) => (number === 100 ? 'bad' : `key-${number}`));
+  const error = await cluster.failure(bulkLoad(values, entries));
+  expect(error).toMatchObject({ code: 'SOME_FAILED', outcome: 'unknown', key: 'bad', retryable: false });
+  expect(error.message).toContain('after 100 pairs, at key "bad"');
+  expect(error.outcomes).toEqual([{ ok: false, error: error.cause }]);
+  expect(puts()).toHaveLength(read);
+});
+
+it('bulkLoad is rejected if no pair was stored', async () => {
+  expect(await cluster.failure(bulkLoad(values, [['', 1]]))).toMatchObject({ outcome: 'rejected' });
+});
+
+it('bulkLoad throws the error of its source once the writes in flight have ended', async () => {
+  const broken = new Error('the file ends too early');
+  function* failing(): Iterable<[string, number]> {
+    yield* pairs(10);
+    throw broken;
+  }
+  await expect(cluster.settle(bulkLoad(values, failing()))).rejects.toBe(broken);
+  expect(puts()).toHaveLength(10);
+});
+
+it('bulkLoad refuses arguments of a wrong type', async () => {
+  const calls = [bulkLoad(new Map() as never, []), bulkLoad(values, {} as never), bulkLoad(values, ['ab'] as never)];
+  const errors = await Promise.all(calls.map((call) => call.catch((error: unknown) => error)));
+  expect(errors).toMatchObject([{ code: 'INVALID_OPTION' }, { code: 'INVALID_KEYS' }, { code: 'INVALID_KEYS' }]);
+});
