@@ -105,8 +105,13 @@ export class HashTree {
    */
   replace(key: Uint8Array, before: Uint8Array | undefined, after: Uint8Array | undefined): void {
     const keyHash = hashKey(key);
-    const removed = before === undefined ? noDigest : digestEntry(keyHash, before);
-    const added = after === undefined ? noDigest : digestEntry(keyHash, after);
+    this.replaceDigest(keyHash, before && digestEntry(keyHash, before), after && digestEntry(keyHash, after));
+  }
+
+  /** Like {@link replace}, for a caller that has the results of `hashKey` and `digestEntry` already. */
+  replaceDigest(keyHash: Digest, before: Digest | undefined, after: Digest | undefined): void {
+    const removed = before ?? noDigest;
+    const added = after ?? noDigest;
     this.#nodes.toggle(nodeOf(keyHash, this.levels), removed.high ^ added.high, removed.low ^ added.low);
     this.#entries += Number(after !== undefined) - Number(before !== undefined);
   }

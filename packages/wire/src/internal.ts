@@ -84,7 +84,7 @@ export {
   type JournalsHandedOver,
   maxChangedKeys,
 } from './messages/rebalance.ts';
-export { metaWithVersion } from './records/record-meta.ts';
+export { copyVersionOfMeta, metaWithVersion } from './records/record-meta.ts';
 export { WaitQueue, waitShare } from './connection/wait-queue.ts';
 export { mayMissPurgeAfterMs, NewestStates } from './watch/newest-states.ts';
 export { maxScanCursorBytes } from './messages/scan-cursor.ts';

@@ -18,7 +18,7 @@ import type { Range } from './range.ts';
 type RangeOrKey = Range & { readonly key?: Uint8Array | undefined };
 
 /** The bytes before the user's key in the storage key of a record. */
-const prefixBytes = 7;
+export const prefixBytes = 7;
 /** Skipping this many cached keys takes some milliseconds. */
 export const maxSkipped = 16_384;
 

@@ -5,8 +5,13 @@ import { TimeSlices } from './time-slices.ts';
 /** An event loop. Each iteration runs the timers that are due, and then serves requests for `requestMs`. */
 class Loop {
   requestMs = 0;
+  /** The idle time after the requests of an iteration, in which their callers get the replies and call again. */
+  pauseMs = 0;
+  /** The iterations that have served requests. */
+  served = 0;
   now = 0;
   readonly steps = { recovery: 0, maintenance: 0 };
+  readonly slices;
   readonly scheduler;
   #busyMs = 0;
   readonly #pending = new Set<{ at: number; run: () => void }>();
@@ -20,14 +25,14 @@ class Loop {
 
   constructor() {
     const clock = { wallMs: () => 0, monotonicMs: () => this.now, busyMs: () => this.#busyMs };
-    const slices = new TimeSlices({ clock, ready: () => true, timers: this.#timers });
-    this.scheduler = new Scheduler({ clock, slices, timers: this.#timers });
+    this.slices = new TimeSlices({ clock, ready: () => true, timers: this.#timers });
+    this.scheduler = new Scheduler({ clock, slices: this.slices, timers: this.#timers });
   }
 
-  /** Runs steps one after the other. Each takes 1 ms of CPU time, and then waits for the disk. */
-  async work(priority: Priority, { diskMs = 0, count = Infinity } = {}) {
+  /** Runs steps one after the other. Each takes `stepMs` of CPU time, and then waits for the disk. */
+  async work(priority: Priority, { diskMs = 0, count = Infinity, stepMs = 1 } = {}) {
     const step = async () => {
-      this.#spend(1);
+      this.#spend(stepMs);
       if (diskMs > 0) await new Promise<void>((resume) => this.#timers.set(diskMs, resume));
       this.steps[priority] += 1;
     };
@@ -42,9 +47,16 @@ class Loop {
         if (this.#pending.delete(timer)) timer.run();
         await settle();
       }
-      this.#spend(this.requestMs);
+      if (this.requestMs > 0) this.#serve();
       if (due.length === 0 && this.requestMs === 0) this.now += 1;
     }
+  }
+
+  #serve() {
+    this.scheduler.requestArrived();
+    this.#spend(this.requestMs);
+    this.now += this.pauseMs;
+    this.served += 1;
   }
 
   #spend(ms: number) {
@@ -64,7 +76,7 @@ describe('Scheduler', () => {
   });
 
   it.each([
-    ['recovery', 4],
+    ['recovery', 10],
     ['recovery', 40],
     ['maintenance', 20],
   ] as const)('gives %s a third of a thread whose requests take %i ms in each iteration', async (priority, ms) => {
@@ -73,6 +85,54 @@ describe('Scheduler', () => {
     void loop.work(priority);
     await loop.runUntil(2000);
     expect(loop.steps[priority] / loop.now).toBeCloseTo(1 / 3, 1);
+  });
+
+  it.each([
+    ['recovery', 0.25, 0, 1],
+    ['recovery', 1, 0, 1],
+    ['recovery', 0.6, 0.4, 1],
+    ['recovery', 1, 0, 12],
+    ['maintenance', 1, 0, 0.25],
+  ] as const)(
+    'gives %s a fifth of the time if callers need %d ms of each iteration and pause for %d ms, with steps of %d ms',
+    async (priority, requestMs, pauseMs, stepMs) => {
+      const loop = Object.assign(new Loop(), { requestMs, pauseMs });
+      for (let each = 0; each < 4; each += 1) void loop.work(priority, { stepMs });
+      await loop.runUntil(2000);
+      expect((loop.served * (requestMs + pauseMs)) / loop.now).toBeCloseTo(0.8, 1);
+      expect((loop.steps[priority] * stepMs) / loop.now).toBeCloseTo(0.2, 1);
+    },
+  );
+
+  it('gives background work most of a thread that has few requests, and all of it when they end', async () => {
+    const loop = Object.assign(new Loop(), { requestMs: 0.05, pauseMs: 0.5 });
+    void loop.work('recovery');
+    await loop.runUntil(1000);
+    expect(loop.steps.recovery).toBeGreaterThan(700);
+    loop.requestMs = 0;
+    const before = loop.steps.recovery;
+    await loop.runUntil(2000);
+    expect(loop.steps.recovery - before).toBeGreaterThan(990);
+  });
+
+  it('runs the steps that requests wait for while background work rests', async () => {
+    const loop = Object.assign(new Loop(), { requestMs: 1 });
+    await loop.runUntil(10);
+    for (let each = 0; each < 40; each += 1) void loop.work('recovery', { stepMs: 10 });
+    await loop.runUntil(15);
+    let answeredAt = Infinity;
+    void loop.slices.answer(() => (answeredAt = loop.now));
+    await loop.runUntil(100);
+    expect(answeredAt).toBeLessThan(25);
+  });
+
+  it('goes on soon after a step during which the process was paused', async () => {
+    const loop = Object.assign(new Loop(), { requestMs: 1 });
+    await loop.runUntil(10);
+    await loop.work('recovery', { stepMs: 5000, count: 1 });
+    void loop.work('maintenance');
+    await loop.runUntil(5120);
+    expect(loop.steps.maintenance).toBeGreaterThan(0);
   });
 
   it('does not delay a step for the requests that ran while the last one waited for the disk', async () => {

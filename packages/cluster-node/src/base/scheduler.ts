@@ -2,8 +2,8 @@
  * Schedules all background work of a node. It gets the CPU time that requests leave, and a guaranteed share when they
  * leave none. ScyllaDB's scheduling groups do the same.
  *
- * Steps start in {@link TimeSlices}. An idle node runs one slice after the other, and a busy node gives a slice a share
- * of each iteration of its event loop. A slice does not bound the callbacks that follow a wait for the disk or another
+ * Steps start in {@link TimeSlices}. An idle node runs one slice after the other, and a busy node lets the work rest
+ * between them: see `BackgroundShare`. A slice does not bound the callbacks that follow a wait for the disk or another
  * node. So each kind of work has only a few steps in progress, and the many copies of single records pass
  * {@link CopyLimit}.
  */
@@ -55,18 +55,24 @@ export class Scheduler {
       this.#maxWait ??= timers.set(maxWaitMs, () => this.#resumeDeferred());
       await new Promise<void>((resume) => this.#deferred.push(resume));
     }
+    const start = (): Result | Promise<Result> => {
+      this.#queued[priority] -= 1;
+      // Recovery may have a next step, which it submits before any timer runs.
+      if (this.#queued.recovery === 0 && this.#deferred.length > 0) timers.set(0, this.#resumeUnlessOutranked);
+      return step();
+    };
     this.#count(1);
     this.#queued[priority] += 1;
     try {
-      return await slices.do(() => {
-        this.#queued[priority] -= 1;
-        // Recovery may have a next step, which it submits before any timer runs.
-        if (this.#queued.recovery === 0 && this.#deferred.length > 0) timers.set(0, this.#resumeUnlessOutranked);
-        return step();
-      });
+      return await slices.do(start, true);
     } finally {
       this.#count(-1);
     }
+  }
+
+  /** Call it for each request of a client or another member that is not background work. */
+  requestArrived(): void {
+    this.#parts.slices.backgroundShare.requestArrived();
   }
 
   /** The busy time so far in which the node had background work, in milliseconds. It includes concurrent requests. */

@@ -2,6 +2,7 @@
  * Runs long work in short steps, so that it does not block requests. All such work shares one time slice per turn of
  * the event loop, and continues after the events that arrived meanwhile.
  */
+import { BackgroundShare } from './background-share.ts';
 import type { Clock, Timers } from './ports.ts';
 
 /** A computation that yields between its steps. */
@@ -22,6 +23,7 @@ interface TimeSlicesParts {
 }
 
 export class TimeSlices {
+  readonly backgroundShare: BackgroundShare;
   readonly #parts: TimeSlicesParts;
   /** True until a later turn of the event loop, when the next slice may begin. */
   #hasSlice = false;
@@ -33,6 +35,7 @@ export class TimeSlices {
 
   constructor(parts: TimeSlicesParts) {
     this.#parts = parts;
+    this.backgroundShare = new BackgroundShare(parts);
   }
 
   /** Call it only while this member is ready. The promise never settles if the member stops first. */
@@ -43,9 +46,12 @@ export class TimeSlices {
     }
   }
 
-  /** Runs one step as soon as a slice has time for it. The conditions of {@link run} apply. */
-  do<Result>(step: () => Result): Promise<Result> {
-    return this.#inSlice(step, this.#parts.ready);
+  /**
+   * Runs one step as soon as a slice has time for it. The conditions of {@link run} apply.
+   * @param isBackground true if no request waits for the step. It then keeps to the {@link BackgroundShare}
+   */
+  do<Result>(step: () => Result, isBackground = false): Promise<Result> {
+    return this.#inSlice(step, this.#parts.ready, isBackground ? this.backgroundShare : undefined);
   }
 
   /** Like {@link do}, but the step runs even if the member stops first, because a caller waits for its answer. */
@@ -53,17 +59,28 @@ export class TimeSlices {
     return this.#inSlice(step, () => true);
   }
 
-  async #inSlice<Result>(step: () => Result, isWanted: () => boolean): Promise<Result> {
-    while (this.#isUsedUp()) {
-      await new Promise<void>((resume) => {
-        if (this.#waiting.push(resume) <= maxResumed) this.#parts.timers.set(0, this.#resumeNext);
-      });
+  async #inSlice<Result>(step: () => Result, isWanted: () => boolean, share?: BackgroundShare): Promise<Result> {
+    for (let wait = this.#wait(share); wait !== undefined; wait = this.#wait(share)) {
+      await wait;
       if (isWanted()) continue;
       this.#resumeNext();
       return new Promise<never>(() => undefined);
     }
     if (!this.#hasSlice) this.#begin();
-    return step();
+    return share === undefined ? step() : share.count(step);
+  }
+
+  /** Returns undefined if a step may run now. */
+  #wait(share: BackgroundShare | undefined): Promise<void> | undefined {
+    if (this.#isUsedUp()) {
+      return new Promise<void>((resume) => {
+        if (this.#waiting.push(resume) <= maxResumed) this.#parts.timers.set(0, this.#resumeNext);
+      });
+    }
+    const rest = share?.rest();
+    // A step that rests begins no slice, which would resume the steps behind it.
+    if (rest !== undefined) this.#resumeNext();
+    return rest;
   }
 
   #isUsedUp(): boolean {

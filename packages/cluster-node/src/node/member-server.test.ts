@@ -19,7 +19,7 @@ const write = { type: 'replica-write', ...record } as const;
 const repair = { type: 'repair-write', ...record, watermark: zeroStamp } as const;
 
 function serverOf(fakes: object): MemberServer {
-  const parts = fakes as Parts;
+  const parts = { scheduler: { requestArrived: () => undefined }, ...fakes } as Parts;
   const services = [replicaService(parts), coordinatorService(parts), antiEntropyService(parts)];
   return new MemberServer({ ...parts, services });
 }
@@ -121,7 +121,7 @@ it.each([
 
 it('an accept of a repair waits in the scheduler, and that of a client does not', () => {
   const steps: (() => unknown)[] = [];
-  const scheduler = { run: (_priority: string, step: () => unknown) => steps.push(step) };
+  const scheduler = { run: (_priority: string, step: () => unknown) => steps.push(step), requestArrived: vi.fn() };
   const serve = vi.fn();
   const server = new MemberServer({
     scheduler,
@@ -137,4 +137,5 @@ it('an accept of a repair waits in the scheduler, and that of a client does not'
   expect(serve.mock.calls.map(([message]) => message as Message)).toEqual([accept]);
   for (const step of steps) step();
   expect(serve).toHaveBeenCalledTimes(2);
+  expect(scheduler.requestArrived).toHaveBeenCalledTimes(1);
 });

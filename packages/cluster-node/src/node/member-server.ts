@@ -50,6 +50,7 @@ export class MemberServer {
   /** Calls `reply` at most once, often synchronously. */
   serve(request: InboundRequest, reply: Reply): void {
     if (this.#isBackground(request)) return this.#schedule(request, reply);
+    this.#parts.scheduler.requestArrived();
     const { message, origin } = request;
     const span =
       origin?.traceparent === undefined ? undefined : this.#parts.tracer?.begin(message.type, origin.traceparent);

@@ -8,7 +8,7 @@
  */
 import type { Version } from '@kv/quorum';
 import { ByteReader } from '../bytes/byte-reader.ts';
-import { copyBytes, copyFew } from '../bytes/copy-bytes.ts';
+import { copyBytes } from '../bytes/copy-bytes.ts';
 import { malformed, WireError } from '../bytes/errors.ts';
 import { wordAt } from '../bytes/word-at.ts';
 import { oneOf, optional, struct, trailing } from '../layout/composites.ts';
@@ -258,14 +258,18 @@ export function versionOfMeta(meta: Uint8Array): Version {
  * @throws WireError
  */
 export function versionBytesOfMeta(meta: Uint8Array): Uint8Array {
+  return copyVersionOfMeta(meta);
+}
+
+/** Like {@link versionBytesOfMeta}. @param memory provides the array of the result. Default: a new one */
+export function copyVersionOfMeta(meta: Uint8Array, memory?: { take(length: number): Uint8Array }): Uint8Array {
   checkLayout(meta);
-  if (meta[1] === siblingSetKind) return copyFew(meta, versionAt, digestEnd);
-  if (meta[1] !== valueKind || meta[versionEnd] !== 1) return copyFew(meta, versionAt, versionEnd);
-  const bytes = new Uint8Array(mortalVersionBytes);
-  bytes.set(meta.subarray(versionAt, versionEnd));
-  for (let index = version.minSize; index < bytes.length; index += 1) {
-    bytes[index] = 0xff - (meta[versionAt + 1 + index] ?? 0);
-  }
+  const end = meta[1] === siblingSetKind ? digestEnd : versionEnd;
+  const copied = end - versionAt;
+  const length = meta[1] === valueKind && meta[versionEnd] === 1 ? mortalVersionBytes : copied;
+  const bytes = memory === undefined ? new Uint8Array(length) : memory.take(length);
+  for (let index = 0; index < copied; index += 1) bytes[index] = meta[versionAt + index] ?? 0;
+  for (let index = copied; index < length; index += 1) bytes[index] = 0xff - (meta[versionAt + 1 + index] ?? 0);
   return bytes;
 }
 

@@ -41,7 +41,10 @@ const change = (...keys: string[]) => workOfKeys(keys.length, keys);
 
 it('only the requests that start earn hints and repairs their share', () => {
   let earnedKeys = 0;
-  const scheduler = { copies: { requestStarted: (keys: number) => (earnedKeys += keys) } } as never;
+  const scheduler = {
+    copies: { requestStarted: (keys: number) => (earnedKeys += keys) },
+    requestArrived: () => undefined,
+  } as never;
   queue = new WorkQueue({ ...process, counters: createCounters(), responsiveness, scheduler });
   calls(100, workOfKeys(4));
   expect(earnedKeys).toBe(32);

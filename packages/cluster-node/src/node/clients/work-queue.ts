@@ -240,6 +240,7 @@ export class WorkQueue implements Service {
     if (isOneRound === true) this.#oneRoundRunning += cost;
     this.#peak = Math.max(this.#peak, this.running);
     if (this.running >= this.limit / 2) lag.hurry();
+    scheduler?.requestArrived();
     scheduler?.copies.requestStarted(cost, this.#load);
     let isHeld = true;
     return () => {

@@ -133,7 +133,7 @@ async function readPiece(
   const begin = after === undefined ? { gte } : { gt: after };
   const iterator = engine.iterator({ ...begin, lt, tombstones: true, values: false, background: true });
   try {
-    const found = (await slices.do(() => iterator.takeMany(pieceEntries))).map(({ key }) => key);
+    const found = (await slices.do(() => iterator.takeMany(pieceEntries), true)).map(({ key }) => key);
     const keys = found.filter((key) => ranges.some((range) => partitioning.isIn(records.keyIn(key), range)));
     return { keys, through: found.length < pieceEntries ? undefined : found.at(-1) };
   } finally {

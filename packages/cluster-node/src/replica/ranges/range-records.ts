@@ -4,6 +4,7 @@
  */
 import { compareKeys } from '@kv/anti-entropy';
 import type { IteratorOptions } from '@kv/lsm-storage/core';
+import type { ReusedBytes } from '@kv/lsm-storage/internal';
 import { type Ballot, compareBallots, compareStamps, higherBallot, type Stamp, zeroStamp } from '@kv/quorum';
 import {
   acceptedBytesIn,
@@ -20,9 +21,9 @@ import {
   encodeDataKey,
   type KeyRange,
   type TopologyKeyspace,
-  versionBytesOfMeta,
   versionOfMeta,
 } from '@kv/wire';
+import { copyVersionOfMeta } from '@kv/wire/internal';
 import type { Partitioning } from '../../base/partitioning.ts';
 import type { Range } from '../../base/range.ts';
 import { isDeletion, isRecordMeta, isRegisterMeta } from '../../base/record.ts';
@@ -39,9 +40,9 @@ export interface RangeRecords {
   readonly keyIn: (storageKey: Uint8Array) => Uint8Array;
   /**
    * Returns bytes that sort by the record's age, newest last; `undefined` if the record does not belong in the hash
-   * tree.
+   * tree. With `memory`, the result may be lent from it.
    */
-  readonly versionIn: (meta: Uint8Array) => Uint8Array | undefined;
+  readonly versionIn: (meta: Uint8Array, memory?: ReusedBytes) => Uint8Array | undefined;
   /** True if the record is a value, also an expired one. A register with an intent counts as one. */
   readonly hasValue: (meta: Uint8Array) => boolean;
   /** True if these bytes from another member are a valid meta for this kind of record. */
@@ -75,7 +76,7 @@ export const versionedRecords: RangeRecords = {
   rangeOf: ({ partition, keyspaceId }) => dataRange(partition, keyspaceId),
   storageKey: ({ partition, keyspaceId }, key) => encodeDataKey(partition, keyspaceId, key),
   keyIn: (storageKey) => decodeDataKey(storageKey).key,
-  versionIn: versionBytesOfMeta,
+  versionIn: copyVersionOfMeta,
   hasValue: (meta) => !isDeletion(meta),
   isMeta: isRecordMeta,
   compare: compareMetas,
@@ -153,9 +154,18 @@ export function keysOf(
   records: RangeRecords,
   after?: Uint8Array,
 ): IteratorOptions {
+  const filter = partitioning.filterFor([range.partition]);
+  return { ...bucketKeysOf(range, partitioning, records, after), ...(filter && { passes: filter.isElsewhere }) };
+}
+
+/** Like {@link keysOf}, but the iterator also returns the records of the other ranges in the range's bucket. */
+export function bucketKeysOf(
+  range: Range,
+  partitioning: Partitioning,
+  records: RangeRecords,
+  after?: Uint8Array,
+): IteratorOptions {
   const bucket = partitioning.inBucket(range);
   const { gte, lt } = records.rangeOf(bucket);
-  const begin = after === undefined ? { gte } : { gt: records.storageKey(bucket, after) };
-  const filter = partitioning.filterFor([range.partition]);
-  return { ...begin, lt, ...(filter && { passes: filter.isElsewhere }) };
+  return after === undefined ? { gte, lt } : { gt: records.storageKey(bucket, after), lt };
 }

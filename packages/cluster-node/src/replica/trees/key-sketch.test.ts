@@ -1,4 +1,4 @@
-import { hashKey } from '@kv/anti-entropy';
+import { digestEntry, hashKey } from '@kv/anti-entropy';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { KeySketch } from './key-sketch.ts';
@@ -7,9 +7,14 @@ const [older, newer] = [Uint8Array.of(1), Uint8Array.of(2)];
 const key = fc.uint8Array({ minLength: 1, maxLength: 256, size: 'max' });
 const rowOf = (bytes: Uint8Array): number => hashKey(bytes).high >>> 28;
 
+function replace(sketch: KeySketch, bytes: Uint8Array, before?: Uint8Array, after?: Uint8Array): void {
+  const hash = hashKey(bytes);
+  sketch.replaceDigest(bytes, hash, before && digestEntry(hash, before), after && digestEntry(hash, after));
+}
+
 function sketchOf(keys: readonly Uint8Array[]): KeySketch {
   const sketch = new KeySketch();
-  for (const each of keys) sketch.replace(each, undefined, older);
+  for (const each of keys) replace(sketch, each, undefined, older);
   return sketch;
 }
 
@@ -22,7 +27,7 @@ it('names the keys that are newer, missing or added, if each has a row of its ow
       const both = [...same, ...changes.flatMap(([each, how]) => (how === 'added' ? [] : [each]))];
       const [ours, theirs] = [sketchOf(both), sketchOf(both.toReversed())];
       for (const [each, how] of changes) {
-        theirs.replace(each, how === 'added' ? undefined : older, how === 'missing' ? undefined : newer);
+        replace(theirs, each, how === 'added' ? undefined : older, how === 'missing' ? undefined : newer);
       }
       const expected = changes.map(([each]) => each).sort((a, b) => rowOf(a) - rowOf(b));
       expect(ours.differingKeys(KeySketch.fromBytes(theirs.toBytes()))).toEqual(expected);

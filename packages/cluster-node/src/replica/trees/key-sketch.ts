@@ -9,7 +9,7 @@
  *
  * A result is only a hint where to look: the hash trees decide whether two copies are equal.
  */
-import { digestEntry, hashKey } from '@kv/anti-entropy';
+import { type Digest, hashKey } from '@kv/anti-entropy';
 
 const rows = 16;
 /** Longer keys are never found. */
@@ -50,10 +50,9 @@ export class KeySketch {
     return this.#words.byteLength;
   }
 
-  /** Like `HashTree.replace`. */
-  replace(key: Uint8Array, before: Uint8Array | undefined, after: Uint8Array | undefined): void {
-    const hash = hashKey(key);
-    const weight = ((after ? digestEntry(hash, after).low : 0) - (before ? digestEntry(hash, before).low : 0)) | 0;
+  /** Like `HashTree.replaceDigest`. */
+  replaceDigest(key: Uint8Array, hash: Digest, removed: Digest | undefined, added: Digest | undefined): void {
+    const weight = ((added?.low ?? 0) - (removed?.low ?? 0)) | 0;
     if (weight === 0) return;
     const row = hash.high >>> 28;
     const width = headWords + (key.length > maxKeyBytes ? 0 : (key.length + 1) >> 1);
@@ -125,8 +124,10 @@ function inverseOf(odd: number): number {
   return inverse;
 }
 
+/** Of 16 bits, without a branch: the row of each key is a new random number. */
 function countBits(mask: number): number {
-  let count = 0;
-  for (let left = mask; left !== 0; left &= left - 1) count += 1;
-  return count;
+  const twos = mask - ((mask >> 1) & 0x5555);
+  const fours = (twos & 0x3333) + ((twos >> 2) & 0x3333);
+  const eights = (fours + (fours >> 4)) & 0x0f0f;
+  return (eights + (eights >> 8)) & 0x1f;
 }

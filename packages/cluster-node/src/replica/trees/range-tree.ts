@@ -5,7 +5,7 @@
  * The tree is built by a scan that runs in pieces, concurrently with writes. A key is in the tree once the scan has
  * passed it. A write to a key that the scan has not reached yet is left to the scan.
  */
-import { compareKeys, HashTree } from '@kv/anti-entropy';
+import { compareKeys, digestEntry, hashKey, HashTree } from '@kv/anti-entropy';
 import { copyBytes } from '@kv/wire';
 import { toBinaryString } from '../../base/binary-string.ts';
 import { KeySketch } from './key-sketch.ts';
@@ -57,6 +57,8 @@ export class RangeTree {
    * finished while the scan was reading.
    */
   readonly #written = new Map<string, WrittenKey>();
+  /** The written keys that the scan has not passed, the nearest last. `undefined` if they must be sorted anew. */
+  #ahead: WrittenKey[] | undefined;
   #isReading = false;
   #pendingWrites = 0;
 
@@ -103,6 +105,7 @@ export class RangeTree {
     this.keys = 0;
     this.complete = false;
     this.scanned = undefined;
+    this.#ahead = undefined;
   }
 
   /** Call it when a write is decided. Then pass the result to {@link written} or {@link notWritten}. */
@@ -113,6 +116,7 @@ export class RangeTree {
     const known = this.#written.get(name);
     if (known === undefined) this.#written.set(name, { key: copyBytes(key), version: before, hasValue, writes: 1 });
     else known.writes += 1;
+    this.#ahead = undefined;
     return true;
   }
 
@@ -127,8 +131,7 @@ export class RangeTree {
     this.#pendingWrites -= 1;
     if (note) Object.assign(this.#endNoted(key), { version: after, hasValue });
     if (!this.#covers(key)) return;
-    this.tree.replace(key, before, after);
-    this.#sketch.replace(key, before, after);
+    this.#replace(key, before, after);
     this.keys += Number(hasValue) - Number(hadValue);
   }
 
@@ -151,18 +154,15 @@ export class RangeTree {
 
   endReading(): void {
     this.#isReading = false;
-    for (const [name, { writes }] of this.#written) if (writes === 0) this.#written.delete(name);
+    for (const [name, { writes }] of this.#written) if (writes === 0) this.#forget(name);
   }
 
-  /** Adds the scan's next entries, which must be in key order. Entries without a version are skipped. */
+  /** Adds the scan's next entries, which must be in key order. Entries without a version are skipped. It keeps the last key. */
   count(entries: readonly CountedEntry[]): void {
-    const last = entries.at(-1)?.key;
-    if (last === undefined) return;
     for (const entry of entries) {
-      if (this.#written.size === 0 || !this.#written.has(toBinaryString(entry.key))) this.#add(entry);
+      if (this.#written.size === 0 || !this.#addWrittenKeys(entry.key)) this.#add(entry);
+      this.scanned = entry.key;
     }
-    this.#addWrittenKeys(last);
-    this.scanned = last;
   }
 
   /** Call it when the scan has found no more entries. */
@@ -173,20 +173,33 @@ export class RangeTree {
 
   /**
    * Adds the written keys that the scan now passes, whether it has seen them or not. `undefined` means the end of the
-   * range.
+   * range. Returns true if `through` is one of them.
    */
-  #addWrittenKeys(through: Uint8Array | undefined): void {
-    for (const written of this.#written.values()) {
-      const { key } = written;
-      const isPassed = !this.#covers(key) && (through === undefined || compareKeys(key, through) <= 0);
-      if (isPassed) this.#add(written);
+  #addWrittenKeys(through: Uint8Array | undefined): boolean {
+    const ahead = (this.#ahead ??= [...this.#written.values()]
+      .filter(({ key }) => !this.#covers(key))
+      .sort((a, b) => compareKeys(b.key, a.key)));
+    for (let next = ahead.at(-1); next !== undefined; next = ahead.at(-1)) {
+      const order = through === undefined ? -1 : compareKeys(next.key, through);
+      if (order > 0) break;
+      this.#add(next);
+      ahead.pop();
+      if (order === 0) return true;
     }
+    return false;
   }
 
   #add({ key, version, hasValue = false }: CountedEntry): void {
-    this.tree.replace(key, undefined, version);
-    this.#sketch.replace(key, undefined, version);
+    if (version !== undefined) this.#replace(key, undefined, version);
     if (hasValue) this.keys += 1;
+  }
+
+  #replace(key: Uint8Array, before: Uint8Array | undefined, after: Uint8Array | undefined): void {
+    const hash = hashKey(key);
+    const removed = before && digestEntry(hash, before);
+    const added = after && digestEntry(hash, after);
+    this.tree.replaceDigest(hash, removed, added);
+    this.#sketch.replaceDigest(key, hash, removed, added);
   }
 
   #covers(key: Uint8Array): boolean {
@@ -197,7 +210,12 @@ export class RangeTree {
     const name = toBinaryString(key);
     const written = this.#written.get(name) as WrittenKey;
     written.writes -= 1;
-    if (written.writes === 0 && !this.#isReading) this.#written.delete(name);
+    if (written.writes === 0 && !this.#isReading) this.#forget(name);
     return written;
+  }
+
+  #forget(name: string): void {
+    this.#written.delete(name);
+    this.#ahead = undefined;
   }
 }

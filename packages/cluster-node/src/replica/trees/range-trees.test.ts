@@ -8,20 +8,21 @@ import { defaultStrategies } from '../../node/strategies.ts';
 import { PurgeCandidates } from '../ranges/purge-candidates.ts';
 import { versionedRecords } from '../ranges/range-records.ts';
 import { StoredIntents } from '../ranges/stored-intents.ts';
+import type { RangeTree } from './range-tree.ts';
 import { RangeTrees } from './range-trees.ts';
 
 const range = { partition: 0, keyspaceId: 1 };
 const version = { ms: 1, counter: 0, actor: '0'.repeat(32) };
 const meta = encodeRecordMeta({ kind: 'value', version, codec: 0, rawLength: 0, contentType: '' });
-/** More than a listing examines, and more than two pieces of a build. */
-const keys = Array.from({ length: 10_500 }, (_, number) => Uint8Array.of(number >> 8, number & 0xff));
+/** More than a listing examines, and more than a piece of a build. */
+const keys = Array.from({ length: 17_000 }, (_, number) => Uint8Array.of(number >> 8, number & 0xff));
 const numberOf = ([high = 0, low = 0]: Uint8Array): number => (high << 8) | low;
 const all = { includes: () => true, after: undefined, through: undefined, limit: 1024 };
 let engine: StorageEngine;
 let trees: RangeTrees;
 let phase: MoveStep['phase'];
 /** Each step of a read waits for this. */
-let beforeStep: () => Promise<void>;
+let beforeStep: (isBackground: boolean) => Promise<void>;
 
 beforeEach(async () => {
   phase = 'copying';
@@ -45,7 +46,7 @@ beforeEach(async () => {
     deletions: new PurgeCandidates(),
     storedIntents: new StoredIntents(),
     ready: () => true,
-    slices: { do: (step: () => unknown) => beforeStep().then(step) },
+    slices: { do: (step: () => unknown, isBackground: boolean) => beforeStep(isBackground).then(step) },
     ...{ engine, strategies: defaultStrategies, topology: () => topology, options: { repairTreeLevels: 1 } },
     watermarks: { of: () => ({ watermark: zeroStamp }) },
   } as unknown as ConstructorParameters<typeof RangeTrees>[0]);
@@ -72,6 +73,38 @@ it('a tree is built once, however many callers wait for its pieces', async () =>
   expect(trees.toSave().map(({ tree }) => tree.toBytes())).toEqual([expected.toBytes()]);
 });
 
+it('a build reads runs in steps, hashes each entry within its step, and counts the writes between steps once', async () => {
+  await engine.flush();
+  const tree = trees.of(range) as RangeTree;
+  const newer = encodeRecordMeta({ kind: 'tombstone', version: { ...version, ms: 2 } });
+  const [before, after] = [versionBytesOfMeta(meta), versionBytesOfMeta(newer)];
+  const expected = new HashTree({ levels: 1 });
+  for (const key of keys) expected.replace(key, undefined, before);
+  const counts: number[] = [];
+  beforeStep = async () => {
+    // Some of these keys are behind the scan, and some ahead of it.
+    const key = keys[(counts.push(tree.tree.entries) * 7919) % keys.length] as Uint8Array;
+    const note = tree.writing(key, before, true);
+    await engine.batch([{ type: 'put', key: versionedRecords.storageKey(range, key), meta: newer, value: key }]);
+    tree.written(key, { before, after, hadValue: true }, note);
+    expected.replace(key, before, after);
+  };
+  while (await trees.buildRange(range));
+  expect([tree.tree.toBytes(), tree.keys]).toEqual([expected.toBytes(), keys.length - counts.length]);
+  expect(Math.max(...counts.map((count, at) => count - (counts[at - 1] ?? 0)))).toBe(256);
+});
+
+it('a listing and a sweep of runs return keys of their own', async () => {
+  const deleted = keys.slice(0, 5);
+  const tombstone = encodeRecordMeta({ kind: 'tombstone', version: { ...version, ms: 0 } });
+  const storageKeys = deleted.map((key) => versionedRecords.storageKey(range, key));
+  await engine.batch(storageKeys.map((key) => ({ type: 'delete', key, meta: tombstone })));
+  await engine.flush();
+  const { entries } = await trees.list(range, { ...all, limit: 5 });
+  expect(entries.map(({ key }) => key)).toEqual(keys.slice(5, 10));
+  expect(await trees.purgeableIn(range, undefined, 8)).toEqual({ purgeable: deleted, through: keys[7] });
+});
+
 it('a piece that was being read when a rebuild began is discarded', async () => {
   await Promise.all([trees.buildRange(range), erase(), trees.rebuild(range)]);
   while (await trees.buildRange(range));
@@ -82,8 +115,8 @@ it('a listing ends at its limit, at its last key, or when it has looked at too m
   const rare = { ...all, includes: (key: Uint8Array) => numberOf(key) % 1000 === 0 };
   expect(summary(await trees.list(range, all))).toEqual({ entries: 1024, through: 1023 });
   expect(summary(await trees.list(range, { ...all, through: keys[599] }))).toEqual({ entries: 600 });
-  expect(summary(await trees.list(range, rare))).toEqual({ entries: 11, through: 10_239 });
-  expect(summary(await trees.list(range, { ...all, after: keys[10_239] }))).toEqual({ entries: 260 });
+  expect(summary(await trees.list(range, rare))).toEqual({ entries: 10, through: 9999 });
+  expect(summary(await trees.list(range, { ...all, after: keys[16_739] }))).toEqual({ entries: 260 });
 });
 
 it('a listing has the keys that were stored at the call, even if the range is erased meanwhile', async () => {
@@ -95,8 +128,11 @@ it('a listing has the keys that were stored at the call, even if the range is er
 
 it('reads run in the background, unless requests wait for the handover of the range', async () => {
   const iterator = vi.spyOn(engine, 'iterator');
+  const kinds = new Set<string>();
+  beforeStep = (isBackground) => Promise.resolve(void kinds.add(`${phase} ${isBackground}`));
   await trees.buildRange(range);
   phase = 'handing-over';
   await trees.list(range, all);
   expect(iterator.mock.calls.map(([options]) => options?.background)).toEqual([true, false]);
+  expect([...kinds]).toEqual(['copying true', 'handing-over false']);
 });

@@ -2,16 +2,16 @@
  * Builds and holds the hash trees of all ranges of which this member has a copy, and lists their entries for repair and
  * purge. A range that is empty and has never been written to has no tree of its own.
  */
-import { compareKeys, type Entry, HashTree, listFrom, type Listing, type Query } from '@kv/anti-entropy';
-import type { IteratorOptions } from '@kv/lsm-storage/core';
-import { hasIntentIn, type ScannedEntry } from '@kv/wire';
+import { compareKeys, type Entry, HashTree, type Listing, type Query } from '@kv/anti-entropy';
+import { ReusedBytes } from '@kv/lsm-storage/internal';
+import { copyBytes, hasIntentIn } from '@kv/wire';
 import type { Factory, Uses } from '../../base/basics.ts';
-import { type Partitioning, partitioningOf } from '../../base/partitioning.ts';
+import { type Partitioning, partitioningOf, prefixBytes } from '../../base/partitioning.ts';
 import { numberOfRange, type Range, rangeNumbered } from '../../base/range.ts';
 import { mayRunInBackground } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { PurgeCandidates } from '../ranges/purge-candidates.ts';
-import { keysOf, type RangeRecords, recordsIn } from '../ranges/range-records.ts';
+import { bucketKeysOf, type RangeRecords, recordsIn } from '../ranges/range-records.ts';
 import type { Watermarks } from '../ranges/watermarks.ts';
 import type { StoredIntents } from '../ranges/stored-intents.ts';
 import type { RangeTree } from './range-tree.ts';
@@ -40,10 +40,17 @@ interface PurgeablePiece {
   readonly through: Uint8Array | undefined;
 }
 
-/** Entries that are read in one time slice. */
+/**
+ * Returns false to end a read. `key` stays valid until the next call has returned, and `meta` only during this one.
+ * `meta` is `undefined` for a key of another range of the bucket: such keys count as examined too, because one hash
+ * tag may have millions in a row.
+ */
+type Visit = (key: Uint8Array, meta: Uint8Array | undefined) => boolean;
+
+/** Entries that are read in one step. */
 const stepEntries = 256;
 /** Entries in one piece of a build. Each piece seeks in all sorted runs, so it is much larger than a step. */
-const pieceEntries = 4096;
+const pieceEntries = 16_384;
 /** Concurrent builds overlap their waits for the disk. More would take the background reads of hints and moves. */
 const buildsAtOnce = 4;
 /** A listing ends after it has examined this many entries, whether they match or not. */
@@ -70,6 +77,7 @@ export class RangeTrees {
   readonly #unreadable = new Set<RangeTree>();
   /** The trees whose rebuild waits for earlier writes to finish. */
   readonly #waiting = new Set<RangeTree>();
+  readonly #versions = new ReusedBytes();
   /** The splits whose earlier writes have not finished. These report to the old trees, so no build may begin. */
   #unsettledSplits = 0;
 
@@ -272,19 +280,18 @@ export class RangeTrees {
   }
 
   async #buildPiece(tracked: TrackedRange): Promise<void> {
-    const { tree, range, records } = tracked;
+    const { tree, range } = tracked;
     const { tree: hashes } = tree;
+    let left = pieceEntries;
     tree.beginReading();
     try {
-      const found = await this.#read(tracked, tree.scanned, pieceEntries);
-      // A rebuild has begun meanwhile, so the entries may be gone.
-      if (tree.tree !== hashes) return;
-      tree.count(
-        found.map(({ key, meta }) => ({ key, version: records.versionIn(meta), hasValue: records.hasValue(meta) })),
-      );
-      if (this.#isCurrent(tracked)) this.#parts.deletions.noteAll(range, records, found);
-      for (const { key, meta } of found) if (hasIntentIn(meta)) this.#parts.storedIntents.note({ ...range, key });
-      if (found.length === pieceEntries) return;
+      const through = await this.#read(tracked, tree.scanned, (key, meta) => {
+        // If a rebuild has begun meanwhile, the entry may be gone.
+        if (tree.tree !== hashes) return false;
+        this.#count(tracked, key, meta);
+        return (left -= 1) > 0;
+      });
+      if (tree.tree !== hashes || through !== undefined) return;
       tree.finish();
       if (!this.#isCurrent(tracked)) return;
       this.#unbuilt.delete(numberOfRange(range));
@@ -297,6 +304,18 @@ export class RangeTrees {
     }
   }
 
+  #count(tracked: TrackedRange, key: Uint8Array, meta: Uint8Array | undefined): void {
+    const { tree, range, records } = tracked;
+    if (meta === undefined) return tree.count([{ key, version: undefined, hasValue: false }]);
+    tree.count([{ key, version: records.versionIn(meta, this.#versions), hasValue: records.hasValue(meta) }]);
+    this.#noteDue(tracked, records.dueMs(meta));
+    if (hasIntentIn(meta)) this.#parts.storedIntents.note({ ...range, key });
+  }
+
+  #noteDue(tracked: TrackedRange, dueMs: number | undefined): void {
+    if (dueMs !== undefined && this.#isCurrent(tracked)) this.#parts.deletions.note(tracked.range, dueMs);
+  }
+
   /**
    * Lists entries of a range for an exchange, as they are stored at the call. It leaves out purgeable records, because
    * these must not spread to other owners.
@@ -306,25 +325,19 @@ export class RangeTrees {
     const tracked = this.#track(range);
     const entries: Entry[] = [];
     if (tracked === undefined) return { entries, through: undefined };
-    const { partitioning, records } = tracked;
+    const { records } = tracked;
     const { watermark } = this.#parts.watermarks.of(range);
-    let looked = 0;
-    const own = { partition: range.partition, splits: partitioning.splits };
-    // The keys of the bucket's other ranges count as examined too, because the caller has a deadline.
-    for await (const step of this.#steps(tracked, query.after, { passes: () => false })) {
-      const live = step.flatMap(({ key, meta }) => {
-        const version = partitioning.isIn(key, own) ? records.versionIn(meta) : undefined;
-        return version === undefined || records.isPurgeable(meta, watermark) ? [] : { key, version };
-      });
-      const { entries: found, through } = listFrom(live, { ...query, limit: query.limit - entries.length });
-      entries.push(...found);
-      if (through !== undefined) return { entries, through };
-      const { key: last } = step.at(-1) as ScannedEntry;
-      if (query.through !== undefined && compareKeys(last, query.through) >= 0) break;
-      looked += step.length;
-      if (looked >= listedEntries) return { entries, through: last };
-    }
-    return { entries, through: undefined };
+    const isPast = (key: Uint8Array): boolean => query.through !== undefined && compareKeys(key, query.through) > 0;
+    let left = listedEntries;
+    const last = await this.#read(tracked, query.after, (key, meta) => {
+      if (isPast(key)) return false;
+      if (meta !== undefined && query.includes(key) && !records.isPurgeable(meta, watermark)) {
+        const version = records.versionIn(meta);
+        if (version !== undefined) entries.push({ key: copyBytes(key), version });
+      }
+      return entries.length < query.limit && (left -= 1) > 0;
+    });
+    return { entries, through: last === undefined || isPast(last) ? undefined : last };
   }
 
   /**
@@ -338,15 +351,17 @@ export class RangeTrees {
     const { deletions, watermarks } = this.#parts;
     const { watermark } = watermarks.of(range);
     const { records } = tracked;
-    const isPurgeable = ({ meta }: ScannedEntry): boolean =>
-      (records.dueMs(meta) ?? Infinity) <= watermark.ms && records.isPurgeable(meta, watermark);
+    const purgeable: Uint8Array[] = [];
+    let left = limit;
     try {
-      const found = await this.#read(tracked, after, limit);
-      if (!this.#isCurrent(tracked)) return { purgeable: [], through: undefined };
-      const kept = found.filter((entry) => !isPurgeable(entry));
-      deletions.noteAll(range, records, kept);
-      const through = found.length < limit ? undefined : found.at(-1)?.key;
-      return { purgeable: found.filter(isPurgeable).map(({ key }) => key), through };
+      const through = await this.#read(tracked, after, (key, meta) => {
+        const dueMs = meta && records.dueMs(meta);
+        if (meta && (dueMs ?? Infinity) <= watermark.ms && records.isPurgeable(meta, watermark))
+          purgeable.push(copyBytes(key));
+        else this.#noteDue(tracked, dueMs);
+        return (left -= 1) > 0;
+      });
+      return this.#isCurrent(tracked) ? { purgeable, through } : { purgeable: [], through: undefined };
     } catch (error) {
       this.#readFailed(error);
       deletions.note(range);
@@ -359,35 +374,34 @@ export class RangeTrees {
     if (this.#parts.ready()) this.#parts.failures.readFailed(error);
   }
 
-  async #read(tracked: TrackedRange, after: Uint8Array | undefined, limit: number): Promise<ScannedEntry[]> {
-    const entries: ScannedEntry[] = [];
-    for await (const step of this.#steps(tracked, after, { limit })) entries.push(...step);
-    return entries;
-  }
-
   /**
-   * Reads keys and metas without values, all as they are stored when the first step begins. No step is empty. Tombstones are included: a
-   * deletion is a version like any other.
+   * Visits keys and metas without values, all as they are stored at the call. Tombstones are included: a deletion is a
+   * version like any other. The entries are lent, because allocating and collecting them would cost more than all the rest.
+   * @returns the key at which `visit` ended the read; `undefined` at the end of the range
    */
-  async *#steps(
+  async #read(
     { range, partitioning, records }: TrackedRange,
     after: Uint8Array | undefined,
-    options: Pick<IteratorOptions, 'limit' | 'passes'>,
-  ): AsyncIterable<ScannedEntry[]> {
+    visit: Visit,
+  ): Promise<Uint8Array | undefined> {
     const { engine, slices, topology } = this.#parts;
     const background = mayRunInBackground(topology(), range);
-    const iterator = engine.iterator({
-      ...keysOf(range, partitioning, records, after),
-      ...options,
-      tombstones: true,
-      values: false,
-      background,
-    });
+    const own = { partition: range.partition, splits: partitioning.splits };
+    const userKeys = new ReusedBytes();
+    let visited = 0;
+    let last: Uint8Array | undefined;
+    // A step ends with the first entry that the iterator does not pass.
+    const passes = (storageKey: Uint8Array, meta: Uint8Array): boolean => {
+      const key = userKeys.copy(storageKey, prefixBytes, storageKey.length);
+      if (!visit(key, partitioning.isIn(key, own) ? meta : undefined)) last = key;
+      return last === undefined && (visited += 1) % stepEntries !== 0;
+    };
+    const keys = bucketKeysOf(range, partitioning, records, after);
+    const iterator = engine.iterator({ ...keys, passes, tombstones: true, values: false, background });
     try {
       for (;;) {
-        const step = await slices.do(() => iterator.takeMany(stepEntries));
-        if (step.length === 0) return;
-        yield step.map(({ key, meta }) => ({ key: records.keyIn(key), meta }));
+        const taken = await slices.do(() => iterator.takeMany(1), background);
+        if (taken.length === 0 || last !== undefined) return last;
       }
     } finally {
       iterator.close();

@@ -49,8 +49,13 @@ async function owner() {
   const trees = new RangeTrees(parts as never, built.toSave());
   const read = { entries: 0 };
   const iterator = engine.iterator.bind(engine);
-  const passes = (): boolean => (read.entries += 1) === 0;
-  vi.spyOn(engine, 'iterator').mockImplementation((options) => iterator({ ...options, passes }));
+  vi.spyOn(engine, 'iterator').mockImplementation((options) => {
+    const passes = (key: Uint8Array, meta: Uint8Array): boolean => {
+      read.entries += 1;
+      return options?.passes?.(key, meta) ?? false;
+    };
+    return iterator({ ...options, passes });
+  });
   const update = async (key: Uint8Array): Promise<boolean> => {
     const storageKey = versionedRecords.storageKey(range, key);
     const [before, after] = [engine.getEntrySync(storageKey)?.meta, metaAt(2)];
@@ -77,8 +82,10 @@ async function readsToRepair(ours: readonly number[], theirs: readonly number[])
   return [here.read.entries, there.read.entries];
 }
 
-it('a few keys of a large range are repaired by reading 256 entries for each', { tags: 'thorough' }, async () => {
-  expect(await readsToRepair([17], [4711, size])).toEqual([3 * 256, 3 * 256]);
+it('a few keys of a large range are repaired by reading at most two entries for each', {
+  tags: 'thorough',
+}, async () => {
+  expect(await readsToRepair([17], [4711, size])).toEqual([5, 6]);
 });
 
 it('many keys are repaired by reading the range', { tags: 'thorough' }, async () => {

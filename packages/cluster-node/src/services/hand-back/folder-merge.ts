@@ -120,7 +120,8 @@ export class FolderMerge {
     const differing = await scheduler.run('recovery', () => compareBatch(this.#parts, span.keyspace.id, batch));
     const outcomes = new Map<OldRecord, MergeOutcome | undefined>();
     const merge = async (old: OldRecord): Promise<void> => void outcomes.set(old, await this.#merge(old));
-    while (differing.length > 0) await slices.do(() => Promise.all(differing.splice(0, recordsAtOnce).map(merge)));
+    while (differing.length > 0)
+      await slices.do(() => Promise.all(differing.splice(0, recordsAtOnce).map(merge)), true);
     // Reads fail once the member has stopped, and that must not be stored as damage. Nothing ends this pause.
     if (!ready()) await this.#pause();
 

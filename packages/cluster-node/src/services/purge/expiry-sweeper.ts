@@ -151,7 +151,7 @@ export class ExpirySweeper implements Service {
       const found: KeyDeadline[] = [];
       for (const { key, meta } of entries) {
         const inMeta = acceptedKindIn(meta) === 'value' ? decodeRegisterMeta(meta).deadline : Infinity;
-        found.push({ key, deadline: inMeta ?? (await slices.do(() => this.#deadlineInValue(key))) });
+        found.push({ key, deadline: inMeta ?? (await slices.do(() => this.#deadlineInValue(key), true)) });
       }
       return found;
     } catch (error) {

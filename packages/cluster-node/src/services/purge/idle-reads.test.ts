@@ -44,14 +44,11 @@ async function keysReadIn(ms: number): Promise<number> {
   let keys = 0;
   const iterator = Reflect.get(StorageEngine.prototype, 'iterator');
   const spy = vi.spyOn(StorageEngine.prototype, 'iterator').mockImplementation(function (this: StorageEngine, range) {
-    const opened = iterator.call(this, range);
-    const takeMany = opened.takeMany.bind(opened);
-    opened.takeMany = async (count) => {
-      const entries = await takeMany(count);
-      keys += entries.length;
-      return entries;
+    const passes = (key: Uint8Array, meta: Uint8Array): boolean => {
+      keys += 1;
+      return range?.passes?.(key, meta) ?? false;
     };
-    return opened;
+    return iterator.call(this, { ...range, passes });
   });
   await cluster.elapse(ms);
   spy.mockRestore();

@@ -94,4 +94,6 @@ export interface CursorStart {
   readonly reverse: boolean;
   /** If true, the block in which a run's cursor starts is cached like the block of a lookup. */
   readonly caches?: boolean;
+  /** If true, a run's cursor reuses the memory of a key for the key after the next. */
+  readonly lends?: boolean;
 }

@@ -68,7 +68,7 @@ export class MergeCursor {
 
   /**
    * Returns the next entry, even a tombstone, or `undefined` at the end. The cursor must not need data. The key is a
-   * copy; meta and value are valid only until the next call.
+   * copy, unless the start `lends` it; meta and value are valid only until the next call.
    */
   next(): FoundEntry | undefined {
     const first = this.#first();

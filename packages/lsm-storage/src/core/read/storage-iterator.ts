@@ -70,6 +70,8 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
   readonly #tombstones: boolean;
   readonly #landmarks: number;
   readonly #passes: IteratorOptions['passes'];
+  /** True if keys that are passed take no new memory. The skipping of tombstones keeps keys, so it excludes this. */
+  readonly #lends: boolean;
   readonly #interleave: Interleaving | undefined;
   readonly #start: CursorStart;
   readonly #isBeyond: (key: Uint8Array) => boolean;
@@ -92,6 +94,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
     this.#tombstones = Boolean(options.tombstones);
     this.#landmarks = checkedNumber('landmarks', options.landmarks ?? Infinity);
     this.#passes = options.passes;
+    this.#lends = options.passes !== undefined && this.#tombstones;
     this.#interleave = options.interleave;
     this.#start = start;
     this.#isBeyond = isBeyond;
@@ -223,8 +226,9 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
       if (!isDead || this.#showsDead(shown)) {
         this.#skips?.end();
         if (shown !== undefined && this.#passes?.(shown.key, shown.meta) === true) continue;
-        if (shown !== undefined) this.#left--;
-        return shown;
+        if (shown === undefined) return undefined;
+        this.#left--;
+        return this.#lends ? { ...shown, key: copyBytes(shown.key) } : shown;
       }
       const further = this.#skips?.pass(shown.key);
       if (further !== undefined) cursor = this.#cursor = this.#cursorAt(further);
@@ -286,7 +290,8 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
   #cursorAt(start: CursorStart): MergeCursor | InterleavedCursor {
     const { version, upTo } = this.#source;
     if (this.#interleave !== undefined) return new InterleavedCursor(version, upTo, this.#interleave, start.reverse);
-    return new MergeCursor(version, start, upTo, (run) => isRunBeyond(run, this.#isBeyond, start.reverse));
+    const from = this.#lends ? { ...start, lends: true } : start;
+    return new MergeCursor(version, from, upTo, (run) => isRunBeyond(run, this.#isBeyond, start.reverse));
   }
 
   #assertReady(): void {

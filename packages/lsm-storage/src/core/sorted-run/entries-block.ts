@@ -9,6 +9,7 @@
 import { ByteReader, type Place, readU32 } from '../base/byte-reader.ts';
 import { viewOf } from '../base/bytes.ts';
 import { CorruptionError } from '../base/errors.ts';
+import type { ReusedBytes } from '../base/reused-bytes.ts';
 import { MAX_KEY_BYTES } from '../entries/entry.ts';
 import { hashKey } from '../entries/key-hash.ts';
 import { BytesPart, type FoundEntry, type RunEntry, type ValuePointer } from '../entries/versioned-entry.ts';
@@ -112,15 +113,15 @@ export class EntriesBlock {
     return this.#comparePrefix(key) || this.#compareSuffix(index, key);
   }
 
-  /** Returns a copy of a key. */
-  keyAt(index: number): Uint8Array {
+  /** Returns a copy of a key, in reused memory if that is given. */
+  keyAt(index: number, memory?: ReusedBytes): Uint8Array {
     const end = this.#suffixEnd(index);
     const start = this.#at;
     const prefix = this.#prefixLength;
     const length = prefix + end - start;
     if (length > MAX_KEY_BYTES) this.#malformed('a key has an impossible length');
     const raw = this.#raw;
-    const key = new Uint8Array(length);
+    const key = memory === undefined ? new Uint8Array(length) : memory.take(length);
     for (let i = 0; i < prefix; i++) key[i] = raw[this.#prefixStart + i] as number;
     for (let i = prefix; i < length; i++) key[i] = raw[start + i - prefix] as number;
     return key;

@@ -9,6 +9,7 @@ export class FragmentsCursor {
   readonly #files: readonly SortedRun[];
   readonly #indexFor: (key: Uint8Array) => number;
   readonly #step: 1 | -1;
+  readonly #lends: boolean;
   /** The last file in the cursor's direction. */
   readonly #lastIndex: number;
   #index: number;
@@ -19,6 +20,7 @@ export class FragmentsCursor {
     this.#files = files;
     this.#indexFor = indexFor;
     this.#step = start.reverse ? -1 : 1;
+    this.#lends = start.lends === true;
     this.#lastIndex = start.reverse ? 0 : files.length - 1;
     const firstIndex = start.reverse ? files.length - 1 : 0;
     this.#index = start.key === undefined ? firstIndex : indexFor(start.key);
@@ -75,6 +77,7 @@ export class FragmentsCursor {
 
   #enter(index: number, key: Uint8Array | undefined): void {
     this.#index = index;
-    this.#cursor = (this.#files[index] as SortedRun).cursor({ key, inclusive: true, reverse: this.#step < 0 });
+    const start = { key, inclusive: true, reverse: this.#step < 0, lends: this.#lends };
+    this.#cursor = (this.#files[index] as SortedRun).cursor(start);
   }
 }

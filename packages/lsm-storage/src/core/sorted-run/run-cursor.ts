@@ -5,6 +5,7 @@
 
 import { compareBytes } from '../base/bytes.ts';
 import type { MaybePromise } from '../base/maybe-promise.ts';
+import { ReusedBytes } from '../base/reused-bytes.ts';
 import { wholeBytes } from '../block-file/block.ts';
 import type { BlockPointer, CursorStart, FoundEntry } from '../entries/versioned-entry.ts';
 import type { ReadAhead } from '../io/read-ahead.ts';
@@ -19,6 +20,8 @@ export class RunCursor {
   readonly #run: RunBlocks;
   readonly #reverse: boolean;
   readonly #step: 1 | -1;
+  /** Set if the cursor lends its keys. */
+  readonly #keyMemory: ReusedBytes | undefined;
   /** Created on the first read from disk. */
   #reader: ReadAhead | undefined;
   #page: number;
@@ -41,6 +44,7 @@ export class RunCursor {
     this.#run = run;
     this.#reverse = start.reverse;
     this.#step = start.reverse ? -1 : 1;
+    this.#keyMemory = start.lends === true ? new ReusedBytes() : undefined;
     this.#page = start.reverse ? run.pages - 1 : 0;
     this.#hasEnded = run.pages === 0;
     if (this.#hasEnded) return;
@@ -83,9 +87,9 @@ export class RunCursor {
     }
   }
 
-  /** A copy of the current key, or `undefined` if the cursor needs data or has ended. */
+  /** A copy of the current key, which may be lent, or `undefined` if the cursor needs data or has ended. */
   get key(): Uint8Array | undefined {
-    if (this.#key === undefined) this.#key = this.#block?.keyAt(this.#at);
+    if (this.#key === undefined) this.#key = this.#block?.keyAt(this.#at, this.#keyMemory);
     return this.#key;
   }
 

@@ -170,6 +170,22 @@ describe('scans behind deletions', () => {
     await engine.close();
   });
 
+  it('return keys of their own if they pass entries of several runs, some of which a range tombstone hides', async () => {
+    const engine = await openOn(new CrashableFileSystem());
+    const write = async (numbers: number[]): Promise<void> => {
+      await engine.batch(numbers.map((i) => ({ type: 'put', key: key(i), value: bytes('value') })));
+      await engine.flush();
+    };
+    await write([1, 2, 3, 4, 5, 6, 7, 8]);
+    await engine.deleteRange(key(3), key(6));
+    await write([2, 4, 9]);
+    const seen: string[] = [];
+    const found = [...engine.scan({ tombstones: true, passes: (each) => seen.push(text(each)) === 2 })];
+    expect(seen).toEqual([1, 2, 4, 6, 7, 8, 9].map((i) => text(key(i))));
+    expect(found.map((entry) => text(entry.key))).toEqual(seen.toSpliced(1, 1));
+    await engine.close();
+  });
+
   it('show a value that was dropped before its deadline as of their time, where they show landmarks', async () => {
     const clock = new ManualClock();
     const engine = await openOn(new CrashableFileSystem(), {}, { clock });
