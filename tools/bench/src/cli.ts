@@ -7,6 +7,7 @@ import { UsageError } from './command-line.ts';
 import { elasticSuite } from './elastic/elastic-suite.ts';
 import { eventSuites } from './elastic/event-suites.ts';
 import { growthSuite } from './growth/growth-suite.ts';
+import { keysSuite } from './keys/keys-suite.ts';
 import { latencySuite } from './latency/latency-suite.ts';
 import { overloadSuite } from './overload/overload-suite.ts';
 import { alignColumns } from './report/formatting.ts';
@@ -21,6 +22,7 @@ const suites: readonly AnySuite[] = [
   latencySuite,
   overloadSuite,
   growthSuite,
+  keysSuite,
   sustainedSuite,
   elasticSuite,
   ...eventSuites,

@@ -9,6 +9,7 @@ import { type CampaignListener, type CampaignRequest, runCampaign } from './clus
 import { findWorkload } from './cluster/workloads/all-workloads.ts';
 import { describeSizeResult } from './growth/growth-report.ts';
 import { runGrowth, type SizeResult } from './growth/growth-run.ts';
+import { runKeys } from './keys/keys-run.ts';
 import { latencySuite } from './latency/latency-suite.ts';
 import { withFolder } from './measurement/directory.ts';
 import { Progress } from './progress.ts';
@@ -169,6 +170,17 @@ describe.runIf(process.platform === 'linux')('the suites that watch nodes', { ta
       expect(Math.min(put.operations, getCold.operations, memoryBytes)).toBeGreaterThan(0);
       expect(diskBytes).toBeGreaterThan(keys * 5000);
     }
+  });
+
+  it('keys loads a node once, and measures both kinds of build', async () => {
+    const request = { keys: 3000, memoryBudgetMib: 16, seconds: 0.05, program: undefined };
+    await withFolder(data, async (folder) => {
+      const { idle } = await runKeys({ ...request, builds: ['idle'] }, folder, say, signal);
+      expect(idle?.mainThreadSeconds).toBeGreaterThan(0);
+      const { busy } = await runKeys({ ...request, builds: ['busy'] }, folder, say, signal);
+      expect(busy?.getsAfter.operations).toBeGreaterThan(0);
+      await expect(runKeys({ ...request, keys: 10, builds: [] }, folder, say, signal)).rejects.toThrow('3000 keys');
+    });
   });
 
   it('sustained records each window', async () => {

@@ -33,6 +33,12 @@ export function readProcessorTimeUs(pid: number): number | undefined {
   return own === undefined || kernel === undefined ? undefined : (own + kernel) * tickUs;
 }
 
+/** Like {@link readProcessorTimeUs}, but only of the main thread. */
+export function readMainThreadTimeUs(pid: number): number | undefined {
+  const ns = readField(`/proc/${pid}/task/${pid}/schedstat`, /^(\d+)/);
+  return ns === undefined ? undefined : ns / 1000;
+}
+
 /** Of several processes together, as above. */
 export function sumProcessorTimeUs(pids: readonly number[]): number | undefined {
   const times = pids.map(readProcessorTimeUs);
