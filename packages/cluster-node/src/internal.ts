@@ -15,6 +15,7 @@ export type { MeasuredPeriod } from './services/activity/history.ts';
 export type { Waits } from './services/activity/traffic-meter.ts';
 export { tagOf } from './services/watch/brief-places.ts';
 export type { RemovedFolder } from './base/ports.ts';
+export { uncoveredKeyspaces } from './services/backup/coverage.ts';
 export {
   type BucketReader,
   openBucketReader,

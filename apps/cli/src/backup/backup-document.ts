@@ -11,8 +11,12 @@ const fileName = z.string().regex(/^\w[\w.-]{0,199}$/);
 
 const documentSchema = z.object({
   format: z.literal('kv-backup'),
-  /** 2 if it is encrypted, so that earlier releases refuse it. */
-  version: z.literal([1, 2]),
+  /** 2 if it is encrypted, and 3 if it is of one data centre, so that earlier releases refuse it. */
+  version: z.literal([1, 2, 3]),
+  /** Only the members there are copied. */
+  dataCentre: z.string().optional(),
+  /** Names of the keyspaces that these members did not cover. They are not among `keyspaces`. */
+  uncovered: z.array(z.string()).optional(),
   /** The public keys, sorted. */
   encryptedFor: z.array(z.string().regex(/^age1[a-z0-9]+$/)).optional(),
   /** Nothing in the copies has a later stamp. */
@@ -56,6 +60,8 @@ const format: JsonFormat<BackupDocument> = {
     'absent',
     'members',
     'encryptedFor',
+    'dataCentre',
+    'uncovered',
   ],
 };
 

@@ -30,6 +30,8 @@ export interface Copies extends Members, Pick<BackupDocument, 'partitions' | 'cr
 }
 
 export interface CopyAtOnceOptions {
+  /** Only the members in this data centre are copied. Default: all. */
+  readonly dataCentre?: string | undefined;
   /** If true, the members keep their log from now on. */
   readonly follows?: boolean;
   /** The id of the previous backup, for which they also keep their log. */
@@ -75,22 +77,34 @@ export async function copyAtOnce(endpoint: Endpoint, options: CopyAtOnceOptions)
 /**
  * Writes wait from before the first copy until after the last one: so the copies are of one moment. They wait for three
  * requests that each member answers from memory. Whatever needs the disk comes before or after those.
+ *
+ * Members of other data centres hold their writes too, unless they are down, because these reach the copied members.
  */
-async function tryOnce(endpoint: Endpoint, { follows = false, beside = '' }: CopyAtOnceOptions): Promise<Copies> {
-  const { present, epoch: firstEpoch } = await readMembers(endpoint);
+async function tryOnce(
+  endpoint: Endpoint,
+  { follows = false, beside = '', dataCentre }: CopyAtOnceOptions,
+): Promise<Copies> {
+  const first = await readMembers(endpoint, dataCentre);
+  const { present, epoch: firstEpoch } = first;
+  const others = first.centre?.others ?? [];
+  const silent = others.filter(({ state }) => state === 'suspect').map(({ name }) => name);
+  if (silent.length > 0) throw new CommandError(`${silent.join(', ')} did not answer lately`, unsettled);
   const path = `/v1/backups/${randomUUID()}`;
   const askAll = (method: string, step = ''): Promise<unknown[]> => askEach(endpoint, present, method, path + step);
   const notAtOnce = 'the nodes could not be copied in the same moment';
   const moved = new CommandError(`${notAtOnce}: ranges are being handed over`, unsettled);
   try {
-    const notHolding = await prepare(endpoint, present, path);
+    const notHolding = await prepare(endpoint, holdersIn(first), path);
     if (follows) await askAll('POST', `/log?beside=${beside}`);
     // The steps above take longest, and a move begins a new epoch at least once a second. So the epoch counts only from here.
-    const members = await readMembers(endpoint);
-    if (idsOf(members.present) !== idsOf(present)) throw moved;
+    const members = await readMembers(endpoint, dataCentre);
+    if (idsOf(holdersIn(members)) !== idsOf(holdersIn(first))) throw moved;
+    if (members.centre !== undefined && members.centre.epoch !== members.epoch) throw moved;
     await askEach(endpoint, notHolding, 'PUT', path);
     const moments = (await askAll('POST', '/files')) as Moment[];
-    const released = (await askAll('POST', '/release')) as { readonly held: boolean }[];
+    const released = (await askEach(endpoint, holdersIn(first), 'POST', `${path}/release`)) as {
+      readonly held: boolean;
+    }[];
     if (!released.every(({ held }) => held)) throw new CommandError(`${notAtOnce}: they are very busy`, busy);
     // In another epoch a member may have given data to one that was copied before.
     if (moments.some(({ epoch }) => epoch !== members.epoch)) throw moved;
@@ -105,7 +119,14 @@ async function tryOnce(endpoint: Endpoint, { follows = false, beside = '' }: Cop
     // A member that has just joined may not serve yet, and one that has just left has stopped.
     const isPassing = code === 'NOT_READY' || (await readStatus(endpoint)).epoch !== firstEpoch;
     throw isPassing && code !== 'BACKUP_UNDER_WAY' ? new CommandError(message, unsettled) : error;
+  } finally {
+    await discardCopies(endpoint, others, path);
   }
+}
+
+/** The members that hold their writes. */
+function holdersIn({ present, centre }: Members): Member[] {
+  return [...present, ...(centre?.others ?? [])];
 }
 
 /** Returns the members that do not hold writes yet. A node before release 0.7.0 can only prepare and hold in one step. */

@@ -22,7 +22,7 @@ import { splitStoredName, stemOf, StoredFiles } from './stored-files.ts';
 import type { Target } from './target.ts';
 import { readRecentlyVerified } from './verified-files.ts';
 
-export interface CopiedCluster extends Backup, Pick<Copies, 'path' | 'present' | 'absent'> {
+export interface CopiedCluster extends Backup, Pick<Copies, 'path' | 'present' | 'absent' | 'centre'> {
   /** Files that the target did not have intact. */
   readonly newFiles: number;
   readonly newBytes: number;
@@ -37,7 +37,7 @@ export interface CopiedCluster extends Backup, Pick<Copies, 'path' | 'present' |
 export interface CopyOptions extends CopyAtOnceOptions {
   readonly name: string;
   /** Called every ten seconds while files are copied, which may take hours. */
-  readonly meanwhile?: ((copies: Pick<Copies, 'path' | 'present'>) => Promise<unknown>) | undefined;
+  readonly meanwhile?: ((copies: Pick<Copies, 'path' | 'present' | 'centre'>) => Promise<unknown>) | undefined;
   readonly everyMs?: number;
   /** Files that were verified within this time are not read again. Default: 0. */
   readonly skipVerifiedMs?: number;
@@ -48,7 +48,7 @@ export interface CopyOptions extends CopyAtOnceOptions {
 export async function copyCluster(endpoint: Endpoint, target: Target, options: CopyOptions): Promise<CopiedCluster> {
   const { name, follows = false, encryption, meanwhile, everyMs = 10_000, skipVerifiedMs = 0 } = options;
   const copies = await copyAtOnce(endpoint, options);
-  const { path, present, absent, created, clusterId, founding, partitions, keyspaces } = copies;
+  const { path, present, absent, created, clusterId, founding, partitions, keyspaces, centre } = copies;
   const transfer = new Transfer(endpoint, target, copies, options);
   let isWritten = false;
   const listFiles = async (): Promise<CopiedStorage[]> =>
@@ -60,7 +60,8 @@ export async function copyCluster(endpoint: Endpoint, target: Target, options: C
       encryption === undefined
         ? { version: 1 as const }
         : { version: 2 as const, encryptedFor: [...encryption.publicKeys] };
-    const header = { format: 'kv-backup', ...version, created, clusterId, founding, follows } as const;
+    const scope = centre && { version: 3 as const, dataCentre: centre.name, uncovered: [...centre.uncovered] };
+    const header = { format: 'kv-backup', ...version, ...scope, created, clusterId, founding, follows } as const;
     const contents = { ...header, partitions, keyspaces, absent: absent.length };
     const [first] = await Promise.all([transfer.storeAll(copied), transfer.verifySources()]);
     // The files may have taken hours: another command may have used the name meanwhile.
@@ -79,9 +80,9 @@ export async function copyCluster(endpoint: Endpoint, target: Target, options: C
   const storeKept = (): Promise<BackupDocument> => repeatDuring(storeAll, listFiles, everyMs);
   try {
     const document = await repeatDuring(storeKept, async () => meanwhile?.(copies), everyMs);
-    await reportStored(endpoint, present, path, new Date(created));
+    if (!centre?.uncovered.length) await reportStored(endpoint, present, path, new Date(created));
     const { newFiles, newBytes, skippedFiles, warnings, files: verified } = transfer;
-    return { name, document, path, present, absent, newFiles, newBytes, skippedFiles, warnings, verified };
+    return { name, document, path, present, absent, centre, newFiles, newBytes, skippedFiles, warnings, verified };
   } catch (error) {
     transfer.abort(error);
     // The description may lack files. If this command has not written it, it belongs to another backup.
@@ -167,10 +168,10 @@ class Transfer {
 
   /** @throws CommandError if so many members have damaged files that some keys may have no intact copy */
   async verifySources(): Promise<void> {
-    const { absent, keyspaces } = this.#copies;
+    const { absent, keyspaces, centre } = this.#copies;
     const found = await this.#forEachMember((member, over) => this.#damageAt(member, over));
     const damaged = found.filter((damage) => damage.length > 0).length;
-    const endangered = keyspaces.find(({ replicas }) => areTooFewLeft(replicas, { damaged, absent: absent.length }));
+    const endangered = keyspaces.find((each) => areTooFewLeft(each, { damaged, absent: absent.length }, centre?.name));
     this.warnings.push(...found.flat());
     if (endangered === undefined) return;
     const verdict = `no backup is made: keyspace ${endangered.name} may have too few intact replicas`;

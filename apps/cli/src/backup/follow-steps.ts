@@ -4,7 +4,7 @@ import type { Endpoint } from '../admin/endpoint.ts';
 import type { CommandError } from '../terminal/command-error.ts';
 import { say, warn } from '../terminal/say.ts';
 import { removeLog } from './backup-log.ts';
-import { describeBackup, nameOf, warnWaiting } from './backup-report.ts';
+import { checkCovered, describeBackup, nameOf, warnWaiting } from './backup-report.ts';
 import { type CopiedCluster, copyCluster } from './copy-cluster.ts';
 import type { Encryption } from './encryption.ts';
 import { follow, type FollowSteps } from './follow.ts';
@@ -18,6 +18,7 @@ interface FollowOptions {
   readonly stopped: AbortSignal;
   /** How often logs are fetched while files are copied. */
   readonly everyMs?: number;
+  readonly dataCentre?: string | undefined;
   readonly skipVerifiedMs?: number;
   readonly encryption?: Encryption | undefined;
 }
@@ -28,11 +29,17 @@ export async function followUntilStopped(
   options: FollowOptions,
 ): Promise<string> {
   const steps = stepsToFollow(endpoint, target, options);
+  let uncovered: readonly string[] | undefined;
+  const end = (log: LogFollower): Promise<void> => {
+    uncovered = log.centre?.uncovered;
+    return steps.end(log);
+  };
   try {
-    await follow(steps);
+    await follow({ ...steps, end });
   } finally {
     await steps.close();
   }
+  checkCovered(uncovered, `stopped, but the backup lacks these keyspaces: ${uncovered?.join(', ')}`);
   return 'stopped: everything that was written until now is copied';
 }
 
@@ -93,7 +100,7 @@ async function beginFollowed(
 ): Promise<{ readonly copied: CopiedCluster; readonly log: LogFollower }> {
   const name = nameOf(new Date());
   let log: LogFollower | undefined;
-  const meanwhile = (copies: Pick<CopiedCluster, 'path' | 'present'>): Promise<unknown> => {
+  const meanwhile = (copies: Pick<CopiedCluster, 'path' | 'present' | 'centre'>): Promise<unknown> => {
     log ??= new LogFollower(target, name, copies, options.encryption);
     return Promise.allSettled([log.fetchEarly(endpoint), last?.fetch(endpoint)]);
   };

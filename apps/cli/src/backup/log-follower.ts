@@ -8,7 +8,7 @@ import { listDocuments } from './backup-document.ts';
 import type { Encryption } from './encryption.ts';
 import { fetchFile } from './fetch-file.ts';
 import { extendChain, folderOfLog, type LogIndex, withMark, writeIndex } from './log-index.ts';
-import { discardCopies, type Member, readMembers, reportStored } from './members.ts';
+import { discardCopies, type Member, type Members, readMembers, reportStored, tooFewIn } from './members.ts';
 import type { Target } from './target.ts';
 
 /** The last segment that was copied from a member, and the checksum of all up to it. */
@@ -21,6 +21,7 @@ export class LogFollower {
   /** The path of requests for the backup. */
   readonly path: string;
   readonly members: readonly Member[];
+  readonly centre: Members['centre'];
   readonly #target: Target;
   readonly #encryption: Encryption | undefined;
   /** By member id. */
@@ -30,12 +31,13 @@ export class LogFollower {
   constructor(
     target: Target,
     name: string,
-    copies: { readonly path: string; readonly present: readonly Member[] },
+    copies: { readonly path: string } & Pick<Members, 'present' | 'centre'>,
     encryption?: Encryption,
   ) {
     this.name = name;
     this.path = copies.path;
     this.members = copies.present;
+    this.centre = copies.centre;
     this.#target = target;
     this.#encryption = encryption;
   }
@@ -50,17 +52,19 @@ export class LogFollower {
       throw new CommandError(`backup ${this.name} is not in ${this.#target.name} any more`, 'UNKNOWN_BACKUP');
     }
     const { until, present } = await this.fetchEarly(endpoint);
-    await reportStored(endpoint, present, this.path, until);
+    if (!this.centre?.uncovered.length) await reportStored(endpoint, present, this.path, until);
     return until;
   }
 
   /** As {@link fetch}, while the files of the backup are still being copied. */
   async fetchEarly(endpoint: Endpoint): Promise<{ readonly until: Date; readonly present: readonly Member[] }> {
-    const { present, keyspaces } = await readMembers(endpoint);
+    const members = await readMembers(endpoint, this.centre?.name);
+    const { present, keyspaces } = members;
     const joined = present.find(({ id }) => !this.members.some((member) => member.id === id));
     if (joined !== undefined) {
       throw new CommandError(`backup ${this.name} was made without ${joined.name}`, 'UNKNOWN_BACKUP');
     }
+    this.#checkCoverage(members);
     const copies = present.map((member) => this.#copyFrom(endpoint, member));
     // The next call must not overlap with a copy that still runs.
     await Promise.allSettled(copies);
@@ -78,6 +82,15 @@ export class LogFollower {
   /** Makes the members stop keeping their log. */
   end(endpoint: Endpoint): Promise<void> {
     return discardCopies(endpoint, this.members, `${this.path}/log`);
+  }
+
+  /** The description of a backup names the uncovered keyspaces for its whole log. @throws CommandError if they have changed */
+  #checkCoverage({ centre, present, absent }: Members): void {
+    const before = this.centre?.uncovered;
+    if (centre === undefined || isDeepStrictEqual(centre.uncovered, before)) return;
+    const more = centre.uncovered.filter((name) => !before?.includes(name));
+    if (more.length > 0 && present.length < this.members.length) throw tooFewIn(centre.name, absent, more);
+    throw new CommandError(`${centre.name} covers other keyspaces than in backup ${this.name}`, 'UNKNOWN_BACKUP');
   }
 
   /** @returns milliseconds since 1970: the target has every write that the member acknowledged before */

@@ -1,10 +1,11 @@
 /** Finds the members that a backup can copy, and sends them its requests. */
+import { isRestoring } from '@kv/cluster-node';
 import type { PlanView, RingView, StatusView } from '@kv/node/formats';
 import { majority } from '@kv/quorum';
 import { defaultFounding } from '@kv/wire';
 import { askAny, askMember } from '../admin/ask.ts';
 import type { Endpoint } from '../admin/endpoint.ts';
-import { CommandError } from '../terminal/command-error.ts';
+import { CommandError, usageError } from '../terminal/command-error.ts';
 
 export type Member = Pick<StatusView['members'][number], 'id' | 'name' | 'address'>;
 
@@ -12,6 +13,18 @@ export interface Members extends Pick<StatusView, 'clusterId' | 'founding' | 'ep
   readonly present: readonly Member[];
   /** Names of the members that are down. */
   readonly absent: readonly string[];
+  /** Only for a backup of one data centre. The other fields then have only its members, and the keyspaces that they cover. */
+  readonly centre?: Centre | undefined;
+}
+
+interface Centre {
+  readonly name: string;
+  /** Names of the keyspaces that its members do not cover. */
+  readonly uncovered: readonly string[];
+  /** The epoch in which that was judged. */
+  readonly epoch: number;
+  /** The members elsewhere that are not down. */
+  readonly others: readonly (Member & { readonly state: string })[];
 }
 
 /** The code of a CommandError whose cause ends by itself. */
@@ -27,13 +40,49 @@ export async function readStatus(endpoint: Endpoint): Promise<Status> {
   return (await askAny(endpoint, 'GET', '/v1/cluster/status')) as Status;
 }
 
-/** @throws CommandError if the members that are up may lack acknowledged writes; with the code {@link unsettled} if waiting helps */
-export async function readMembers(endpoint: Endpoint): Promise<Members> {
+/**
+ * @param dataCentre only its members are copied. Default: all
+ * @throws CommandError if the members that are up may lack acknowledged writes; with the code {@link unsettled} if waiting helps
+ */
+export async function readMembers(endpoint: Endpoint, dataCentre?: string): Promise<Members> {
   const status = await readStatus(endpoint);
+  if (dataCentre !== undefined) return readCentre(endpoint, status, dataCentre);
   const { clusterId, founding = defaultFounding, epoch, keyspaces, members, canLose } = status;
   const absent = namesIn(status, 'down');
   if ((canLose.reads ?? canLose.availability) < 0) throw await explainShortage(endpoint, status);
   return { clusterId, founding, epoch, keyspaces, present: members.filter(({ state }) => state !== 'down'), absent };
+}
+
+/** @throws CommandError if its members cover no keyspace */
+async function readCentre(endpoint: Endpoint, status: Status, name: string): Promise<Members> {
+  const { clusterId, founding = defaultFounding, epoch, members } = status;
+  const there = members.filter(({ dataCentre }) => dataCentre === name);
+  if (there.length === 0) {
+    const known = [...new Set(members.flatMap(({ dataCentre }) => dataCentre ?? []))].join(', ');
+    throw usageError(`no node is in the data centre ${name}: ${known ? `choose one of ${known}` : 'none has one'}`);
+  }
+  const absent = namesIn({ ...status, members: there }, 'down');
+  const path = `/v1/cluster/data-centres/${encodeURIComponent(name)}/coverage`;
+  const coverage = (await askAny(endpoint, 'GET', `${path}?absent=${encodeURIComponent(absent.join())}`).catch(
+    (error: CommandError) => {
+      if (error.code !== 'NOT_FOUND') throw error;
+      throw new CommandError('a backup of one data centre needs nodes of release 0.8.0 or later', 'MEMBERS_TOO_OLD');
+    },
+  )) as Pick<Centre, 'epoch' | 'uncovered'>;
+  const keyspaces = status.keyspaces.filter((keyspace) => !coverage.uncovered.includes(keyspace.name));
+  const uncovered = coverage.uncovered.filter((keyspace) => !isRestoring({ name: keyspace }));
+  if (keyspaces.length === 0) throw tooFewIn(name, absent, uncovered);
+  const up = members.filter(({ state }) => state !== 'down');
+  const centre = { name, uncovered, epoch: coverage.epoch, others: up.filter((member) => !there.includes(member)) };
+  const present = up.filter((member) => there.includes(member));
+  return { clusterId, founding, epoch, keyspaces, present, absent, centre };
+}
+
+/** @param absent the names of its members that are down */
+export function tooFewIn(dataCentre: string, absent: readonly string[], keyspaces: readonly string[]): CommandError {
+  const tooFew = `${dataCentre} has too few replicas of these keyspaces: ${keyspaces.join(', ')}`;
+  if (absent.length === 0) return new CommandError(tooFew, 'TOO_FEW_REPLICAS');
+  return new CommandError(`${tooFew}. Start ${absent.join(', ')} first`, 'MEMBER_DOWN');
 }
 
 async function explainShortage(endpoint: Endpoint, status: Status): Promise<CommandError> {
@@ -55,8 +104,9 @@ function namesIn({ members }: Status, wanted: Status['members'][number]['state']
  * During a handover the status counts the new owner of a range, although only the old one is sure to have its last writes.
  * @throws CommandError if an old owner is down, and the other owners are too few without it
  */
-export async function checkHandovers(endpoint: Endpoint, { keyspaces, absent }: Members): Promise<void> {
-  if (absent.length === 0) return;
+export async function checkHandovers(endpoint: Endpoint, { keyspaces, absent, centre }: Members): Promise<void> {
+  // The coverage of a data centre takes handovers into account.
+  if (absent.length === 0 || centre !== undefined) return;
   for (const { name } of keyspaces) {
     const ring = (await askAny(endpoint, 'GET', `/v1/cluster/ring?keyspace=${name}`)) as RingView;
     for (const { owners, step } of ring.partitions) {
@@ -72,9 +122,20 @@ export async function checkHandovers(endpoint: Endpoint, { keyspaces, absent }: 
   }
 }
 
-/** True if damage may have taken the last copy of a write that a majority acknowledged. */
-export function areTooFewLeft(replicas: number, { damaged, absent }: Record<'damaged' | 'absent', number>): boolean {
-  return damaged > 0 && damaged + absent >= majority(replicas);
+/**
+ * True if damage may have taken the last copy of a write that a majority acknowledged.
+ * @param dataCentre the only one that is copied. Default: all are
+ */
+export function areTooFewLeft(
+  { replicas, mode, dataCentres }: Pick<StatusView['keyspaces'][number], 'replicas' | 'mode' | 'dataCentres'>,
+  { damaged, absent }: Record<'damaged' | 'absent', number>,
+  dataCentre: string | undefined,
+): boolean {
+  if (damaged === 0) return false;
+  // Of a keyspace with only a total of replicas, the data centre may have no more than it needs.
+  const copied = dataCentre === undefined ? replicas : (dataCentres?.[dataCentre] ?? 0);
+  const counted = mode === 'strong' || copied === 0 ? replicas : copied;
+  return damaged + absent + (counted - copied) >= majority(counted);
 }
 
 /** @throws CommandError if one of them refuses */

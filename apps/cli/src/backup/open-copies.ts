@@ -106,7 +106,7 @@ export class OpenCopies {
   }
 
   /** The copies from which a keyspace is read. @throws CommandError if they lack a part of it */
-  copiesOf({ name, replicas }: Pick<BackedUpKeyspace, 'name' | 'replicas'>): {
+  copiesOf(keyspace: BackedUpKeyspace): {
     readonly stores: readonly StorageEngine[];
     readonly unreadable: StoredKeyspace['unreadable'];
   } {
@@ -114,11 +114,11 @@ export class OpenCopies {
     const closed = this.#copies.length - open.length;
     const { document, log } = this.#backup;
     const absent = document.absent + (log?.marks?.at(-1)?.absent ?? 0);
-    const isTooMuch = (damaged: number): boolean => areTooFewLeft(replicas, { damaged, absent });
+    const isTooMuch = (damaged: number): boolean => areTooFewLeft(keyspace, { damaged, absent }, document.dataCentre);
     const tooFew = 'too few replicas of it can be read';
     if (isTooMuch(closed))
       throw new CommandError(
-        `keyspace ${name} is not restored: ${tooFew}. ${this.#remedy(replicas)}`,
+        `keyspace ${keyspace.name} is not restored: ${tooFew}. ${this.#remedy(keyspace)}`,
         'BACKUP_DAMAGED',
       );
     // By partition of the founding. After a split its parts may have other owners, so this errs towards refusing.
@@ -138,11 +138,15 @@ export class OpenCopies {
   }
 
   /** Names the latest moment that enough copies still have. */
-  #remedy(replicas: number): string {
+  #remedy(keyspace: BackedUpKeyspace): string {
     const { document, log } = this.#backup;
     const hasMarks = (count: number, absent: number): boolean => {
       const damaged = this.#copies.filter(({ store, intactMarks = -1 }) => store === undefined && intactMarks < count);
-      return !areTooFewLeft(replicas, { damaged: damaged.length, absent: document.absent + absent });
+      return !areTooFewLeft(
+        keyspace,
+        { damaged: damaged.length, absent: document.absent + absent },
+        document.dataCentre,
+      );
     };
     if (!hasMarks(0, 0)) return 'Find a good backup with kv backup verify, and choose it with --name';
     const latest = log?.marks?.findLast(

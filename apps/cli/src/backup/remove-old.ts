@@ -25,7 +25,8 @@ const dayMs = 86_400_000;
 
 /**
  * Removes old backups of the same origin and kind as the new one, and the files that only they had. Backups with other keys
- * stay: this command cannot know that somebody has the private key of the new one.
+ * stay: this command cannot know that somebody has the private key of the new one. So do backups with a keyspace that the new
+ * one could not cover.
  * @param keep with `--follow` a number of days, otherwise a number of good backups
  * @returns lines for the user
  */
@@ -43,11 +44,14 @@ export async function removeOld(
     throw new Error(`the description of backup ${made.name} is missing or corrupted`);
   }
   const related = found.backups.filter(({ document }) => originOf(document) === originOf(made.document));
+  const { follows, dataCentre, uncovered = [] } = made.document;
   const sameKind = related.filter(
-    ({ name, document }) => name !== made.name && document.follows === made.document.follows,
+    ({ name, document }) => name !== made.name && document.follows === follows && document.dataCentre === dataCentre,
   );
   const others = sameKind.filter(({ document }) => haveSameKeys(document, made.document));
-  const { old, warnings } = await chooseOld(others, made, keep, stopped);
+  const wider = others.filter(({ document }) => document.keyspaces.some(({ name }) => uncovered.includes(name)));
+  const replaceable = others.filter((backup) => !wider.includes(backup));
+  const { old, warnings } = await chooseOld(replaceable, made, keep, stopped);
   const lines = [...found.damaged.map(({ message }) => `${message}. It stays until you remove it`), ...warnings];
   const foreign = sameKind.filter((backup) => !others.includes(backup)).map(({ name }) => name);
   if (foreign.length > 0)
@@ -97,7 +101,7 @@ async function verifyFully(
  */
 async function chooseOld(
   others: readonly Backup[],
-  { document: { follows, created }, verified }: NewBackup,
+  { document: { follows, created, keyspaces }, verified }: NewBackup,
   keep: number,
   stopped: AbortSignal | undefined,
 ): Promise<{ readonly old: readonly Backup[]; readonly warnings: readonly string[] }> {
@@ -109,6 +113,8 @@ async function chooseOld(
   for (const [index, { name, document }] of candidates.entries()) {
     if (missing === 0) return { old: candidates.slice(index), warnings };
     if (candidates.length - index <= missing) break;
+    // A backup that lacks a keyspace must not push out one that has it.
+    if (keyspaces.some((keyspace) => document.uncovered?.includes(keyspace.name))) continue;
     const damage = await verified.damageOfBackup(document, stopped);
     if (damage === undefined) missing -= 1;
     else warnings.push(`backup ${name} is corrupted, and does not count for --keep: ${damage}`);

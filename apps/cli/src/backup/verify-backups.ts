@@ -6,7 +6,7 @@ import { CommandError } from '../terminal/command-error.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { type Backup, filesOf, findBackups, originOf } from './backup-document.ts';
 import { type BackupSpan, listSegments, readSpan } from './backup-log.ts';
-import { viewBackup } from './backup-report.ts';
+import { describeScope, viewBackup } from './backup-report.ts';
 import type { PrivateKeys } from './encryption.ts';
 import { countIntactMarks, folderOfLog } from './log-index.ts';
 import { StoredFiles } from './stored-files.ts';
@@ -46,7 +46,8 @@ export async function verifyBackups(
         damage === undefined
           ? `is good: ${describeTimes(span)}${describeEncryption(backup, keys)}`
           : `is corrupted: ${damage}`;
-      byOrigin.set(origin, [...(byOrigin.get(origin) ?? []), `  backup ${backup.name} ${verdict}`]);
+      const scope = describeScope(backup.document).map((line) => `    ${line}`);
+      byOrigin.set(origin, [...(byOrigin.get(origin) ?? []), `  backup ${backup.name} ${verdict}`, ...scope]);
       views.push({ ...viewBackup(span), good: damage === undefined, damage });
     }
   });

@@ -3,6 +3,7 @@ import { connect, type KvClient } from '@kv/client-sdk';
 import { isRestoring, keyspaceNameForm, maxKeyspaces } from '@kv/cluster-node';
 import { type Endpoint, findEndpoint } from '../admin/endpoint.ts';
 import { type BackedUpKeyspace, findBackups } from '../backup/backup-document.ts';
+import { describeScope } from '../backup/backup-report.ts';
 import { chooseSource, type ChosenBackup } from '../backup/choose-backup.ts';
 import { keysToOpen } from '../backup/encryption.ts';
 import { readStatus } from '../backup/members.ts';
@@ -69,9 +70,23 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Repo
     const more = backup.log === undefined ? '' : `, with what was written until ${backup.log.until.toISOString()}`;
     const restored = `backup ${backup.name}, made ${backup.document.created}${more}`;
     const notes = [...(left.length > 0 ? [hint] : []), ...(isDry ? ['nothing was changed'] : [])];
-    const lines = [...warnings, restored, ...damages, ...results.map((each) => describeResult(each, isDry)), ...notes];
+    const scope = describeScope(backup.document);
+    const lines = [
+      ...warnings,
+      restored,
+      ...scope,
+      ...damages,
+      ...results.map((each) => describeResult(each, isDry)),
+      ...notes,
+    ];
     const until = backup.log?.until ?? backup.document.created;
-    const json = { backup: backup.name, until, dryRun: isDry, keyspaces: results, warnings: [...warnings, ...damages] };
+    const json = {
+      backup: backup.name,
+      until,
+      dryRun: isDry,
+      keyspaces: results,
+      warnings: [...warnings, ...scope, ...damages],
+    };
     return { text: lines.join('\n'), json };
   } finally {
     await target.close();
@@ -106,8 +121,16 @@ function readTime(text: string): Date {
 }
 
 /** Returns the named keyspaces, or all if there are no names. @throws CommandError */
-function chooseKeyspaces({ document: { keyspaces }, log }: ChosenBackup, names: readonly string[]): BackedUpKeyspace[] {
+function chooseKeyspaces({ name: backup, document, log }: ChosenBackup, names: readonly string[]): BackedUpKeyspace[] {
+  const { keyspaces, dataCentre, uncovered } = document;
   const missing = names.find((name) => !keyspaces.some((keyspace) => keyspace.name === name));
+  if (missing !== undefined && uncovered?.includes(missing)) {
+    const found = `backup ${backup} is of ${dataCentre}, which had too few replicas of keyspace ${missing}`;
+    throw new CommandError(
+      `${found}: find another one with kv backup list, and choose it with --name`,
+      'UNKNOWN_KEYSPACE',
+    );
+  }
   if (missing !== undefined) {
     const known = keyspaces.map(({ name }) => name).join(', ');
     const earlier = log === undefined ? '' : ', or an earlier time with --at';

@@ -35,8 +35,13 @@ function formatBackups(spans: readonly BackupSpan[]): string {
     latest > created ? latest.toISOString() : '',
     String(document.members.length),
     document.keyspaces.map((keyspace) => keyspace.name).join(', '),
+    document.dataCentre ?? '',
+    document.uncovered?.join(', ') ?? '',
     document.encryptedFor === undefined ? '' : 'yes',
     isMixed ? originOf(document) : '',
   ]);
-  return formatTable(['backup', 'made', 'log until', 'members', 'keyspaces', 'encrypted', 'of'], rows).join('\n');
+  return formatTable(
+    ['backup', 'made', 'log until', 'members', 'keyspaces', 'data centre', 'lacks', 'encrypted', 'of'],
+    rows,
+  ).join('\n');
 }

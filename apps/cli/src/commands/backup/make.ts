@@ -1,7 +1,7 @@
 /** `kv backup`: copies a running cluster as it is in one moment, and goes on to copy what is written if it is to. */
 import { findEndpoint } from '../../admin/endpoint.ts';
 import { checkBackupName, checkNameIsFree } from '../../backup/backup-document.ts';
-import { describeBackup, nameOf, warnWaiting } from '../../backup/backup-report.ts';
+import { checkCovered, describeBackup, nameOf, warnWaiting } from '../../backup/backup-report.ts';
 import { copyCluster } from '../../backup/copy-cluster.ts';
 import { Encryption, warningOfPlainBackup } from '../../backup/encryption.ts';
 import { followUntilStopped } from '../../backup/follow-steps.ts';
@@ -19,6 +19,7 @@ interface Options extends TargetOptions {
   readonly ca?: string;
   readonly to?: string;
   readonly name?: string;
+  readonly 'data-centre'?: string;
   readonly keep?: string;
   readonly 'skip-verified'?: string;
   readonly follow: boolean;
@@ -50,7 +51,7 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Outc
         if (verify) return verifyBackups(target, options.name, stopped);
         const plainWarning = encryption === undefined ? await warningOfPlainBackup(target) : undefined;
         if (plainWarning !== undefined) warn(plainWarning);
-        const common = { stopped, encryption, skipVerifiedMs };
+        const common = { stopped, encryption, skipVerifiedMs, dataCentre: options['data-centre'] };
         if (follows) return followUntilStopped(() => findEndpoint(ca), target, { ...common, keep });
         await checkNameIsFree(target, name);
         const copied = await copyCluster(findEndpoint(ca), target, { ...common, name, waiting: warnWaiting });
@@ -67,13 +68,17 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Outc
           created: copied.document.created,
           members,
           absent,
+          dataCentre: copied.document.dataCentre,
+          uncovered: copied.document.uncovered,
           newFiles,
           newBytes,
           skippedFiles,
           warnings,
           removal,
         };
-        return { text: [made, ...removal].join('\n'), json };
+        const text = [made, ...removal].join('\n');
+        checkCovered(json.uncovered, text, json);
+        return { text, json };
       },
       { reportsSuccess: follows },
     );

@@ -11,7 +11,7 @@ import { numberOfRange, type Range } from '../../base/range.ts';
 import type { Handlers } from '../../cluster/calls/handler.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Service } from '../../cluster/service.ts';
-import { hasWholeCopy } from '../../cluster/topology/places.ts';
+import { hasWholeCopy, isVacant } from '../../cluster/topology/places.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { rangeBytes, type RangeBytesParts } from '../../replica/trees/range-bytes.ts';
@@ -250,8 +250,8 @@ function growthIn(topology: PlacedTopology, sizeOf: SizeOf): ReadonlyMap<string,
   for (const range of topology.state.elastic?.moving ?? []) {
     const keyspace = topology.keyspaceById(range.keyspaceId);
     if (keyspace === undefined) continue;
-    const size = sizeOf(range);
     const owners = topology.owners(keyspace, range.partition);
+    const size = owners.every(isVacant) ? 0 : sizeOf(range);
     const goal = topology.targetOwners(keyspace, range.partition);
     for (const member of goal) if (!owners.includes(member)) add(member, size ?? Number.NaN);
     for (const member of owners) if (!goal.includes(member)) add(member, -(size ?? 0));

@@ -1,8 +1,8 @@
-/** `/v1/backups/{id}`: the requests that `kv backup` sends to each node, in this order. */
+/** The requests that `kv backup` sends to the nodes, in this order. */
 import { Readable } from 'node:stream';
 import type { HttpBindings } from '@hono/node-server';
 import { type ClusterNode, viewKeyspace } from '@kv/cluster-node';
-import { countBuckets } from '@kv/cluster-node/internal';
+import { countBuckets, uncoveredKeyspaces } from '@kv/cluster-node/internal';
 import type { Hono } from 'hono';
 import { describeRoute, type DescribeRouteOptions } from 'hono-openapi';
 import { z } from 'zod';
@@ -64,6 +64,34 @@ const momentParameter = {
   description: 'The latest moment that the backup can restore, in milliseconds since 1970.',
 } as const;
 
+const describeCoverage: DescribeRouteOptions = {
+  summary: 'The keyspaces that a backup of this data centre cannot cover',
+  operationId: 'getCoverage',
+  tags: ['backups'],
+  parameters: [
+    {
+      name: 'name',
+      in: 'path',
+      required: true,
+      schema: { type: 'string' },
+      description: 'The name of the data centre.',
+    },
+    {
+      name: 'absent',
+      in: 'query',
+      schema: { type: 'string' },
+      description: 'Names of its nodes that are not copied, with commas between them.',
+    },
+  ],
+  responses: {
+    200: jsonAnswer(
+      'Its nodes may lack writes of these keyspaces that they acknowledged.',
+      z.object({ epoch: z.number().int(), uncovered: z.array(z.string()) }),
+    ),
+    ...problemResponses([400, 503]),
+  },
+};
+
 type Answer = NonNullable<DescribeRouteOptions['responses']>[string];
 
 export function describeBackup(
@@ -103,6 +131,13 @@ export function addBackupRoutes(
   app: Hono<{ Bindings: HttpBindings }>,
   { member, copy, lastBackup }: BackupRoutesDependencies,
 ): void {
+  app.get('/v1/cluster/data-centres/:name/coverage', describeRoute(describeCoverage), (context) => {
+    const absent = readParameters(context.env.incoming, ['absent']).parameters.get('absent')?.split(',') ?? [];
+    const { topology } = member();
+    const uncovered = uncoveredKeyspaces(topology, context.req.param('name'), absent).map(({ name }) => name);
+    return context.json({ epoch: topology.epoch, uncovered });
+  });
+
   const path = '/v1/backups/:id';
   const describePrepare = describeBackup('prepareCopy', 'Reserves this node for a backup, before writes wait', {
     204: { description: 'The node can fix the content of its copy at once.' },

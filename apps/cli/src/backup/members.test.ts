@@ -1,0 +1,12 @@
+import { expect, it } from 'vitest';
+import { areTooFewLeft } from './members.ts';
+
+it.each([
+  [{ mode: 'eventual', dataCentres: { berlin: 3, paris: 3 } }, 1],
+  [{ mode: 'strong', dataCentres: { berlin: 3, paris: 3 } }, 0],
+  [{ mode: 'strong', dataCentres: { berlin: 5, paris: 1 } }, 2],
+  [{ mode: 'eventual' }, 0],
+] as const)('a backup of berlin with the keyspace %j can do without %i damaged copies', (keyspace, spare) => {
+  const isTooMuch = (damaged: number) => areTooFewLeft({ replicas: 6, ...keyspace }, { damaged, absent: 0 }, 'berlin');
+  expect([isTooMuch(spare), isTooMuch(spare + 1)]).toEqual([false, true]);
+});

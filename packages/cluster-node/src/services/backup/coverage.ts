@@ -1,0 +1,38 @@
+/** Says which keyspaces a backup of one data centre covers. */
+import type { TopologyKeyspace } from '@kv/wire';
+import { atOnce } from '../../base/time-slices.ts';
+import { areEnough, neededOwners } from '../../cluster/topology/needed-owners.ts';
+import { ownerSetsOf } from '../../cluster/topology/owner-sets.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+
+/**
+ * Returns the keyspaces of which the members in this data centre may lack a write that one of them acknowledged. An eventual
+ * keyspace with replicas there is judged by its local majority, and any other by the majority of all its owners.
+ * @param absent the names of its members that are not copied
+ */
+export function uncoveredKeyspaces(
+  topology: PlacedTopology,
+  dataCentre: string,
+  absent: readonly string[],
+): TopologyKeyspace[] {
+  const { keyspaces, members, elastic } = topology.state;
+  const copied = members.filter((member) => member.dataCentre === dataCentre && !absent.includes(member.name));
+  const isCopied = (member: string | undefined): boolean => copied.some(({ id }) => id === member);
+  const mayLackWrites = (keyspace: TopologyKeyspace, partition: number): boolean => {
+    const { step } = topology.moveOf({ partition, keyspaceId: keyspace.id }) ?? {};
+    // During a handover only the sender is sure to have the last writes of the place.
+    const isMissed = (owner: string): boolean => !isCopied(owner) || (owner === step?.to && !isCopied(step.from));
+    const level = keyspace.mode === 'strong' ? 'quorum' : 'local-quorum';
+    return areEnough(neededOwners({ topology, keyspace, partition }, level, dataCentre), isMissed);
+  };
+  return keyspaces.filter((keyspace) => {
+    const moving = (elastic?.moving ?? []).flatMap((range) =>
+      range.keyspaceId === keyspace.id ? range.partition : [],
+    );
+    // One partition stands for all that rest with the same owners.
+    const resting = atOnce(ownerSetsOf(topology, keyspace)).partitions.flatMap(
+      (partitions) => partitions.find((partition) => !topology.moveOf({ partition, keyspaceId: keyspace.id })) ?? [],
+    );
+    return [...resting, ...moving].some((partition) => mayLackWrites(keyspace, partition));
+  });
+}
