@@ -124,6 +124,21 @@ describe('giving up a data centre', () => {
   });
 });
 
+it('a refusal names the moment up to which the survivors are complete', async () => {
+  await start({ berlin: 2, paris: 2 }, [], { repairIntervalMs: 4000 });
+  const at = firstIn('berlin');
+  const completeUntil = (): number | undefined => at.node!.status().dataCentres?.[0]?.completeUntil;
+  await cluster.elapseUntil(() => completeUntil() !== undefined);
+  const lostMs = cluster.time.wallMs();
+  await lose(nodesIn('paris'));
+  expect(completeUntil()).toBeLessThan(lostMs);
+  const message = expect.stringContaining(
+    `complete up to ${new Date(completeUntil()!).toISOString().slice(0, 19)}Z`,
+  ) as string;
+  const result = await cluster.changeMembers(at, { ...giveUp('paris'), acceptDataLoss: false });
+  expect(result).toMatchObject({ error: { code: 'DATA_LOSS', message } });
+});
+
 it('healing removes one dead node of a data centre, but none of two that are a local majority', async () => {
   await start({ berlin: 3, paris: 5 }, [], { removeDownAfterMs: 5000 });
   const at = firstIn('berlin');

@@ -89,8 +89,29 @@ export function dataLoss(
   const tooFew = `without ${names} too few replicas are left of these partitions to know all that was acknowledged`;
   const reasons = [...inCentres, ...(ranges.length > 0 ? [`${tooFew}: ${ranges.join('; ')}`] : [])];
   const start = local.length > 0 ? 'the nodes that are down' : names;
-  return new RequestError(
-    'DATA_LOSS',
-    `${reasons.join('; and ')}. Start ${start} again, or accept the loss with --accept-data-loss, or with KV_ACCEPT_DATA_LOSS=true for kv join`,
-  );
+  const remedy = `Start ${start} again, or accept the loss with --accept-data-loss, or with KV_ACCEPT_DATA_LOSS=true for kv join`;
+  return new DataLoss(reasons.join('; and '), remedy);
+}
+
+class DataLoss extends RequestError {
+  readonly reason: string;
+  readonly remedy: string;
+
+  constructor(reason: string, remedy: string) {
+    super('DATA_LOSS', `${reason}. ${remedy}`);
+    this.reason = reason;
+    this.remedy = remedy;
+  }
+}
+
+/**
+ * Adds the moment up to which the survivors are complete to a refusal DATA_LOSS. Returns any other error as it is.
+ * @param ms milliseconds since 1970, or undefined if the moment is not known
+ */
+export function withMoment(error: unknown, ms: number | undefined): unknown {
+  if (!(error instanceof DataLoss) || ms === undefined) return error;
+  // oxlint-disable-next-line no-restricted-globals -- it only formats a given time
+  const moment = `${new Date(ms).toISOString().slice(0, 19)}Z`;
+  const known = `The remaining replicas are known to be complete up to ${moment}`;
+  return new DataLoss(`${error.reason}. ${known}`, error.remedy);
 }

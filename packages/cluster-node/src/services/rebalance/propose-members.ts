@@ -3,6 +3,7 @@ import type { TopologyState } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
+import { atOnce, type Steps } from '../../base/time-slices.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { TopologyChanger, TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
 import type { AddressBook } from '../../cluster/membership/address-book.ts';
@@ -10,12 +11,15 @@ import { growRing, withRing } from '../../cluster/topology/next-ring.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Room } from '../room/room.ts';
 import { describeCentreRemoval } from './centre-removal.ts';
-import { changeMembers, changeMembersInSteps, type MemberChange } from './member-change.ts';
+import { withMoment } from './data-loss.ts';
+import { changeMembersInSteps, type MemberChange } from './member-change.ts';
+import { answers } from './removal.ts';
 
 export interface ProposeMembersParts extends Uses<'clock' | 'ready' | 'slices'> {
   readonly addresses: AddressBook;
   readonly agree: TopologyChanger['agree'];
   readonly changer: TopologyChanger;
+  readonly dataCentres: { completeWithout(lost: readonly string[]): number | undefined };
   readonly handshake: Handshake;
   readonly room: Room;
   readonly stateOf: StateOf;
@@ -29,12 +33,12 @@ export function proposeMembers(
   timeoutMs: number,
   done: (result: TopologyChangeResult) => void,
 ): void {
-  const { addresses, agree, changer, clock, handshake, room, slices, stateOf, topology } = parts;
+  const { addresses, agree, changer, clock, handshake, room, slices, topology } = parts;
   const deadline = clock.monotonicMs() + timeoutMs;
   const next = (current: TopologyState): TopologyState => {
     // A new server may take an address that a member has left, and must learn where the members are now.
     const present = addresses.applyTo(current);
-    const changed = changeMembers(present, change, stateOf);
+    const changed = atOnce(changedInSteps(parts, present, change));
     if (changed === present) return current;
     if (change.kind === 'join' && change.isOlder === true) handshake.checkOlderServer(current);
     return changed;
@@ -73,10 +77,25 @@ export function needsRoom(room: Room, change: MemberChange): boolean {
 
 /** Computes the topology after the change, in time slices. @throws RequestError NOT_READY */
 export function topologyAfter(
-  { addresses, ready, slices, stateOf }: ProposeMembersParts,
+  parts: ProposeMembersParts,
   state: TopologyState,
   change: MemberChange,
 ): Promise<TopologyState> {
+  const { addresses, ready, slices } = parts;
   if (!ready()) throw new RequestError('NOT_READY', 'this node is still starting');
-  return slices.run(changeMembersInSteps(addresses.applyTo(state), change, stateOf));
+  return slices.run(changedInSteps(parts, addresses.applyTo(state), change));
+}
+
+/** Like `changeMembersInSteps`, but a refusal DATA_LOSS also says how far the data centres that answer are complete. */
+function* changedInSteps(
+  { dataCentres, stateOf }: ProposeMembersParts,
+  state: TopologyState,
+  change: MemberChange,
+): Steps<TopologyState> {
+  try {
+    return yield* changeMembersInSteps(state, change, stateOf);
+  } catch (error) {
+    const down = state.members.flatMap(({ id }) => (answers(stateOf(id)) ? [] : [id]));
+    throw withMoment(error, dataCentres.completeWithout(down));
+  }
 }
