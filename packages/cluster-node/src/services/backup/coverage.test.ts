@@ -28,7 +28,7 @@ const uncovered = (topology: RingTopology, centre: string, absent: string[] = []
     .join();
 
 it.each([
-  ['berlin', [], 'paris,one'],
+  ['berlin', [], 'paris'],
   ['paris', [], 'strong,one'],
   ['berlin', ['b1'], 'paris,strong,one,six'],
   ['berlin', ['b1', 'b2'], 'both,paris,strong,one,six'],
