@@ -1,7 +1,7 @@
 import type { ConsistencyLevel } from '@kv/quorum';
 import { expect, it } from 'vitest';
 import { firstTopology } from './first-topology.ts';
-import { mayHoldAlone, neededOwners, type PlacedPartition } from './needed-owners.ts';
+import { localMajoritiesAmong, neededOwners, type PlacedPartition } from './needed-owners.ts';
 import { RingTopology } from './ring-topology.ts';
 
 const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
@@ -35,14 +35,12 @@ it.each<[string, ConsistencyLevel, string, string]>([
   expect(groups.join(', ')).toBe(expected);
 });
 
-it.each<[string, ConsistencyLevel, boolean]>([
-  ['paris', 'local-quorum', true],
-  ['paris', 'quorum', false],
-  ['berlin', 'quorum', true],
-  ['berlin', 'each-quorum', false],
-  ['berlin-1', 'local-quorum', false],
-  ['berlin-1', 'local-one', true],
-])('says whether %s may alone hold a write at %s', (prefix, level, expected) => {
+it.each([
+  ['paris', ['paris']],
+  ['berlin', ['berlin']],
+  ['berlin-1', []],
+  ['rome', []],
+])('says where %s may alone hold a write at local-quorum', (prefix, expected) => {
   const isLost = (member: string): boolean => topology.member(member)!.name.startsWith(prefix);
-  expect(mayHoldAlone(placed('spread'), level, isLost)).toBe(expected);
+  expect(localMajoritiesAmong(placed('spread'), isLost).map(({ dataCentre }) => dataCentre)).toEqual(expected);
 });

@@ -87,16 +87,6 @@ export function areEnough(groups: readonly NeededOwners[], isAmong: (member: str
   return groups.every(({ replicas, needed }) => replicas.filter(isAmong).length >= needed);
 }
 
-/** True if these members may be the only owners with a write that a coordinator in any data centre acknowledged at this level. */
-export function mayHoldAlone(
-  placed: PlacedPartition,
-  level: ConsistencyLevel,
-  isAmong: (member: string) => boolean,
-): boolean {
-  const homes = new Set(placed.topology.state.members.map(({ dataCentre }) => dataCentre));
-  return [...homes].some((home) => areEnough(neededOwners(placed, level, home), isAmong));
-}
-
 /**
  * Returns the data centres in which these members may be the only owners with a write at `local-quorum`. A call may choose
  * that level in any eventual keyspace with replicas by data centre, whatever the keyspace's own levels are.

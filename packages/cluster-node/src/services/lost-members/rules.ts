@@ -101,11 +101,14 @@ export function byMachine(state: TopologyState, members: readonly TopologyMember
 /** If a whole rack or data centre is silent, the network or the power has failed, and its servers will be back. */
 function failureDomain([member]: Lost, { topology: { state }, isUp }: Situation): string | undefined {
   const centre = state.members.filter((other) => dataCentreOf(other) === dataCentreOf(member));
-  const advice = `if it is gone for good, run kv invite --replace ${member.name}`;
-  if (!centre.some(({ id }) => isUp(id))) return `all of the data centre ${dataCentreOf(member)} is down: ${advice}`;
+  const { name, dataCentre } = member;
+  const advice = (command = `kv invite --replace ${name}`): string => `if it is gone for good, run ${command}`;
+  if (!centre.some(({ id }) => isUp(id))) {
+    return `all of the data centre ${dataCentreOf(member)} is down: ${advice(dataCentre && `kv remove --data-centre ${dataCentre}`)}`;
+  }
   const rack = centre.filter((other) => rackOf(other) === rackOf(member));
   if (rack.some(({ id }) => isUp(id)) || byMachine(state, rack).length === 1) return undefined;
-  return `all machines of the rack ${member.rack} are down: ${advice}`;
+  return `all machines of the rack ${member.rack} are down: ${advice()}`;
 }
 
 function liveOwners(lost: Lost, { topology, isUp, damaged = [], hasDamage }: Situation): string | undefined {
