@@ -21,3 +21,12 @@ export async function bundleCommand(): Promise<void> {
   // As npm does when it installs.
   await chmod(join(workspace, 'dist/cli/kv.cjs'), 0o755);
 }
+
+/** Defines `kv` as the built command, without the build that `npm run kv` does first. */
+const prelude = 'exec 2>&1; kv() { "$NODE" "$KV_SCRIPT" "$@"; }';
+
+/** @returns both output streams @throws Error if the script fails */
+export async function runInShell(script: string, cwd: string, variables: NodeJS.ProcessEnv = {}): Promise<string> {
+  const env = { ...process.env, ...variables, NODE: process.execPath, KV_SCRIPT: kvScript };
+  return (await promisify(execFile)('sh', ['-c', `${prelude}\n${script}`], { cwd, env })).stdout;
+}

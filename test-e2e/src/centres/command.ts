@@ -1,5 +1,6 @@
 /** `npm run e2e -- centres`. */
 import { parseArgs } from 'node:util';
+import { followRunbook } from './follow-runbook.ts';
 import { type CentresLoad, quick, runCentres } from './run-centres.ts';
 
 const long: CentresLoad = { perSecond: 300, calmSeconds: 30, cutSeconds: 60 };
@@ -13,7 +14,13 @@ export async function centresCommand(args: readonly string[]): Promise<number> {
   const { values } = parseArgs({ args: [...args], options: { quick: { type: 'boolean', default: false } } });
   const found = await runCentres(values.quick ? quick : long);
   console.log(JSON.stringify(found, undefined, 1));
+  const runbook = await followRunbook();
+  console.log(JSON.stringify({ runbook }, undefined, 1));
   const { medianMs, messagesAcross, failed, equalAfterSeconds } = found;
   const isNear = medianMs.both <= medianMs.one + bounds.slowerMs && messagesAcross <= bounds.messagesAcross;
-  return isNear && Object.keys(failed).length === 0 && equalAfterSeconds < bounds.equalAfterSeconds ? 0 : 1;
+  return isNear &&
+    Object.keys({ ...failed, ...runbook.failed }).length === 0 &&
+    equalAfterSeconds < bounds.equalAfterSeconds
+    ? 0
+    : 1;
 }

@@ -40,7 +40,7 @@ export async function runCentres(load: CentresLoad): Promise<CentresFound> {
   await using berlin = await connect({ nodes: cluster.addressesIn('berlin') });
   await using paris = await connect({ nodes: cluster.addressesIn('paris') });
   await berlin.keyspaces.create('one', { replicas: { berlin: 3 }, ...levels });
-  await berlin.keyspaces.create('both', { replicas: { berlin: 3, paris: 2 }, ...levels });
+  await berlin.keyspaces.create('both', { replicas: { berlin: 3, paris: 3 }, ...levels });
   const failed: Record<string, number> = {};
   const work = (keyspace: Keyspace, seconds: number): Promise<number[]> => {
     return keepBusy(keyspace, { perSecond: load.perSecond, seconds, failed });

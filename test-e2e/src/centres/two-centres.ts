@@ -1,11 +1,9 @@
-/** Five real processes in two data centres: berlin has three, paris two, and each message between the two takes a while. */
-import { readFile, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+/** Six real processes in two data centres. Each message between the two takes a while. */
 import { type LaunchedNode, LocalCluster } from '@kv/local-cluster';
 import { FaultyNetwork } from '../faults/network/faulty-network.ts';
 import type { Direction, LinkRule } from '../faults/network/links.ts';
 
-export const centres = { berlin: [1, 2, 3], paris: [4, 5] } as const;
+export const centres = { berlin: [1, 2, 3], paris: [4, 5, 6] } as const;
 export type Centre = keyof typeof centres;
 
 const oneWayMs = 50;
@@ -37,13 +35,13 @@ export class TwoCentres implements AsyncDisposable {
       crossed.writes += 1;
       if (type === 'relayed-write') crossed.relayed += 1;
     });
-    const launch = async (node: LaunchedNode) => {
-      if (node.number === 1) await placeMembers(join(node.folder, '../topology.json'));
-      return { environment: { KV_LISTEN: await network.front(node), KV_MEMORY_BUDGET: '32' } };
-    };
+    const launch = async (node: LaunchedNode) => ({
+      environment: { KV_LISTEN: await network.front(node), KV_MEMORY_BUDGET: '32' },
+    });
+    const dataCentres = { berlin: centres.berlin.length, paris: centres.paris.length };
     let cluster: LocalCluster | undefined;
     try {
-      cluster = await LocalCluster.start({ nodes: 5, port: 'free', data, launch });
+      cluster = await LocalCluster.start({ dataCentres, port: 'free', data, launch });
       const started = new TwoCentres(cluster, network, crossed);
       started.mend();
       await cluster.waitReady();
@@ -63,6 +61,13 @@ export class TwoCentres implements AsyncDisposable {
   /** `host:port` of each node there. */
   addressesIn(centre: Centre): string[] {
     return centres[centre].map((number) => this.#cluster.node(number).address);
+  }
+
+  /** Kills its nodes, and resolves when they have exited. */
+  async kill(centre: Centre): Promise<void> {
+    const nodes = centres[centre].map((number) => this.#cluster.node(number));
+    for (const node of nodes) node.kill('SIGKILL');
+    await Promise.all(nodes.map(({ exited }) => exited));
   }
 
   /** Nothing passes between the two. */
@@ -88,12 +93,4 @@ export class TwoCentres implements AsyncDisposable {
 
 function isInBerlin(name: string): boolean {
   return centres.berlin.some((number) => name === `node-${number}`);
-}
-
-async function placeMembers(topologyFile: string): Promise<void> {
-  const topology = JSON.parse(await readFile(topologyFile, 'utf8')) as { readonly members: readonly object[] };
-  const members = topology.members.map((member, index) => {
-    return { ...member, dataCentre: index < centres.berlin.length ? 'berlin' : 'paris' };
-  });
-  await writeFile(topologyFile, JSON.stringify({ ...topology, members }));
 }

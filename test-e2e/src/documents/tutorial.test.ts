@@ -6,9 +6,9 @@ import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { findFreePorts } from '@kv/local-cluster';
 import { beforeAll, expect, it, vi } from 'vitest';
-import { bundleCommand, kvScript, workspace } from '../bundled-command.ts';
+import { bundleCommand, kvScript, runInShell, workspace } from '../bundled-command.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
-import { runConsoleBlock, runInShell } from './shell-examples.ts';
+import { runConsoleBlock } from './shell-examples.ts';
 
 /** The other terminals of the reader, in which nodes run. */
 class Terminals implements AsyncDisposable {
