@@ -42,6 +42,7 @@ export {
   type KeyspaceDigest,
   maxSurveyedRanges,
   type RangeDigest,
+  type RecordOffer,
   type TreeDigest,
   type TreeRoots,
   type TreeSketch,

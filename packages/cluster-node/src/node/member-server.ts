@@ -6,7 +6,7 @@ import { partitioningOf } from '../base/partitioning.ts';
 import type { Range, RecordKey, RequestedKey } from '../base/range.ts';
 import { StepBatcher } from '../base/step-batcher.ts';
 import { flowOf } from '../base/tenants.ts';
-import { failureIn, type Handler, type InboundRequest, type Reply } from '../cluster/calls/handler.ts';
+import { bytesIn, failureIn, type Handler, type InboundRequest, type Reply } from '../cluster/calls/handler.ts';
 import type { Service } from '../cluster/service.ts';
 import { ownersOnly } from '../cluster/topology/keyspace-settings.ts';
 import type { IncomingRanges } from '../replica/ranges/incoming-ranges.ts';
@@ -138,7 +138,7 @@ export class MemberServer {
     const keyspace = this.#parts.topology().keyspaceById(keyspaceId);
     // Any owner can give a sibling write its dot. After a refusal, the coordinator or the client turns to the next one.
     if (message.type === 'sibling-write' && keyspace?.replicas !== 1) return false;
-    const isForRepair = isRepair || message.type === 'repair-write';
+    const isForRepair = isRepair || message.type === 'repair-write' || message.type === 'record-offer';
     const isForUser =
       !isForRepair && ('key' in message || message.type === 'replica-scan' || message.type === 'group-scan');
     return isForUser && keyspace !== undefined && (!keyspace.sloppy || ownersOnly(keyspace));
@@ -162,12 +162,4 @@ function recordKeyOf({ keyspaceId, epoch, message, deadline, origin, isRepair }:
   const background = isRepair || message.type === 'repair-write' || ('background' in message && message.background);
   const flow = flowOf(origin?.tenant, keyspaceId);
   return { partition, keyspaceId, key, epoch, deadlineMs: deadline, flow, background, latest: true };
-}
-
-/** The total size of the byte arrays in a message, mainly keys and values. */
-function bytesIn(part: unknown): number {
-  if (part instanceof Uint8Array) return part.length;
-  if (typeof part !== 'object' || part === null) return 0;
-  const fields: readonly unknown[] = Object.values(part);
-  return fields.reduce<number>((sum, field) => sum + bytesIn(field), 0);
 }

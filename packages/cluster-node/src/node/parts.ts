@@ -25,6 +25,7 @@ import { Handshake } from '../cluster/calls/handshake.ts';
 import { PeerRequests } from '../cluster/calls/peer-requests.ts';
 import { CentreLinks } from '../cluster/calls/centre-links.ts';
 import { RemoteWrites } from '../cluster/calls/remote-writes.ts';
+import { RemoteTransfers } from '../cluster/calls/remote-transfers.ts';
 import type { Responsiveness } from '../cluster/calls/responsiveness.ts';
 import { BallotCeiling } from '../cluster/clocks/ballot-ceiling.ts';
 import { BallotSource } from '../cluster/clocks/ballot-source.ts';
@@ -76,6 +77,7 @@ import { PauseLog } from '../services/activity/pause-log.ts';
 import { TrafficMeter } from '../services/activity/traffic-meter.ts';
 import type { CaughtUp } from '../services/anti-entropy/caught-up.ts';
 import { RecordCopy } from '../services/anti-entropy/record-copy.ts';
+import { RemoteRepair } from '../services/anti-entropy/remote-repair.ts';
 import { Repairer } from '../services/anti-entropy/repairer.ts';
 import { antiEntropyService } from '../services/anti-entropy/service.ts';
 import { BackupBarrier } from '../services/backup/backup-barrier.ts';
@@ -214,7 +216,9 @@ export class Parts extends PartsBase implements Basics {
   readonly soleOwner: SoleOwner = new SoleOwner(this);
   readonly strong: StrongCoordinator = new StrongCoordinator(this);
   readonly atomic: AtomicCoordinator = new AtomicCoordinator(this);
+  readonly transfers: RemoteTransfers = new RemoteTransfers(this);
   readonly records: RecordCopy = new RecordCopy(this);
+  readonly remoteRepair: RemoteRepair = new RemoteRepair(this);
   readonly repairer: Repairer = new Repairer(this);
   readonly caughtUp: CaughtUp = this.strategies.caughtUp(this);
   readonly dirtyRanges: DirtyRanges = new DirtyRanges(this);
@@ -256,6 +260,7 @@ export class Parts extends PartsBase implements Basics {
     this.remoteWrites,
     new IntentSweeper(this),
     antiEntropyService(this),
+    this.transfers,
     handoffService(this),
     // After anti-entropy: it notes when the repairer has followed an epoch.
     this.dataCentres,

@@ -330,6 +330,11 @@ describe('the frozen bytes', () => {
       { type: 'copied-range', entries: [{ key, meta: Uint8Array.of(1) }], isLast: true, busyForMs: 2 },
       '00000001 0001 6b 0001 01 00 01 0000000000000002',
     ],
+    [
+      { type: 'record-offer', partition: 3, key, version: Uint8Array.of(1), watermark: { ms: 1, counter: 2 } },
+      '0003 0001 6b 0001 01 00 000000000001 0002',
+    ],
+    [{ type: 'record-offer-reply', isHeld: true }, '01'],
     [{ type: 'change-log-read', partition: 3, since: 4 }, '0003 0000000000000004 00'],
     [
       {

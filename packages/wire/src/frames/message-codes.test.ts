@@ -39,6 +39,8 @@ it('the codes of the message types never change', () => {
     'tree-roots-reply': 166,
     'tree-sketch': 167,
     'tree-sketch-reply': 168,
+    'record-offer': 96,
+    'record-offer-reply': 97,
     'hint-write': 28,
     'hint-read': 29,
     get: 30,

@@ -64,6 +64,8 @@ export interface RelayedWrite extends Omit<ReplicaWrite, 'type' | 'background'> 
   readonly coordinator: string;
   /** The owners to forward it to; empty if it was forwarded already. At most 255. */
   readonly others: readonly RelayedTo[];
+  /** True for a hint, for which no client waits. Only if all its owners have the feature `release8`. */
+  readonly background?: boolean;
 }
 
 export interface RelayedTo {
@@ -203,6 +205,6 @@ export const replicaMessages: MessageLayouts<ReplicaMessage> = {
   'hint-read': [29, { partition: u16, key }],
   'relayed-write': [
     95,
-    { partition: u16, key, meta, value: longBytes, coordinator: uuid, others: list(relayedTo, 255) },
+    { partition: u16, key, meta, value: longBytes, coordinator: uuid, others: list(relayedTo, 255), background },
   ],
 };

@@ -29,6 +29,7 @@ const replyTypes = {
   'tree-summary': 'tree-summary-reply',
   'tree-roots': 'tree-roots-reply',
   'tree-sketch': 'tree-sketch-reply',
+  'record-offer': 'record-offer-reply',
   'purge-hints': 'purge-reply',
   'replica-watch': 'replica-watch-reply',
   'journal-read': 'journal-reply',

@@ -6,7 +6,7 @@
 import type { Stamp } from '@kv/quorum';
 import { longBytes, shortBytes } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
-import { key, stamp } from '../layout/fields.ts';
+import { key, stamp, uuid } from '../layout/fields.ts';
 import { boolean, u16, u32, u8 } from '../layout/scalars.ts';
 
 export interface TreeCompare {
@@ -114,6 +114,28 @@ export interface TreeSketchReply {
   readonly sketch: Uint8Array;
 }
 
+/**
+ * Asks an owner to get this version of a key, preferably from an owner in its own data centre. Only to nodes with the feature
+ * `release8`.
+ */
+export interface RecordOffer {
+  readonly type: 'record-offer';
+  readonly partition: number;
+  readonly key: Uint8Array;
+  /** As in a {@link TreeEntry}. */
+  readonly version: Uint8Array;
+  /** Id of an owner in another data centre that has the version. Absent if the sender has a hint, and sends the value itself. */
+  readonly source?: string;
+  /** The source's purge watermark when the comparison began. */
+  readonly watermark: Stamp;
+}
+
+export interface RecordOfferReply {
+  readonly type: 'record-offer-reply';
+  /** True if the owner now holds this version durably, or one that replaces it. */
+  readonly isHeld: boolean;
+}
+
 export type TreeMessage =
   | TreeCompare
   | TreeCompareReply
@@ -124,12 +146,15 @@ export type TreeMessage =
   | TreeRoots
   | TreeRootsReply
   | TreeSketch
-  | TreeSketchReply;
+  | TreeSketchReply
+  | RecordOffer
+  | RecordOfferReply;
 
 export const maxSurveyedRanges = 4096;
 
 const nodes = list(u32, 4096);
-const entry = struct<TreeEntry>({ key, version: shortBytes(1, 255) });
+const version = shortBytes(1, 255);
+const entry = struct<TreeEntry>({ key, version });
 const digest = { high: u32, low: u32 };
 const keyspaceDigest = struct<KeyspaceDigest>({ keyspaceId: u32, ...digest });
 const rangeDigest = struct<RangeDigest>({ keyspaceId: u32, partition: u16, ...digest });
@@ -159,4 +184,6 @@ export const treeMessages: MessageLayouts<TreeMessage> = {
   'tree-roots-reply': [166, { equal: list(u16, maxSurveyedRanges), isBuilding: boolean }],
   'tree-sketch': [167, { partition: u16 }],
   'tree-sketch-reply': [168, { sketch: longBytes }],
+  'record-offer': [96, { partition: u16, key, version, source: optional(uuid), watermark: stamp }],
+  'record-offer-reply': [97, { isHeld: boolean }],
 };

@@ -319,10 +319,13 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
     suspects: fc.array(uuid, few),
   }),
   'replica-write': record({ type: fc.constant('replica-write'), partition: u16, key, meta, value }, background),
-  'relayed-write': record({
-    ...{ type: fc.constant('relayed-write'), partition: u16, key, meta, value, coordinator: uuid },
-    others: fc.array(record({ member: uuid, operationId: u32 }), few),
-  }),
+  'relayed-write': record(
+    {
+      ...{ type: fc.constant('relayed-write'), partition: u16, key, meta, value, coordinator: uuid },
+      others: fc.array(record({ member: uuid, operationId: u32 }), few),
+    },
+    background,
+  ),
   'replica-write-reply': record({
     type: fc.constant('replica-write-reply'),
     outcome: fc.constantFrom('applied', 'superseded'),

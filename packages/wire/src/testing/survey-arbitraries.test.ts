@@ -1,6 +1,6 @@
-/** The messages of surveys and sketches, as fast-check arbitraries. */
+/** The messages of surveys, sketches and offers, as fast-check arbitraries. */
 import fc from 'fast-check';
-import { record, u16, u32 } from './field-arbitraries.test.ts';
+import { key, record, stamp, u16, u32, uuid } from './field-arbitraries.test.ts';
 
 const few = { maxLength: 3 };
 
@@ -21,4 +21,15 @@ export const surveyMessages = {
   }),
   'tree-sketch': record({ type: fc.constant('tree-sketch' as const), partition: u16 }),
   'tree-sketch-reply': record({ type: fc.constant('tree-sketch-reply' as const), sketch: fc.uint8Array() }),
+  'record-offer': record(
+    {
+      type: fc.constant('record-offer' as const),
+      partition: u16,
+      key,
+      version: fc.uint8Array({ minLength: 1 }),
+      watermark: stamp,
+    },
+    { source: uuid },
+  ),
+  'record-offer-reply': record({ type: fc.constant('record-offer-reply' as const), isHeld: fc.boolean() }),
 };

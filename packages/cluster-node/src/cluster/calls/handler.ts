@@ -76,3 +76,11 @@ export function failureIn(answer: Message): string | undefined {
   if (answer.type === 'error') return answer.code;
   return 'outcome' in answer && failures.has(answer.outcome) ? answer.outcome : undefined;
 }
+
+/** The total size of the byte arrays in a message, mainly keys and values. */
+export function bytesIn(part: unknown): number {
+  if (part instanceof Uint8Array) return part.length;
+  if (typeof part !== 'object' || part === null) return 0;
+  const fields: readonly unknown[] = Object.values(part);
+  return fields.reduce<number>((sum, field) => sum + bytesIn(field), 0);
+}

@@ -319,6 +319,8 @@ export class PeerRequests {
   #resendDirectly(matches: (relayed: NonNullable<OpenRequest['relayed']>) => boolean): void {
     for (const open of this.#open.all()) {
       if (open.relayed === undefined || !matches(open.relayed)) continue;
+      // A hint stays stored, and its next replay first asks whether the owner still lacks it.
+      if ('background' in open.request.message) continue;
       this.#open.delete(open);
       this.ask(asRetry(open.request));
     }

@@ -15,6 +15,11 @@ export function kindIn(topology: Topology, { keyspaceId }: Range): KeyspaceKind 
   return keyspace && kindOf(keyspace);
 }
 
+/** True if the member owns the range, and is not receiving it. A request would wait there until the handover ends. */
+export function servesNow(topology: PlacedTopology, member: string, range: Range): boolean {
+  return topology.moveOf(range)?.step?.to !== member && ownersIn(topology, range).includes(member);
+}
+
 /** Returns the owner to which the range is being handed over, if any. It may not serve yet. */
 export function receiverIn(topology: PlacedTopology, range: Range): string | undefined {
   const step = topology.moveOf(range)?.step;

@@ -59,14 +59,16 @@ export class RangeOwnership {
   }
 
   /**
-   * True if `member` may copy the range from this member. It may if it takes this member's place, or if it fills a
-   * vacant or additional place and this member is an owner. When a place is dropped, every remaining owner may.
+   * True if `member` may copy the range from this member. It may if it takes this member's place. Any owner gives its
+   * records if the place is vacant or additional, and before a handover, because the sender may be far from the receiver. When a place is
+   * dropped, every remaining owner may copy it.
    */
   givesTo(member: string | undefined, range: Range): boolean {
     const { owners = [], step } = this.#topology().moveOf(range) ?? {};
     const receivers = step?.kind === 'drop' ? owners : [step?.to];
     if (member === undefined || !receivers.includes(member)) return false;
-    return step?.from === undefined ? this.answersFor(range) : step.from === this.#self;
+    if (step?.from === this.#self) return true;
+    return (step?.from === undefined || step.phase === 'copying') && this.answersFor(range);
   }
 
   /**

@@ -29,6 +29,7 @@ import type { PlannedKey, Range } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { RemoteTransfers } from '../../cluster/calls/remote-transfers.ts';
 import { kindIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Losses } from '../../replica/ranges/losses.ts';
@@ -37,6 +38,7 @@ import type { RangeTree } from '../../replica/trees/range-tree.ts';
 import type { RangeTrees } from '../../replica/trees/range-trees.ts';
 import { locateDifferences } from './locate-differences.ts';
 import type { RecordCopy } from './record-copy.ts';
+import type { RemoteRepair } from './remote-repair.ts';
 
 export type ExchangeQuestion = TreeCompare | TreeList | TreeSketch;
 
@@ -44,8 +46,10 @@ export interface ExchangeParts extends Uses<'counters' | 'scheduler' | 'self'> {
   readonly handshake: Handshake;
   readonly peers: PeerRequests;
   readonly records: RecordCopy;
+  readonly remoteRepair: RemoteRepair;
   readonly strategies: { readonly isNewer: typeof isNewerVersion };
   readonly topology: () => PlacedTopology;
+  readonly transfers: RemoteTransfers;
   readonly trees: RangeTrees;
   readonly watermarks: Watermarks;
 }
@@ -131,27 +135,32 @@ export async function repairWith(
 ): Promise<Repaired> {
   const { counters, handshake, peers, records, scheduler, self, strategies, topology, trees, watermarks } = parts;
   const { partitions } = topology().state;
+  const remote = background && parts.transfers.isRemote(peer) ? parts.remoteRepair : undefined;
   const failed = { send: false, take: false };
   const recordKeyOf = (key: Uint8Array): PlannedKey => ({ ...range, key, epoch: topology().epoch });
   const send = async (key: Uint8Array): Promise<void> => {
     counters.exchangeRepairsSent += 1;
     const recordKey = recordKeyOf(key);
-    if (!(await records.copy(recordKey, self, peer, watermarks.of(recordKey).watermark, background)))
-      failed.send = true;
+    const { watermark } = watermarks.of(recordKey);
+    const sent = remote?.send(recordKey, peer, watermark) ?? records.copy(recordKey, self, peer, watermark, background);
+    if (!(await sent)) failed.send = true;
   };
-  const take = async (key: Uint8Array, theirWatermark: Stamp): Promise<boolean> => {
+  const take = async (key: Uint8Array, theirs: Uint8Array | undefined, theirWatermark: Stamp): Promise<boolean> => {
     counters.exchangeRepairsFetched += 1;
-    const isTaken = await records.copy(recordKeyOf(key), peer, self, theirWatermark, background);
+    const recordKey = recordKeyOf(key);
+    const isTaken = await (remote !== undefined && theirs !== undefined
+      ? remote.take(recordKey, theirs, peer, theirWatermark)
+      : records.copy(recordKey, peer, self, theirWatermark, background));
     failed.take ||= !isTaken;
     return isTaken;
   };
   const repair = async ({ key, ours, theirs }: Difference, theirWatermark: Stamp): Promise<unknown> => {
     if (ours === undefined || theirs === undefined || kindIn(topology(), range) !== 'siblings') {
       if (ours !== undefined && theirs !== undefined && differInCountingDeadlines(ours, theirs)) return;
-      return strategies.isNewer(ours, theirs) ? send(key) : take(key, theirWatermark);
+      return strategies.isNewer(ours, theirs) ? send(key) : take(key, theirs, theirWatermark);
     }
     // After the merge the peer needs the result, unless it equals the peer's own set.
-    if (!(await take(key, theirWatermark))) return;
+    if (!(await take(key, theirs, theirWatermark))) return;
     return (await records.holds(self, recordKeyOf(key), theirs, background)) || send(key);
   };
   const repairAll = async (differences: readonly Difference[], theirWatermark: Stamp): Promise<void> => {

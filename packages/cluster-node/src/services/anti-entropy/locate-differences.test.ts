@@ -75,7 +75,13 @@ async function readsToRepair(ours: readonly number[], theirs: readonly number[])
   for (const number of theirs) await there.update(keyOf(number));
   const call = ({ message }: { message: ExchangeQuestion }) => answerTree(there as never, range, message);
   const copy = ({ key }: RecordKey, from: string) => (from === 'here' ? there : here).update(key);
-  const more = { self: 'here', handshake: { knowsFeature: () => true }, peers: { call }, records: { copy } };
+  const more = {
+    self: 'here',
+    handshake: { knowsFeature: () => true },
+    peers: { call },
+    records: { copy },
+    transfers: { isRemote: () => false },
+  };
   expect(await repairWith({ ...here, ...more } as never, range, 'there')).toBe('both');
   expect(here.trees.of(range)!.tree.root).toEqual(there.trees.of(range)!.tree.root);
   expect(here.counters).toMatchObject({ exchangeRepairsSent: ours.length, exchangeRepairsFetched: theirs.length });

@@ -25,6 +25,7 @@ async function copyTo(b: { state: string; counter: number; isOld?: boolean }) {
     handshake: { knowsFeature: () => b.isOld !== true },
     peers: { call },
     membership: { stateOf: () => b.state },
+    transfers: { isRemote: () => false },
     topology: () => ({ keyspaceById: () => ({ mode: 'strong' }) }),
   } as never);
   return { isCopied: await records.copy(recordKey, 'a', 'b', zeroStamp), asked };

@@ -10,6 +10,7 @@ import { isDropped, isExpired } from '../../base/record.ts';
 import { SendWindow } from '../../base/send-window.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { RemoteTransfers } from '../../cluster/calls/remote-transfers.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { isVacant } from '../../cluster/topology/places.ts';
 import { kindIn, ownersIn } from '../../cluster/topology/ranges.ts';
@@ -26,6 +27,7 @@ interface RecordCopyParts extends Uses<'clock' | 'deadlineClock' | 'options' | '
   readonly peers: PeerRequests;
   readonly strong: StrongCoordinator;
   readonly topology: () => PlacedTopology;
+  readonly transfers: RemoteTransfers;
 }
 
 /** The expected size falls by at most this factor with each record. */
@@ -36,6 +38,8 @@ export class RecordCopy {
   readonly #window: SendWindow;
   /** The size of the largest recent value. A record's own size is unknown until it has arrived. */
   #expectedBytes: number;
+  /** The same, without the guess for the first record. On a long link, that guess would take many round trips to decay. */
+  #recentBytes: number | undefined;
 
   constructor(parts: RecordCopyParts) {
     this.#parts = parts;
@@ -49,10 +53,7 @@ export class RecordCopy {
    * @param background false if requests wait for the record
    */
   copy(recordKey: PlannedKey, from: string, to: string, readUnder: Stamp, background = true): Promise<boolean> {
-    const copy = (): Promise<boolean> =>
-      kindIn(this.#parts.topology(), recordKey) === 'strong'
-        ? this.#copyRegister(recordKey, from, to, background)
-        : this.#copyRecord(recordKey, from, to, readUnder, background);
+    const copy = (): Promise<boolean> => this.copyNow(recordKey, from, to, readUnder, background);
     if (!background) return copy();
     const { membership, scheduler, self } = this.#parts;
     return scheduler.copies.run('repair', async () => {
@@ -62,6 +63,25 @@ export class RecordCopy {
       // The schedule of exchanges pauses after failures, and only for the range that failed.
       return copy().finally(() => release('succeeded'));
     });
+  }
+
+  /** Like {@link copy}, for a caller that limits its copies itself. */
+  copyNow(recordKey: PlannedKey, from: string, to: string, readUnder: Stamp, background = true): Promise<boolean> {
+    return kindIn(this.#parts.topology(), recordKey) === 'strong'
+      ? this.#copyRegister(recordKey, from, to, background)
+      : this.#copyRecord(recordKey, from, to, readUnder, background);
+  }
+
+  /**
+   * Like {@link copyNow}, once the link to the other member's data centre has room.
+   * @param deadline in monotonic milliseconds. The copy fails if it has not begun by then
+   */
+  copyOverLink(recordKey: PlannedKey, from: string, to: string, readUnder: Stamp, deadline: number): Promise<boolean> {
+    const { clock, self, transfers } = this.#parts;
+    return transfers.windowTo(from === self ? to : from).run(
+      () => this.#recentBytes ?? this.#expectedBytes,
+      async () => clock.monotonicMs() < deadline && this.copyNow(recordKey, from, to, readUnder),
+    );
   }
 
   async #copyRecord(
@@ -114,6 +134,7 @@ export class RecordCopy {
 
   #noteSize(bytes: number): void {
     this.#expectedBytes = Math.max(bytes, sizeDecay * this.#expectedBytes);
+    this.#recentBytes = Math.max(bytes, sizeDecay * (this.#recentBytes ?? 0));
   }
 
   /** True if the owner answers, and its record has exactly this version, encoded as in hash trees. */
@@ -173,7 +194,10 @@ export class RecordCopy {
   }
 
   #ask<Asking extends Question>(to: string, at: PlannedKey, message: Asking): Promise<AnswerTo<Asking> | Refusal> {
+    const { peers, transfers } = this.#parts;
     const { keyspaceId, epoch } = at;
-    return this.#parts.peers.call({ to, keyspaceId, epoch, message, isRepair: true });
+    const isTransfer = transfers.isRemote(to) && 'background' in message && message.background === true;
+    if (isTransfer) return transfers.call({ to, keyspaceId, epoch, message });
+    return peers.call({ to, keyspaceId, epoch, message, isRepair: true });
   }
 }

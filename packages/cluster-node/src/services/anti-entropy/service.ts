@@ -6,11 +6,13 @@ import type { Service } from '../../cluster/service.ts';
 import { type ReadReplyParts, replyWithRead } from '../../replica/reply-with-read.ts';
 import type { HintTraffic } from './hint-traffic.ts';
 import { type AnswerParts, answerTree, type ExchangeQuestion, splitSince } from './exchange-driver.ts';
+import type { RemoteRepair } from './remote-repair.ts';
 import type { Repairer } from './repairer.ts';
 import { type SurveyedParts, surveyHandlers } from './survey.ts';
 
 interface AntiEntropyParts extends AnswerParts, ReadReplyParts, SurveyedParts, Uses<'clock'> {
   readonly hintTraffic: HintTraffic;
+  readonly remoteRepair: RemoteRepair;
   readonly repairer: Repairer;
 }
 
@@ -18,7 +20,7 @@ interface AntiEntropyParts extends AnswerParts, ReadReplyParts, SurveyedParts, U
 const receivingHints = refusal(busy, 'this node is receiving hints, and compares its ranges afterwards');
 
 export function antiEntropyService(parts: AntiEntropyParts): Service {
-  const { clock, hintTraffic, repairer, ownership, topology, trees } = parts;
+  const { clock, hintTraffic, remoteRepair, repairer, ownership, topology, trees } = parts;
   const compare: Handler<ExchangeQuestion> = {
     requires: { ...atOwner, orReceiver: true },
     serve(message, range, reply, { from, deadline }) {
@@ -39,7 +41,16 @@ export function antiEntropyService(parts: AntiEntropyParts): Service {
     },
   };
   return {
-    handlers: { 'tree-compare': compare, 'tree-list': compare, 'tree-sketch': compare, ...surveyHandlers(parts) },
+    handlers: {
+      ...{ 'tree-compare': compare, 'tree-list': compare, 'tree-sketch': compare, ...surveyHandlers(parts) },
+      'record-offer': {
+        requires: { ...atOwner, needsIntact: true },
+        serve: (message, { partition, keyspaceId, key }, reply, { deadline }) =>
+          void remoteRepair
+            .serve(message, { partition, keyspaceId, key, epoch: topology().epoch }, deadline)
+            .then(reply),
+      },
+    },
     start: () => repairer.start(),
     tick: () => repairer.tick(),
     onTopology: (topology, changed) => repairer.follow(topology, changed),

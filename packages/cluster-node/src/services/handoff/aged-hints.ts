@@ -17,11 +17,11 @@ import { ownersIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { belowWatermark } from '../../replica/ranges/watermarks.ts';
 import type { BackupBarrier } from '../backup/backup-barrier.ts';
-import type { HintMeta, HintsOfRange, HintStore } from './hint-store.ts';
+import type { HintMeta, HintsOfRange } from './hint-store.ts';
+import { deliverRemotely, type RemoteHintsParts } from './remote-hints.ts';
 
-export interface AgedHintsParts extends Uses<'corrected' | 'ready' | 'scheduler'> {
+export interface AgedHintsParts extends RemoteHintsParts, Uses<'corrected' | 'ready'> {
   readonly backupBarrier: BackupBarrier;
-  readonly hints: HintStore;
   readonly membership: Membership;
   readonly peers: PeerRequests;
   readonly topology: () => PlacedTopology;
@@ -142,8 +142,25 @@ export class AgedHints {
   }
 
   async #isHeld(hint: HintMeta): Promise<boolean> {
-    const answers = await Promise.all(this.#holders(hint).map((owner) => this.#holds(owner, hint)));
+    const { topology, transfers } = this.#parts;
+    const holders = this.#holders(hint);
+    const near = holders.filter((owner) => !transfers.isRemote(owner));
+    const remote = holders.filter((owner) => transfers.isRemote(owner));
+    const centreOf = (owner: string): string | undefined => topology().member(owner)?.dataCentre;
+    const centres = [...new Set(remote.map(centreOf))].map((centre) =>
+      remote.filter((each) => centreOf(each) === centre),
+    );
+    const answers = await Promise.all([
+      ...near.map((owner) => this.#holds(owner, hint)),
+      ...centres.map((owners) => this.#holdRemotely(owners, hint)),
+    ]);
     return answers.length > 0 && answers.every(Boolean);
+  }
+
+  /** Like {@link #holds}, for the owners in one other data centre. */
+  async #holdRemotely(owners: readonly string[], hint: HintMeta): Promise<boolean> {
+    const outcomes = await deliverRemotely(this.#parts, hint, owners);
+    return [...outcomes.values()].every((outcome) => outcome === 'held' || outcome === 'too-old');
   }
 
   /**

@@ -35,6 +35,7 @@ function withHint() {
     },
     membership: { stateOf: () => 'alive' },
     peers: { call },
+    transfers: { isRemote: () => false },
     topology: () => ({
       state: { partitions: 8 },
       keyspaceById: () => ({}),

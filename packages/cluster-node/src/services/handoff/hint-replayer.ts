@@ -1,7 +1,7 @@
 /**
  * Replays hints to owners that are back, as background writes. Hints that leave together share socket
  * writes and the owner's syncs. A hint is removed only after its owner has acknowledged it, so an interrupted replay is
- * simply repeated.
+ * simply repeated. The hints for other data centres are replayed by remote-replay.ts.
  */
 import type { Uses } from '../../base/basics.ts';
 import { partitioningOf } from '../../base/partitioning.ts';
@@ -11,18 +11,16 @@ import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import { takesHints } from '../../cluster/calls/usable-owners.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
-import { ownersIn } from '../../cluster/topology/ranges.ts';
-import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import { servesNow } from '../../cluster/topology/ranges.ts';
 import type { BackupBarrier } from '../backup/backup-barrier.ts';
-import type { Hint, HintStore } from './hint-store.ts';
+import type { Hint } from './hint-store.ts';
+import { RemoteReplay, type RemoteReplayParts } from './remote-replay.ts';
 
-interface HintReplayerParts extends Uses<'clock' | 'counters' | 'options' | 'ready' | 'scheduler' | 'timers'> {
+interface HintReplayerParts extends RemoteReplayParts, Uses<'counters' | 'options' | 'timers'> {
   readonly backupBarrier: BackupBarrier;
-  readonly hints: HintStore;
   readonly membership: Membership;
   readonly peers: PeerRequests;
   readonly responsiveness: Responsiveness;
-  readonly topology: () => PlacedTopology;
 }
 
 /** The limits of one read. The values stay in memory until they are delivered. */
@@ -36,6 +34,8 @@ export class HintReplayer {
   readonly #windows = new Map<string, SendWindow>();
   /** The owners with a running replay. */
   readonly #underWay = new Set<string>();
+  /** By data centre. */
+  readonly #remote = new Map<string | undefined, RemoteReplay>();
   /** How many hints each owner acknowledged, since this member started. */
   readonly replayed: Map<string, number> = new Map();
 
@@ -44,7 +44,7 @@ export class HintReplayer {
   }
 
   tick(): void {
-    const { backupBarrier, hints, topology } = this.#parts;
+    const { backupBarrier, hints, topology, transfers } = this.#parts;
     // No hint may be removed now, so each would have to be replayed again.
     if (backupBarrier.areHeld) return;
     // Only hints of dropped keyspaces are erased here. {@link AgedHints} handles hints for former owners.
@@ -52,13 +52,31 @@ export class HintReplayer {
       if (topology().keyspaceById(group.keyspaceId) === undefined) hints.dropAll(group, 'unknown-keyspace');
     }
     const { owners } = hints.ledger;
-    for (const owner of owners) if (this.#isOpenTo(owner) && !this.#underWay.has(owner)) void this.#replay(owner);
+    for (const owner of owners) {
+      if (!this.#isOpenTo(owner) || this.#underWay.has(owner)) continue;
+      void (transfers.isRemote(owner) ? this.#replayRemotely(owner) : this.#replay(owner));
+    }
     for (const owner of this.#windows.keys()) if (!owners.includes(owner)) this.#windows.delete(owner);
   }
 
   #isOpenTo(owner: string): boolean {
     const { options, ready } = this.#parts;
     return ready() && takesHints(this.#parts, owner, options.hintAfterMs);
+  }
+
+  /** Makes one pass over the hints for the owner's data centre. */
+  #replayRemotely(owner: string): Promise<void> {
+    const { hints, topology } = this.#parts;
+    const centre = topology().member(owner)?.dataCentre;
+    const replay =
+      this.#remote.get(centre) ??
+      new RemoteReplay(this.#parts, (hint) => {
+        this.#countDelivered(hint.intendedOwner);
+        hints.drop(hint);
+      });
+    this.#remote.set(centre, replay);
+    const there = topology().state.members.filter(({ dataCentre }) => dataCentre === centre);
+    return replay.run(there.map(({ id }) => id));
   }
 
   /** Makes one pass over the owner's hints. Hints that fail or arrive later wait for the next pass. */
@@ -83,16 +101,11 @@ export class HintReplayer {
     this.#underWay.delete(owner);
   }
 
-  /** While the owner is receiving a range, its hints would wait there and block all others. */
-  #isServedBy(owner: string, range: Range): boolean {
-    const topology = this.#parts.topology();
-    return topology.moveOf(range)?.step?.to !== owner && ownersIn(topology, range).includes(owner);
-  }
-
   /** @param ranges the names of buckets. Several readers share this iterator */
   async *#hintsIn(ranges: Iterable<string>, owner: string): AsyncIterable<Hint> {
     const { hints, scheduler, topology } = this.#parts;
-    const isServed = (range: Range): boolean => this.#isServedBy(owner, range);
+    // While the owner is receiving a range, its hints would wait there and block all others.
+    const isServed = (range: Range): boolean => servesNow(topology(), owner, range);
     for (const name of ranges) {
       const bucket = { ...rangeNamed(name), intendedOwner: owner };
       if (!partitioningOf(topology().state).partsOf(bucket).some(isServed)) continue;
@@ -107,11 +120,11 @@ export class HintReplayer {
   }
 
   async #deliver(hint: Hint): Promise<Outcome> {
-    const { peers, hints, counters, topology } = this.#parts;
+    const { peers, hints, topology } = this.#parts;
     const { intendedOwner: owner, partition, keyspaceId, key, record } = hint;
     // The owner may serve only a part of the bucket, or have lost the range meanwhile. A refusal would slow other hints.
     const range = partitioningOf(topology().state).renumbered(hint);
-    if (!this.#isOpenTo(owner) || !this.#isServedBy(owner, range)) return 'succeeded';
+    if (!this.#isOpenTo(owner) || !servesNow(topology(), owner, range)) return 'succeeded';
     // The owner finds the partition by the key, if it is not the bucket.
     const message = { type: 'replica-write', partition, key, ...record, background: true } as const;
     const answer = await peers.call({ to: owner, keyspaceId, message });
@@ -119,10 +132,14 @@ export class HintReplayer {
       if (answer.code === 'BELOW_WATERMARK') hints.dropRefused(hint);
       return 'failed';
     }
-    counters.hintsReplayed += 1;
-    this.replayed.set(owner, (this.replayed.get(owner) ?? 0) + 1);
+    this.#countDelivered(owner);
     hints.remove(hint);
     return 'succeeded';
+  }
+
+  #countDelivered(owner: string): void {
+    this.#parts.counters.hintsReplayed += 1;
+    this.replayed.set(owner, (this.replayed.get(owner) ?? 0) + 1);
   }
 }
 

@@ -262,8 +262,13 @@ export class HintStore {
   }
 
   /** Drops a hint that its owner refuses for good: the write may have been deleted and purged since. */
+  dropTooOld(hint: HintMeta): void {
+    if (this.drop(hint)) this.tellDropped(hint, 1, 'too-old');
+  }
+
+  /** Like {@link dropTooOld}, for a hint with its value. */
   dropRefused({ record, ...hint }: Hint): void {
-    if (this.drop({ ...hint, meta: record.meta })) this.tellDropped(hint, 1, 'too-old');
+    this.dropTooOld({ ...hint, meta: record.meta });
   }
 
   /** Removes a hint that its owner has acknowledged. */
@@ -378,7 +383,7 @@ function nameOfGroup(hints: HintsOfRange): string {
 }
 
 /** Estimates a hint's size from its meta alone, so that a starting member need not read values. */
-function bytesOf(key: Uint8Array, meta: Uint8Array): number {
+export function bytesOf(key: Uint8Array, meta: Uint8Array): number {
   const record = decodeRecordMeta(meta);
   return hintOverheadBytes + key.length + meta.length + (record.kind === 'value' ? record.rawLength : 0);
 }

@@ -25,7 +25,9 @@ import { type Partitioning, partitioningOf } from '../../base/partitioning.ts';
 import type { Scheduler } from '../../base/scheduler.ts';
 import type { SendWindow } from '../../base/send-window.ts';
 import { maxDeadlineMs } from '../../base/time-to-live.ts';
+import type { LinkWindow } from '../../cluster/calls/link-window.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { RemoteTransfers } from '../../cluster/calls/remote-transfers.ts';
 import type { BallotCeiling } from '../../cluster/clocks/ballot-ceiling.ts';
 import { mayRunInBackground } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
@@ -58,6 +60,8 @@ export interface RangeCopyDependencies
   readonly room: Pick<Room, 'shortage'>;
   readonly incomingRanges: IncomingRanges;
   readonly topology: () => PlacedTopology;
+  /** Strategies written for earlier releases may omit it. Every member then counts as near. */
+  readonly transfers?: RemoteTransfers;
   readonly trees: RangeTrees;
   readonly watermarks: Watermarks;
 }
@@ -71,6 +75,8 @@ type Wanted = 'as-there' | 'news';
 
 /** A node does nothing else while it sends or stores a page, so a page takes only a few milliseconds. */
 const pageBytes = 224 * 1024;
+/** A page for another data centre takes this share of the link's window, so that it does not block a narrow link. */
+const windowShare = 0.25;
 /** The maximum number of keys in one request. */
 const maxKeys = 1024;
 /** How long to wait if the hash tree cannot be built now. */
@@ -117,11 +123,7 @@ export class RangeCopy {
       for (;;) {
         const { shortage } = room;
         if (shortage !== undefined) throw new Interrupted(shortage);
-        const { entries, isLast } = await this.#askPage(from, {
-          keys: [],
-          maxBytes: pageBytes,
-          ...(after && { after }),
-        });
+        const { entries, isLast } = await this.#askPage(from, { keys: [], ...(after && { after }) });
         if (after === undefined) counters.copiesTaken += 1;
         await written;
         written = this.#scheduled(() => this.#append(entries));
@@ -231,7 +233,7 @@ export class RangeCopy {
   ): Promise<void> {
     for (let left = wanted; left.length > 0; ) {
       const keys = left.slice(0, maxKeys);
-      const { entries } = await this.#askPage(from, { keys, maxBytes: pageBytes });
+      const { entries } = await this.#askPage(from, { keys });
       if (entries.length === 0) throw new Interrupted();
       await take(entries);
       left = left.slice(entries.length);
@@ -333,10 +335,17 @@ export class RangeCopy {
     if (this.#isOver()) throw new Interrupted();
   }
 
-  async #askPage(from: string, wanted: Pick<CopyRange, 'after' | 'keys' | 'maxBytes'>): Promise<CopiedRange> {
-    const { counters, handshake } = this.#dependencies;
+  async #askPage(from: string, wanted: Pick<CopyRange, 'after' | 'keys'>): Promise<CopiedRange> {
+    const { counters, handshake, topology, transfers } = this.#dependencies;
     const { range, records, since } = this.#step;
-    const page = await this.#ask(from, { type: 'copy-range', partition: range.partition, since, ...wanted });
+    let maxBytes = pageBytes;
+    const ask = (): Promise<CopiedRange> =>
+      this.#ask(from, { type: 'copy-range', partition: range.partition, since, maxBytes, ...wanted });
+    const askIn = (window: LinkWindow): Promise<CopiedRange> => {
+      const fitPage = (): number => (maxBytes = Math.min(pageBytes, Math.ceil(windowShare * window.bytes)));
+      return window.run(fitPage, ask, !mayRunInBackground(topology(), range));
+    };
+    const page = await (transfers?.isRemote(from) === true ? askIn(transfers.windowTo(from)) : ask());
     for (const { key, value } of page.entries) counters.copiedBytes += key.length + (value?.length ?? 0);
     if (!records.areRegisters || handshake?.isUpgraded() === true) return page;
     // The sender may have upgraded its formats before this node, which stores the metas as they arrive.
@@ -344,14 +353,15 @@ export class RangeCopy {
   }
 
   #ask<Asking extends Question>(to: string, message: Asking): Promise<AnswerTo<Asking>> {
-    const { peers, clock, options } = this.#dependencies;
+    const { peers, clock, options, transfers } = this.#dependencies;
     const { keyspaceId } = this.#step.range;
     return new Promise((answered, rejected) => {
       if (this.#isStopped) throw new Interrupted();
       const deadline = clock.monotonicMs() + options.requestTimeoutMs;
       const failed = (_: unknown, reason: string): void =>
         rejected(new Interrupted(`${message.type} failed: ${reason}`));
-      peers.ask<Asking>({ to, keyspaceId, message, deadline, answered, failed });
+      if (transfers?.isRemote(to) === true) transfers.ask<Asking>({ to, keyspaceId, message, answered, failed });
+      else peers.ask<Asking>({ to, keyspaceId, message, deadline, answered, failed });
     });
   }
 

@@ -2,7 +2,7 @@
  * The receiver's side of one step, which makes this member an owner of a range. Its state is on disk, so it resumes
  * after a restart:
  *
- * - `copying`: it copies the range from an owner, until few keys differ.
+ * - `copying`: it copies the range from an owner, until few keys differ. It prefers an owner in its own data centre.
  * - `copied`: it waits until the topology names it as an owner. Then it fetches the last differences from the sender,
  *   or from enough owners to have every acknowledged write.
  * - `taken`: it serves the range.
@@ -10,7 +10,7 @@
  * In a `drop` step, each remaining owner fetches what only the dropped copy has, and keeps serving meanwhile.
  */
 import { majority } from '@kv/quorum';
-import type { IncomingRangeRecord, MoveStep } from '@kv/wire';
+import { features, type IncomingRangeRecord, type MoveStep } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import { isVacant } from '../../cluster/topology/places.ts';
@@ -38,6 +38,8 @@ export interface RangeReceiverJob extends CopiedStep {
 
 /** With at most this many differences the copy is good enough for the handover, which fetches the rest. */
 const maxDifferences = 100;
+/** One in this many attempts begins in another data centre, because the near owners may be unable to read their records. */
+const attemptsPerRemote = 8;
 
 export class RangeReceiver {
   readonly #dependencies: RangeReceiverDependencies;
@@ -105,7 +107,7 @@ export class RangeReceiver {
     if (from !== undefined) {
       // The range is mostly empty now, and each page then adds its own entries to the tree. So nothing is read back.
       await this.copy.count();
-      if (!this.#hasPages) await this.copy.copyPages(from, this.#attempts === 1);
+      if (!this.#hasPages) await this.copy.copyPages(this.#nearestTo(from), this.#attempts === 1);
       this.#hasPages = true;
       // If writes arrive as fast as they are copied, the differences never become few. The handover then fetches more.
       for (let before = Infinity, found = 0; ; before = found) {
@@ -114,6 +116,18 @@ export class RangeReceiver {
       }
     }
     await this.#storeState('copied');
+  }
+
+  /**
+   * An owner in this data centre gives the pages in place of a remote sender. It may lack writes or have others, so this copy is
+   * compared with the sender's afterwards.
+   */
+  #nearestTo(sender: string): string {
+    const { handshake, transfers } = this.#dependencies;
+    if (transfers?.isRemote(sender) !== true) return sender;
+    const [owner = sender] = this.#liveOthers(0);
+    // Owners of earlier releases give nothing while the place has a sender.
+    return !transfers.isRemote(owner) && handshake?.knowsFeature(owner, features.release8) === true ? owner : sender;
   }
 
   async #completeHandover(): Promise<void> {
@@ -187,17 +201,23 @@ export class RangeReceiver {
   }
 
   /**
-   * The other live owners, rotated by attempt.
+   * The other live owners, rotated by attempt. Those in this data centre usually come first.
    * @throws Interrupted if some are down and fewer than `minOwners` are alive
    */
   #liveOthers(minOwners: number): string[] {
-    const { stateOf } = this.#dependencies;
+    const { stateOf, transfers } = this.#dependencies;
     const others = this.#otherOwners();
     const alive = others.filter((owner) => stateOf(owner) === 'alive');
     const needed = Math.min(minOwners, others.length);
     if (alive.length < needed) throw new Interrupted('too few owners answer');
-    const first = this.#attempts % Math.max(1, alive.length);
-    return [...alive.slice(first), ...alive.slice(0, first)];
+    const remote = alive.filter((owner) => transfers?.isRemote(owner) === true);
+    const near = rotated(
+      alive.filter((owner) => !remote.includes(owner)),
+      this.#attempts,
+    );
+    if (near.length === 0) return rotated(remote, this.#attempts);
+    const far = rotated(remote, Math.floor(this.#attempts / attemptsPerRemote));
+    return this.#attempts % attemptsPerRemote === 0 ? [...far, ...near] : [...near, ...far];
   }
 
   #otherOwners(): readonly string[] {
@@ -213,4 +233,9 @@ export class RangeReceiver {
     if (this.copy.isStopped) throw new Interrupted();
     await this.#dependencies.incomingRanges.note(range, { since, state });
   }
+}
+
+function rotated(members: readonly string[], by: number): string[] {
+  const first = by % Math.max(1, members.length);
+  return [...members.slice(first), ...members.slice(0, first)];
 }

@@ -61,7 +61,8 @@ export class ModelReceivers {
 
   #copy(member: ModelMember, step: MoveStep): void {
     const work = this.#workOf(member, step);
-    const source = step.from ?? this.#cluster.pick(member.disk.epoch.owners.filter((owner) => owner !== vacant));
+    // The first records may come from any owner, also if the place has a sender.
+    const source = this.#cluster.pick(member.disk.epoch.owners.filter((owner) => owner !== vacant));
     this.#look(member, source, (contents) => {
       if (!this.#isWanted(member, work)) return;
       if (this.#cluster.chance(0.5)) member.add(contents);

@@ -1,0 +1,136 @@
+/** What hints, repair and moves send between two data centres, also if an owner fails them. The simulator counts their bytes. */
+// @module-tag thorough
+import { setImmediate } from 'node:timers/promises';
+import { decodeFrame, features, type Message } from '@kv/wire';
+import { afterEach, expect, it } from 'vitest';
+import { TestCluster, type TestClusterSettings } from '../testing/test-cluster.ts';
+import type { TestMember } from '../testing/test-member.ts';
+
+const keys = ['a', 'b', 'c', 'd'];
+const value = 'x'.repeat(10_000);
+const noHints = { hintBytesPerOwner: 1, repairIntervalMs: 2000 };
+const noRepair = { repairIntervalMs: 3_600_000 };
+
+let cluster: TestCluster;
+let berlin: TestMember[];
+let paris: [TestMember, TestMember, TestMember];
+/** The values that have reached Paris from Berlin. */
+let crossed: number;
+let isLost: (message: Message, to: TestMember) => boolean;
+
+afterEach(() => cluster.close());
+
+async function start(
+  options: TestClusterSettings['options'],
+  replicas: Record<string, number> = { berlin: 2, paris: 3 },
+) {
+  cluster = await TestCluster.start({
+    ...{ turn: () => setImmediate(), members: 5, partitions: 8, ...(options && { options }) },
+    dataCentres: ['berlin', 'berlin', 'paris', 'paris', 'paris'],
+    defaultKeyspace: { replicas },
+  });
+  [berlin, paris] = [cluster.members.slice(0, 2), cluster.members.slice(2) as typeof paris];
+  [crossed, isLost] = [0, () => false];
+  for (const member of paris) {
+    member.intercept = (frame, from) => {
+      if (isLost(decodeFrame(frame).message, member)) return;
+      if (berlin.some(({ id }) => id === from)) crossed += Math.floor(frame.length / value.length);
+      member.node?.receive(from, frame);
+    };
+  }
+  await cluster.elapse(1000);
+}
+
+async function writeInCut(): Promise<void> {
+  for (const one of berlin) for (const other of paris) cluster.cut(one, other);
+  for (const key of keys) await cluster.put(berlin[0]!, key, value, { level: 'local-quorum' });
+  await cluster.elapse(3000);
+}
+
+const hintsFor = (owner: TestMember) =>
+  berlin[0]!.node!.status().hints.find((each) => each.owner === owner.id)?.count ?? 0;
+const hasNoHints = () => paris.every((owner) => hintsFor(owner) === 0);
+
+/** The keys that the member has itself, while it reaches no other. */
+async function keysAt(member: TestMember): Promise<string[]> {
+  for (const other of cluster.members) if (other !== member) cluster.cut(member, other);
+  const reads = await Promise.all(keys.map((key) => cluster.get(member, key, { r: 1 })));
+  return keys.filter((_, at) => reads[at]?.outcome === 'found');
+}
+
+async function expectAllKeysInParis(): Promise<void> {
+  for (const member of paris) expect(await keysAt(member)).toEqual(keys);
+}
+
+/** Makes the others believe that the member runs release 0.7.0, which cannot read what 0.8.0 added. */
+function downgrade(older: TestMember): void {
+  const hello = older.node!.hello('node');
+  for (const { node } of cluster.members) node!.checkHello({ ...hello, features: hello.features & ~features.release8 });
+  isLost = (message, to) => {
+    const isNew = message.type === 'record-offer' || (message.type === 'relayed-write' && 'background' in message);
+    if (isNew && to === older) throw new Error(`a node of 0.7.0 got ${message.type}`);
+    return false;
+  };
+}
+
+it('a hint stays until its own owner has the write, which then comes from a neighbour', async () => {
+  await start(noRepair);
+  await writeInCut();
+  const [, , deaf] = paris;
+  isLost = ({ type }, to) => to === deaf && (type === 'relayed-write' || type === 'record-offer');
+  cluster.heal();
+  await cluster.elapseUntil(() => hintsFor(paris[0]) + hintsFor(paris[1]) === 0);
+  await cluster.elapse(7000);
+  expect(hintsFor(deaf)).toBe(keys.length);
+
+  isLost = () => false;
+  await cluster.elapseUntil(hasNoHints);
+  expect(crossed).toBe(keys.length);
+  await expectAllKeysInParis();
+});
+
+it('an owner of 0.7.0 gets its hints as before, and the others share theirs', async () => {
+  await start(noRepair);
+  await writeInCut();
+  downgrade(paris[0]);
+  cluster.heal();
+  await cluster.elapseUntil(hasNoHints);
+  expect(crossed).toBeLessThanOrEqual(2 * keys.length);
+  await expectAllKeysInParis();
+});
+
+it('repair sends a value once, although all owners compare at the same time', async () => {
+  await start(noHints);
+  await writeInCut();
+  cluster.heal();
+  for (const { node } of cluster.members) node!.repairs.request();
+  await cluster.elapse(8000);
+  expect(crossed).toBe(keys.length);
+  await expectAllKeysInParis();
+});
+
+it('repair reaches every owner if the owners of a data centre cannot reach each other', async () => {
+  await start(noHints);
+  await writeInCut();
+  cluster.heal();
+  for (const one of paris) for (const other of paris) if (one !== other) cluster.cut(one, other);
+  await cluster.elapse(8000);
+  await expectAllKeysInParis();
+});
+
+it('a receiver that copies from a neighbour also gets the writes that only its remote sender has', async () => {
+  await start({ ...noRepair, hintBytesPerOwner: 1 }, { berlin: 2, paris: 1 });
+  for (const key of keys.slice(0, 2)) await cluster.put(berlin[0]!, key, value, { level: 'all' });
+  isLost = ({ type }) => /^(replica-write|relayed-write|repair-write|record-offer)$/.test(type);
+  for (const key of keys.slice(2)) await cluster.put(berlin[0]!, key, value, { level: 'local-quorum' });
+  crossed = 0;
+  const spread = [{ dataCentre: 'paris', copies: 3 }];
+  await cluster.changeKeyspace(berlin[0]!, { kind: 'alter', name: 'default', settings: {}, spread });
+  await cluster.elapseUntil(() =>
+    cluster.members.every(({ node }) => node!.topology.state.elastic?.moving.length === 0),
+  );
+  expect(crossed).toBeLessThan(2 * keys.length);
+  const complete = [];
+  for (const member of paris) complete.push(await keysAt(member));
+  for (const key of keys) expect(complete.filter((held) => held.includes(key)).length).toBeGreaterThanOrEqual(2);
+});

@@ -1,0 +1,134 @@
+/**
+ * Paces the records that hints, repair and moves send over the link to another data centre. They share one window for each data centre,
+ * which follows the queueing delay of the link, as in LEDBAT (RFC 6817). So gossip and clients' requests meet only a short queue,
+ * however narrow the link is. A request does not time out while it is only queued, because its record would cross the link twice.
+ */
+import { type AnswerTo, features, type Message, type Question, type Refusal, type ReplicaWrite } from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
+import { lagsPerIteration } from '../../base/lag-monitor.ts';
+import type { StateOf } from '../../base/member-state.ts';
+import { maxTimeoutMs } from '../../base/options.ts';
+import { deadlinePassed, refusal } from '../../base/refusals.ts';
+import type { Topology } from '../topology/topology.ts';
+import { bytesIn } from './handler.ts';
+import type { Handshake } from './handshake.ts';
+import { LinkWindow } from './link-window.ts';
+import type { PeerFailure, PeerRequest, PeerRequests } from './peer-requests.ts';
+import type { Responsiveness } from './responsiveness.ts';
+
+interface RemoteTransfersParts extends Uses<'clock' | 'options' | 'self'> {
+  readonly handshake: Handshake;
+  readonly peers: PeerRequests;
+  readonly responsiveness: Responsiveness;
+  readonly stateOf: StateOf;
+  readonly topology: () => Topology;
+}
+
+type Transfer<Asking extends Question> = Omit<PeerRequest<Asking>, 'deadline'>;
+
+/** A request without a reply. */
+interface Pending {
+  /** The member to which its bytes were sent: the relay, if it has one. */
+  readonly via: string;
+  /** When the next ping is due, in monotonic milliseconds. */
+  pingAt: number;
+  readonly giveUp: () => void;
+}
+
+export class RemoteTransfers {
+  readonly #parts: RemoteTransfersParts;
+  readonly #windows = new Map<string | undefined, LinkWindow>();
+  readonly #pending = new Set<Pending>();
+
+  constructor(parts: RemoteTransfersParts) {
+    this.#parts = parts;
+  }
+
+  /** True for a member of another data centre. */
+  isRemote(id: string): boolean {
+    const { self, topology } = this.#parts;
+    const member = topology().member(id);
+    return member !== undefined && member.dataCentre !== topology().member(self)?.dataCentre;
+  }
+
+  /** The window of the member's data centre. Every request that may carry a record must run in it. */
+  windowTo(member: string): LinkWindow {
+    const centre = this.#parts.topology().member(member)?.dataCentre;
+    const window = this.#windows.get(centre) ?? new LinkWindow(this.#parts.clock);
+    this.#windows.set(centre, window);
+    return window;
+  }
+
+  /** Like `PeerRequests.ask`, but the time in the link's queues does not count towards the timeout. */
+  ask<Asking extends Question>(request: Transfer<Asking>): void {
+    this.#parts.peers.ask(this.#track(request, request.to));
+  }
+
+  /** Like {@link ask}, as a promise of the reply or of a refusal that says why there is none. */
+  call<Asking extends Question>(
+    request: Omit<Transfer<Asking>, 'answered' | 'failed'>,
+  ): Promise<AnswerTo<Asking> | Refusal> {
+    return new Promise((answered) =>
+      this.ask<Asking>({ ...request, answered, failed: (_, code) => answered(refusal(code)) }),
+    );
+  }
+
+  /**
+   * Sends a write once to owners in one data centre: the first relays it to the others. All must know `release8`, unless there is
+   * only one. Resolves to their answers, in their order.
+   */
+  relay(owners: readonly string[], keyspaceId: number, message: ReplicaWrite): Promise<Message[]> {
+    const requests: PeerRequest[] = [];
+    const answerOf = (to: string): Promise<Message> =>
+      new Promise((answered) => {
+        const failed = (_: PeerFailure, code: string): void => answered(refusal(code));
+        requests.push(this.#track<Question>({ to, keyspaceId, message, answered, failed }, owners[0] ?? to));
+      });
+    const answers = owners.map(answerOf);
+    this.#parts.peers.askViaRelay(requests, message);
+    return Promise.all(answers);
+  }
+
+  /**
+   * A link keeps the order of its frames. So if a member answers a ping that was sent one timeout after a request, it has had the request
+   * for that long, and no reply is on its way.
+   */
+  tick(): void {
+    const { clock, handshake, options, peers, stateOf } = this.#parts;
+    const now = clock.monotonicMs();
+    const overdue = new Map<string, Pending[]>();
+    for (const pending of this.#pending) {
+      const { via, pingAt, giveUp } = pending;
+      if (stateOf(via) === 'down') giveUp();
+      else if (now >= pingAt && handshake.knowsFeature(via, features.release5)) {
+        pending.pingAt = now + options.requestTimeoutMs;
+        overdue.set(via, [...(overdue.get(via) ?? []), pending]);
+      }
+    }
+    for (const [to, requests] of overdue) {
+      const ping = peers.call({ to, keyspaceId: 0, message: { type: 'ping' }, deadline: now + maxTimeoutMs });
+      void ping.then(({ type }) => {
+        if (type === 'pong') for (const { giveUp } of requests) giveUp();
+      });
+    }
+  }
+
+  #track<Asking extends Question>(request: Transfer<Asking>, via: string): PeerRequest<Asking> {
+    const { clock, options, responsiveness } = this.#parts;
+    const sentAt = clock.monotonicMs();
+    const failed = (failure: PeerFailure, reason: string): void => {
+      if (this.#pending.delete(pending)) request.failed(failure, reason);
+    };
+    const answered = (answer: AnswerTo<Asking>): void => {
+      if (!this.#pending.delete(pending)) return;
+      const bytes = bytesIn(request.message) + bytesIn(answer);
+      const lagMs = lagsPerIteration * responsiveness.lagOf(via);
+      if (request.to === via) this.windowTo(via).measured(bytes, clock.monotonicMs() - sentAt, lagMs);
+      request.answered(answer);
+    };
+    const giveUp = (): void => failed('unreachable', deadlinePassed);
+    const pending: Pending = { via, pingAt: sentAt + options.requestTimeoutMs, giveUp };
+    this.#pending.add(pending);
+    return { ...request, deadline: sentAt + maxTimeoutMs, answered, failed };
+  }
+}

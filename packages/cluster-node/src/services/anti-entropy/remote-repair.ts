@@ -1,0 +1,210 @@
+/**
+ * Repairs a record between data centres, so that its value crosses the link once, however many owners lack it and compare at the same
+ * time. The owner that lacks a version always fetches it: the other one only offers it. It copies the version from a neighbour, an owner
+ * in its own data centre, if one has it. Otherwise the first live owner of the data centre fetches it for all of them.
+ *
+ * A neighbour stands in only for a version that it is seen to hold. If it fails, the record comes from its source.
+ */
+import { compareKeys } from '@kv/anti-entropy';
+import { type Stamp, zeroStamp } from '@kv/quorum';
+import { bytesOfBallot, features, type Message, versionBytesOfMeta } from '@kv/wire';
+import type { RecordOffer } from '@kv/wire/internal';
+import type { Uses } from '../../base/basics.ts';
+import { toBinaryString } from '../../base/binary-string.ts';
+import type { StateOf } from '../../base/member-state.ts';
+import { maxTimeoutMs } from '../../base/options.ts';
+import type { PlannedKey } from '../../base/range.ts';
+import { refusal } from '../../base/refusals.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
+import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { RemoteTransfers } from '../../cluster/calls/remote-transfers.ts';
+import { kindIn, ownersIn, servesNow } from '../../cluster/topology/ranges.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import type { HintTraffic } from './hint-traffic.ts';
+import type { RecordCopy } from './record-copy.ts';
+
+interface RemoteRepairParts extends Uses<'clock' | 'failures' | 'options' | 'scheduler' | 'self' | 'timers'> {
+  readonly handshake: Handshake;
+  readonly hintTraffic: HintTraffic;
+  readonly peers: PeerRequests;
+  readonly records: RecordCopy;
+  readonly replica: { hintsReceived: number };
+  readonly stateOf: StateOf;
+  readonly topology: () => PlacedTopology;
+  readonly transfers: RemoteTransfers;
+}
+
+/** A version that an owner in another data centre has. */
+interface Wanted {
+  readonly recordKey: PlannedKey;
+  /** As in hash trees. */
+  readonly version: Uint8Array;
+  readonly source: string;
+  /** The purge watermark of the source when the comparison began. */
+  readonly watermark: Stamp;
+  /** In monotonic milliseconds. No copy starts later, so the copies that wait for a narrow link cannot pile up. */
+  readonly deadline: number;
+}
+
+/** An offer takes several requests, and its copy may wait for the link. */
+const timeoutsPerOffer = 3;
+/**
+ * A repair gives up its place among the scheduler's copies after this long. It then only waits for the link, whose window may be full of
+ * hints that wait for a place.
+ */
+const maxInPlaceMs = 500;
+
+export class RemoteRepair {
+  readonly #parts: RemoteRepairParts;
+  /** By keyspace and key: the last fetch that is under way or waits. */
+  readonly #turns = new Map<string, Promise<boolean>>();
+
+  constructor(parts: RemoteRepairParts) {
+    this.#parts = parts;
+  }
+
+  /** Like `RecordCopy.copy` to this member. @param version the one that the source has listed */
+  take(recordKey: PlannedKey, version: Uint8Array, source: string, watermark: Stamp): Promise<boolean> {
+    return this.#inBackground(source, (deadline) => this.#obtain({ recordKey, version, source, watermark, deadline }));
+  }
+
+  /** Like `RecordCopy.copy` from this member. */
+  send(recordKey: PlannedKey, to: string, watermark: Stamp): Promise<boolean> {
+    const { handshake, records, self } = this.#parts;
+    return this.#inBackground(to, async (deadline) => {
+      const version = handshake.knowsFeature(to, features.release8)
+        ? await this.#versionAt(self, recordKey)
+        : undefined;
+      if (version === undefined) return records.copyOverLink(recordKey, self, to, watermark, deadline);
+      return this.#offer(to, { recordKey, version, source: self, watermark, deadline });
+    });
+  }
+
+  /** Answers an offer. One without a source stands for a hint, whose keeper sends the value if no neighbour has it. */
+  async serve({ version, source, watermark }: RecordOffer, recordKey: PlannedKey, until: number): Promise<Message> {
+    const { clock, failures, replica, topology } = this.#parts;
+    const reply = (isHeld: boolean): Message => ({ type: 'record-offer-reply', isHeld });
+    if (source !== undefined) {
+      if (!ownersIn(topology(), recordKey).includes(source)) return refusal('NOT_AN_OWNER', 'the source is no owner');
+      // A frame may have no deadline, but the offer that is passed on needs one.
+      const deadline = Math.min(until, clock.monotonicMs() + maxTimeoutMs);
+      return reply(await this.#obtain({ recordKey, version, source, watermark, deadline }));
+    }
+    replica.hintsReceived += 1;
+    if (await this.#inTurn(recordKey, () => this.#findNearby(recordKey, version))) return reply(true);
+    // The value would cross the link in vain, again and again.
+    if (failures.freeSpace.lowSpaceError !== undefined) return refusal('DISK_FULL');
+    return reply(false);
+  }
+
+  #inBackground(peer: string, repair: (deadline: number) => Promise<boolean>): Promise<boolean> {
+    const { clock, options, scheduler, stateOf, timers } = this.#parts;
+    const begin = async (): Promise<boolean> =>
+      stateOf(peer) === 'alive' && repair(clock.monotonicMs() + timeoutsPerOffer * options.requestTimeoutMs);
+    return new Promise((resolve) => {
+      const inPlace = (leave: () => void): void => {
+        const timer = timers.set(maxInPlaceMs, leave);
+        const repaired = begin().finally(() => {
+          timer.cancel();
+          leave();
+        });
+        resolve(repaired);
+      };
+      void scheduler.copies.run('repair', () => new Promise<void>(inPlace));
+    });
+  }
+
+  /** Returns true if this member then has the version, or one that replaces it. */
+  async #obtain(wanted: Wanted): Promise<boolean> {
+    const { handshake, self } = this.#parts;
+    const { recordKey, version } = wanted;
+    const fetches = (owner: string): boolean => owner === self || handshake.knowsFeature(owner, features.release8);
+    const first = this.#nearOwners(recordKey).find(fetches) ?? self;
+    if (first !== self) {
+      if (await this.#holds(self, recordKey, version)) return true;
+      if ((await this.#offer(first, wanted)) && (await this.#copyFromNeighbour(first, recordKey))) return true;
+    }
+    return this.#fetch(wanted);
+  }
+
+  async #offer(to: string, { recordKey, deadline, ...offered }: Wanted): Promise<boolean> {
+    const { keyspaceId, epoch, partition, key } = recordKey;
+    const message = { type: 'record-offer', partition, key, ...offered } as const;
+    const answer = await this.#parts.peers.call({ to, keyspaceId, epoch, message, deadline, isRepair: true });
+    return answer.type !== 'error' && answer.isHeld;
+  }
+
+  /** Fails while hints arrive, which most likely bring the same value. The exchange is repeated after them. */
+  #fetch({ recordKey, version, source, watermark, deadline }: Wanted): Promise<boolean> {
+    const { hintTraffic, records, self } = this.#parts;
+    return this.#inTurn(recordKey, async () => {
+      if (await this.#findNearby(recordKey, version)) return true;
+      return !hintTraffic.isReceiving && records.copyOverLink(recordKey, source, self, watermark, deadline);
+    });
+  }
+
+  /** The fetches of one key run one after the other, so only the first crosses the link. */
+  async #inTurn(recordKey: PlannedKey, work: () => Promise<boolean>): Promise<boolean> {
+    const name = nameOfKey(recordKey);
+    const turn = Promise.resolve(this.#turns.get(name)).then(work);
+    this.#turns.set(name, turn);
+    try {
+      return await turn;
+    } finally {
+      if (this.#turns.get(name) === turn) this.#turns.delete(name);
+    }
+  }
+
+  /** Returns true if this member holds the version, or has copied it from a neighbour. */
+  async #findNearby(recordKey: PlannedKey, version: Uint8Array): Promise<boolean> {
+    const { self } = this.#parts;
+    if (await this.#holds(self, recordKey, version)) return true;
+    for (const owner of this.#nearOwners(recordKey)) {
+      const hasVersion = owner !== self && (await this.#holds(owner, recordKey, version));
+      if (hasVersion && (await this.#copyFromNeighbour(owner, recordKey))) return true;
+    }
+    return false;
+  }
+
+  /** The neighbour's watermark is unknown. With the lowest one, this member refuses whatever it may have purged. */
+  #copyFromNeighbour(owner: string, recordKey: PlannedKey): Promise<boolean> {
+    const { records, self } = this.#parts;
+    return records.copyNow(recordKey, owner, self, zeroStamp);
+  }
+
+  /** The live owners in this data centre, in the order that all of them know. */
+  #nearOwners(recordKey: PlannedKey): string[] {
+    const { stateOf, topology, transfers } = this.#parts;
+    return ownersIn(topology(), recordKey).filter(
+      (owner) => !transfers.isRemote(owner) && stateOf(owner) === 'alive' && servesNow(topology(), owner, recordKey),
+    );
+  }
+
+  /** A higher version replaces a lower one, except that of a set of siblings, which may lack some of its writes. */
+  async #holds(owner: string, recordKey: PlannedKey, version: Uint8Array): Promise<boolean> {
+    const held = await this.#versionAt(owner, recordKey);
+    if (held === undefined) return false;
+    const order = compareKeys(held, version);
+    return order === 0 || (order > 0 && kindIn(this.#parts.topology(), recordKey) !== 'siblings');
+  }
+
+  /** As in hash trees. Undefined if the owner has no record, has lost it, or does not answer. */
+  async #versionAt(to: string, recordKey: PlannedKey): Promise<Uint8Array | undefined> {
+    const { peers, topology } = this.#parts;
+    const { keyspaceId, epoch, partition, key } = recordKey;
+    const [call, query] = [
+      { to, keyspaceId, epoch },
+      { partition, key, background: true },
+    ];
+    if (kindIn(topology(), recordKey) === 'strong') {
+      const held = await peers.call({ ...call, message: { type: 'register-query', want: 'ballot', ...query } });
+      return held.type === 'error' ? undefined : held.accepted && bytesOfBallot(held.accepted.ballot);
+    }
+    const held = await peers.call({ ...call, message: { type: 'replica-read', want: 'version', ...query } });
+    return held.type === 'error' || held.found === 'absent' ? undefined : versionBytesOfMeta(held.meta);
+  }
+}
+
+function nameOfKey({ keyspaceId, key }: PlannedKey): string {
+  return `${keyspaceId} ${toBinaryString(key)}`;
+}

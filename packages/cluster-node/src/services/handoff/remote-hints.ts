@@ -1,0 +1,91 @@
+/**
+ * Delivers the write of a hint to owners in another data centre, so that its value crosses the link at most once. One owner relays it to
+ * the others, as with a live write. A large value is offered first: the owner may have it by now, or can copy it from a neighbour.
+ */
+import { zeroStamp } from '@kv/quorum';
+import { compareMetas, features, type Message, versionBytesOfMeta } from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
+import type { RemoteTransfers } from '../../cluster/calls/remote-transfers.ts';
+import { belowWatermark } from '../../replica/ranges/watermarks.ts';
+import { bytesOf, type HintMeta, type HintStore } from './hint-store.ts';
+
+export interface RemoteHintsParts extends Uses<'scheduler'> {
+  readonly handshake: Handshake;
+  readonly hints: HintStore;
+  readonly transfers: RemoteTransfers;
+}
+
+/**
+ * - `held`: the owner has the write or a newer one, durably.
+ * - `too-old`: it refuses the write for good, which may have been deleted and purged since.
+ * - `outdated`: nothing was sent, because the hint was replaced or removed meanwhile, or cannot be read.
+ */
+export type Delivery = 'held' | 'too-old' | 'outdated' | 'failed';
+
+/** An offer and its reply take about 200 bytes and a round trip. A smaller hint is sent at once. */
+const minOfferedBytes = 2048;
+
+/** Resolves to the outcome for each owner. @param owners members of one other data centre */
+export async function deliverRemotely(
+  parts: RemoteHintsParts,
+  hint: HintMeta,
+  owners: readonly string[],
+): Promise<ReadonlyMap<string, Delivery>> {
+  const outcomes = new Map<string, Delivery>();
+  const send = async (recipients: readonly string[]): Promise<void> => {
+    const answers = await relay(parts, hint, recipients);
+    for (const [at, owner] of recipients.entries()) outcomes.set(owner, deliveryOf(answers[at]));
+  };
+  const offerOrSend = async (recipients: readonly string[]): Promise<void> => {
+    for (const [at, owner] of recipients.entries()) {
+      const outcome = bytesOf(hint.key, hint.meta) < minOfferedBytes ? 'lacking' : await offer(parts, hint, owner);
+      if (outcome === 'lacking') return send(recipients.slice(at));
+      outcomes.set(owner, outcome);
+    }
+  };
+  // Earlier releases know no offers, and would relay a hint as if a client waited for it.
+  const older = owners.filter((owner) => !parts.handshake.knowsFeature(owner, features.release8));
+  const newer = owners.filter((owner) => !older.includes(owner));
+  await Promise.all([offerOrSend(newer), ...older.map((owner) => send([owner]))]);
+  return outcomes;
+}
+
+async function offer(
+  { scheduler, transfers }: RemoteHintsParts,
+  { keyspaceId, partition, key, meta }: HintMeta,
+  to: string,
+): Promise<Delivery | 'lacking'> {
+  const version = versionBytesOfMeta(meta);
+  const message = { type: 'record-offer', partition, key, version, watermark: zeroStamp } as const;
+  const answer = await transfers.windowTo(to).run(
+    () => key.length,
+    () => scheduler.copies.run('hint', () => transfers.call({ to, keyspaceId, message })),
+  );
+  if (answer.type === 'error') return 'failed';
+  return answer.isHeld ? 'held' : 'lacking';
+}
+
+/** The value is read only when the link has room for it, so the window also bounds the memory. Resolves to no answers if it is gone. */
+function relay(
+  { hints, scheduler, transfers }: RemoteHintsParts,
+  hint: HintMeta,
+  owners: readonly string[],
+): Promise<readonly Message[]> {
+  const { keyspaceId, partition, key, meta } = hint;
+  const send = async (): Promise<readonly Message[]> => {
+    const record = await hints.reader.recordOf(hint);
+    if (record === undefined || compareMetas(record.meta, meta) < 0) return [];
+    return transfers.relay(owners, keyspaceId, { type: 'replica-write', partition, key, ...record, background: true });
+  };
+  return transfers.windowTo(owners[0] as string).run(
+    () => bytesOf(key, meta),
+    () => scheduler.copies.run('hint', send),
+  );
+}
+
+function deliveryOf(answer: Message | undefined): Delivery {
+  if (answer === undefined) return 'outdated';
+  if (answer.type !== 'error') return 'held';
+  return answer.code === belowWatermark.code ? 'too-old' : 'failed';
+}
