@@ -1,6 +1,7 @@
 /** Measures the processor time and the memory of this process. */
 import os from 'node:os';
 import type { ActivityReport } from '@kv/wire';
+import { inheritedMemoryLimit } from './cgroup-limit.ts';
 
 export function measureProcess(): NonNullable<ActivityReport['process']> {
   const { user, system } = process.cpuUsage();
@@ -11,8 +12,8 @@ export function measureProcess(): NonNullable<ActivityReport['process']> {
   };
 }
 
-/** The memory of the machine, or of the control group (a container, a unit of systemd) if that has a lower limit. */
+/** The memory of the machine, or the lowest limit of the process's cgroups: a container, a unit of systemd, a slice. */
 export function memoryLimitBytes(): number {
   // Without a limit, versions of Node.js answer undefined, 0 or 2^64.
-  return Math.min(os.totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
+  return Math.min(os.totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY, inheritedMemoryLimit());
 }

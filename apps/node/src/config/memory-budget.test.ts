@@ -1,3 +1,4 @@
+import fs from 'node:fs';
 import os from 'node:os';
 import v8 from 'node:v8';
 import { afterEach, describe, expect, it, vi } from 'vitest';
@@ -5,7 +6,8 @@ import { checkMemoryBudget, defaultMemoryBudget, type MemoryConfig, watchBudgetO
 
 afterEach(() => vi.restoreAllMocks());
 
-function runOn(machineMib: number, limitBytes?: number): void {
+function runOn(machineMib: number, limitBytes?: number, files: Readonly<Record<string, string>> = {}): void {
+  vi.spyOn(fs, 'readFileSync').mockImplementation((file) => files[String(file)] ?? '');
   vi.spyOn(os, 'totalmem').mockReturnValue(machineMib * 2 ** 20);
   vi.spyOn(process, 'constrainedMemory').mockReturnValue(limitBytes!);
 }
@@ -20,6 +22,24 @@ describe('the default memory budget', () => {
   ])('on a machine with %d MiB and %d nodes is %d MiB', (machineMib, nodes, budget) => {
     runOn(machineMib);
     expect(defaultMemoryBudget(nodes)).toBe(budget);
+  });
+
+  const inSlice = {
+    '/proc/self/cgroup': '0::/kv.slice/kv.service\n',
+    '/sys/fs/cgroup/kv.slice/kv.service/memory.max': 'max\n',
+  };
+  const inV1 = { '/proc/self/cgroup': '5:cpu,cpuacct:/\n4:memory:/kv/unit\n0::/\n' };
+  const report = `cache 0\nhierarchical_memory_limit ${2 ** 30}\n`;
+  it.each([
+    ['no limit', 1024, inSlice],
+    ['MemoryMax on a slice', 256, { ...inSlice, '/sys/fs/cgroup/kv.slice/memory.max': `${2 ** 30}\n` }],
+    ['MemoryHigh on a slice', 256, { ...inSlice, '/sys/fs/cgroup/kv.slice/memory.high': `${2 ** 30}\n` }],
+    ['a limit on a container with systemd', 256, { ...inSlice, '/sys/fs/cgroup/memory.max': `${2 ** 30}\n` }],
+    ['a parent of cgroups v1', 256, { ...inV1, '/sys/fs/cgroup/memory/kv/unit/memory.stat': report }],
+    ['a parent of a container of cgroups v1', 256, { ...inV1, '/sys/fs/cgroup/memory/memory.stat': report }],
+  ])('with %s on a machine with 4 GiB is %d MiB', (_name, budget, files) => {
+    runOn(4096, undefined, files);
+    expect(defaultMemoryBudget()).toBe(budget);
   });
 
   it.each([
