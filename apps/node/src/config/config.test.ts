@@ -128,6 +128,14 @@ describe('the configuration', () => {
     expect(readConfig(['--config', file], {})).toMatchObject({ topology, data: 'data' });
   });
 
+  it.each(['\r', '\r\n'])('reads a file with the line end %j', (end) => {
+    const file = fileWith(
+      'ends.yaml',
+      ['# a comment', `topology: ${topology}`, 'node: node-1', 'data: d', ''].join(end),
+    );
+    expect(readConfig(['--config', file], {})).toMatchObject({ node: 'node-1', data: 'd' });
+  });
+
   it('reads a JSON file as well', () => {
     const file = fileWith(
       'all.json',

@@ -347,7 +347,8 @@ function readFile(path: string | undefined, faults: string[]): Record<string, un
   const located = (_key: unknown, value: unknown): unknown =>
     typeof value === 'string' ? value.replace(/^\$\{configDir\}/, () => folder) : value;
   try {
-    const content: unknown = parseYaml(decodeSavedText(readFileSync(path)), located);
+    // YAML allows CR alone as a line end, but the parser does not.
+    const content: unknown = parseYaml(decodeSavedText(readFileSync(path)).replaceAll(/\r\n?/g, '\n'), located);
     if (typeof content === 'object' && content !== null && !Array.isArray(content)) return { ...content };
     faults.push(`${path} must hold an object with options`);
   } catch (error) {
