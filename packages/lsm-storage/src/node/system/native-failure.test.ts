@@ -1,4 +1,8 @@
-import { expect, it } from 'vitest';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { expect, it, onTestFinished } from 'vitest';
 import { openSqlite } from '../sqlite/open-sqlite.ts';
 import { fileError } from './file-errors.ts';
 import { isLoadFailure, nativeFailure } from './native-failure.ts';
@@ -19,6 +23,25 @@ it.each([
   expect(message).toMatch(/^the native module better-sqlite3 does not load .*$/);
   expect(message).toContain(reason);
   expect(message).toContain(remedy);
+});
+
+it.each([
+  ['better-sqlite3', 'a different Node.js version', 'npm rebuild'],
+  ['better-sqlite3', 'GLIBC_2.34', 'npm install'],
+  ['zstd-napi', 'GLIBC_2.34', 'npm rebuild'],
+] as const)('the remedy for %s and "%s" fits a global installation', (name, reason, command) => {
+  const { message } = nativeFailure(name, dlopen(reason), 'file:///opt/my%20node/lib/node_modules/kv/dist/cli/node.js');
+  expect(message).toContain(`${command} --global --prefix "/opt/my node/" --allow-scripts=better-sqlite3,zstd-napi`);
+  expect(message).not.toContain('npm pkg');
+});
+
+it('a project in a directory named lib is no global installation', () => {
+  const folder = mkdtempSync(join(tmpdir(), 'kv-project-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  mkdirSync(join(folder, 'lib'));
+  writeFileSync(join(folder, 'lib/package.json'), '{}');
+  const { href } = pathToFileURL(join(folder, 'lib/node_modules/kv/dist/cli/node.js'));
+  expect(nativeFailure('zstd-napi', dlopen('invalid ELF header'), href).message).toContain('npm pkg set');
 });
 
 it('opening a database tells a missing binary from a missing file', () => {

@@ -1,25 +1,47 @@
 /** The one error for a native module that does not load. It gives the loader's cause and a remedy in one line. */
 
+import { existsSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import { StorageError } from '../../core/base/errors.ts';
 
 type NativeModule = 'better-sqlite3' | 'zstd-napi';
 
 const BOTH = 'better-sqlite3 zstd-napi';
 
-/** npm 12, pnpm 10 and Yarn 4 run only the install scripts that the project allows. */
-const RUN_SCRIPTS =
-  'run its install script with this version of Node. ' +
-  'With npm: npm pkg set --json allowScripts.better-sqlite3=true allowScripts.zstd-napi=true && ' +
-  `npm rebuild --ignore-scripts=false ${BOTH}. With pnpm: pnpm approve-builds && pnpm rebuild ${BOTH}. ` +
-  'With Yarn: set "built": true for both in dependenciesMeta of package.json, and run yarn install';
+interface Remedies {
+  /** npm 12, pnpm 10 and Yarn 4 run only the install scripts that are allowed. */
+  readonly runScripts: string;
+  /** A rebuild would download the same binary again, and better-sqlite3 13 has its binary in its package. */
+  readonly forOlderLibc: Readonly<Record<NativeModule, string>>;
+}
 
-/** A rebuild would download the same binary again, and better-sqlite3 13 has its binary in its package. */
-const FOR_OLDER_LIBC: Readonly<Record<NativeModule, string>> = {
-  'better-sqlite3':
-    'pin better-sqlite3 to version 12, with npm pkg set overrides.better-sqlite3=12 && npm update better-sqlite3 ' +
-    'or the overrides of pnpm',
-  'zstd-napi': 'compile it, with npm_config_build_from_source=true npm rebuild zstd-napi',
+const IN_PROJECT: Remedies = {
+  runScripts:
+    'With npm: npm pkg set --json allowScripts.better-sqlite3=true allowScripts.zstd-napi=true && ' +
+    `npm rebuild --ignore-scripts=false ${BOTH}. With pnpm: pnpm approve-builds && pnpm rebuild ${BOTH}. ` +
+    'With Yarn: set "built": true for both in dependenciesMeta of package.json, and run yarn install',
+  forOlderLibc: {
+    'better-sqlite3':
+      'pin better-sqlite3 to version 12, with npm pkg set overrides.better-sqlite3=12 && npm update better-sqlite3 ' +
+      'or the overrides of pnpm',
+    'zstd-napi': 'compile it, with npm_config_build_from_source=true npm rebuild zstd-napi',
+  },
 };
+
+/** `npm install --global` puts a package into PREFIX/lib/node_modules. A new Node may have another prefix, so the commands name it. */
+function remediesAt(moduleUrl: string | undefined): Remedies {
+  const path = moduleUrl?.startsWith('file:') === true ? fileURLToPath(moduleUrl) : '';
+  const [installed, prefix] = /^(.*?)\/lib\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? [];
+  if (prefix === undefined || existsSync(`${prefix}/lib/package.json`)) return IN_PROJECT;
+  const options = `--global --prefix "${prefix}/" --allow-scripts=better-sqlite3,zstd-napi --ignore-scripts=false`;
+  return {
+    runScripts: `As the owner of the installation: npm rebuild ${options} ${BOTH}`,
+    forOlderLibc: {
+      'better-sqlite3': `pin better-sqlite3 to version 12, with npm install ${options} better-sqlite3@12 && rm -r "${installed}/node_modules/better-sqlite3"`,
+      'zstd-napi': `compile it, with npm_config_build_from_source=true npm rebuild ${options} zstd-napi`,
+    },
+  };
+}
 
 /** True for the errors of Node's loader and of the package `bindings`. */
 export function isLoadFailure(cause: unknown): boolean {
@@ -29,9 +51,17 @@ export function isLoadFailure(cause: unknown): boolean {
   );
 }
 
-export function nativeFailure(name: NativeModule, cause: unknown): StorageError {
+/** @param moduleUrl shows how this package is installed; some bundlers drop it */
+export function nativeFailure(
+  name: NativeModule,
+  cause: unknown,
+  moduleUrl: string | undefined = import.meta.url,
+): StorageError {
   const [withoutPaths = ''] = (cause as Error).message.split(/ Tried:|\nRequire stack:| Please try/);
   const reason = withoutPaths.replaceAll(/\s+/g, ' ');
-  const remedy = /GLIBC(XX)?_/.test(reason) ? `use a newer system, or ${FOR_OLDER_LIBC[name]}` : RUN_SCRIPTS;
+  const { runScripts, forOlderLibc } = remediesAt(moduleUrl);
+  const remedy = /GLIBC(XX)?_/.test(reason)
+    ? `use a newer system, or ${forOlderLibc[name]}`
+    : `run its install script with this version of Node. ${runScripts}`;
   return new StorageError('IO_ERROR', `the native module ${name} does not load (${reason}): ${remedy}`, { cause });
 }
