@@ -2,14 +2,16 @@
 FROM node:24-bookworm AS build
 WORKDIR /build
 COPY . .
-RUN npm ci
+# Packing needs no native modules, so they compile only once.
+RUN npm ci --ignore-scripts
 RUN npm pack
 RUN npm install --global --prefix /installed --allow-scripts=better-sqlite3,zstd-napi ./kv-*.tgz @aws-sdk/client-s3@3
 
 FROM node:24-bookworm-slim
 COPY --from=build /installed /usr/local
-# A new volume takes its owner from here.
-RUN install --directory --owner=10001 --group=10001 /data
+RUN ln -s ../lib/node_modules/kv/deploy/health-check.cjs /usr/local/bin/kv-health
+# A new volume takes its owner from here. compose.yaml mounts volumes in /nodes.
+RUN install --directory --owner=10001 --group=10001 /data /nodes/kv-1 /nodes/kv-2 /nodes/kv-3
 WORKDIR /data
 # Only /data can be written, and kv restore needs temporary files.
 ENV TMPDIR=/data

@@ -54,6 +54,8 @@ const faultTickMs = 5000;
 export interface NodeEvents {
   /** The log is open. This comes first: a start may wait long for other founders, or for its storage. */
   logging?(log: ProcessLog): void;
+  /** The start has found no fault so far, and other nodes have not answered it in time. It may wait for them for ever. */
+  waitsForOthers?(): void;
   /** The port is bound and the member has its identity on disk. */
   listening(): void;
   /** The node serves, and has heard from the members that it can reach. */
@@ -77,11 +79,13 @@ export interface RunningNode {
 const finishWithinMs = 2000;
 /** How long last answers may take to leave. */
 const flushWithinMs = 250;
+/** Running nodes answer within this time, so that their refusal still counts as a failed start. */
+const othersAnswerWithinMs = 2000;
 
 /** @throws ConfigError, StartError, FolderError, ClusterNodeError, StorageError: nothing is left running */
 export async function startNode(config: Config, events: NodeEvents): Promise<RunningNode> {
   await checkStorage(config.data);
-  const origin = await originOf(config);
+  const origin = await askingOthers(originOf(config), events);
   const { self, clusterId } = origin;
   const { address, redisAddress, credentials } = await checkSafety(config, { ...self, clusterId });
   // First, because createLog makes missing folders readable for other users, and the log can be in the data folder.
@@ -104,6 +108,11 @@ export async function startNode(config: Config, events: NodeEvents): Promise<Run
     await node.close();
     throw error;
   }
+}
+
+function askingOthers<Answer>(asking: Promise<Answer>, events: NodeEvents): Promise<Answer> {
+  const timer = setTimeout(() => events.waitsForOthers?.(), othersAnswerWithinMs);
+  return asking.finally(() => clearTimeout(timer));
 }
 
 class Node implements RunningNode {
@@ -251,7 +260,7 @@ class Node implements RunningNode {
       this.#fatal = () => undefined;
       events.fatal(error);
     };
-    await this.#founder.found(self, members, config.create);
+    await askingOthers(this.#founder.found(self, members, config.create), events);
     const { record } = this.#founder;
     accelerateAllocation(allocateValue);
     const ports = {

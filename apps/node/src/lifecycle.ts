@@ -11,6 +11,7 @@ import { type RunningNode, startNode } from './compose.ts';
 import { type Config, helpText, readConfig } from './config/config.ts';
 import type { ProcessLog } from './system/log.ts';
 import { withoutEcho } from './system/signals.ts';
+import { asError, notifyStarted } from './system/systemd.ts';
 import { tuneGarbageCollector } from './system/tune-garbage-collector.ts';
 
 /** The messages to the parent process, over IPC. */
@@ -46,6 +47,7 @@ class Lifecycle {
   #log: ProcessLog | undefined;
   #stopping = false;
   #isSignalled = false;
+  #hasStarted = false;
   /** Why the disk is stalled. Undefined while it answers. */
   #stall: string | undefined;
 
@@ -88,7 +90,7 @@ class Lifecycle {
     const reason = error instanceof Error ? error.message : String(error);
     const message = `${this.#who}: ${reason.replaceAll(/\s*\n\s*/g, ' ')}${adviceOnLostFolder(error, this.#name)}`;
     this.#node?.log.error('failed', { error });
-    this.#host.stderr.write(`${message}\n`);
+    this.#host.stderr.write(`${asError(message)}\n`);
     this.#report({ type: 'failed', message }, () => this.#exit(1));
     setTimeout(() => this.#exit(1), reportWithinMs);
   }
@@ -96,6 +98,7 @@ class Lifecycle {
   async #run(config: Config): Promise<void> {
     const starting = startNode(config, {
       logging: (log) => (this.#log = log),
+      waitsForOthers: () => this.#started(),
       listening: () => this.#report({ type: 'listening' }),
       ready: () => this.#report({ type: 'ready' }),
       diskStalled: (reason) => (this.#stall = reason),
@@ -115,10 +118,20 @@ class Lifecycle {
       if (rejoinAt === undefined) throw error;
       return this.#rejoin(config, rejoinAt);
     }
+    this.#started();
     tuneGarbageCollector();
     const { threads, readsInFlight } = threadPool(this.#host.env);
     const advice = `start the node with UV_THREADPOOL_SIZE=${advisedThreads}; with --import, kv cannot set it in time`;
     if (threads < advisedThreads) this.#node.log.warn('few-disk-reads', { threads, readsInFlight, advice });
+  }
+
+  /** A node with an IPC channel is part of another program, which reports its own start. */
+  #started(): void {
+    if (this.#hasStarted || this.#host.send !== undefined) return;
+    this.#hasStarted = true;
+    notifyStarted(this.#host.env).catch(({ message }: Error) => {
+      this.#host.stderr.write(`${asError(`${this.#who}: cannot report its start to systemd: ${message}`)}\n`);
+    });
   }
 
   /** Healing has removed this node's member. The node starts again, as a new member at the same address. */

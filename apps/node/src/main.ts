@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { keepTicksFast } from './system/keep-ticks-fast.ts';
+import { asError } from './system/systemd.ts';
 
 await keepTicksFast();
 
@@ -16,6 +17,6 @@ try {
   runProcess(process);
 } catch (error) {
   const [reason] = (error instanceof Error ? error.message : String(error)).split('\n');
-  process.stderr.write(`node: ${reason}\n`);
+  process.stderr.write(`${asError(`node: ${reason}`)}\n`);
   process.exit(1);
 }

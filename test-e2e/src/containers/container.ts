@@ -72,6 +72,7 @@ export function inContainer(
       ...(isWritable ? [] : [`mount -o remount,bind,ro .${to}`]),
     ]),
     'ln -s ../kv/dist/cli/kv.cjs opt/bin/kv',
+    'ln -s ../kv/deploy/health-check.cjs opt/bin/kv-health',
     'mount -o remount,ro .',
     `exec chroot --userspec=${user} . env --chdir=${folder} ${variables.join(' ')} PATH=/opt/bin:/opt/node:/usr/bin "$@"`,
   ];

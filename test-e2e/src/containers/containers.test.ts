@@ -23,6 +23,7 @@ interface Service {
   readonly command?: readonly string[];
   /** `NAME:PATH`, and `:ro` */
   readonly volumes: readonly string[];
+  readonly pull_policy?: string;
   readonly healthcheck?: { readonly test: readonly string[] };
 }
 
@@ -117,6 +118,7 @@ describe.skipIf(whyNot !== undefined)(`containers${whyNot ? ` (${whyNot})` : ''}
     const nodes = await Promise.all(containers.map(start));
     const [container, node] = [containers[0]!, nodes[0]!];
     expect((await run(container, status)).match(/ alive /g)).toHaveLength(3);
+    expect(await run(container, ['kv-health'])).toBe('');
     const token = ['kv', 'token', 'create', 'web', '--allow', 'get,put shop'];
     expect(await run(container, token)).toMatch(/^export KV_URL=kvs:.* KV_TOKEN=kv_/m);
     expect(await run(container, ['kv', 'backup', '--to', 'backups'])).toContain('of 3 members is in backups');
@@ -125,15 +127,18 @@ describe.skipIf(whyNot !== undefined)(`containers${whyNot ? ` (${whyNot})` : ''}
     await stop(node);
     expect(node.exitCode).toBe(0);
     await expect(run(container, status)).rejects.toThrow('no node answered at 127.0.0.1:7400');
+    await expect(run(container, ['kv-health'])).rejects.toThrow('127.0.0.1:7400 does not serve');
     await start(container);
     await expect(run(container, ['touch', '/opt/file'])).rejects.toThrow('Read-only file system');
   }
 
   it('of deploy/compose.yaml are a cluster', async () => {
     const file = await readFile(join(workspace, 'deploy/compose.yaml'), 'utf8');
-    const { services } = parse(file, { merge: true }) as { services: Record<string, Service> };
+    const { services } = parse(file.replaceAll('$$', '$'), { merge: true }) as { services: Record<string, Service> };
     const names = Object.keys(services).filter((name) => name !== 'certificates');
-    for (const name of names) expect(services[name]?.healthcheck?.test).toEqual(['CMD', ...status]);
+    for (const name of names)
+      expect(services[name]).toMatchObject({ healthcheck: { test: ['CMD', 'kv-health'] }, volumes: [`${name}:/data`] });
+    for (const service of Object.values(services)) expect(service.pull_policy).toBe('never');
     const hostsFile = await namesOf(names);
     const containerOf = async (name: string): Promise<Container> => {
       const { entrypoint = image.entrypoint, command = [], volumes } = services[name]!;
@@ -147,7 +152,12 @@ describe.skipIf(whyNot !== undefined)(`containers${whyNot ? ` (${whyNot})` : ''}
     const certificates = await containerOf('certificates');
     // At the first start and at later ones; nothing that it says may be kept.
     for (let round = 0; round < 2; round += 1) expect(await run(certificates)).toBe('');
-    await expectCluster(await Promise.all(names.map(containerOf)));
+    const nodes = await Promise.all(names.map(containerOf));
+    const first = nodes[0]!;
+    expect(await run(first, ['ls', '-A'])).toBe('invitation\n');
+    await expectCluster(nodes);
+    await run(certificates, [...certificates.command, 'kv', 'invite', 'kv-1']);
+    expect(await run(first, ['kv', 'join', 'invitation'])).toContain('kv-1 has a new certificate');
   });
 
   describe('of deploy/kubernetes', () => {

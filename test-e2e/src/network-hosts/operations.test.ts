@@ -10,9 +10,11 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { workspace } from '../bundled-command.ts';
+import { codeBlocksIn } from '../documents/code-blocks.ts';
 import { PackedPackages } from '../packages/packed-packages.ts';
 import { isSoak } from '../soak.ts';
 import { makeTemporaryFolder, type TemporaryFolder } from '../temporary-folder.ts';
+import { commandIn } from '../servers/unit-file.ts';
 import { NetworkHosts, whyNoNetworkHosts } from './network-hosts.ts';
 
 const run = promisify(execFile);
@@ -46,12 +48,8 @@ function readPage(page: string): Promise<string> {
   return readFile(join(workspace, `docs/operations/${page}.md`), 'utf8');
 }
 
-/** Returns the code blocks of a page, without their indentation. */
 async function blocksOf(page: string): Promise<string[]> {
-  const text = await readPage(page);
-  return [...text.matchAll(/^( *)```(?:sh|js)\n([^]*?)^\1```$/gm)].map(([, indent = '', block = '']) =>
-    block.replaceAll(new RegExp(`^${indent}`, 'gm'), '').trim(),
-  );
+  return codeBlocksIn(await readPage(page));
 }
 
 describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` : ''}`, () => {
@@ -266,7 +264,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
   it('starts a node again as systemd does', async () => {
     const [host] = servers;
     const unit = await readFile(homeOf(host, 'node_modules/kv/deploy/systemd/kv.service'), 'utf8');
-    const [, command = ''] = /^ExecStart=(.*)$/m.exec(unit) ?? [];
+    const command = commandIn(unit);
     await mkdir(homeOf(host, 'credentials'));
     await copyFile(homeOf(host, 'node-1.invitation'), homeOf(host, 'credentials/invitation'));
     await stop(runningOn[0]!);

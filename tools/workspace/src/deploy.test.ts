@@ -10,6 +10,7 @@ const checks = [
   'docker-compose --file deploy/compose.yaml config --quiet',
   'systemd-analyze verify deploy/systemd/kv.service',
   'systemd-analyze verify deploy/systemd/kv@.service',
+  'systemd-analyze verify deploy/systemd/kv-backup.service',
   // At most 3.0 on its scale of 10.
   'systemd-analyze security --offline=true --threshold=30 deploy/systemd/kv.service',
 ];

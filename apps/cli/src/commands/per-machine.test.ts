@@ -67,8 +67,9 @@ it('prints the services of each machine, and divides its memory', async () => {
 it('has a unit for each member that differs from the single one only in its names', () => {
   const [single, template] = ['kv', 'kv@'].map((name) =>
     readFileSync(new URL(`../../../../deploy/systemd/${name}.service`, import.meta.url), 'utf8')
+      .replaceAll(/-%i|%i\.|%i /g, '')
       .split('\n')
-      .filter((line) => !/^(#|Description|LoadCredential|StateDirectory=|WorkingDirectory)/.test(line)),
+      .filter((line) => !line.startsWith('#')),
   );
   expect(template).toEqual(single);
 });

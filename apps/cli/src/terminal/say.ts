@@ -2,6 +2,7 @@
  * All output of a command. If the reader of a pipe has ended, as after `| head`, `say` and `warn` let the command go on, and `writeOut`
  * ends it quietly. If the disk has no room for the output, the command fails: it may hold a token or an invitation.
  */
+import { asError } from '@kv/node/system';
 import { CommandError } from './command-error.ts';
 import { printable, printableJson } from './printable.ts';
 import { eraseProgress } from './progress.ts';
@@ -30,7 +31,7 @@ export function sayResult(text: string): void {
 
 export function sayError({ code, message, details }: CommandError): void {
   if (speaksJson) print(process.stderr, toJson({ error: { code, message, ...details } }));
-  else warn(message);
+  else print(process.stderr, asError(printable(message, { keepsLines: true })));
 }
 
 /** Returns JSON that is safe for a terminal: on one line, unless `indent` is given. */

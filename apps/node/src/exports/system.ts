@@ -4,3 +4,4 @@ export { eachItem, quoteValuesAt } from '../fronts/http/batches/json-text.ts';
 export { keyForm, kindOf, readKeyForm, readValueForm, valueForm } from '../fronts/http/keys/json-forms.ts';
 export { decodeText } from '../fronts/http/request/request-target.ts';
 export { withoutEcho } from '../system/signals.ts';
+export { asError } from '../system/systemd.ts';

@@ -9,6 +9,7 @@ import { makeFolder, usualMode } from '@kv/member-host';
 import { pino, stdSerializers } from 'pino';
 import { LineFile } from './line-file.ts';
 import { LogThread } from './log-thread.ts';
+import { isJournal, withPriority } from './systemd.ts';
 
 const standardOutput = 1;
 /** All logs of a process share it. */
@@ -36,7 +37,8 @@ export function createLog({ level, file, fields }: LogOptions): ProcessLog {
     (bytes, from) => thread.write(descriptor, bytes.subarray(from)),
     (lost) => logger.warn({ lines: lost }, 'log-lines-lost'),
   );
-  const logger = pino(options, lines);
+  const toJournal = file === undefined && isJournal(standardOutput);
+  const logger = pino(options, toJournal ? { write: (line) => lines.write(withPriority(line)) } : lines);
   return {
     info: (event, more = {}) => logger.info(more, event),
     warn: (event, more = {}) => logger.warn(more, event),
