@@ -1,4 +1,4 @@
-/** `npm run e2e -- kill`, `faults`, `fuzz`, `slow`, `elastic`, `centres`, `autoscaling`, `unattended`, `kubernetes` or `clients`: the long form of the end-to-end tests, with their figures; `sample`: data for one. */
+/** `npm run e2e -- kill`, `faults`, `fuzz`, `slow`, `elastic`, `centres`, `autoscaling`, `unattended`, `kubernetes`, `systemd`, `compose` or `clients`: the long form of the end-to-end tests, with their figures; `sample`: data for one. */
 import { autoscalingCommand } from './autoscaling/command.ts';
 import { centresCommand } from './centres/command.ts';
 import { clientsCommand } from './client-comparison/command.ts';
@@ -8,6 +8,7 @@ import { fuzzCommand } from './fuzz/command.ts';
 import { killCommand } from './kill/command.ts';
 import { kubernetesCommand } from './kubernetes/command.ts';
 import { mirrorCommand } from './mirror/command.ts';
+import { composeCommand, systemdCommand } from './servers/command.ts';
 import { slowCommand } from './slow-clients/command.ts';
 import { sampleCommand } from './stored-data/command.ts';
 import { unattendedCommand } from './unattended/command.ts';
@@ -23,6 +24,8 @@ const commands: Readonly<Record<string, (args: readonly string[]) => Promise<num
   autoscaling: autoscalingCommand,
   unattended: unattendedCommand,
   kubernetes: kubernetesCommand,
+  systemd: systemdCommand,
+  compose: composeCommand,
   clients: clientsCommand,
   sample: sampleCommand,
 };
@@ -37,6 +40,8 @@ const usage = [
   '       npm run e2e -- autoscaling [--quick]',
   '       npm run e2e -- unattended [--port N]',
   '       npm run e2e -- kubernetes [--programs <folder for downloads>]',
+  '       npm run e2e -- systemd [--suite bookworm] [--programs <folder for downloads>]',
+  '       npm run e2e -- compose [--programs <folder for downloads>]',
   '       npm run e2e -- clients [--only <part of a name>] [--seed 1] [--cache <file>]',
   '       npm run e2e -- sample --program <main.js of a release> [--backup <its kv.js>] --to <folder>',
   '       npm run e2e -- sample --application <version of a release> --to <folder>',

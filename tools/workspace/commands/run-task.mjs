@@ -201,6 +201,8 @@ const longTests = [
   'test-e2e autoscaling',
   'test-e2e unattended',
   'test-e2e kubernetes',
+  'test-e2e systemd',
+  'test-e2e compose',
 ];
 
 /**

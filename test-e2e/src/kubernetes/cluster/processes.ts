@@ -9,8 +9,17 @@ import { promisify } from 'node:util';
 const limitMs = 300_000;
 
 /** Resolves with the standard output. Rejects with the standard error if the command fails, or takes five minutes. */
-export async function run(...[program = '', ...args]: readonly string[]): Promise<string> {
-  return (await promisify(execFile)(program, args, { timeout: limitMs, maxBuffer: 2 ** 26 })).stdout;
+export function run(...command: readonly string[]): Promise<string> {
+  return runWithin(limitMs, command);
+}
+
+/** The same, for a command that installs or builds: it may take 25 minutes. */
+export function runLong(...command: readonly string[]): Promise<string> {
+  return runWithin(5 * limitMs, command);
+}
+
+async function runWithin(timeout: number, [program = '', ...args]: readonly string[]): Promise<string> {
+  return (await promisify(execFile)(program, args, { timeout, maxBuffer: 2 ** 26 })).stdout;
 }
 
 /** Starts a program that runs until the sandbox ends, and returns its process id. If it ends earlier, the run fails. */

@@ -31,8 +31,8 @@ export function listHierarchies(): Hierarchy[] {
 export class ControlGroups implements AsyncDisposable {
   readonly folders: string[] = [];
 
-  async create(name: string): Promise<void> {
-    for (const { folder: parent } of listHierarchies()) {
+  async create(name: string, hierarchies: readonly Hierarchy[] = listHierarchies()): Promise<void> {
+    for (const { folder: parent } of hierarchies) {
       const folder = join(parent, name);
       await mkdir(folder);
       this.folders.push(folder);
@@ -44,6 +44,12 @@ export class ControlGroups implements AsyncDisposable {
       }
       await writeFile(join(folder, 'cgroup.clone_children'), '1');
     }
+  }
+
+  /** Put this before a command, to run it in the cgroups. */
+  get enter(): string[] {
+    const script = 'while [ "$1" != -- ]; do echo $$ > "$1/cgroup.procs"; shift; done; shift; exec "$@"';
+    return ['sh', '-ec', script, 'sh', ...this.folders, '--'];
   }
 
   /** Waits until the processes in the cgroups have ended. */

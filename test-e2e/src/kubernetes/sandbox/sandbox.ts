@@ -20,7 +20,6 @@ export interface SandboxOptions {
 const sandboxName = 'kv-kubernetes';
 const isolate = join(workspace, 'test-e2e/src/kubernetes/sandbox/isolate.sh');
 const namespaces = ['--net', '--mount', '--pid', '--ipc', '--uts', '--cgroup'];
-const enterGroups = 'while [ "$1" != -- ]; do echo $$ > "$1/cgroup.procs"; shift; done; shift; exec "$@"';
 
 /** Returns what this machine lacks, or undefined. */
 export function whyNoSandbox(): string | undefined {
@@ -38,13 +37,13 @@ export async function runInSandbox(script: URL, args: readonly string[], options
   await using groups = new ControlGroups();
   await groups.create(`${sandboxName}-${process.pid}`);
   const hierarchies = listHierarchies().map(({ name }) => name);
-  const command = [
-    ...['-ec', enterGroups, 'sh', ...groups.folders, '--'],
+  const [program = '', ...command] = [
+    ...groups.enter,
     ...['unshare', ...namespaces, '--fork', '--kill-child', '--propagation', 'private', '--mount-proc'],
     ...['sh', isolate, sandboxName, hierarchies.join(' '), process.execPath, fileURLToPath(script), ...args],
   ];
   const env = { PATH: path, HOME: folder };
-  const sandbox = spawn('sh', command, { cwd: folder, env, detached: true, stdio: ['pipe', 'inherit', 'inherit'] });
+  const sandbox = spawn(program, command, { cwd: folder, env, detached: true, stdio: ['pipe', 'inherit', 'inherit'] });
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => sandbox.kill('SIGKILL'));
   const [code] = (await once(sandbox, 'exit')) as [number | null];
   return code ?? 1;
