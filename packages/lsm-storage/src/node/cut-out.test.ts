@@ -19,7 +19,7 @@ async function corruptInPlace(path: string, at: number): Promise<void> {
 }
 
 describe('cutting damage out on a disk', () => {
-  it('goes on worker threads, and says there too what it met beside the loss', async () => {
+  it('works with worker threads, and reports further corruption that it finds outside the known loss', async () => {
     await using directory = await temporaryDirectory();
     const contents = new Map<string, string>();
     const engine = await openStorage(directory.path, FILLED_OPTIONS);
