@@ -11,6 +11,7 @@ import { keysSuite } from './keys/keys-suite.ts';
 import { latencySuite } from './latency/latency-suite.ts';
 import { overloadSuite } from './overload/overload-suite.ts';
 import { alignColumns } from './report/formatting.ts';
+import { scaleSuite } from './scale/scale-suite.ts';
 import { scrubSuite } from './scrub/scrub-suite.ts';
 import { spaceSuite } from './space/space-suite.ts';
 import { storageSuite } from './storage/storage-suite.ts';
@@ -24,6 +25,7 @@ const suites: readonly AnySuite[] = [
   growthSuite,
   keysSuite,
   sustainedSuite,
+  scaleSuite,
   elasticSuite,
   ...eventSuites,
   scrubSuite,

@@ -8,6 +8,7 @@ import { plotElastic } from './elastic/elastic-plot.ts';
 import { type ElasticReport, makeElasticTables } from './elastic/elastic-report.ts';
 import { type LatencyReport, makeLatencyTable, plotLatency } from './latency/latency-report.ts';
 import { makeOverloadTable, type OverloadReport, plotOverload } from './overload/overload-report.ts';
+import { makeScaleTable, plotScale, type ScaleReport } from './scale/scale-report.ts';
 import { makeStorageTable } from './storage/report/figures-table.ts';
 import { plotRatios } from './storage/report/plot-ratios.ts';
 import type { StorageReport } from './storage/report/storage-report.ts';
@@ -30,6 +31,7 @@ const report = JSON.parse(readFileSync(file, 'utf8')) as
   | ElasticReport
   | LatencyReport
   | OverloadReport
+  | ScaleReport
   | StorageReport;
 if (report.quick) throw new Error('the figures of a quick run say nothing about speed');
 if (report.suite === 'cluster') {
@@ -51,9 +53,13 @@ if (report.suite === 'cluster') {
   const plot = '![Successes against offered load, and against callers](overload.svg)';
   writeTable('tools/bench/README.md', `${plot}\n\n${makeOverloadTable(report)}`, 'overload');
   writeFileSync(join(root, 'tools/bench/overload.svg'), plotOverload(report.rows, report.effort));
+} else if (report.suite === 'scale') {
+  const plot = '![Throughput by the number of nodes, beside linear scaling](scale.svg)';
+  writeTable('tools/bench/README.md', `${plot}\n\n${makeScaleTable(report)}`, 'scale');
+  writeFileSync(join(root, 'tools/bench/scale.svg'), plotScale(report.rows));
 } else if (report.suite === 'storage') {
   writeTable('packages/lsm-storage/docs/speed.md', makeStorageTable(report));
   writeFileSync(join(root, 'packages/lsm-storage/docs/benchmark.svg'), plotRatios(report.ratios));
 } else {
-  throw new Error(`${file} is no report of the bench cluster, elastic, latency, overload or storage`);
+  throw new Error(`${file} is no report of the bench cluster, elastic, latency, overload, scale or storage`);
 }

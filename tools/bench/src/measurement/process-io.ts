@@ -9,6 +9,11 @@ export function readWriteBytes(pid: number | 'self' = 'self'): number | undefine
   return readField(`/proc/${pid}/io`, /^write_bytes: (\d+)$/m);
 }
 
+/** The number of write system calls of another process since it began, to sockets too; `undefined` as above. */
+export function readWriteCalls(pid: number): number | undefined {
+  return readField(`/proc/${pid}/io`, /^syscw: (\d+)$/m);
+}
+
 /** The resident set of another process now, in bytes. */
 export function readMemory(pid: number): number | undefined {
   const kibibytes = readField(`/proc/${pid}/status`, /^VmRSS:\s+(\d+) kB$/m);
