@@ -107,6 +107,20 @@ describe('writes at local-quorum', () => {
     expect(times).toBeLessThan(1.2);
   });
 
+  it.each([40, 400])('fill a narrow link with one copy each, at %i writes a second', async (perSecond) => {
+    const cluster = await start({ roundTripMs: 200, bytesPerSecond: 250_000 }, local);
+    const data = (await cluster.connect('berlin')).keyspace('data');
+    const before = cluster.sites.crossedBytes('berlin', 'paris');
+    const seconds = 1600 / perSecond;
+    const tookMs = await steadily(cluster, { count: 1600, perSecond }, (n) => data.set(`key-${n}`, value));
+    await cluster.world.run(1000 * (40 - seconds));
+    expect(areAllAlive(cluster)).toBe(true);
+    const [arrived, times] = await arrivedInParis(cluster, before);
+    expect(Math.max(...tookMs)).toBeLessThan(100);
+    expect(arrived).toBeGreaterThan(800);
+    expect(times).toBeLessThan(1.2);
+  });
+
   it('all cross a wide link after a burst, without hints', async () => {
     const cluster = await start({ roundTripMs: 200 }, local);
     const data = (await cluster.connect('berlin')).keyspace('data');

@@ -35,6 +35,8 @@ it('ignores the pause of one member, and follows a route that has become longer'
     200, 200, 600, 1500,
   ]);
   expect(links.shortestRoundTripMs('far')).toBe(200);
+  after(...Array.from({ length: 64 }, () => 900));
+  expect(links.shortestRoundTripMs('far')).toBe(900);
 });
 
 it('keeps its measurements when a data centre gets another name', () => {

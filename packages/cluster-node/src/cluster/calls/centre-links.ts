@@ -7,7 +7,9 @@ import type { Uses } from '../../base/basics.ts';
 import type { Topology } from '../topology/topology.ts';
 
 /** The round trip is the median of this many samples, so that one paused member does not change it. */
-const keptSamples = 5;
+const recentSamples = 5;
+/** The shortest round trip is that of this many samples, about a minute's, because the route may change. */
+const keptSamples = 64;
 /** A longer time is a queue or a pause, and not a distance. Without a limit, a link that has failed would be awaited for too long. */
 const maxRoundTripMs = 1500;
 
@@ -24,10 +26,10 @@ class Link {
   readonly #samples: number[] = [];
 
   measured(ms: number): void {
-    const sample = Math.min(maxRoundTripMs, ms);
-    this.shortestMs = this.#samples.length === 0 ? sample : Math.min(this.shortestMs, sample);
-    if (this.#samples.push(sample) > keptSamples) this.#samples.shift();
-    this.roundTripMs = this.#samples.toSorted((a, b) => a - b)[this.#samples.length >> 1] as number;
+    if (this.#samples.push(Math.min(maxRoundTripMs, ms)) > keptSamples) this.#samples.shift();
+    const recent = this.#samples.slice(-recentSamples).sort((a, b) => a - b);
+    this.roundTripMs = recent[recent.length >> 1] as number;
+    this.shortestMs = Math.min(...this.#samples);
   }
 }
 
