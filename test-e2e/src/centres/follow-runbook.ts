@@ -78,10 +78,10 @@ export async function followRunbook(): Promise<RunbookFound> {
   return { writes: load.writes, failed: load.failed, caughtUpAfterSeconds };
 }
 
-/** Returns the first line of a code block that begins so, without its comment. A final line end asks for the whole line. */
+/** Returns the first line of a code block that begins so. A final line end asks for the whole line. */
 function commandInRunbook(start: string): string {
   const page = readFileSync(join(workspace, 'docs/operations/data-centres.md'), 'utf8');
-  const lines = page.split('\n').map((line) => `${line.replace(/ +#.*/, '').replace(/^\s*(\$ )?/, '')}\n`);
+  const lines = page.split('\n').map((line) => `${line.trim()}\n`);
   return lines.find((line) => line.startsWith(start)) ?? assert.fail(`the runbook has no command ${start}`);
 }
 
