@@ -1,10 +1,8 @@
 import { beforeEach, expect, it } from 'vitest';
 import { CompleteUntil, never } from './complete-until.ts';
 
-const members = [
-  { id: 'b', dataCentre: 'berlin' },
-  { id: 'p', dataCentre: 'paris' },
-];
+/** Each is the only member of its data centre. */
+const members = [{ id: 'b' }, { id: 'p' }];
 
 let moments: CompleteUntil;
 beforeEach(() => {
@@ -19,7 +17,7 @@ function compare(now: number, epoch: number, ids = ['b', 'p']): void {
   moments.advance(members, now, now);
 }
 
-const both = (): number[] => members.map(({ dataCentre }) => moments.of(dataCentre));
+const both = (): number[] => members.map(({ id }) => moments.of([id]));
 
 it('needs a comparison that began after all earlier hints were delivered', () => {
   compare(10, 1);
@@ -28,6 +26,7 @@ it('needs a comparison that began after all earlier hints were delivered', () =>
   expect(both()).toEqual([10, 10]);
   compare(30, 1, ['p']);
   expect(both()).toEqual([10, 20]);
+  expect(moments.of(['b', 'p'])).toBe(10);
 });
 
 it('stands still while a member keeps an old hint', () => {

@@ -40,8 +40,8 @@ export class CompleteUntil {
   /** The oldest first. */
   #checkpoints: Checkpoint[] = [];
   #checkedHintsFrom = never;
-  /** These two hold for the ranges without a cap. */
-  readonly #ofCentres = new Map<string, number>();
+  /** These two hold for the ranges without a cap. The first is by member, because data centres may change their names. */
+  readonly #ofMembers = new Map<string, number>();
   #ofCluster: number;
   /** By the number of the range. */
   readonly #caps = new Map<number, Cap>();
@@ -54,8 +54,10 @@ export class CompleteUntil {
     this.#capOfAll = { epoch, moment };
   }
 
-  of(dataCentre: string): number {
-    return Math.min(Math.max(this.#ofCentres.get(dataCentre) ?? never, this.#ofCluster), this.#lowestCap);
+  /** @param members all members of one data centre */
+  of(members: readonly string[]): number {
+    const own = Math.min(...members.map((id) => this.#ofMembers.get(id) ?? never));
+    return Math.min(Math.max(own, this.#ofCluster), this.#lowestCap);
   }
 
   /** It holds for every replica, so no move can make it false. */
@@ -94,18 +96,14 @@ export class CompleteUntil {
   }
 
   /** @param nowMs a moment that has surely been reached at the time `now` */
-  advance(
-    members: readonly { readonly id: string; readonly dataCentre?: string | undefined }[],
-    now: number,
-    nowMs: number,
-  ): void {
+  advance(members: readonly { readonly id: string }[], now: number, nowMs: number): void {
     const ids = new Set(members.map(({ id }) => id));
-    for (const id of this.#proofs.keys()) if (!ids.has(id)) this.#proofs.delete(id);
-    const least = (field: keyof Proof, among = members): number =>
-      Math.min(...among.map(({ id }) => (this.#proofs.get(id) ?? noProof)[field]));
-    for (const name of new Set(members.flatMap(({ dataCentre }) => dataCentre ?? []))) {
-      const own = members.filter(({ dataCentre }) => dataCentre === name);
-      this.#ofCentres.set(name, this.#proven(least('comparedAt', own), this.#ofCentres.get(name)));
+    for (const known of [this.#proofs, this.#ofMembers])
+      for (const id of known.keys()) if (!ids.has(id)) known.delete(id);
+    const least = (field: keyof Proof): number =>
+      Math.min(...members.map(({ id }) => (this.#proofs.get(id) ?? noProof)[field]));
+    for (const [id, { comparedAt }] of this.#proofs) {
+      this.#ofMembers.set(id, this.#proven(comparedAt, this.#ofMembers.get(id)));
     }
     const comparedAt = least('comparedAt');
     this.#ofCluster = this.#proven(comparedAt, this.#ofCluster);
@@ -115,7 +113,7 @@ export class CompleteUntil {
   }
 
   #proven(comparedAt: number, known = never): number {
-    return Math.max(known, ...this.#checkpoints.filter(({ at }) => at <= comparedAt).map(({ moment }) => moment));
+    return this.#checkpoints.reduce((max, { at, moment }) => (at <= comparedAt ? Math.max(max, moment) : max), known);
   }
 
   #liftCaps(comparedEpoch: number): void {

@@ -207,7 +207,7 @@ export class DataCentres implements Service {
   }
 
   #momentOf(centre: Centre): number {
-    return lacksReplicas(this.#parts.topology(), centre) ? never : this.#moments.of(centre.name);
+    return lacksReplicas(this.#parts.topology(), centre) ? never : this.#moments.of(centre.members);
   }
 
   #ownState(): CentreState {

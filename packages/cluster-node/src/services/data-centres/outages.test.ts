@@ -88,6 +88,20 @@ describe('a data centre that returns', () => {
     await expectToCatchUp('berlin', 'paris');
   });
 
+  it('is still not caught up after the other one has got a new name', async () => {
+    await start({ berlin: 2, paris: 2 });
+    sites.cutOff('berlin');
+    await elapse(15_000);
+    await sites.write('paris', 12);
+    await reconnect('paris');
+    const rename = { kind: 'name-data-centre', from: 'paris', dataCentre: 'lyon' } as const;
+    const result = await sites.cluster.changeMembers(sites.membersOf('paris')[0]!, rename);
+    expect(result).toMatchObject({ outcome: 'changed' });
+    await elapse(8000, 'paris');
+    expect(sites.passing('berlin')).toBe(0);
+    await expectToCatchUp('berlin', 'paris');
+  });
+
   it('catches up while the other one goes on writing', async () => {
     await start({ berlin: 3, paris: 3 });
     sites.cutOff('berlin');

@@ -20,6 +20,8 @@ export interface OutagesParts extends Uses<'clock' | 'counters' | 'self'> {
 
 /** What this member knows of one other data centre. Times are monotonic milliseconds. */
 interface Link {
+  /** Its members identify it when it gets another name. */
+  centre: Centre;
   phase: 'joined' | 'silent' | 'comparing';
   heardAt: number;
   /** The writes that this member had taken by `heardAt`. */
@@ -35,7 +37,8 @@ const reportedForMs = 30_000;
 export class Outages {
   readonly #parts: OutagesParts;
   readonly #own: OwnProgress;
-  readonly #links = new Map<string, Link>();
+  #links = new Map<string, Link>();
+  #centres: readonly Centre[] = [];
 
   constructor(parts: OutagesParts, own: OwnProgress) {
     this.#parts = parts;
@@ -45,9 +48,13 @@ export class Outages {
   /** Returns the data centres that have just fallen silent. */
   tick(): Centre[] {
     const { self, topology } = this.#parts;
-    const others = centresIn(topology()).filter(({ members }) => !members.includes(self));
-    for (const name of this.#links.keys()) if (!others.some((each) => each.name === name)) this.#links.delete(name);
-    return others.filter((centre) => this.#follow(centre));
+    const centres = centresIn(topology());
+    if (centres !== this.#centres) {
+      const others = centres.filter(({ members }) => !members.includes(self));
+      this.#links = new Map(others.map((centre) => [centre.name, this.#linkTo(centre)]));
+      this.#centres = centres;
+    }
+    return [...this.#links.values()].filter((link) => this.#follow(link)).map(({ centre }) => centre);
   }
 
   /** The data centres that have returned, and whose writes this member may still lack. */
@@ -75,10 +82,10 @@ export class Outages {
   }
 
   /** Returns true if the data centre has just fallen silent. */
-  #follow(centre: Centre): boolean {
+  #follow(link: Link): boolean {
     const { clock, membership, repairer } = this.#parts;
     const now = clock.monotonicMs();
-    const link = this.#links.get(centre.name) ?? this.#addLink(centre);
+    const { centre } = link;
     const alive = centre.members.flatMap((id) => membership.viewOf(id) ?? []).filter((it) => it.liveness === 'alive');
     const heardAt = Math.max(...alive.map(({ lastHeardAt }) => lastHeardAt));
     const wasSilent = link.phase === 'silent';
@@ -101,12 +108,13 @@ export class Outages {
     return false;
   }
 
-  #addLink(centre: Centre): Link {
+  #linkTo(centre: Centre): Link {
+    const isSame = (link: Link): boolean => link.centre.members.some((member) => centre.members.includes(member));
+    const known = [...this.#links.values()].find(isSame) ?? this.#links.get(centre.name);
+    if (known !== undefined) return { ...known, centre };
     const now = this.#parts.clock.monotonicMs();
     const [writesThen, missed] = [this.#writesTaken(), this.#hintedFor(centre)];
-    const link: Link = { phase: 'joined', heardAt: now, writesThen, returnedAt: now, missed };
-    this.#links.set(centre.name, link);
-    return link;
+    return { centre, phase: 'joined', heardAt: now, writesThen, returnedAt: now, missed };
   }
 
   #hintedFor({ name }: Centre): number | undefined {
