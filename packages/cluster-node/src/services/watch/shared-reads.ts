@@ -5,7 +5,7 @@
  * A member runs one such read of a key at a time, for all watchers that asked before it began. Reads of a key that keeps changing are
  * spaced out, so that they do not outbid its writers.
  */
-import type { KeyState, ReadState, WatchedValue } from '@kv/wire';
+import { type KeyState, nameOfBytes, type ReadState, type WatchedValue } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { GetRequest, GetResult } from '../../base/requests.ts';
@@ -57,6 +57,7 @@ const timeoutMs = 2000;
 export class SharedReads implements Reads<ReadState> {
   readonly #parts: SharedReadsParts;
   readonly #queues = new Map<string, ReadQueue>();
+  readonly #repairs = new Map<string, Promise<boolean>>();
 
   constructor(parts: SharedReadsParts) {
     this.#parts = parts;
@@ -75,6 +76,16 @@ export class SharedReads implements Reads<ReadState> {
 
   /** Reads a key from a majority of all owners, with this one among them, and so repairs the others. Resolves to false if it fails. */
   async repairFrom(askFirst: string | undefined, keyspaceId: number, key: Uint8Array): Promise<boolean> {
+    const id = `${askFirst}/${keyspaceId}/${nameOfBytes(key)}`;
+    // A running read may have begun before the write. The callers that wait for it share the next one.
+    await this.#repairs.get(id);
+    const repair =
+      this.#repairs.get(id) ?? this.#repair(askFirst, keyspaceId, key).finally(() => this.#repairs.delete(id));
+    this.#repairs.set(id, repair);
+    return repair;
+  }
+
+  async #repair(askFirst: string | undefined, keyspaceId: number, key: Uint8Array): Promise<boolean> {
     try {
       const { name: keyspace } = knownKeyspace(this.#parts.topology(), keyspaceId);
       return (await this.#state({ keyspace, key, level: 'quorum', sloppy: false, askFirst })) !== undefined;
