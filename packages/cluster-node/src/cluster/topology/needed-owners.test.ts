@@ -1,7 +1,9 @@
 import type { ConsistencyLevel } from '@kv/quorum';
+import { vacant } from '@kv/wire';
 import { expect, it } from 'vitest';
 import { firstTopology } from './first-topology.ts';
-import { localMajoritiesAmong, neededOwners, type PlacedPartition } from './needed-owners.ts';
+import { localMajoritiesAmong, localSourcesFor, neededOwners, type PlacedPartition } from './needed-owners.ts';
+import { emptyElastic } from './next-ring.ts';
 import { RingTopology } from './ring-topology.ts';
 
 const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
@@ -43,4 +45,20 @@ it.each([
 ])('says where %s may alone hold a write at local-quorum', (prefix, expected) => {
   const isLost = (member: string): boolean => topology.member(member)!.name.startsWith(prefix);
   expect(localMajoritiesAmong(placed('spread'), isLost).map(({ dataCentre }) => dataCentre)).toEqual(expected);
+});
+
+it.each([
+  [[0, 1, vacant, 3, 4], 2, '2 of 2 in berlin'],
+  [[0, 1, 2, 3, 4], 2, '2 of 2 in berlin'],
+  [[0, 1, vacant, 3, vacant], 4, '1 of 1 in paris'],
+  [[0, 1, vacant, 3, 4], 5, '2 of 2 in berlin'],
+  [[0, 1, 2, vacant, vacant], 4, '0 of 0 in paris'],
+])('with the owners %j, member %i fills a place from %s', (owners, receiver, expected) => {
+  const moving = [{ partition: 5, keyspaceId: 2, owners }];
+  const elastic = { ...emptyElastic, ...topology.state.elastic, moving };
+  const range = { ...placed('spread'), topology: new RingTopology({ ...topology.state, elastic }) };
+  const groups = localSourcesFor(idOf(receiver + 1), range).map(
+    ({ needed, replicas, dataCentre }) => `${needed} of ${replicas.length} in ${dataCentre}`,
+  );
+  expect(groups).toEqual([expected]);
 });

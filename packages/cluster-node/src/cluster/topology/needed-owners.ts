@@ -100,3 +100,21 @@ export function localMajoritiesAmong(placed: PlacedPartition, isAmong: (member: 
     .map((dataCentre) => ({ dataCentre, replicas: ownersInDataCentre(dataCentre, topology, keyspace, partition) }))
     .filter((owners) => areEnough(neededByCentre([owners], 'local-quorum', owners.dataCentre), isAmong));
 }
+
+/**
+ * Returns the owners that a member must copy from when it fills a place, so that it gets each write at `local-quorum`. A
+ * majority of all owners may lack such a write, and the removal of its last holder would then need no consent.
+ */
+export function localSourcesFor(receiver: string, { topology, keyspace, partition }: PlacedPartition): NeededOwners[] {
+  if (keyspace.mode === 'strong') return [];
+  const centreOf = (member: string): string | undefined => topology.member(member)?.dataCentre;
+  const others = topology.owners(keyspace, partition).filter((owner) => owner !== receiver);
+  const short = Object.entries(centresOf(topology.state, keyspace) ?? {}).flatMap(([dataCentre, copies]) => {
+    const replicas = others.filter((owner) => centreOf(owner) === dataCentre);
+    const needed = Math.min(replicas.length, copies - majority(copies) + 1);
+    return replicas.length < copies ? [{ dataCentre, replicas, needed }] : [];
+  });
+  // A receiver whose data centre has all its copies takes the place of another one.
+  const own = short.filter(({ dataCentre }) => dataCentre === centreOf(receiver));
+  return own.length > 0 ? own : short;
+}

@@ -14,6 +14,7 @@ import type { CatchUpStage } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import { numberOfRange } from '../../base/range.ts';
+import { areEnough, localSourcesFor } from '../../cluster/topology/needed-owners.ts';
 import { canFill } from '../../cluster/topology/places.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { hearsMajority } from '../../cluster/topology/voters.ts';
@@ -175,9 +176,13 @@ export class CaughtUp {
   }
 
   /** False if the copy waits for an owner that is down. */
-  readonly #canArrive = ({ owners }: MovingRange): boolean => {
-    const { members } = this.#parts.topology().state;
-    return this.#mayBeAlone() || canFill(owners, (owner) => this.#mayBeAlive(members[owner]?.id ?? ''));
+  readonly #canArrive = ({ keyspaceId, partition, owners }: MovingRange): boolean => {
+    if (this.#mayBeAlone()) return true;
+    const topology = this.#parts.topology();
+    const keyspace = topology.keyspaceById(keyspaceId);
+    if (!canFill(owners, (owner) => this.#mayBeAlive(topology.state.members[owner]?.id ?? ''))) return false;
+    const local = keyspace && localSourcesFor(this.#parts.self, { topology, keyspace, partition });
+    return areEnough(local ?? [], this.#mayBeAlive);
   };
 
   #awaitedPeers(): (peer: string) => boolean {

@@ -5,6 +5,7 @@
 import { type MoveReport, type MoveStep, type MovingRange, type TopologyState, vacant } from '@kv/wire';
 import type { Range } from '../../base/range.ts';
 import { rackOf } from '../../cluster/topology/failure-domains.ts';
+import { areEnough, localSourcesFor } from '../../cluster/topology/needed-owners.ts';
 import { finishResizing } from '../../cluster/topology/next-ring.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { isInPlace, isOver, nextPlaces, type Situation } from './next-places.ts';
@@ -74,6 +75,10 @@ export function advance(topology: PlacedTopology, facts: MoveFacts): TopologySta
       hasDone: hasDoneIn(range),
       areTogether: (one, other) => members[one]?.dataCentre === members[other]?.dataCentre,
       shareRack: (one, other) => racks[one] === racks[other],
+      hasLocalSources: (receiver, answers) =>
+        areEnough(localSourcesFor(idOf(receiver), { topology, keyspace, partition }), (owner) =>
+          answers(indexes.get(owner) ?? vacant),
+        ),
     };
     const { phase, to = vacant, since = 0 } = step ?? {};
     // A pause must take effect at once, so it cancels unfinished copies. A receiver that has not reported yet may have

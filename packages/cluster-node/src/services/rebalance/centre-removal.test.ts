@@ -1,5 +1,6 @@
 // @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
+import { decodeFrame } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
 import { copiesOf } from '../../cluster/topology/data-centres.ts';
 import type { NamedKeyspace } from '../../cluster/topology/keyspace-settings.ts';
@@ -151,4 +152,58 @@ it('healing removes one dead node of a data centre, but none of two that are a l
   expect(at.node!.status().healing?.members).toMatchObject([{ rule: 'too-few-owners' }, { rule: 'too-few-owners' }]);
   await cluster.restart(other!);
   await cluster.elapseUntil(() => at.node!.topology.member(one!.id) === undefined);
+});
+
+describe('a vacant place', () => {
+  const carriesRecords = /-write$|^tree-|^copy-range$/;
+
+  async function startWith(sizes: Record<string, number>, copies: Record<string, number>): Promise<TestMember> {
+    await start(sizes, []);
+    const at = firstIn('berlin');
+    const spread = Object.entries(copies).map(([dataCentre, count]) => ({ dataCentre, copies: count }));
+    await cluster.changeKeyspace(at, { kind: 'alter', name: 'default', settings: {}, spread });
+    await settled(at);
+    return at;
+  }
+
+  it.each(['copying', 'handing-over'])(
+    'waits for the last node with a local write, if it fails while %s',
+    async (phase) => {
+      const at = await startWith({ berlin: 3, paris: 5 }, { berlin: 3, paris: 3 });
+      const partition = at.node!.topology.partitionOf(new TextEncoder().encode('key'));
+      const [first, last] = cluster.placesOf('key').owners.filter((owner) => nodesIn('paris').includes(owner));
+      const removal = ({ id }: TestMember) => ({ kind: 'remove', name: at.node!.topology.member(id)!.name }) as const;
+      const isHolder = (id: string): boolean => id === first!.id || id === last!.id;
+      for (const member of cluster.members) {
+        member.intercept = (frame, from) => {
+          const isDropped =
+            isHolder(from) !== isHolder(member.id) && carriesRecords.test(decodeFrame(frame).message.type);
+          if (!isDropped) member.node?.receive(from, frame);
+        };
+      }
+      expect(await cluster.put(first!, 'key', 'value')).toMatchObject({ outcome: 'applied' });
+      await lose([first!]);
+      expect(await cluster.changeMembers(at, removal(first!))).toMatchObject(changed);
+      const range = { keyspaceId: at.node!.topology.keyspace('default')!.id, partition };
+      await cluster.elapseUntil(() => at.node!.topology.moveOf(range)?.step?.phase === phase);
+      await cluster.kill(last!);
+      for (const member of cluster.members) member.intercept = undefined;
+      await cluster.elapse(40_000);
+      expect(await cluster.changeMembers(at, removal(last!))).toMatchObject(refused('DATA_LOSS'));
+
+      await cluster.restart(last!);
+      await settled(at);
+      await lose([last!]);
+      expect(await cluster.changeMembers(at, removal(last!))).toMatchObject(changed);
+      await settled(at);
+      expect(await cluster.get(at, 'key', { level: 'all' })).toMatchObject(found);
+    },
+  );
+
+  it('is filled while another data centre is dark', async () => {
+    const at = await startWith({ berlin: 5, paris: 1 }, { berlin: 4, paris: 1 });
+    await lose([nodesIn('berlin')[3]!, ...nodesIn('paris')]);
+    expect(await cluster.changeMembers(at, { kind: 'remove', name: 'node-4' })).toMatchObject(changed);
+    expect(await settled(at)).toEqual({ default: [5, { berlin: 4, paris: 1 }] });
+  });
 });

@@ -19,8 +19,7 @@ const maxNamedPartitions = 16;
 /**
  * Returns where the removal of the members `gone` may lose writes at `local-quorum`.
  *
- * The other owners that are down in the same data centre count as lost too. A vacant place is filled without them, so the
- * next removal would find a whole replica, although it lacks their writes.
+ * The other owners that are down in the same data centre count as lost too, and so do places that are not filled yet.
  * @param ranges at least those in which the members have a part
  */
 export function localWritesAtRisk(

@@ -32,6 +32,8 @@ export interface Situation {
   readonly areTogether?: (one: number, other: number) => boolean;
   /** True if both members are in the same rack. Default: no two are. */
   readonly shareRack?: (one: number, other: number) => boolean;
+  /** True if the owners that answer can give the receiver each write at `local-quorum`. Default: true. */
+  readonly hasLocalSources?: (receiver: number, answers: (member: number) => boolean) => boolean;
 }
 
 /** Returns the same object if nothing can be done now. */
@@ -78,14 +80,16 @@ function beginStep(places: Places, situation: Situation): Places {
   const spare = owners.filter((member) => member !== vacant && !goal.includes(member));
   // A receiver takes the place of the owner in its own rack. With any other place, this rack would have two copies meanwhile.
   const rackMatesOf = (receiver: number): number[] => spare.filter((member) => shareRack(member, receiver));
-  const to = missing.find((receiver) => rackMatesOf(receiver).length === 0) ?? missing[0];
   const begin = (step: Pick<MoveStep, 'kind' | 'from' | 'to'>): Places => ({
     owners,
     step: { ...step, phase: 'copying', since: epoch },
   });
-  const fill = (receiver: number): Places =>
-    canFill(owners, (member) => !isAway(member)) ? begin({ kind: 'fill', to: receiver }) : places;
-  if (to !== undefined && owners.includes(vacant)) return fill(to);
+  const fill = (): Places => {
+    const able = missing.filter((receiver) => hasSources(receiver, owners, situation, (member) => !isAway(member)));
+    const to = able.find((receiver) => rackMatesOf(receiver).length === 0) ?? able[0];
+    return to === undefined ? places : begin({ kind: 'fill', to });
+  };
+  if (missing.length > 0 && owners.includes(vacant)) return fill();
   for (const receiver of missing) {
     // A write may have been acknowledged within one data centre, and exist only there. So a sender in the same one is
     // preferred.
@@ -93,8 +97,18 @@ function beginStep(places: Places, situation: Situation): Places {
     const from = [rackMatesOf(receiver), near, spare].find((senders) => senders.length > 0)?.find(isUp);
     if (from !== undefined) return begin({ kind: 'relieve', from, to: receiver });
   }
-  if (to !== undefined && owners.length < goal.length) return fill(to);
+  if (missing.length > 0 && owners.length < goal.length) return fill();
   return owners.length > goal.length ? beginDrop(places, { epoch, goal, isUp }) : places;
+}
+
+/** True if enough owners answer for the receiver to fill a place. */
+function hasSources(
+  receiver: number,
+  owners: readonly number[],
+  { hasLocalSources }: Situation,
+  answers: (member: number) => boolean,
+): boolean {
+  return canFill(owners, answers) && hasLocalSources?.(receiver, answers) !== false;
 }
 
 /** The live members that still need a copy. Those that lack disk space are left out until the others have theirs. */
@@ -123,13 +137,13 @@ function copying(places: Places, step: MoveStep, situation: Situation): Places {
   const { from, to = vacant, since } = step;
   const isWanted = from === undefined ? owners.includes(vacant) || owners.length < goal.length : !goal.includes(from);
   if (!isWanted || !goal.includes(to) || isAway(to)) return { owners };
-  if (from === undefined && !canFill(owners, (member) => !isAway(member))) return { owners };
+  if (from === undefined && !hasSources(to, owners, situation, (member) => !isAway(member))) return { owners };
   if (!hasDone(to, since, 'copied')) {
     const isBlocked = situation.lacksRoom?.(to) === true && isUp(to);
     const blocksAnother = isBlocked && !nextReceivers(owners, situation).includes(to);
     return blocksAnother ? { owners } : places;
   }
-  if (from === undefined && !canFill(owners, isUp)) return places;
+  if (from === undefined && !hasSources(to, owners, situation, isUp)) return places;
   if (from !== undefined && !canSpare(owners, from, situation)) return owners.includes(vacant) ? { owners } : places;
   const place = owners.indexOf(from ?? vacant);
   return { owners: place < 0 ? [...owners, to] : owners.with(place, to), step: { ...step, phase: 'handing-over' } };

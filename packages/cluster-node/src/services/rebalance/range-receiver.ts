@@ -13,6 +13,7 @@ import { majority } from '@kv/quorum';
 import { features, type IncomingRangeRecord, type MoveStep } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import type { StateOf } from '../../base/member-state.ts';
+import { areEnough, localSourcesFor, type NeededOwners } from '../../cluster/topology/needed-owners.ts';
 import { isVacant } from '../../cluster/topology/places.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
 import type { Losses } from '../../replica/ranges/losses.ts';
@@ -157,7 +158,7 @@ export class RangeReceiver {
    * Fills a place without a sender. No single owner has all acknowledged writes, but any majority does. A strong range
    * needs all remaining owners: otherwise a value that one of them knows to be replaced could look chosen. This copy
    * first mirrors the first owner's. That discards records from a sender that has since died, which may have been
-   * deleted and purged.
+   * deleted and purged. Writes at `local-quorum` also need enough owners in their data centre.
    */
   async #fill(): Promise<void> {
     const { records, places } = this.job;
@@ -166,8 +167,11 @@ export class RangeReceiver {
     const minOwners = records.areRegisters ? length : majority(Math.min(places, length));
     // All live owners are asked, because a write with a low W may be on fewer than a majority.
     const others = this.#liveOthers(minOwners);
+    const local = this.#localSources();
+    const isAsked = (owner: string): boolean => others.includes(owner);
+    if (!areEnough(local, isAsked)) throw new Interrupted('too few owners in its data centre answer');
     const [first] = others;
-    let whole = 0;
+    const whole = new Set<string>();
     for (const other of others) {
       const isWhole = async (): Promise<boolean> => {
         const lost = await this.copy.handOver(other);
@@ -178,11 +182,20 @@ export class RangeReceiver {
       const wasWhole = await isWhole();
       await this.copy.look(other, other === first ? 'as-there' : 'news');
       // The owner may have cut damage out during the comparison.
-      if (wasWhole && (await isWhole())) whole += 1;
+      if (wasWhole && (await isWhole())) whole.add(other);
     }
     // An owner that is down may have records that damaged copies lack, so this waits for it, unless all owners answered.
-    if (whole < minOwners && others.length < this.#otherOwners().length)
+    const lacksRecords = ({ replicas, needed }: NeededOwners): boolean =>
+      replicas.filter((owner) => whole.has(owner)).length < needed && !replicas.every(isAsked);
+    if ([{ replicas: this.#otherOwners(), needed: minOwners }, ...local].some(lacksRecords))
       throw new Interrupted('too few owners have a whole replica');
+  }
+
+  #localSources(): NeededOwners[] {
+    const { keyspaceId, partition } = this.job.range;
+    const topology = this.#dependencies.topology();
+    const keyspace = topology.keyspaceById(keyspaceId);
+    return keyspace === undefined ? [] : localSourcesFor(this.#dependencies.self, { topology, keyspace, partition });
   }
 
   /**
