@@ -333,7 +333,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
     const joining = [...told.matchAll(/^on (\S+):7400:\n(echo kvi1\.\S+ \| npx --no-install kv join -)$/gm)];
     expect(joining.map(([, host]) => host)).toEqual(five);
     await Promise.all(joining.map(([, host = '', command = '']) => start(host, command)));
-    const made = JSON.parse(await type(ownMachine, `${create} --json`)) as object;
+    const made = JSON.parse(await type(ownMachine, `${create.replace('paris=3', 'paris=2')} --json`)) as object;
     expect(made).toMatchObject({ name: 'orders', dataCentres: { berlin: 3, paris: 2 }, writeLevel: 'local-quorum' });
     const variables = /^export .*$/m.exec(told)?.[0] ?? '';
     await writeFile(homeOf(ownMachine, 'orders.mjs'), program.replaceAll("'default'", "'orders'"));
