@@ -139,7 +139,7 @@ describe('writes at local-quorum', () => {
     await cluster.world.run(5000);
     cluster.nodesIn('paris')[0]!.machine.incarnation!.pause();
     await steadily(cluster, { count: 40, perSecond: 40 }, (n) => data.set(`key-${n}`, value));
-    await cluster.world.run(1800);
+    await cluster.world.run(3000);
     cluster.nodesIn('paris')[0]!.crash(processCrash);
     expect((await arrivedInParis(cluster, 0))[0]).toBe(40);
   });

@@ -135,6 +135,35 @@ describe('PeerRequests', () => {
     });
   });
 
+  it('waits longer for a relay that has not read a write, if no client waits for it', () => {
+    const [a, b, self] = ['a', 'b', 'c'].map((digit) => `00000000-0000-4000-8000-00000000000${digit}`) as [
+      string,
+      string,
+      string,
+    ];
+    peers = make(self);
+    const { key } = question;
+    const write = { type: 'replica-write', partition: 1, key, meta: key, value: key } as const;
+    const request = {
+      keyspaceId: 3,
+      message: write,
+      deadline: 5000,
+      answered: () => undefined,
+      failed: () => undefined,
+    };
+    peers.askViaRelay(
+      [a, b].map((to) => ({ to, ...request })),
+      write,
+      false,
+    );
+    const sentAfter = (ms: number): number => {
+      time.advance(ms);
+      peers.sweep(time.monotonicMs());
+      return sent.length;
+    };
+    expect([sentAfter(1999), sentAfter(1)]).toEqual([1, 2]);
+  });
+
   it('gives a member an earlier deadline, and still waits for its reply until its own', () => {
     const operationId = ask('a', 1000, 300);
     expect(decodeFrame(sent[0]!.frame).header.deadlineMs).toBe(700);

@@ -51,7 +51,7 @@ interface OpenRequest {
   /** True if the member was told that other owners suffice. */
   readonly isSpare?: boolean;
   /** For a relayed request: the member that forwards it, and when it was sent there. */
-  readonly relayed?: { readonly by: string; readonly at: number };
+  readonly relayed?: { readonly by: string; readonly at: number; readonly isAwaited: boolean };
 }
 
 /** The fields of the frame header, except the stamp and the tenant. They default to 0, and the epoch to the current one. */
@@ -72,6 +72,12 @@ interface LocalServer {
 
 /** A member that owes a reply about a key gets a ping at the first tick after this long without any reply. */
 const pingAfterMs = 25;
+
+/**
+ * Unless a client waits, a relay gets this multiple of `hintAfterMs` to read a write. On a full link, TCP holds one connection up for a
+ * second while the others go on.
+ */
+const slowRelayWaits = 4;
 
 /**
  * A frozen member leaves thousands of writes open, and each stores a hint when it fails. All at once, they would block the other
@@ -134,15 +140,16 @@ export class PeerRequests {
   /**
    * Sends one write to several members in a single message, which one of them forwards to the others. Each of them
    * replies.
+   * @param isAwaited false if no client waits for these replies
    */
-  askViaRelay(requests: readonly PeerRequest[], write: ReplicaWrite): void {
+  askViaRelay(requests: readonly PeerRequest[], write: ReplicaWrite, isAwaited = true): void {
     const { self, clock, responsiveness } = this.#parts;
     const first = requests.find(({ to }) => !this.isFull(to));
     if (first === undefined || requests.length === 1) {
       for (const request of requests) this.ask(request);
       return;
     }
-    const relayed = { by: first.to, at: clock.monotonicMs() };
+    const relayed = { by: first.to, at: clock.monotonicMs(), isAwaited };
     const others = requests.flatMap((request) => {
       if (request === first) return [];
       const operationId = this.#open.nextId();
@@ -285,12 +292,8 @@ export class PeerRequests {
 
   /** Ends the requests whose deadline has passed. Their callers have nearly always stopped waiting already. */
   sweep(now: number): void {
-    const { links, options } = this.#parts;
     this.#end(({ request }) => request.deadline < now, deadlinePassed);
-    // A second copy would only wait behind one that is still queued on the link.
-    this.#resendDirectly(
-      ({ at, by }) => now >= at + options.hintAfterMs + links.roundTripMs(by) && !links.mayBeQueued(by, at),
-    );
+    this.#resendDirectly((relayed) => this.#isRelayLate(relayed, now));
     this.#pingQuietMembers(now);
   }
 
@@ -313,6 +316,14 @@ export class PeerRequests {
       const deadline = now + options.hintAfterMs + links.roundTripMs(to);
       void this.call({ to, keyspaceId: 0, message: { type: 'ping' }, deadline });
     }
+  }
+
+  #isRelayLate({ at, by, isAwaited }: NonNullable<OpenRequest['relayed']>, now: number): boolean {
+    const { links, options, responsiveness } = this.#parts;
+    // A second copy would only wait behind one that is still queued on the link.
+    if (links.mayBeQueued(by, at)) return false;
+    const waits = isAwaited || responsiveness.hasRead(by, at) ? 1 : slowRelayWaits;
+    return now >= at + waits * options.hintAfterMs + links.roundTripMs(by);
   }
 
   /** Sends relayed requests again without the relay, which is unreachable or late and may never have forwarded them. */

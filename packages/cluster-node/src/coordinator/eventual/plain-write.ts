@@ -28,6 +28,8 @@ export class PlainWrite extends RequestDriver<WriteEffect, PutResult> {
   protected machine!: WriteOperation;
   protected readonly version: Version;
   protected readonly message: ReplicaWrite;
+  /** False if no client waits for the outcome. */
+  protected readonly isAwaited: boolean = true;
   /** When the present attempt began, in monotonic milliseconds. */
   #begunAt = 0;
 
@@ -111,7 +113,7 @@ export class PlainWrite extends RequestDriver<WriteEffect, PutResult> {
     const groups = remoteGroups.map((owners) => owners.filter(isSent));
     for (const owners of groups) {
       const calls = owners.map((owner) => new ReplicaCall(this, owner, this.message));
-      this.dependencies.peers.askViaRelay(calls, this.message);
+      this.dependencies.peers.askViaRelay(calls, this.message, this.isAwaited);
     }
     return effects.filter((effect) => effect.type !== 'send' || !groups.some((owners) => owners.includes(effect.to)));
   }

@@ -52,6 +52,10 @@ export function startWrite(
   first.start();
 }
 
+class BackgroundWrite extends PlainWrite {
+  protected override readonly isAwaited = false;
+}
+
 /** Sends the write to another data centre once the link has room for it. If it has none, this member stores hints instead. */
 function writeInBackground(
   dependencies: CoordinatorDependencies,
@@ -64,7 +68,7 @@ function writeInBackground(
     // The client's deadline may be shorter than the round trip, and the write would then cross the link again as a hint.
     const startedAt = clock.monotonicMs();
     const deadline = Math.max(context.deadline, startedAt + options.requestTimeoutMs);
-    new PlainWrite(dependencies, { ...context, plan: planned, startedAt, deadline }, write, done).start();
+    new BackgroundWrite(dependencies, { ...context, plan: planned, startedAt, deadline }, write, done).start();
   };
   const to = plan.replicas.find((owner) => plan.down?.includes(owner) !== true);
   if (to === undefined) return start(plan, () => undefined);

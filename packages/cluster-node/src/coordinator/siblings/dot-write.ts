@@ -180,6 +180,7 @@ class SetWrite extends PlainWrite {
       peers.askViaRelay(
         owners.map((to) => ({ to, ...request, ...callbacks })),
         message,
+        false,
       );
     };
     remoteWrites.add({ to: first, bytes: message.key.length + message.value.length, send, skip: () => undefined });
