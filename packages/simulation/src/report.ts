@@ -26,6 +26,7 @@ export interface FailedSeed {
   readonly options: SeedResult['options'];
   readonly plan: SeedResult['plan'];
   readonly incidents?: SeedResult['incidents'];
+  readonly sites?: SeedResult['sites'];
   readonly load?: SeedResult['load'];
 }
 
@@ -102,7 +103,7 @@ export function makeReport(campaign: CampaignResults): Report {
 }
 
 function failedSeed(
-  { seed, violations, options, plan, incidents, load }: SeedResult,
+  { seed, violations, options, plan, incidents, sites, load }: SeedResult,
   campaign: CampaignResults,
 ): FailedSeed {
   const { without, reductions } = campaign;
@@ -117,6 +118,7 @@ function failedSeed(
     options,
     plan,
     ...(incidents && { incidents }),
+    ...(sites && { sites }),
     ...(load && { load }),
   };
 }

@@ -25,9 +25,11 @@ const bugsOfCi = [
   'background-never-yields',
   'caught-up-for-ever',
   'caught-up-while-empty',
+  'complete-without-hints',
   'context-not-kept',
   'counts-ack-twice',
   'forgets-given-watermark',
+  'forgets-local-writes',
   'forgets-operations',
   'heals-without-room',
   'ignores-bounds',
@@ -99,13 +101,23 @@ describe('runSeed', () => {
   });
 
   it('finds no violation within data centres that are cut off from each other', { tags: 'thorough' }, async () => {
-    for (const seed of [6, ...inSoak(7)]) {
+    for (const seed of [6, ...inSoak(9)]) {
       const { violations, counts, faults } = await runSeed({ scenario: 'centres', seed });
       expect(violations, `seed ${seed}`).toEqual([]);
       expect(faults.partition.fired).toBeGreaterThan(0);
       expect(counts.succeeded).toBeGreaterThan(50);
     }
   });
+
+  it.each([140, ...inSoak(2, 7, 130)])(
+    'finds no violation while data centres fail, and one is lost for good, seed %i',
+    { tags: 'thorough' },
+    async (seed) => {
+      const { violations, faults } = await runClean('centres', seed);
+      expect(violations).toEqual([]);
+      expect(faults.death.fired).toBeGreaterThan(0);
+    },
+  );
 
   it('finds no violation in a shop on collections', { tags: 'thorough' }, async () => {
     const { violations, counts } = await runClean('collections', 16);

@@ -1,4 +1,6 @@
 /** Runs one seed and checks the result. */
+import { hasSiteOutages, type OutageSetup } from './centres/outage-draw.ts';
+import { OutageRun } from './centres/outage-run.ts';
 import type { Availability } from './checkers/availability.ts';
 import type { Violation } from './history/history.ts';
 import { type LatencyFigures, LatencyRun } from './latency/latency-run.ts';
@@ -34,6 +36,8 @@ export interface SeedResult {
   readonly plan: readonly FaultEpisode[];
   /** The faults of the scenario `unattended`, whose `plan` is empty. */
   readonly incidents?: readonly Incident[];
+  /** The sites and outages of a seed of `centres` whose `plan` is empty. */
+  readonly sites?: OutageSetup;
   /** Set only in the scenarios `overload`, `recovery` and `latency`. */
   readonly load?: LoadFigures | RecoveryFigures | LatencyFigures;
 }
@@ -60,6 +64,7 @@ export async function runSeed(settings: SeedSettings): Promise<SeedResult> {
     kills: world.faults.kills(),
     ...(simulation instanceof Simulation && { availability: simulation.availability }),
     ...(simulation instanceof UnattendedRun && { incidents: simulation.incidents }),
+    ...(simulation instanceof OutageRun && { sites: simulation.setup }),
     ...('figures' in simulation && { load: simulation.figures }),
     counts: recorder.counts,
     events: world.scheduler.events,
@@ -87,7 +92,8 @@ function stopAtViolation(simulation: ReturnType<typeof runOf>): void {
 
 function runOf(
   settings: SeedSettings,
-): Simulation | UnattendedRun | ShopRun | OverloadRun | RecoveryRun | MaintenanceRun | LatencyRun {
+): Simulation | UnattendedRun | ShopRun | OverloadRun | RecoveryRun | MaintenanceRun | LatencyRun | OutageRun {
+  if (settings.scenario === 'centres' && hasSiteOutages(settings.seed)) return new OutageRun(settings);
   if (settings.scenario === 'latency') return new LatencyRun(settings);
   if (settings.scenario === 'maintenance') return new MaintenanceRun(settings);
   if (settings.scenario === 'recovery') return new RecoveryRun(settings);

@@ -101,17 +101,16 @@ export class SiteCluster {
   /**
    * Lets a new server join, and starts it. Its data moves afterwards.
    * @param instead the name of a dead node that it replaces
+   * @throws Error with the refusal as its cause
    */
   async join(server: Server, instead?: string): Promise<SimulatedNode> {
     const member = this.#drawMember(server);
     const result = await this.change((done) =>
       this.serving().changeMembers({ kind: 'join', member, instead }, limits.ready, done),
     );
-    if (result.outcome !== 'changed') {
-      throw new Error(
-        `${member.name} did not join: ${result.outcome === 'refused' ? result.error.message : result.outcome}`,
-      );
-    }
+    if (result.outcome === 'refused')
+      throw new Error(`${member.name} did not join: ${result.error.message}`, { cause: result.error });
+    if (result.outcome !== 'changed') throw new Error(`the join of ${member.name} ended as ${result.outcome}`);
     const node = this.#add(server.site, member);
     node.join(result.topology);
     return node;

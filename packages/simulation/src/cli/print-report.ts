@@ -38,14 +38,14 @@ function printPlantedBugs({ planted, found, medianSeeds, each }: Report['planted
 
 function printFailure(
   scenario: string,
-  { seed, replay, reduced, violations, options, plan, incidents = [], load }: FailedSeed,
+  { seed, replay, reduced, violations, options, plan, incidents = [], sites, load }: FailedSeed,
   print: Print,
 ): void {
   print(`seed ${seed} of ${scenario} broke ${violations.length} promise${violations.length === 1 ? '' : 's'}:`);
   for (const violation of violations.slice(0, violationsShown)) print(`  ${describeViolation(violation)}`);
   if (violations.length > violationsShown) print(`  and ${violations.length - violationsShown} more`);
   if (load !== undefined) printFigures(load, print);
-  else print(`  options ${JSON.stringify(options)}`);
+  else print(`  options ${JSON.stringify(sites ?? options)}`);
   for (const episode of [...plan, ...incidents]) print(`  fault   ${describeFault(episode)}`);
   print(`  replay with: ${replay}`);
   if (reduced !== undefined) print(`  fails also with fewer faults: ${reduced}`);

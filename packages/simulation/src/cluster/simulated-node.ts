@@ -37,6 +37,8 @@ export interface Replacements {
   clientRequest?(frame: Uint8Array, node: ClusterNode): Uint8Array;
   /** Likewise for a frame from another member. Returns undefined if the node ignores the frame. */
   memberFrame?(frame: Uint8Array, node: ClusterNode): Uint8Array | undefined;
+  /** Changes the node before it starts. */
+  opened?(node: ClusterNode): void;
   /** Treats every start as the node's first. */
   readonly alwaysCreates?: boolean;
 }
@@ -87,6 +89,8 @@ export class SimulatedNode {
   #hints: HintStore | undefined;
   #losses: Losses | undefined;
   #engine: StorageEngine | undefined;
+  /** True while a check reads the storage, and not the node. */
+  #isInspected = false;
   /** The operation ids of each client's requests, by the client's address. */
   readonly #requests = new Map<string, Set<number>>();
 
@@ -152,6 +156,19 @@ export class SimulatedNode {
     return (await this.#engine?.get(encodeKey(bucketOf(partition, topology.state), keyspaceId, key))) === undefined;
   }
 
+  /** True if the storage of this running node has a record of the key in an eventual keyspace. It takes no virtual time. */
+  stores(keyspaceId: number, key: Uint8Array): boolean {
+    const topology = this.#node?.topology;
+    if (topology === undefined) return false;
+    const bucket = bucketOf(topology.partitionOf(key), topology.state);
+    this.#isInspected = true;
+    try {
+      return this.#engine?.getEntrySync(encodeDataKey(bucket, keyspaceId, key)) !== undefined;
+    } finally {
+      this.#isInspected = false;
+    }
+  }
+
   /** Ends its process, if there is one, for the rest of the run. */
   leaveOut(): void {
     this.#isOut = true;
@@ -190,6 +207,7 @@ export class SimulatedNode {
     const config = { topology: this.#joined ?? topology, nodeId, create: isFirst, options };
     ClusterNode.open(ports, config, strategies).then(
       (node) => {
+        replacements.opened?.(node);
         const greeting = encodeGreeting(node.hello('node'));
         connection = { endpoint: this.#listen(node, greeting, work), greeting };
         this.#node = node;
@@ -227,7 +245,7 @@ export class SimulatedNode {
 
   /** A serving node never waits for the disk. Replaced strategies may, since they can use the blocking calls of earlier releases. */
   #blocked(path: string): void {
-    if (!this.ready || this.config.replacements.strategies !== undefined) return;
+    if (!this.ready || this.#isInspected || this.config.replacements.strategies !== undefined) return;
     this.config.ended(this, 'blocked in a read', new Error(`${path} was read within a call`));
   }
 

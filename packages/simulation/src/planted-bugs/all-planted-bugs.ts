@@ -1,6 +1,7 @@
 /** Every bug that can be planted, by name. */
 import * as atomic from './atomic-bugs.ts';
 import * as caughtUp from './caught-up-bugs.ts';
+import * as centres from './centre-bugs.ts';
 import * as eventual from './eventual-bugs.ts';
 import * as healing from './healing-bugs.ts';
 import * as hedging from './hedging-bugs.ts';
@@ -42,6 +43,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...showing('overload', order),
   ...showing('recovery', scheduler),
   ...showing('maintenance', caughtUp),
+  ...showing('centres', centres),
   ...showing('latency', hedging),
 ].sort((a, b) => (a.name < b.name ? -1 : 1));
 

@@ -2,6 +2,7 @@
  * Selects the seeds in which a planted bug is sought. Some bugs show only under rare settings or faults. A seed draws these before it
  * runs, so the search skips seeds that lack them. The selection does not depend on the code under test.
  */
+import { drawOutages, hasSiteOutages, outageOptions, type OutageSetup } from '../centres/outage-draw.ts';
 import type { KeyspaceOptions } from '../options/keyspace-options.ts';
 import { needsLeaps, purgesTombstones } from '../options/purge-options.ts';
 import { drawLoad, type Load, optionsOf } from '../overload/draw.ts';
@@ -18,7 +19,12 @@ import { plantedBug } from './all-planted-bugs.ts';
 type Drawn = Pick<Simulation, 'options' | 'plan'> &
   Partial<
     Pick<Simulation, 'copiesMove' | 'focus' | 'hasRenames' | 'splits'> &
-      Omit<ReturnType<typeof drawRun>, 'options'> & { load: Load; recovery: RecoveryLoad; latency: LatencySetup }
+      Omit<ReturnType<typeof drawRun>, 'options'> & {
+        sites: OutageSetup;
+        load: Load;
+        recovery: RecoveryLoad;
+        latency: LatencySetup;
+      }
   >;
 type Condition = (drawn: Drawn) => boolean;
 
@@ -27,6 +33,13 @@ const load =
   (drawn) =>
     drawn.load !== undefined && holds(drawn.load);
 const burstOfChanges = load(({ cause, work }) => cause.kind === 'burst' && work === 'atomic');
+
+/** Enough replicas are left to overlap every global majority, so only the local level shows the risk. */
+const losesLocalWrites: Condition = ({ sites }) => {
+  if (sites === undefined || sites.hasDefault || sites.loss.cutForMs === 0) return false;
+  const all = Object.values(sites.replicas).reduce((sum, count) => sum + count);
+  return 2 * (sites.replicas[sites.loss.site] ?? 0) <= all;
+};
 
 const has =
   (...kinds: readonly FaultEpisode['kind'][]): Condition =>
@@ -152,6 +165,7 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'background-floods': [load(({ cause, work }) => cause.kind === 'pause' && work === 'strong-put')],
   'background-has-fixed-rate': [({ recovery }) => recovery?.backlog === 'hints'],
   'background-never-yields': [({ recovery }) => recovery?.backlog === 'join'],
+  'complete-without-hints': [({ sites }) => sites?.hintMaxAgeMs === 1000 && sites.line.bytesPerSecond === 50_000],
   'context-not-kept': [keyspace('siblings', readsOneOfMany), operationsMeet, has('loss')],
   'copies-over-leftovers': halvesMove,
   'counts-hint-twice': [keyspace('eventual', ({ sloppy }) => sloppy), ownersMissWrites],
@@ -162,6 +176,7 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'erases-whole-bucket': halvesMove,
   'forgets-departures': [hasOneCopy, ({ copiesMove }) => copiesMove === true],
   'forgets-hints-early': [keyspace('eventual', ({ sloppy }) => sloppy), ownersMissWrites],
+  'forgets-local-writes': [losesLocalWrites],
   'forgets-others': [has('set-back')],
   'forgets-promises': [losesPower],
   'forgets-removed': [hasSpareNodes(3, 1), incident('outage', (each) => isLong(each) && each.machines.length === 1)],
@@ -280,7 +295,14 @@ export function* promisingSeeds(
 ): Generator<number, void> {
   const planted = plantedBug(bug);
   const conditions = [...(conditionsOfBugs[bug] ?? []), ...more];
+  // The bugs of `centres` need the outage of a site, and the others need the usual faults.
+  if (scenario === 'centres')
+    conditions.unshift(({ sites }) => (sites !== undefined) === (planted?.within === scenario));
   const draw = (seed: number): Drawn => {
+    if (scenario === 'centres' && hasSiteOutages(seed)) {
+      const sites = drawOutages(seed);
+      return { sites, options: outageOptions(seed, sites), plan: [] };
+    }
     if (scenario === 'overload') return { load: drawLoad(seed), options: optionsOf(seed, drawLoad(seed)), plan: [] };
     if (scenario === 'maintenance') return { options: drawMaintenance(seed).options, plan: [] };
     if (scenario === 'latency') {

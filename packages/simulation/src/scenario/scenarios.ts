@@ -46,7 +46,7 @@ export interface Scenario {
  * - `watch`: an eventual keyspace with watchers. In some seeds servers join and leave.
  * - `strong-watch`: a strong keyspace with watchers, who do not hear from one member until the faults are over.
  * - `calm`: no faults, and no changes of members.
- * - `centres`: two data centres, which are cut off from each other for a while.
+ * - `centres`: distant data centres that are cut off. Most seeds have their own run with outages of sites, see `centres/`.
  * - `atomic`: mainly the bank. In some seeds servers join and leave.
  * - `unattended`: the keyspaces of `mixed`, in a cluster that must heal itself. It has its own run, see `unattended/`.
  * - `collections`: a shop on `@kv/collections`. It has its own run, see `shop/`.

@@ -24,6 +24,7 @@ import { BelievedClocks } from './believed-clocks.ts';
 import { drawFaultPlan, type FaultEpisode, type PlannedKind } from './fault-plan.ts';
 import { FinalReads } from './final-reads.ts';
 import { drawFocus, type Focus, withFocus } from './focus.ts';
+import { joinCentres } from './join-centres.ts';
 import { sendLateRequest } from './late-requests.ts';
 import { limits } from './limits.ts';
 import { drawLockKeyspace, Lockers } from './lockers.ts';
@@ -154,6 +155,7 @@ export class Simulation {
     const losesReplies = focus !== 'kills' && without?.has('loss') !== true;
     this.#clients = makeClients({ ...shared, random }, options, create && { create, joiners, losesReplies });
     this.#scanners = makeScanners({ ...shared, random }, options);
+    joinCentres({ ...shared, random: random.fork('line') }, options, this.#clients);
     this.#probes = focus === 'kills' ? new Probes({ ...shared, random: random.fork('probes') }) : undefined;
     const staysAvailable = focus === 'kills' && !copiesMove;
     this.bank = bank && new Bank({ ...shared, random: random.fork('bank'), keyspace: bank, options, staysAvailable });
