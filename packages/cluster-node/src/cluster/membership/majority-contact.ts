@@ -43,6 +43,11 @@ export class MajorityContact {
     return this.#wasInterrupted || this.#isOverdue();
   }
 
+  /** True while the contact is not lost yet, but most of the time for that has passed. */
+  get isFading(): boolean {
+    return this.#parts.clock.monotonicMs() - this.#contactAt >= 0.6 * maxSilenceMs && !this.#isOverdue();
+  }
+
   /** A member that receives gossip but cannot send still sees fresh heartbeats. Only acks and accusations reveal that. */
   received(from: string, { type, suspects }: GossipMessage): void {
     const { clock, self } = this.#parts;

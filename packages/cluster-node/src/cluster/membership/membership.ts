@@ -56,6 +56,7 @@ const maxRoundTripMs = 5000;
  * unheard this long after this member's start.
  */
 const unheardForMs = 10_000;
+const greetNeighboursEveryMs = 1000;
 
 export class Membership {
   /** Rises whenever {@link stateOf} may return another state for a member. */
@@ -75,6 +76,7 @@ export class Membership {
   readonly #former = new Map<string, string>();
   readonly #hearsay: Hearsay;
   #silenceEnds = Number.POSITIVE_INFINITY;
+  #greetsNeighboursAt = 0;
 
   constructor(parts: MembershipParts) {
     const { addresses, identity, random, self, topology } = parts;
@@ -132,6 +134,22 @@ export class Membership {
     this.#execute(this.#gossiper.tick(this.#parts.clock.monotonicMs()));
     this.contact.tick();
     this.localContact.tick();
+    this.#keepLocalContact();
+  }
+
+  /**
+   * Gossip picks its partners by chance. While other data centres are dark and not yet declared down, it may reach no
+   * neighbour for so long that this member would take itself for cut off.
+   */
+  #keepLocalContact(): void {
+    const { clock, self, topology } = this.#parts;
+    const now = clock.monotonicMs();
+    if (!this.localContact.isFading || now < this.#greetsNeighboursAt) return;
+    this.#greetsNeighboursAt = now + greetNeighboursEveryMs;
+    const neighbours = neighboursOf(self, topology());
+    if (neighbours.length === topology().state.members.length) return;
+    const alive = neighbours.filter((id) => this.stateOf(id) === 'alive');
+    this.#greetAll(alive, self);
   }
 
   /** @param operationId the operation id in the frame's header */

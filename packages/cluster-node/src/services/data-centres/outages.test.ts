@@ -50,6 +50,12 @@ async function restart(site: string): Promise<void> {
   for (const a of sites.membersOf(site)) for (const b of sites.membersOf(site)) sites.cluster.join(a, b);
 }
 
+it('a small data centre that is cut off stays caught up, although most of its gossip is lost', async () => {
+  await start({ berlin: 6, paris: 3 });
+  sites.cutOff('paris');
+  await elapse(30_000, 'berlin', 'paris');
+});
+
 describe('a data centre that returns', () => {
   it.each([
     ['with most voters', 'berlin', 'paris', {}],
