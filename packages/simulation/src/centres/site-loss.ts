@@ -97,9 +97,9 @@ export class SiteLoss {
     const [stated] = moment.exec(message) ?? [];
     if (stated === undefined)
       return violated({ check: 'moment-advances', message: `this names no moment: ${message}` });
-    const earlier = lost.filter(
-      ({ acknowledgedAt }) => acknowledgedAt < virtualTimeOf(Date.parse(stated), this.#parts),
-    );
+    // oxlint-disable-next-line no-restricted-globals -- it only parses a given time
+    const until = virtualTimeOf(Date.parse(stated), this.#parts);
+    const earlier = lost.filter(({ acknowledgedAt }) => acknowledgedAt < until);
     if (earlier.length > 0)
       violated({ check: 'moment-holds', message: `${describeWrites(earlier)}, are lost: ${message}` });
   }
