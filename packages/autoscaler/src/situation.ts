@@ -19,6 +19,16 @@ export interface MemberLoad {
   readonly overloaded?: number | undefined;
   /** The name of this member in decisions. */
   readonly name?: string | undefined;
+  /** The name of one of the situation's `dataCentres`. */
+  readonly dataCentre?: string | undefined;
+}
+
+export interface DataCentre {
+  readonly name: string;
+  /** The highest number of copies of any key there. It never has fewer members than this. Default 1. */
+  readonly copies?: number | undefined;
+  /** The number of its members that are down. Default 0. */
+  readonly down?: number | undefined;
 }
 
 export interface Situation {
@@ -32,6 +42,11 @@ export interface Situation {
   readonly hotSpot?: { readonly name: string; readonly share: number } | undefined;
   /** The highest number of copies of any key. There are never fewer members than this. Default 1. */
   readonly copies?: number | undefined;
+  /**
+   * The data centres that are sized by their own loads. Members of other ones count only for the bounds, which apply to
+   * the sum. Default: none, so all members share one load.
+   */
+  readonly dataCentres?: readonly DataCentre[] | undefined;
   /** How many more members the cluster can take. It never grows by more, whatever the bounds say. Default: no limit. */
   readonly vacancies?: number | undefined;
   /**
@@ -52,4 +67,6 @@ export interface Decision {
   readonly rule: Measure | 'spare' | 'bounds' | 'steady' | 'waits' | 'hot' | 'uneven';
   /** The reason in words, with the figures. */
   readonly because: string;
+  /** Where to add the members, or each data centre that can spare one, the idlest first. Absent if any place will do. */
+  readonly dataCentres?: readonly string[];
 }

@@ -1,6 +1,6 @@
 /** Decides which StatefulSet gets or loses pods, and which member leaves. */
 import { hostOf } from '../certificates/typed-server.ts';
-import { type ClusterSize, type Member, wantsFewer } from '../scaling/follow-cluster.ts';
+import { type ClusterSize, inWantedCentre, type Member, wantsFewer } from '../scaling/follow-cluster.ts';
 import { emptiest, fullest, type Place } from '../scaling/places.ts';
 import { CommandError } from '../terminal/command-error.ts';
 
@@ -24,7 +24,7 @@ export type Step =
   | { readonly type: 'start' | 'end'; readonly set: string; readonly replicas: number }
   | { readonly type: 'leave'; readonly member: string };
 
-interface Zone extends Pods, Place {
+interface Zone extends Pods, Place, Pick<Member, 'dataCentre'> {
   /** The member with the highest pod. Only this one can leave, because Kubernetes always ends the last pod. */
   readonly last: Member | undefined;
   /** The number of pods up to that of the last member. */
@@ -51,12 +51,13 @@ export function nextSteps(found: readonly Pods[], size: ClusterSize): Step[] {
     Math.max(wanted > members ? useful : needed, ...pinned.map((pod) => pod + 1));
   const spare = zones.filter((zone) => zone.replicas > kept(zone));
   if (spare.length > 0) return spare.map((zone) => ({ type: 'end', set: zone.set, replicas: kept(zone) }));
-  const leaver = wantsFewer(size) ? fullest(zones)?.last : undefined;
+  const wantedZones = inWantedCentre(zones, size);
+  const leaver = wantsFewer(size) ? fullest(wantedZones)?.last : undefined;
   if (leaver !== undefined) return [{ type: 'leave', member: leaver.name }];
   const added = new Map<string, number>();
   const starting = zones.reduce((sum, zone) => sum + zone.starting, 0);
   for (let missing = wanted - members - starting; missing > 0; missing -= 1) {
-    const chosen = emptiest(zones.map((zone) => ({ ...zone, live: zone.live + (added.get(zone.set) ?? 0) })));
+    const chosen = emptiest(wantedZones.map((zone) => ({ ...zone, live: zone.live + (added.get(zone.set) ?? 0) })));
     if (chosen === undefined || chosen.isPaused === true) break;
     added.set(chosen.set, (added.get(chosen.set) ?? 0) + 1);
   }
@@ -76,7 +77,8 @@ function zoneOf(pods: Pods, size: ClusterSize): Zone {
   const counts = { needed: highest + 1, useful: Math.max(highest, ...running) + 1, starting };
   // More pods behind a stuck one would probably get stuck too, and pile up.
   const blocked = stuck.includes(replicas - 1) && { failedAt: Number.MAX_VALUE, isPaused: true };
-  return { ...pods, ...counts, ...blocked, last: own.get(highest), live: alive + starting, down: own.size - alive };
+  const last = own.get(highest);
+  return { ...pods, ...counts, ...blocked, last, dataCentre: last?.dataCentre, live: alive + starting, down: own.size - alive };
 }
 
 /** By the number of their pod. */

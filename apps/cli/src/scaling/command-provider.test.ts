@@ -26,6 +26,7 @@ let members: Member[];
 let [wanted, epoch, now] = [0, 0, 0];
 let said: string[];
 let left: string[];
+let dataCentres: string[] | undefined;
 
 beforeEach(async () => {
   root = mkdtempSync(join(tmpdir(), 'kv-scale-'));
@@ -33,6 +34,7 @@ beforeEach(async () => {
   await init(['one.test@a', 'two.test@b', 'three.test@c', '--out', folder]);
   members = ClusterFolder.open(folder).members.map((member) => ({ ...member, state: 'alive' }));
   [wanted, epoch, now, said, left] = [4, 1, 0, [], []];
+  dataCentres = undefined;
   servers = await ServerList.open(folder);
 });
 afterEach(async () => {
@@ -54,7 +56,7 @@ function open(start: string, stop = stops): void {
 }
 
 async function poll(times = 1): Promise<void> {
-  const scaling = { members: members.length, wanted, decision: { acts: true, because: 'load' } };
+  const scaling = { members: members.length, wanted, decision: { acts: true, because: 'load', dataCentres } };
   const leave = async (name: string) => void left.push(name);
   for (let count = 0; count < times; count += 1)
     await provider.follow({ clusterId: '', epoch, members, scaling }, leave);
@@ -86,6 +88,21 @@ function isRunning(pid: string): boolean {
     return false;
   }
 }
+
+it('starts and removes servers only in the data centres that the cluster names', async () => {
+  members = members.map((member, index) => ({ ...member, dataCentre: index === 0 ? 'berlin' : 'paris' }));
+  open(starts);
+  dataCentres = ['paris'];
+  await poll();
+  const [name = ''] = names();
+  await joins(name);
+  expect(members.at(-1)).toMatchObject({ dataCentre: 'paris', rack: 'b' });
+  [wanted, dataCentres] = [3, ['berlin']];
+  await expect(poll()).rejects.toThrow('the cluster wants fewer nodes in berlin');
+  dataCentres = ['berlin', 'paris'];
+  await poll();
+  expect(left).toEqual([name]);
+});
 
 it('starts the missing servers in the emptiest racks, and stops one only after it has left', async () => {
   open(starts);

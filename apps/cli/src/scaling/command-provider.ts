@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { ClusterFolder } from '../certificates/cluster-folder.ts';
 import { layOutNewcomer } from '../certificates/first-members.ts';
 import { formatDuration } from '../terminal/units.ts';
-import { type ClusterSize, type Member, type Provider, reasonOf, wantsFewer } from './follow-cluster.ts';
+import { type ClusterSize, inWantedCentre, type Member, type Provider, reasonOf, wantsFewer } from './follow-cluster.ts';
 import { OperatorCommand } from './operator-command.ts';
 import { emptiest, FailedPlaces, fullest, type Place } from './places.ts';
 import type { Server, ServerList } from './server-list.ts';
@@ -27,8 +27,7 @@ export interface CommandProviderOptions {
 
 type Location = Pick<Member, 'rack' | 'dataCentre'>;
 
-interface Rack extends Place {
-  readonly location: Location;
+interface Rack extends Place, Location {
   readonly names: readonly string[];
 }
 
@@ -73,7 +72,7 @@ export class CommandProvider implements Provider, AsyncDisposable {
     if (!hasLeftovers && this.#startPause.isOver(now())) {
       for (let missing = wanted - members - this.#pending().length; missing > 0; missing -= 1) this.#start(size);
     }
-    if (wantsFewer(size) && this.#pending().length === 0) await leave(this.#chooseLeaver());
+    if (wantsFewer(size) && this.#pending().length === 0) await leave(this.#chooseLeaver(size));
   }
 
   /** Ends the commands. One that has its invitation goes on, because its server may be joining. The next run continues. */
@@ -120,7 +119,7 @@ export class CommandProvider implements Provider, AsyncDisposable {
 
   #start(size: ClusterSize): void {
     const { start, servers, say, now } = this.#options;
-    const { rack, dataCentre } = emptiest(this.#racks())?.location ?? {};
+    const { rack, dataCentre } = emptiest(inWantedCentre(this.#racks(), size)) ?? {};
     const server = { name: `kv-${randomBytes(4).toString('hex')}`, rack, dataCentre, startedAt: now() };
     const { name } = server;
     servers.add(server);
@@ -147,7 +146,7 @@ export class CommandProvider implements Provider, AsyncDisposable {
       throw new Error(`the start command must first print HOST[:PORT], but printed ${JSON.stringify(typed)}`);
     }
     const newcomer = layOutNewcomer(`${name}=${typed}`, []);
-    const member = { ...(newcomer.rack === undefined && { rack, dataCentre }), ...newcomer };
+    const member = { rack, dataCentre, ...newcomer };
     const other = this.#members.find(({ address }) => address === member.address);
     if (other !== undefined) throw new Error(`${other.name} has the address ${member.address} already`);
     const invitation = await ClusterFolder.open(this.#options.folder).inviteNew(member);
@@ -224,15 +223,16 @@ export class CommandProvider implements Provider, AsyncDisposable {
   }
 
   /** Returns the newest of its own servers in the largest rack that has one. @throws if it has none */
-  #chooseLeaver(): string {
+  #chooseLeaver(size: ClusterSize): string {
     const own = this.#options.servers.all.map(({ name }) => name);
     const racks = this.#racks().flatMap((rack) => {
       const newest = own.findLast((name) => rack.names.includes(name));
       return newest === undefined ? [] : [{ ...rack, newest }];
     });
-    const leaver = fullest(racks)?.newest;
+    const leaver = fullest(inWantedCentre(racks, size))?.newest;
     if (leaver !== undefined) return leaver;
-    throw new Error('the cluster wants fewer nodes, but kv scale removes only servers that it has started');
+    const where = size.scaling.decision?.dataCentres?.join(' or ');
+    throw new Error(`the cluster wants fewer nodes${where ? ` in ${where}` : ''}, but kv scale removes only servers that it has started`);
   }
 
   #racks(): Rack[] {
@@ -242,7 +242,8 @@ export class CommandProvider implements Provider, AsyncDisposable {
       const live = there.filter(({ state }) => state === 'alive').length;
       const alive = this.#members.filter((each) => there.includes(each) && each.state === 'alive').length;
       const failedAt = this.#failedRacks.observe(keyOf(location), alive);
-      return { location, names: there.map(({ name }) => name), live, down: there.length - live, failedAt };
+      const { rack, dataCentre } = location;
+      return { rack, dataCentre, names: there.map(({ name }) => name), live, down: there.length - live, failedAt };
     });
   }
 

@@ -26,7 +26,7 @@ export interface ClusterSize {
     /** Does not count members that are leaving. */
     readonly members: number;
     readonly wanted: number;
-    readonly decision?: { readonly acts: boolean; readonly because: string };
+    readonly decision?: { readonly acts: boolean; readonly because: string; readonly dataCentres?: readonly string[] };
   };
 }
 
@@ -87,6 +87,15 @@ export function reasonOf({ scaling }: ClusterSize): string {
 export function wantsFewer({ members, scaling }: ClusterSize): boolean {
   const isSettled = members.length === scaling.members && members.every(({ state }) => state === 'alive');
   return isSettled && scaling.wanted < scaling.members;
+}
+
+/**
+ * Returns those of these places in which the cluster wants a server added or removed: the ones in the first data centre
+ * of its decision that has any. Returns all if it names no data centre.
+ */
+export function inWantedCentre<Each extends Pick<Member, 'dataCentre'>>(places: readonly Each[], { scaling }: ClusterSize): readonly Each[] {
+  const byCentre = scaling.decision?.dataCentres?.map((name) => places.filter(({ dataCentre = '' }) => dataCentre === name));
+  return byCentre === undefined ? places : (byCentre.find((there) => there.length > 0) ?? []);
 }
 
 /** A node that does not serve, or is cut off from the voters, may know neither all members nor the wanted size. */

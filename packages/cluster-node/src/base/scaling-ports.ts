@@ -8,13 +8,15 @@ export interface ScalingSituation {
   /** Monotonic milliseconds. */
   readonly nowMs: number;
   /** One for each live member. `overloaded` is 1 while the member lacks processor time, and otherwise 0. */
-  readonly loads: readonly (MemberLoad & { readonly name?: string; readonly overloaded?: number })[];
+  readonly loads: readonly (MemberLoad & { readonly name?: string; readonly overloaded?: number; readonly dataCentre?: string | undefined })[];
   /** The number of members that are down. A decision counts them too. */
   readonly down?: number;
   /** The key or hash tag with the most requests, and its fraction of them. The name does not reveal the key. */
   readonly hotSpot?: { readonly name: string; readonly share: number };
   /** The highest number of copies of any key. */
   readonly copies: number;
+  /** The data centres that are sized by their own loads, with the most copies of a key there. Absent if there is only one. */
+  readonly dataCentres?: readonly { readonly name: string; readonly copies: number; readonly down: number }[];
   /** How many more members the cluster can take. */
   readonly vacancies?: number;
   /** The reason why the number of members must not change now; `undefined` if it may. */

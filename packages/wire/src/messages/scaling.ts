@@ -3,7 +3,7 @@
  * decision.
  */
 import { shortBytes, text } from '../layout/byte-strings.ts';
-import { type MessageLayouts, struct, trailing } from '../layout/composites.ts';
+import { list, mapped, type MessageLayouts, struct, trailing } from '../layout/composites.ts';
 import { boolean, quantity, u16, u32 } from '../layout/scalars.ts';
 import { maxSampledKeyBytes } from './activity.ts';
 
@@ -49,6 +49,8 @@ export interface ScalingTold {
   readonly because: string;
   /** Present if more members would not help because of it. Needs the feature `release4`. */
   readonly hotSpot?: HotSpot;
+  /** Where members are added, or the data centres that can spare one. Needs the feature `release8`. */
+  readonly dataCentres?: readonly string[];
 }
 
 export type ScalingMessage = LoadTold | ScalingTold;
@@ -61,6 +63,21 @@ const hotSpot = trailing(
     isTag: boolean,
     share: quantity,
   }),
+);
+
+/** Fills the place of an absent hot spot before a later field. No keyspace has the id 0. */
+const noHotSpot: HotSpot = { keyspaceId: 0, partition: 0, key: new Uint8Array(0), isTag: false, share: 0 };
+
+const scalingTold = mapped<ScalingTold, Omit<ScalingTold, 'type'>>(
+  struct<Omit<ScalingTold, 'type'>>({
+    ...{ acts: boolean, members: u16, rule: text(64), because: text(1024), hotSpot },
+    dataCentres: trailing(list(text(64), 1024)),
+  }),
+  (told) => (told.dataCentres === undefined ? told : { ...told, hotSpot: told.hotSpot ?? noHotSpot }),
+  ({ hotSpot: spot, ...told }) => {
+    const isAbsent = spot === undefined || (told.dataCentres !== undefined && spot.keyspaceId === noHotSpot.keyspaceId);
+    return { type: 'scaling-told', ...told, ...(!isAbsent && { hotSpot: spot }) };
+  },
 );
 
 export const scalingMessages: MessageLayouts<ScalingMessage> = {
@@ -76,5 +93,5 @@ export const scalingMessages: MessageLayouts<ScalingMessage> = {
       hotSpot,
     },
   ],
-  'scaling-told': [101, { acts: boolean, members: u16, rule: text(64), because: text(1024), hotSpot }],
+  'scaling-told': [101, scalingTold],
 };

@@ -18,16 +18,18 @@ const loadTold = {
   latencyMs: quantity,
 };
 
+const scalingTold = {
+  type: fc.constant('scaling-told' as const),
+  acts: fc.boolean(),
+  members: u16,
+  rule: fc.string({ maxLength: 16 }),
+  because: fc.string({ maxLength: 256 }),
+};
+
 export const scalingMessages = {
   'load-told': fc.oneof(record(loadTold), record({ ...loadTold, diskLoad: quantity, refused: quantity }, { hotSpot })),
-  'scaling-told': record(
-    {
-      type: fc.constant('scaling-told' as const),
-      acts: fc.boolean(),
-      members: u16,
-      rule: fc.string({ maxLength: 16 }),
-      because: fc.string({ maxLength: 256 }),
-    },
-    { hotSpot },
+  'scaling-told': fc.oneof(
+    record(scalingTold, { hotSpot }),
+    record({ ...scalingTold, dataCentres: fc.array(fc.string({ maxLength: 16 }), { maxLength: 3 }) }),
   ),
 };

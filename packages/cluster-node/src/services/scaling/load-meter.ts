@@ -62,7 +62,9 @@ export class LoadMeter {
     this.#last = now;
     const ms = Math.max(1, now.at - before.at);
     const [answered, refused] = [now.answered - before.answered, now.refused - before.refused];
-    const others = topology().state.members.filter(({ id }) => id !== self);
+    const home = topology().member(self)?.dataCentre;
+    // The distance to another data centre is no load.
+    const others = topology().state.members.filter(({ id, dataCentre }) => id !== self && dataCentre === home);
     const known = others.flatMap(({ id }) => latencies.peakMs(id) ?? []).sort((a, b) => a - b);
     const readsInFlight = options.storage.readsInFlight ?? defaultReadsInFlight;
     const hotSpot = traffic.hotSpot();

@@ -10,6 +10,7 @@ import type { TestMember } from '../../testing/test-member.ts';
 class Policy {
   members = 3;
   rule = 'load';
+  places: { dataCentres?: string[] } = {};
   /** The ports of members that start from now on. */
   acts = true;
   asked: { readonly by: string; readonly situation: ScalingSituation }[] = [];
@@ -20,7 +21,7 @@ class Policy {
       (by: string) =>
       (situation: ScalingSituation): ScalingDecision => {
         this.asked.push({ by, situation });
-        return { members: this.members, rule: this.rule, because: 'the test wants it' };
+        return { members: this.members, rule: this.rule, because: 'the test wants it', ...this.places };
       };
     const scaling = ({ id }: TestMember) => ({ policy: { decide: decide(id) }, acts: this.acts, loop: () => 0.25 });
     return TestCluster.start({ turn, scaling, ...settings });
@@ -49,6 +50,20 @@ describe('the wanted number of members', () => {
     const decision = { acts: false, members: 3, rule: 'load', because: 'the test wants it' };
     const told = { members: 3, wanted: 3, decidedBy: 'node-1', decision };
     expect(scalingOf(cluster)).toEqual([told, told, told]);
+    await cluster.close();
+  });
+
+  it('comes with the data centres that the policy names at present, and ignores a witness', async () => {
+    const policy = new Policy();
+    Object.assign(policy, { members: 4, places: { dataCentres: ['paris'] } });
+    const dataCentres = ['berlin', 'berlin', 'paris', 'paris', 'rome'];
+    const cluster = await policy.start(true, { members: 5, dataCentres, weights: [1, 1, 1, 1, 0.01] });
+    await cluster.elapseUntil(() => scalingOf(cluster)[2]?.wanted === 4);
+    expect(policy.last?.loads.map(({ dataCentre }) => dataCentre)).toEqual(dataCentres);
+    expect(policy.last?.dataCentres?.map(({ name, copies }) => `${name}=${copies}`)).toEqual(['berlin=2', 'paris=1']);
+    expect(scalingOf(cluster)[2]?.decision?.dataCentres).toEqual(['paris']);
+    policy.places = { dataCentres: ['berlin'] };
+    await cluster.elapseUntil(() => scalingOf(cluster)[2]?.decision?.dataCentres?.[0] === 'berlin');
     await cluster.close();
   });
 

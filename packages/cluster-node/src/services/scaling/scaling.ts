@@ -3,17 +3,21 @@
  * leader applies the policy and stores the wanted number in the topology, so the tool that starts and stops members
  * sees a single number.
  */
-import type { LoadTold, Message, MovingRange, ScalingTold, TopologyMember, TopologyState } from '@kv/wire';
+import { features, type LoadTold, type Message, type MovingRange, type ScalingTold, type TopologyMember, type TopologyState } from '@kv/wire';
 import type { HotSpot } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import { refusal } from '../../base/refusals.ts';
-import type { MemberLoad, ScalingDecision, ScalingPorts } from '../../base/scaling-ports.ts';
+import type { MemberLoad, ScalingDecision, ScalingPorts, ScalingSituation } from '../../base/scaling-ports.ts';
 import type { Handlers } from '../../cluster/calls/handler.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { TopologyChanger } from '../../cluster/consensus/topology-changer.ts';
 import type { Health } from '../../cluster/health/health.ts';
 import type { Service } from '../../cluster/service.ts';
+import { spansCentres, withoutWitnesses } from '../../cluster/topology/automatic-placement.ts';
+import { placedCentresOf } from '../../cluster/topology/data-centres.ts';
+import { dataCentreOf } from '../../cluster/topology/failure-domains.ts';
 import { emptyElastic } from '../../cluster/topology/next-ring.ts';
 import { isLeaving, maxMembers } from '../../cluster/topology/places.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
@@ -24,6 +28,7 @@ import { LoadMeter, type LoadMeterParts } from './load-meter.ts';
 
 interface ScalingParts extends LoadMeterParts, Uses<'faults' | 'log'> {
   readonly agree: TopologyChanger['agree'];
+  readonly handshake: Pick<Handshake, 'knowsFeature'>;
   readonly health: Health;
   readonly leader: () => string | undefined;
   readonly lostMembers: LostMembers;
@@ -118,11 +123,13 @@ export class Scaling implements Service {
   }
 
   serve(from: string | undefined, { type: _, ...load }: LoadTold, reply: (message: Message) => void): void {
-    const { self, clock, leader } = this.#parts;
+    const { self, clock, handshake, leader } = this.#parts;
     if (from === undefined || leader() !== self) return reply(refusal('NOT_READY', 'another node decides'));
     this.#loads.set(from, { at: clock.monotonicMs(), value: load });
     if (this.#decision === undefined) return reply(refusal('NOT_READY', 'this node has not decided anything yet'));
-    reply({ type: 'scaling-told', ...this.#decision.value });
+    const { dataCentres, ...told } = this.#decision.value;
+    const places = dataCentres !== undefined && handshake.knowsFeature(from, features.release8) && { dataCentres };
+    reply({ type: 'scaling-told', ...told, ...places });
   }
 
   status(): ScalingStatus {
@@ -149,7 +156,7 @@ export class Scaling implements Service {
       const report = this.#loads.get(member.id);
       const isMissing = report === undefined || now - report.at >= keptMs || down.includes(member);
       const overloaded = health.of(member.id)?.overloaded ? 1 : 0;
-      return isMissing ? [] : [{ ...report.value, name: member.name, overloaded }];
+      return isMissing ? [] : [{ ...report.value, name: member.name, overloaded, dataCentre: dataCentreOf(member) }];
     });
     const copies = Math.max(1, ...state.keyspaces.map(({ replicas }) => replicas));
     const isComplete = loads.length + down.length === counted.length;
@@ -160,7 +167,7 @@ export class Scaling implements Service {
     const hotSpot = hottestOf(loads);
     const hot = hotSpot && { hotSpot: { name: this.#nameOf(hotSpot), share: hotSpot.share } };
     const vacancies = maxMembers - state.members.length;
-    const proposed = policy.decide({ nowMs: now, loads, down: down.length, copies, vacancies, waitingFor, ...hot });
+    const proposed = policy.decide({ nowMs: now, loads, down: down.length, copies, vacancies, waitingFor, ...hot, ...centresIn(state, down) });
     const members = countStaying(state);
     const decision = isBlocked && proposed.members < members ? { ...noShrinking, members } : proposed;
     const { wanted } = state.elastic ?? emptyElastic;
@@ -174,7 +181,9 @@ export class Scaling implements Service {
     const isUnderWay = last !== undefined && last.members === wanted && isConfirmed && !isOutdated;
     if (!isUnderWay) this.#countedDown = down;
     // While the policy has to wait, it may have counted only some of the members.
-    const decided = isUnderWay ? last : waitingFor === undefined ? decision : { ...decision, members };
+    const latest = waitingFor === undefined ? decision : { ...decision, members };
+    // Until a member starts to leave, the load may shift to the data centre that could spare it.
+    const decided = isUnderWay && (waitingFor !== undefined || latest.dataCentres === undefined) ? last : latest;
     this.#decision = { at: now, value: { acts, ...decided, ...(decided.rule === 'hot' && hotSpot && { hotSpot }) } };
     this.#logDecision(decided, members, acts);
     if (wanted !== this.#wanted.value) this.#wanted = { at: now, value: wanted };
@@ -216,6 +225,18 @@ export class Scaling implements Service {
 
 function countStaying({ members, elastic = emptyElastic }: TopologyState): number {
   return members.length - elastic.leaving.length;
+}
+
+/** A witness keeps its size. Members without a data centre are sized together, under the empty name. */
+function centresIn(state: TopologyState, down: readonly TopologyMember[]): Pick<ScalingSituation, 'dataCentres'> {
+  if (!spansCentres(state.members)) return {};
+  const counts = state.keyspaces.flatMap((keyspace) => Object.entries(placedCentresOf(state, keyspace) ?? {}));
+  const dataCentres = [...new Set(withoutWitnesses(state.members).map(dataCentreOf))].map((name) => ({
+    name,
+    copies: Math.max(1, ...counts.map(([centre, copies]) => (centre === name ? copies : 0))),
+    down: down.filter((member) => dataCentreOf(member) === name).length,
+  }));
+  return { dataCentres };
 }
 
 /** Adds up the hot spots that the members have reported. The `share` of the result refers to all requests of the cluster. */

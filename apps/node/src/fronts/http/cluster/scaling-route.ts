@@ -32,6 +32,9 @@ export const scalingSchema = z
         members: count.meta({ description: 'How many there should be.' }),
         rule: z.string(),
         because: z.string(),
+        dataCentres: z.array(z.string()).readonly().optional().meta({
+          description: 'Where to add servers, or each data centre that can spare one, the idlest first. Absent: anywhere.',
+        }),
       })
       .optional()
       .meta({ description: 'The latest one; absent: the answering node has not heard of any.' }),
