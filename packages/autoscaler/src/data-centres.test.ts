@@ -32,7 +32,11 @@ it('adds members to a busy data centre, although the average of all is within th
 
 it('removes a member only from idle data centres with more members than copies, the idlest first', () => {
   const sites = { berlin: [4, 20], paris: [5, 90], rome: [3, 0], oslo: [4, 10] } as const;
-  expect(after(320, sites, { maxMembers: 20 })).toMatchObject({ members: 15, rule: 'spare', dataCentres: ['oslo', 'berlin'] });
+  expect(after(320, sites, { maxMembers: 20 })).toMatchObject({
+    members: 15,
+    rule: 'spare',
+    dataCentres: ['oslo', 'berlin'],
+  });
   expect(after(320, { berlin: [3, 0], paris: [5, 90] })).toMatchObject({ members: 8, rule: 'steady' });
 });
 

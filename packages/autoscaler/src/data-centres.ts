@@ -62,15 +62,18 @@ export class DataCentresPolicy {
     if (busiest === undefined) return { ...bounded, members };
     const wanted = Math.min(max, members + busiest.change);
     // A member that is down may only be restarting.
-    const isMissing = members < min && (down === 0 || nowMs - (this.#shortSinceMs ?? nowMs) >= this.#options.outAfterMs);
+    const isMissing =
+      members < min && (down === 0 || nowMs - (this.#shortSinceMs ?? nowMs) >= this.#options.outAfterMs);
     if (isMissing && wanted < min) return { ...bounded, members: min, dataCentres: [busiest.name] };
     if (wanted > members) return { ...told(busiest), members: wanted, dataCentres: [busiest.name] };
     const large = idlestFirst.filter(({ surplus }) => surplus > 0);
-    if (down === 0 && members > max && large.length > 0) return { ...bounded, members: members - 1, dataCentres: namesOf(large) };
+    if (down === 0 && members > max && large.length > 0)
+      return { ...bounded, members: members - 1, dataCentres: namesOf(large) };
     // At the maximum this also makes room for a busy data centre.
     const spare = down === 0 && members > min ? idlestFirst.filter(({ change }) => change < 0) : [];
     if (spare[0] !== undefined) return { ...told(spare[0]), members: members - 1, dataCentres: namesOf(spare) };
-    if (busiest.change > 0) return { members, rule: 'bounds', because: `${told(busiest).because}, but ${max} nodes are the most` };
+    if (busiest.change > 0)
+      return { members, rule: 'bounds', because: `${told(busiest).because}, but ${max} nodes are the most` };
     if (busiest.change < 0) return { members, rule: 'steady', because: 'every data centre is well within its targets' };
     return { ...told(busiest), members };
   }

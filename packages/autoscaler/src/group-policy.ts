@@ -199,7 +199,10 @@ function withoutEffectsOfOverload(load: MemberLoad): MemberLoad {
   return { ...load, latencyMs: 0, ...(load.overloaded ? { diskLoad: 0, refused: 0 } : {}) };
 }
 
-export function withinVacancies(decision: Decision, { loads, vacancies = Number.POSITIVE_INFINITY }: Situation): Decision {
+export function withinVacancies(
+  decision: Decision,
+  { loads, vacancies = Number.POSITIVE_INFINITY }: Situation,
+): Decision {
   const members = loads.length + vacancies;
   if (decision.members <= members) return decision;
   const limit = vacancies === 0 ? 'no more nodes' : `only ${vacancies} more`;

@@ -78,7 +78,15 @@ function zoneOf(pods: Pods, size: ClusterSize): Zone {
   // More pods behind a stuck one would probably get stuck too, and pile up.
   const blocked = stuck.includes(replicas - 1) && { failedAt: Number.MAX_VALUE, isPaused: true };
   const last = own.get(highest);
-  return { ...pods, ...counts, ...blocked, last, dataCentre: last?.dataCentre, live: alive + starting, down: own.size - alive };
+  return {
+    ...pods,
+    ...counts,
+    ...blocked,
+    last,
+    dataCentre: last?.dataCentre,
+    live: alive + starting,
+    down: own.size - alive,
+  };
 }
 
 /** By the number of their pod. */

@@ -6,7 +6,14 @@ import { randomBytes } from 'node:crypto';
 import { ClusterFolder } from '../certificates/cluster-folder.ts';
 import { layOutNewcomer } from '../certificates/first-members.ts';
 import { formatDuration } from '../terminal/units.ts';
-import { type ClusterSize, inWantedCentre, type Member, type Provider, reasonOf, wantsFewer } from './follow-cluster.ts';
+import {
+  type ClusterSize,
+  inWantedCentre,
+  type Member,
+  type Provider,
+  reasonOf,
+  wantsFewer,
+} from './follow-cluster.ts';
 import { OperatorCommand } from './operator-command.ts';
 import { emptiest, FailedPlaces, fullest, type Place } from './places.ts';
 import type { Server, ServerList } from './server-list.ts';
@@ -232,7 +239,9 @@ export class CommandProvider implements Provider, AsyncDisposable {
     const leaver = fullest(inWantedCentre(racks, size))?.newest;
     if (leaver !== undefined) return leaver;
     const where = size.scaling.decision?.dataCentres?.join(' or ');
-    throw new Error(`the cluster wants fewer nodes${where ? ` in ${where}` : ''}, but kv scale removes only servers that it has started`);
+    throw new Error(
+      `the cluster wants fewer nodes${where ? ` in ${where}` : ''}, but kv scale removes only servers that it has started`,
+    );
   }
 
   #racks(): Rack[] {

@@ -93,8 +93,13 @@ export function wantsFewer({ members, scaling }: ClusterSize): boolean {
  * Returns those of these places in which the cluster wants a server added or removed: the ones in the first data centre
  * of its decision that has any. Returns all if it names no data centre.
  */
-export function inWantedCentre<Each extends Pick<Member, 'dataCentre'>>(places: readonly Each[], { scaling }: ClusterSize): readonly Each[] {
-  const byCentre = scaling.decision?.dataCentres?.map((name) => places.filter(({ dataCentre = '' }) => dataCentre === name));
+export function inWantedCentre<Each extends Pick<Member, 'dataCentre'>>(
+  places: readonly Each[],
+  { scaling }: ClusterSize,
+): readonly Each[] {
+  const byCentre = scaling.decision?.dataCentres?.map((name) =>
+    places.filter(({ dataCentre = '' }) => dataCentre === name),
+  );
   return byCentre === undefined ? places : (byCentre.find((there) => there.length > 0) ?? []);
 }
 

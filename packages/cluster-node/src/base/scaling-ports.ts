@@ -8,7 +8,11 @@ export interface ScalingSituation {
   /** Monotonic milliseconds. */
   readonly nowMs: number;
   /** One for each live member. `overloaded` is 1 while the member lacks processor time, and otherwise 0. */
-  readonly loads: readonly (MemberLoad & { readonly name?: string; readonly overloaded?: number; readonly dataCentre?: string | undefined })[];
+  readonly loads: readonly (MemberLoad & {
+    readonly name?: string;
+    readonly overloaded?: number;
+    readonly dataCentre?: string | undefined;
+  })[];
   /** The number of members that are down. A decision counts them too. */
   readonly down?: number;
   /** The key or hash tag with the most requests, and its fraction of them. The name does not reveal the key. */

@@ -37,7 +37,8 @@ const keyspaces = [
   { id: 3, name: 'accounts', replicas: 3, mode: 'strong' },
 ] as const;
 const serversInSite = 3;
-const callEveryMs = 300;
+/** Crashes make a run much longer. */
+const callEveryMs = { calm: 25, withCrashes: 150 };
 const maxDownMs = 15_000;
 const retryMs = 1000;
 
@@ -152,7 +153,8 @@ export class RelocationRun {
     const client = this.#client;
     if (client === undefined) return;
     void this.#writeAndRead(client);
-    this.#world.scheduler.after(this.#random.between(0, 2 * callEveryMs), () => this.#load());
+    const everyMs = this.#hasCrashes ? callEveryMs.withCrashes : callEveryMs.calm;
+    this.#world.scheduler.after(this.#random.between(0, 2 * everyMs), () => this.#load());
   }
 
   /** Writes a new key, and reads an earlier one. */
@@ -166,7 +168,9 @@ export class RelocationRun {
       if ((await client.keyspace(keyspace).get(key)) !== key) this.#failed.push(`${key} of ${keyspace} was absent`);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      this.#failed.push(`${write.key} of ${write.keyspace}, after ${Object.keys(this.#steps).at(-1)}: ${error.message}`);
+      this.#failed.push(
+        `${write.key} of ${write.keyspace}, after ${Object.keys(this.#steps).at(-1)}: ${error.message}`,
+      );
     } finally {
       this.#underWay -= 1;
     }
@@ -192,7 +196,10 @@ function hasSettled({ node }: SimulatedNode): boolean {
 function layoutOf({ topology }: ClusterNode): Layout {
   const { keyspaces: all, owners, voters } = topology.state;
   const centres = (ids: readonly string[]): string =>
-    ids.map((id) => topology.member(id)?.dataCentre).sort().join(' ');
+    ids
+      .map((id) => topology.member(id)?.dataCentre)
+      .sort()
+      .join(' ');
   const places = all.map((keyspace) => {
     const found = new Set(owners.map((_, partition) => centres(topology.owners(keyspace, partition))));
     return [keyspace.name, [...found].join(', ')] as const;

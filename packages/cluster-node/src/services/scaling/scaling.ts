@@ -3,7 +3,15 @@
  * leader applies the policy and stores the wanted number in the topology, so the tool that starts and stops members
  * sees a single number.
  */
-import { features, type LoadTold, type Message, type MovingRange, type ScalingTold, type TopologyMember, type TopologyState } from '@kv/wire';
+import {
+  features,
+  type LoadTold,
+  type Message,
+  type MovingRange,
+  type ScalingTold,
+  type TopologyMember,
+  type TopologyState,
+} from '@kv/wire';
 import type { HotSpot } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { StateOf } from '../../base/member-state.ts';
@@ -167,7 +175,16 @@ export class Scaling implements Service {
     const hotSpot = hottestOf(loads);
     const hot = hotSpot && { hotSpot: { name: this.#nameOf(hotSpot), share: hotSpot.share } };
     const vacancies = maxMembers - state.members.length;
-    const proposed = policy.decide({ nowMs: now, loads, down: down.length, copies, vacancies, waitingFor, ...hot, ...centresIn(state, down) });
+    const proposed = policy.decide({
+      nowMs: now,
+      loads,
+      down: down.length,
+      copies,
+      vacancies,
+      waitingFor,
+      ...hot,
+      ...centresIn(state, down),
+    });
     const members = countStaying(state);
     const decision = isBlocked && proposed.members < members ? { ...noShrinking, members } : proposed;
     const { wanted } = state.elastic ?? emptyElastic;

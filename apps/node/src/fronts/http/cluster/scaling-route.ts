@@ -33,7 +33,8 @@ export const scalingSchema = z
         rule: z.string(),
         because: z.string(),
         dataCentres: z.array(z.string()).readonly().optional().meta({
-          description: 'Where to add servers, or each data centre that can spare one, the idlest first. Absent: anywhere.',
+          description:
+            'Where to add servers, or each data centre that can spare one, the idlest first. Absent: anywhere.',
         }),
       })
       .optional()
