@@ -52,7 +52,7 @@ it.each([
     lag: { load: lagLoad },
     options: { storage: {} },
     scheduler: { activeMs: () => (clock.monotonicMs() === 0 ? 0 : activeMs) },
-    topology: () => ({ state: { members: [] } }),
+    topology: () => ({ state: { members: [] }, member: () => undefined }),
     traffic: { hotSpot: () => undefined },
   } as never);
   clock.advance(1000);
