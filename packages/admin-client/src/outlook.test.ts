@@ -39,7 +39,7 @@ it('tells whether a rack or a data centre can be lost', async () => {
 it('names the keyspaces that would lose keys with one data centre, and the command that mends each', async () => {
   const canLose = { data: 2, availability: 1, unspread: [{ keyspace: 'orders', replicas: '3' }] };
   const mend =
-    'keyspace orders would lose keys with one data centre. To mend that: kv keyspace change orders --replicas 3';
+    'keyspace orders would lose keys with one data centre. To mend that: kv keyspace change orders --replicas 3 --spread';
   expect((await said({ canLose }, still)).slice(1)).toEqual([mend]);
   const members = [{ name: 'node-1', state: 'alive' }];
   expect((await said({ canLose, members }, still)).slice(1)).toEqual([

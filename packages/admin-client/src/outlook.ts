@@ -121,7 +121,7 @@ function describeDomain(domain: string, { data, availability, voters }: LosableD
 function describeUnspread(unspread: NonNullable<Losable['unspread']>, members: readonly Member[]): string[] {
   const lines = unspread.map(
     ({ keyspace, replicas }) =>
-      `keyspace ${keyspace} would lose keys with one data centre. To mend that: kv keyspace change ${keyspace} --replicas ${replicas}`,
+      `keyspace ${keyspace} would lose keys with one data centre. To mend that: kv keyspace change ${keyspace} --replicas ${replicas}${replicas.includes('=') ? '' : ' --spread'}`,
   );
   const needsNames = lines.length > 0 && members.some(({ dataCentre }) => dataCentre === undefined);
   return needsNames ? ['some nodes have no data centre. Give them one first: kv data-centre NAME', ...lines] : lines;

@@ -1,6 +1,7 @@
 /** Names that only the packages of this workspace use. They may change in any release. */
 export { countBuckets } from './base/partitioning.ts';
 export { adviceAfterJoin, adviceForFounders, caseWarnings, howToExtend } from './cluster/topology/centre-advice.ts';
+export { dividesCopies } from './cluster/topology/first-topology.ts';
 export { firstCentre } from './services/rebalance/centre-changes.ts';
 export { maxReplicas } from './cluster/topology/keyspace-settings.ts';
 export { maxMaintenanceMs } from './services/lost-members/healing-part.ts';

@@ -56,7 +56,11 @@ function open(start: string, stop = stops): void {
 }
 
 async function poll(times = 1): Promise<void> {
-  const scaling = { members: members.length, wanted, decision: { acts: true, because: 'load', dataCentres } };
+  const scaling = {
+    members: members.length,
+    wanted,
+    decision: { acts: true, because: 'load', ...(dataCentres && { dataCentres }) },
+  };
   const leave = async (name: string) => void left.push(name);
   for (let count = 0; count < times; count += 1)
     await provider.follow({ clusterId: '', epoch, members, scaling }, leave);

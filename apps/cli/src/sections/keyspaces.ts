@@ -53,7 +53,7 @@ export const keyspaces: Section = {
       summary: 'change the settings of a keyspace while it is used',
       about: ['Settings that you leave out stay as they are. The mode and the conflict rule cannot change.'],
       forms: ['NAME --replicas 5'],
-      options: { ...settings, wait, ca },
+      options: { ...settings, spread: flag('divide a plain number of replicas among the data centres'), wait, ca },
       args: [1, 1],
       examples: [['default --replicas 5 --wait', 'make two more replicas of each key']],
       synonyms: ['alter', 'update'],

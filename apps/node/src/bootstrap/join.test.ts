@@ -2,11 +2,13 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
+import { requestJson } from '@kv/admin-client';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { type RunningNode, startNode } from '../compose.ts';
 import type { Config } from '../config/config.ts';
 import { TestCertificates } from '../testing/test-certificates.ts';
 import { eventually, freePorts, TestCluster } from '../testing/test-cluster.ts';
+import { foundingPath } from './founding-file.ts';
 import { joinCluster } from './join.ts';
 
 let cluster: TestCluster;
@@ -34,6 +36,24 @@ async function started(config: Config): Promise<RunningNode> {
 
 const urlOf = (port: number | string, key: string): string =>
   `http://127.0.0.1:${port}/v1/keyspaces/default/keys/${key}`;
+
+it('a cluster that divides replicas among data centres refuses founders and new servers of 0.7.0', async () => {
+  cluster = await TestCluster.start({ dataCentres: ['berlin', 'berlin', 'paris'] });
+  const address = `127.0.0.1:${cluster.ports[0]}`;
+  const refusal = { status: 409, body: { detail: expect.stringContaining('install the same release') } };
+  const founding = { method: 'GET', path: foundingPath };
+  expect(await requestJson(address, founding)).toMatchObject(refusal);
+  expect(await requestJson(address, { ...founding, headers: { 'user-agent': 'kv-node/0.8.0' } })).toMatchObject({
+    status: 200,
+  });
+  const joining = await requestJson(address, {
+    method: 'PUT',
+    path: '/v1/cluster/members/00000000-0000-4000-8000-000000000099',
+    headers: { 'user-agent': 'kv-node/0.7.0' },
+    body: { address: '127.0.0.1:1' },
+  });
+  expect(joining).toMatchObject(refusal);
+});
 
 describe('a node that joins', () => {
   it('learns how to extend a keyspace to its new data centre', async () => {

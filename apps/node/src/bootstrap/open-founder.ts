@@ -7,6 +7,7 @@ import type { SecureContextOptions } from 'node:tls';
 import { requestJson } from '@kv/admin-client';
 import type { Log } from '@kv/cluster-node';
 import { z } from 'zod';
+import { readRelease } from '../system/release.ts';
 import { Founder } from './founder.ts';
 import { foundingPath, type FoundingRecord, foundingViewSchema, readFounding, writeFounding } from './founding-file.ts';
 
@@ -41,6 +42,7 @@ async function askFounder(address: string, clusterId: string, tls?: SecureContex
   const { status, body } = await requestJson(address, {
     method: 'GET',
     path: foundingPath,
+    headers: { 'user-agent': `kv-node/${readRelease()}` },
     tls,
     timeoutMs: answerWithinMs,
   });

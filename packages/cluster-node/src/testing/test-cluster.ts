@@ -108,12 +108,14 @@ export class TestCluster {
     name,
     instead,
     rack,
+    dataCentre,
     formerly,
     acceptDataLoss,
   }: {
     name?: string;
     instead?: string;
     rack?: string;
+    dataCentre?: string;
     /** The member that healing has removed, and whose server this is. */
     formerly?: TestMember;
     acceptDataLoss?: boolean;
@@ -124,7 +126,7 @@ export class TestCluster {
     const first = this.members.find(({ node }) => node !== undefined) as TestMember;
     const result = await this.changeMembers(first, {
       kind: 'join',
-      member: location,
+      member: { ...location, dataCentre },
       instead,
       formerly: formerly?.id,
       acceptDataLoss,

@@ -131,7 +131,8 @@ export class RelocationRun {
         ? { replicas }
         : { spread: Object.entries(replicas).map(([dataCentre, count]) => ({ dataCentre, copies: count })) };
     const change = { kind: 'alter', name, settings: {}, ...copies } as const;
-    return this.#insist((node, done) => node.changeKeyspace({ change, timeoutMs: limits.healed }, done));
+    const request = { change, spreads: typeof replicas === 'number', timeoutMs: limits.healed };
+    return this.#insist((node, done) => node.changeKeyspace(request, done));
   }
 
   /** Like an operator, it asks again if a crash was in the way. A node that crashes gives no answer. */

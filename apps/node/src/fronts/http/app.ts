@@ -65,7 +65,7 @@ export interface HttpAppDependencies extends ClusterRoutesDependencies, MetricsD
   /** Default: no backup can be made of this node. */
   readonly copy?: BackupRoutesDependencies['copy'];
   readonly keptLog?: KeptLog;
-  readonly founding?: () => FoundingView;
+  readonly founding?: (isOlder: boolean) => FoundingView;
   readonly lastBackup?: BackupRoutesDependencies['lastBackup'];
   /** Default: every caller may do everything. */
   readonly access?: HttpAccess | undefined;

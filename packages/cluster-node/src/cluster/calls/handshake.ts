@@ -144,6 +144,14 @@ export class Handshake {
   }
 
   /**
+   * False while a member is known to run a release before 0.8.0. It would take the counts into which the cluster divides a plain
+   * number of copies for a user's, and so wait for fewer answers at a local level.
+   */
+  mayDivideCopies({ members }: TopologyState): boolean {
+    return !this.isAnyKnownWithout(members, features.release8);
+  }
+
+  /**
    * True once this node has stored that all members run this release: see format-upgrade.ts. Until then it writes no
    * new stored format, so that it can be rolled back. It stays true in every later topology.
    */

@@ -3,7 +3,6 @@ import type { AcceptorReply } from '@kv/quorum';
 import {
   changeIdAt,
   changeIdMs,
-  features,
   type KeyspaceChange,
   type Refusal,
   type TopologyAccept,
@@ -32,7 +31,7 @@ import type { TopologyChanger, TopologyChangeResult } from './topology-changer.t
 export interface KeyspaceChangeParts extends Uses<'clock' | 'random' | 'ready'> {
   readonly agree: TopologyChanger['agree'];
   readonly clocks: MemberClocks;
-  readonly handshake: Pick<Handshake, 'hasGreeted' | 'membersWithout'>;
+  readonly handshake: Pick<Handshake, 'mayDivideCopies'>;
   readonly room: {
     readonly isKnown: boolean;
     refusalOf(next: TopologyState, timeoutMs: number): Promise<RequestError | undefined>;
@@ -50,6 +49,8 @@ export interface KeyspaceChangeRequest {
    */
   readonly id?: string | undefined;
   readonly change: KeyspaceChange;
+  /** True lets an alteration divide the keyspace's plain number of copies among the data centres, even if the number stays. */
+  readonly spreads?: boolean | undefined;
   /** Milliseconds from now. */
   readonly timeoutMs: number;
 }
@@ -59,7 +60,7 @@ const changeIdForm = 'a change has a UUID of version 7 in lowercase as its id';
 /** @throws RequestError NOT_READY */
 export function changeKeyspaces(
   { agree, clock, clocks, handshake, random, ready, room, stateOf, store }: KeyspaceChangeParts,
-  { id, change, timeoutMs }: KeyspaceChangeRequest,
+  { id, change, spreads = false, timeoutMs }: KeyspaceChangeRequest,
   done: (result: TopologyChangeResult) => void,
 ): void {
   if (!ready()) throw new RequestError('NOT_READY', 'this node is still starting');
@@ -67,11 +68,10 @@ export function changeKeyspaces(
   const refused = (error: RequestError): void => done({ outcome: 'refused', error });
   const begin = (known: string): void => {
     const next = (current: TopologyState): TopologyState => {
-      // Older members would count a local level by the automatic counts, and so wait for fewer answers.
-      const hasOlder = handshake
-        .membersWithout(current.members, features.release8)
-        .some(({ id }) => handshake.hasGreeted(id));
-      const changed = changeKeyspace(current, known, change, !hasOlder);
+      const changed = changeKeyspace(current, known, change, {
+        mayDivide: handshake.mayDivideCopies(current),
+        spreads,
+      });
       if (change.kind === 'alter' && changed.elastic !== current.elastic) checkMoves(current, stateOf);
       if (changed === current) return changed;
       return withRenames(current, changed, clocks.offsets.latestMs() ?? clocks.corrected.wallMs());

@@ -5,6 +5,7 @@ import { spansCentres, withoutWitnesses } from './automatic-placement.ts';
 import { centresOf, countCopies, type MemberLocations, placedCentresOf } from './data-centres.ts';
 import { dataCentreOf, largestShare } from './failure-domains.ts';
 import { firstTopology } from './first-topology.ts';
+import { maxAutomaticCopies } from './next-ring.ts';
 import { ownerSetsOf } from './owner-sets.ts';
 import { copiesWanted, stayingOwners } from './places.ts';
 import type { TopologyConfig } from './topology-config.ts';
@@ -16,7 +17,7 @@ const usualCopies = 3;
 /** A keyspace that would lose keys with one data centre. */
 export interface UnspreadKeyspace {
   readonly keyspace: string;
-  /** The value for `kv keyspace change --replicas` that puts each key into two data centres. */
+  /** The value for `kv keyspace change --replicas` that puts each key into two data centres. A plain number needs `--spread` too. */
   readonly replicas: string;
 }
 
@@ -79,13 +80,26 @@ export function adviceAfterJoin(state: TopologyState, { dataCentre, id }: Topolo
   });
   const isWitness = !withoutWitnesses(state.members).some((member) => member.id === id);
   const [keyspace] = state.keyspaces;
-  const warnings = caseWarnings(state.members, dataCentre);
+  const warnings = [...caseWarnings(state.members, dataCentre), ...moveWarnings(state, dataCentre)];
   if (isUsed || isWitness || keyspace === undefined) return warnings;
   if (dataCentre === undefined) {
     return ['this server has no data centre, so it holds no replicas: give it one with kv data-centre NAME'];
   }
   const present = Object.entries(placedCentresOf(state, keyspace) ?? {}).map((entry) => entry.join('='));
   return [...warnings, howToExtend(dataCentre, keyspace.name, present.join())];
+}
+
+/** Warns the first member of a data centre of the keyspaces whose copies the ring moves there. */
+function moveWarnings(state: TopologyState, dataCentre: string | undefined): string[] {
+  const isFirst = state.members.filter((member) => member.dataCentre === dataCentre).length === 1;
+  // A cluster of one or two members gains copies, and divides them then.
+  if (!isFirst || new Set(state.owners).size < maxAutomaticCopies) return [];
+  return state.keyspaces
+    .filter((keyspace) => placedCentresOf(state, keyspace) === undefined)
+    .map(
+      ({ name }) =>
+        `keyspace ${name} ignores data centres, so some of its replicas move to this server. To divide them among the data centres, run: kv keyspace change ${name} --spread`,
+    );
 }
 
 /** @param present the keyspace's present replicas, as `--replicas` takes them */

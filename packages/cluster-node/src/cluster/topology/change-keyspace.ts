@@ -34,22 +34,35 @@ const defaultReplicas = 3;
 /** Returns how the ring places these copies. */
 type Place = (copies: Copies) => Copies;
 
+/** What happens to a plain number of copies in a cluster with several data centres. */
+export interface Division {
+  /** False leaves it to the ring. Default true. */
+  readonly mayDivide?: boolean;
+  /** True divides it again in an alteration that does not change it. Default false. */
+  readonly spreads?: boolean;
+}
+
 /**
  * @param id the id of the change. If the topology already has it, the same object is returned
- * @param mayPlace false leaves a plain number of copies to the ring, also in a cluster with several data centres
  * @throws RequestError KEYSPACE_EXISTS, UNKNOWN_KEYSPACE, INVALID_KEYSPACE, KEYSPACE_FIXED, KEYSPACE_RESIZING,
- *   TOO_MANY_KEYSPACES; OPERATION_FORGOTTEN if the change may have been made already
+ *   TOO_MANY_KEYSPACES, MEMBERS_TOO_OLD; OPERATION_FORGOTTEN if the change may have been made already
  */
 export function changeKeyspace(
   state: TopologyState,
   id: string,
   change: KeyspaceChange,
-  mayPlace = true,
+  { mayDivide = true, spreads = false }: Division = {},
 ): TopologyState {
   if (state.changes.includes(id)) return state;
+  if (spreads && !mayDivide) {
+    throw new RequestError(
+      'MEMBERS_TOO_OLD',
+      'some nodes run a release before 0.8.0: upgrade them, and then spread the keyspace',
+    );
+  }
   const next = { ...state, epoch: state.epoch + 1, changes: remember(state.changes, id) };
   const place: Place = (copies) =>
-    typeof copies === 'number' && mayPlace ? placeCopies(copies, state, stayingOwners(state)) : copies;
+    typeof copies === 'number' && mayDivide ? placeCopies(copies, state, stayingOwners(state)) : copies;
   switch (change.kind) {
     case 'create':
       return withJournal(
@@ -59,7 +72,7 @@ export function changeKeyspace(
       );
     case 'alter':
       return withJournal(
-        checked(state, altered(state, next, change, place)),
+        checked(state, altered(state, next, change, place, spreads)),
         keyspaceNamed(state, change.name).id,
         change.settings.changesKeptMs,
       );
@@ -190,6 +203,7 @@ function altered(
   next: TopologyState,
   change: KeyspaceChange & { kind: 'alter' },
   place: Place,
+  spreads: boolean,
 ): TopologyState {
   const { name, settings } = change;
   const keyspace = keyspaceNamed(state, name);
@@ -207,8 +221,13 @@ function altered(
   const { compressed = kept.compressed, ttlMs = before, changesKeptMs } = settings;
   const requested = { ...kept, sloppy, readLevel, writeLevel, compressed, ...(ttlMs && { ttlMs }) };
   const changed = { ...next, keyspaces: replaced(next, { ...requested, since: next.epoch }) };
-  const copies = requestedCopies(change);
-  if (copies === undefined || hasAlready(state, keyspace, copies, place(copies))) {
+  const present = centresOf(state, keyspace) ?? copiesWanted(state, keyspace);
+  const copies = requestedCopies(change) ?? present;
+  if (spreads && typeof copies !== 'number') {
+    refuseProblems([`keyspace ${name} has replicas by data centre, and only a plain number can be spread`]);
+  }
+  // Programs repeat their settings at every start, so the same number alone moves nothing.
+  if (nameOfCopies(copies) === nameOfCopies(present) && (!spreads || isSpread(state, keyspace, place(copies)))) {
     const replicas = centresOf(state, keyspace) ?? keyspace.replicas;
     refuseProblems(keyspaceProblems({ ...requested, changesKeptMs, replicas }, state.members));
     return changed;
@@ -217,13 +236,9 @@ function altered(
   return startResizing(state, changed, keyspace.id, copies, place(copies));
 }
 
-/**
- * True if the keyspace has these copies. A plain number counts as a change if it would reach more data centres now, so
- * that users can spread a keyspace by setting its number again.
- */
-function hasAlready(state: TopologyState, keyspace: TopologyKeyspace, copies: Copies, placed: Copies): boolean {
-  if (nameOfCopies(copies) !== nameOfCopies(centresOf(state, keyspace) ?? copiesWanted(state, keyspace))) return false;
-  if (typeof copies !== 'number' || typeof placed === 'number') return true;
+/** True unless this placement would take the keyspace from the ring, or into more data centres. */
+function isSpread(state: TopologyState, keyspace: TopologyKeyspace, placed: Copies): boolean {
+  if (typeof placed === 'number') return true;
   return isAutomatic(state, keyspace) && Object.keys(copiesOf(state, keyspace)).length >= Object.keys(placed).length;
 }
 

@@ -5,7 +5,7 @@
 import { allocate, type Copies } from '@kv/hash-ring';
 import type { TopologyMember, TopologyState } from '@kv/wire';
 import { placeCopies, withPlaced } from './automatic-placement.ts';
-import { maxCopiesOf, withCentres } from './data-centres.ts';
+import { isAutomatic, maxCopiesOf, withCentres } from './data-centres.ts';
 import { withJournal } from './journal-settings.ts';
 import { keyspaceOf } from './keyspace-settings.ts';
 import { emptyElastic, maxAutomaticCopies, ownerTable } from './next-ring.ts';
@@ -48,6 +48,12 @@ export function firstTopology(config: TopologyConfig): TopologyState {
   const topology = keyspaces.reduce((state, { id, changesKeptMs }) => withJournal(state, id, changesKeptMs), bare);
   cache.set(config, topology);
   return topology;
+}
+
+/** True if releases before 0.8.0 compute another first topology from this configuration, or have not made this topology. */
+export function dividesCopies(origin: TopologyConfig | TopologyState): boolean {
+  const state = 'epoch' in origin ? origin : firstTopology(origin);
+  return state.keyspaces.some((keyspace) => isAutomatic(state, keyspace));
 }
 
 /**

@@ -184,10 +184,12 @@ export function finishResizing(state: TopologyState): TopologyState {
 /**
  * Computes the ring of the members that stay, and that either own partitions or are ready, and each keyspace's number
  * of copies on it. It runs in short steps, because it is slow.
+ * @param mayDivide false leaves the new copies of a small cluster to the ring, whatever their data centres are
  */
 export function* growRing(
   state: TopologyState,
   isReady: (member: string) => boolean = () => true,
+  mayDivide = true,
 ): Steps<Pick<TopologyState, 'owners' | 'keyspaces' | 'elastic'>> {
   const before = new Set(state.owners).size;
   const staying = stayingOwners(state, isReady);
@@ -198,8 +200,9 @@ export function* growRing(
       keyspace.replicas === before && before < maxAutomaticCopies && centresOf(state, keyspace) === undefined;
     return isSmall ? { ...keyspace, replicas: after } : keyspace;
   });
+  const placed = (): Copies => (mayDivide ? placeCopies(after, state, staying) : after);
   const elastic = keyspaces
     .filter(({ replicas }, index) => replicas !== state.keyspaces[index]?.replicas)
-    .reduce((all, { id }) => all && withPlaced(all, id, placeCopies(after, state, staying)), state.elastic);
+    .reduce((all, { id }) => all && withPlaced(all, id, placed()), state.elastic);
   return { owners: yield* ownersInSteps({ ...state, keyspaces, elastic }, isReady), keyspaces, elastic };
 }

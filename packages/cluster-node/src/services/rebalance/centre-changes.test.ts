@@ -8,7 +8,7 @@ import {
 import { describe, expect, it } from 'vitest';
 import { atOnce } from '../../base/time-slices.ts';
 import { adviceAfterJoin, adviceForFounders, unspreadKeyspaces } from '../../cluster/topology/centre-advice.ts';
-import { changeKeyspace } from '../../cluster/topology/change-keyspace.ts';
+import { changeKeyspace, type Division } from '../../cluster/topology/change-keyspace.ts';
 import { clientViewWithSpread } from '../../cluster/topology/client-view.ts';
 import { centresOf } from '../../cluster/topology/data-centres.ts';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
@@ -74,10 +74,12 @@ function joined(state: TopologyState, places: string): TopologyState {
 const left = (state: TopologyState, name: string): TopologyState => settled(changed(state, { kind: 'leave', name }));
 const named = (state: TopologyState, dataCentre: string, more = {}): TopologyState =>
   changed(state, { kind: 'name-data-centre', dataCentre, ...more });
-const withKeyspace = (state: TopologyState, change: KeyspaceChange, mayPlace?: boolean): TopologyState =>
-  changeKeyspace(state, changeIdAt(state.epoch, '0'.repeat(19)), change, mayPlace);
+const withKeyspace = (state: TopologyState, change: KeyspaceChange, division?: Division): TopologyState =>
+  changeKeyspace(state, changeIdAt(state.epoch, '0'.repeat(19)), change, division);
 const altered = (state: TopologyState, replicas: number): TopologyState =>
   withKeyspace(state, { kind: 'alter', name: 'default', replicas, settings: {} });
+const spread = (state: TopologyState, name = 'default', mayDivide = true): TopologyState =>
+  withKeyspace(state, { kind: 'alter', name, settings: {} }, { spreads: true, mayDivide });
 
 const centresWith = ({ members }: TopologyState, ids: readonly string[]): string =>
   ids
@@ -128,7 +130,7 @@ describe('a keyspace with a plain number of replicas', () => {
 
   it('is left to the ring in a single data centre, and while an older member runs', () => {
     expect(firstTopology(configOf('berlin berlin berlin')).elastic).toBeUndefined();
-    const made = withKeyspace(founded(twoSites), { kind: 'create', name: 'new', settings: {} }, false);
+    const made = withKeyspace(founded(twoSites), { kind: 'create', name: 'new', settings: {} }, { mayDivide: false });
     expect(placesOf(made, 'new').length).toBeGreaterThan(1);
   });
 
@@ -170,13 +172,21 @@ describe('a keyspace with a plain number of replicas', () => {
     expect(() => left(state, 'm50')).toThrow('without m50 there are 2 nodes for its data');
   });
 
-  it('stays where it is after an upgrade, until it gets the replicas that the status suggests', () => {
+  it('stays where it is after an upgrade, also if it gets its number again, until it is spread', () => {
     const state = upgraded('berlin berlin berlin berlin paris');
     expect(placesOf(settled(state))).toContain('berlin berlin berlin');
     expect(unspreadKeyspaces(new RingTopology(state))).toEqual([{ keyspace: 'default', replicas: '3' }]);
     expect(withKeyspace(state, { kind: 'alter', name: 'default', settings: { ttlMs: 5 } }).elastic).toBeUndefined();
-    expect(placesOf(altered(state, 3))).toEqual(['berlin berlin paris']);
-    expect(unspreadKeyspaces(new RingTopology(altered(state, 3)))).toEqual([]);
+    expect(altered(state, 3).elastic).toBeUndefined();
+    expect(placesOf(spread(state))).toEqual(['berlin berlin paris']);
+    expect(unspreadKeyspaces(new RingTopology(spread(state)))).toEqual([]);
+  });
+
+  it('is spread only once, not beside an older member, and not if it has counts', () => {
+    const state = founded(twoSites, [{ name: 'own', replicas: { berlin: 3 } }]);
+    expect(spread(state).elastic).toBe(state.elastic);
+    expect(() => spread(upgraded(twoSites), 'default', false)).toThrow('some nodes run a release before 0.8.0');
+    expect(() => spread(state, 'own')).toThrow('only a plain number can be spread');
   });
 });
 
@@ -199,7 +209,8 @@ describe('servers of a new data centre', () => {
     }
     expect(centresWith(state, state.voters)).toBe(`${name} ${name} ${name} paris paris`);
     expect(clientViewWithSpread(state).elastic).toBeUndefined();
-    expect(placesOf(altered(state, 3))).toEqual([`${name} ${name} paris`]);
+    expect(altered(state, 3).elastic).toBe(state.elastic);
+    expect(placesOf(spread(state))).toEqual([`${name} ${name} paris`]);
   });
 
   it('take no replica of a keyspace that is created before they have started', () => {
@@ -214,9 +225,15 @@ describe('servers of a new data centre', () => {
     expect(centresWith(state, state.voters)).toBe('berlin berlin paris paris rome');
   });
 
-  it('are refused while a keyspace has its replicas in two data centres at random', () => {
-    expect(() => joined(upgraded(twoSites), 'rome')).toThrow('first run kv keyspace change default --replicas 3');
-    expect(placesOf(joined(altered(upgraded(twoSites), 3), 'rome'))).toEqual(['berlin berlin paris']);
+  it('join with a warning if a keyspace has its replicas in two data centres at random', () => {
+    const before = withKeyspace(upgraded(twoSites), { kind: 'create', name: 'new', settings: {} });
+    const state = joined(before, 'rome');
+    expect(placesOf(state).join()).toContain('rome');
+    expect(placesOf(state, 'new')).toEqual(['berlin berlin paris']);
+    expect(adviceAfterJoin(state, state.members[6]!)).toEqual([
+      expect.stringContaining('kv keyspace change default --spread'),
+    ]);
+    expect(placesOf(joined(spread(upgraded(twoSites)), 'rome'))).toEqual(['berlin berlin paris']);
   });
 
   it.each([

@@ -1,11 +1,10 @@
-/** Names data centres, and admits the first server of a new one. Neither takes a copy out of its data centre. */
+/** Names data centres, and admits the first server of a new one. Copies stay in their data centres. */
 import type { TopologyKeyspace, TopologyMember, TopologyState } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import { withPlaced } from '../../cluster/topology/automatic-placement.ts';
 import { type CopiesByCentre, copiesOf, nameOfCopies } from '../../cluster/topology/data-centres.ts';
 import { memberOf } from '../../cluster/topology/first-topology.ts';
 import { emptyElastic, maxAutomaticCopies, withRing } from '../../cluster/topology/next-ring.ts';
-import { copiesWanted } from '../../cluster/topology/places.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import { memberNamed } from './removal.ts';
 
@@ -90,8 +89,8 @@ export function usualCentre({ members }: TopologyState): string | undefined {
 
 /**
  * Prepares for the first server of a data centre: each keyspace with a plain number gets counts that keep its copies in
- * their data centres. A cluster of one or two members needs every server that it can get, and stays as it is.
- * @throws RequestError NOT_SUPPORTED if the ring has put the copies of a keyspace into several data centres at random
+ * their data centres. A cluster of one or two members needs every server that it can get, and stays as it is. So
+ * does a keyspace that the ring has put into several data centres at random, because no counts describe it.
  */
 export function readyFor({ dataCentre }: TopologyMember, given: TopologyState): TopologyState {
   const onRing = new Set(given.owners);
@@ -103,8 +102,7 @@ export function readyFor({ dataCentre }: TopologyMember, given: TopologyState): 
   let { elastic = emptyElastic } = state;
   for (const keyspace of state.keyspaces.filter(isPlain)) {
     const counts = presentCounts(topology, keyspace);
-    if (counts === undefined) throw wouldLeave(state, keyspace, dataCentre);
-    elastic = withPlaced(elastic, keyspace.id, counts);
+    if (counts !== undefined) elastic = withPlaced(elastic, keyspace.id, counts);
   }
   // With counts the ring may choose other racks in the same data centre. The join begins the new epoch.
   return { ...withRing(state, { elastic }), epoch: state.epoch };
@@ -124,11 +122,4 @@ function presentCounts(topology: RingTopology, keyspace: TopologyKeyspace): Copi
     if (nameOfCopies(Object.fromEntries(counts)) !== nameOfCopies(first)) return undefined;
   }
   return first;
-}
-
-function wouldLeave(state: TopologyState, keyspace: TopologyKeyspace, dataCentre = 'this server'): RequestError {
-  const naming = hasCentre(state, undefined) ? ['kv data-centre NAME for the nodes without one'] : [];
-  const steps = [...naming, `kv keyspace change ${keyspace.name} --replicas ${copiesWanted(state, keyspace)}`];
-  const found = `keyspace ${keyspace.name} ignores data centres, so its replicas would move to ${dataCentre}`;
-  return new RequestError('NOT_SUPPORTED', `${found}: first run ${steps.join(', and then ')}`);
 }

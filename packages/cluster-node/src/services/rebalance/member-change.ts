@@ -53,6 +53,8 @@ export type MemberChange =
       readonly formerly?: string | undefined;
       /** True if the server runs a release before 0.5.0. An upgraded cluster refuses it with MEMBERS_TOO_OLD. */
       readonly isOlder?: boolean;
+      /** False while a member runs a release before 0.8.0: the ring then goes on placing plain numbers of copies. */
+      readonly mayDivide?: boolean;
     })
   | (RoomOptions & { readonly kind: 'leave'; readonly name: string })
   /** Changes a member's share of the data. `weight` is its capacity relative to the other members. */
@@ -179,7 +181,7 @@ function asFormerMember(state: TopologyState, change: Join): [TopologyState, Joi
 
 function* joined(
   state: TopologyState,
-  { member: given, instead, ...options }: Join,
+  { member: given, instead, mayDivide = true, ...options }: Join,
   stateOf: StateOf,
 ): Steps<TopologyState> {
   const { members } = state;
@@ -202,7 +204,7 @@ function* joined(
   checkCanJoin(state, member, instead, stateOf);
   // A server that returns or replaces another one takes no copies to a new place.
   const isNew = instead === undefined && options.formerly === undefined;
-  const { elastic = emptyElastic, ...ready } = isNew ? readyFor(member, state) : state;
+  const { elastic = emptyElastic, ...ready } = isNew && mayDivide ? readyFor(member, state) : state;
   const next = { ...ready, elastic, members: [...ready.members, member] };
   checkClocks(state, { ...next, members: [...members.filter(({ name }) => name !== instead), member] }, member);
   if (instead === undefined) return { ...next, epoch: state.epoch + 1 };

@@ -23,8 +23,9 @@ export function* growRingPast(
   down: readonly string[],
   state: TopologyState,
   isReady: (member: string) => boolean,
+  mayDivide = true,
 ): Steps<RingChange | undefined> {
-  const grown = yield* growRing(state, isReady);
+  const grown = yield* growRing(state, isReady, mayDivide);
   if (down.length === 0) return grown;
   const ringMembers = new Set(state.owners);
   const newcomers = [...new Set(grown.owners)].filter((owner) => !ringMembers.has(owner));

@@ -88,12 +88,13 @@ export function topologyAfter(
 
 /** Like `changeMembersInSteps`, but a refusal DATA_LOSS also says how far the data centres that answer are complete. */
 function* changedInSteps(
-  { dataCentres, stateOf }: ProposeMembersParts,
+  { dataCentres, handshake, stateOf }: ProposeMembersParts,
   state: TopologyState,
   change: MemberChange,
 ): Steps<TopologyState> {
   try {
-    return yield* changeMembersInSteps(state, change, stateOf);
+    const asked = change.kind === 'join' ? { ...change, mayDivide: handshake.mayDivideCopies(state) } : change;
+    return yield* changeMembersInSteps(state, asked, stateOf);
   } catch (error) {
     const down = state.members.flatMap(({ id }) => (answers(stateOf(id)) ? [] : [id]));
     throw withMoment(error, dataCentres.completeWithout(down));

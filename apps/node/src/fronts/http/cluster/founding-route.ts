@@ -3,9 +3,12 @@ import type { HttpBindings } from '@hono/node-server';
 import type { Hono } from 'hono';
 import { describeRoute } from 'hono-openapi';
 import { foundingPath, type FoundingView, foundingViewSchema } from '../../../bootstrap/founding-file.ts';
-import { jsonAnswer } from '../openapi/openapi-parts.ts';
+import { jsonAnswer, problemResponses } from '../openapi/openapi-parts.ts';
 
-export function addFoundingRoute(app: Hono<{ Bindings: HttpBindings }>, view: () => FoundingView): void {
+export function addFoundingRoute(
+  app: Hono<{ Bindings: HttpBindings }>,
+  view: (isOlder: boolean) => FoundingView,
+): void {
   app.get(
     foundingPath,
     describeRoute({
@@ -13,8 +16,12 @@ export function addFoundingRoute(app: Hono<{ Bindings: HttpBindings }>, view: ()
       description: 'A node waits if it has a ticket and no bootstrap id. It answers this before it serves.',
       operationId: 'getFounding',
       tags: ['cluster'],
-      responses: { 200: jsonAnswer('The bootstrap state as this node has stored it.', foundingViewSchema) },
+      responses: {
+        200: jsonAnswer('The bootstrap state as this node has stored it.', foundingViewSchema),
+        ...problemResponses([409]),
+      },
     }),
-    (context) => context.json(view()),
+    // Founders before 0.8.0 send no User-Agent.
+    (context) => context.json(view(context.env.incoming.headers['user-agent'] === undefined)),
   );
 }

@@ -14,6 +14,7 @@ import { describeRoute, type DescribeRouteOptions } from 'hono-openapi';
 import { z } from 'zod';
 import { addressForm, isAddress, parseAddress } from '../../../base/address-forms.ts';
 import { Problem } from '../../../base/problem-details.ts';
+import { checkOlderNode } from '../../../bootstrap/older-node.ts';
 import { weightSchema } from '../../../config/weight.ts';
 import { jsonAnswer, problemResponses, timeoutParameter } from '../openapi/openapi-parts.ts';
 import { readJsonAs } from '../request/body.ts';
@@ -155,6 +156,7 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
     const { instead, formerly, acceptDataLoss, ...asked } = await readJsonAs(incoming, joinSchema);
     const here = member();
     checkReachable(asked.address, here.status());
+    if (/^kv-node\/0\.[5-7]\./.test(incoming.headers['user-agent'] ?? '')) checkOlderNode(here.topology.state);
     // Servers before 0.5.0 send no User-Agent.
     const release = incoming.headers['user-agent'] === undefined && { isOlder: true };
     // A missing name or weight is chosen when the members agree on the change, because other servers may join at the same time.

@@ -48,6 +48,10 @@ export const changesSchema = z.strictObject({
   replicas: replicas.meta({
     description: `N, 1 to 7. Replicas are made or given up while the keyspace is used. ${orByCentre}`,
   }),
+  spread: z
+    .boolean()
+    .optional()
+    .meta({ description: 'true divides a plain number of replicas among the data centres.' }),
   mode: z.enum(['eventual', 'strong']).optional().meta({ description: 'It never changes. Another one is refused.' }),
   conflict: z
     .enum(['last-write-wins', 'siblings'])

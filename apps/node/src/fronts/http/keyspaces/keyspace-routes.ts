@@ -57,14 +57,14 @@ export function addKeyspaceRoutes(app: Hono<{ Bindings: HttpBindings }>, depende
     const { incoming } = context.env;
     const { path, timeoutMs } = readParameters(incoming, ['timeout']);
     const name = keyspaceOf(path);
-    const { replicas, ttlMs, changesKeptMs, ...rest } = await readJsonAs(incoming, changesSchema);
+    const { replicas, spread, ttlMs, changesKeptMs, ...rest } = await readJsonAs(incoming, changesSchema);
     const settings = {
       ...rest,
       ...(ttlMs !== undefined && { ttlMs: ttlMs ?? 0 }),
       ...(changesKeptMs !== undefined && { changesKeptMs: changesKeptMs ?? 0 }),
     };
     const change = { kind: 'alter', name, ...copiesIn(replicas), settings } as const;
-    const { topology, behind } = await changed(dependencies, incoming, change, timeoutMs);
+    const { topology, behind } = await changed(dependencies, incoming, change, timeoutMs, spread);
     return context.json(keyspaceIn(topology, name), behind === undefined ? 200 : 202, { ...behind });
   });
 
@@ -91,11 +91,12 @@ async function changed(
   incoming: IncomingMessage,
   change: KeyspaceChange,
   timeoutMs: number,
+  spreads?: boolean,
 ): Promise<Changed> {
   const entrance = dependencies.entrance();
   refuseTags(incoming);
   // With an id, a retry does not repeat the change. Without one, the member does not retry.
-  const request = { id: idempotencyKey(incoming), change, timeoutMs };
+  const request = { id: idempotencyKey(incoming), change, spreads, timeoutMs };
   const result = await new Promise<TopologyChangeResult>((resolve) =>
     entrance.changeKeyspace(dependencies.callerOf(incoming), request, resolve),
   );
