@@ -7,8 +7,7 @@ import { mkdir, open, writeFile } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
-import { kvScript, workspace } from '../bundled-command.ts';
-import { runInShell } from '../documents/shell-examples.ts';
+import { kvScript, runInShell, workspace } from '../bundled-command.ts';
 import { makeTemporaryFolder, type TemporaryFolder } from '../temporary-folder.ts';
 import { commandIn } from './unit-file.ts';
 
