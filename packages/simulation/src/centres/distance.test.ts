@@ -16,12 +16,8 @@ async function start(line: Line, settings: Settings): Promise<SiteCluster> {
     keyspaces: [{ id: 1, name: 'data', ...settings }],
     line,
   }).start();
-  await cluster.until('some nodes were not heard', () => areAllAlive(cluster));
+  await cluster.meet();
   return cluster;
-}
-
-function areAllAlive(cluster: SiteCluster): boolean {
-  return cluster.nodesIn().every(({ node }) => node?.status().members.every(({ state }) => state === 'alive'));
 }
 
 /** Starts calls at a steady rate, and returns the virtual time that each has taken. It throws if one fails. */
@@ -114,7 +110,7 @@ describe('writes at local-quorum', () => {
     const seconds = 1600 / perSecond;
     const tookMs = await steadily(cluster, { count: 1600, perSecond }, (n) => data.set(`key-${n}`, value));
     await cluster.world.run(1000 * (40 - seconds));
-    expect(areAllAlive(cluster)).toBe(true);
+    expect(cluster.areAllHeard).toBe(true);
     const [arrived, times] = await arrivedInParis(cluster, before);
     expect(Math.max(...tookMs)).toBeLessThan(100);
     expect(arrived).toBeGreaterThan(800);

@@ -75,6 +75,7 @@ export class OutageRun {
     const { cluster } = this.#parts;
     const sites = Object.keys(this.setup.replicas);
     await cluster.start();
+    await cluster.meet();
     await this.#awaitCaughtUp('the founding');
     for (const site of sites) this.#clients.push(new SiteClient(this.#parts, site, await cluster.connect(site)));
     for (const client of this.#clients) client.begin(sites);

@@ -68,6 +68,16 @@ export class SiteCluster {
     return this;
   }
 
+  /** True if each node believes all members alive. */
+  get areAllHeard(): boolean {
+    return this.nodesIn().every(({ node }) => node?.status().members.every(({ state }) => state === 'alive'));
+  }
+
+  /** Runs the world until all nodes have heard each other. A founder is ready before that. */
+  meet(): Promise<void> {
+    return this.until('some nodes were not heard', () => this.areAllHeard);
+  }
+
   /** The nodes of a site, or of all, without those that are out for good. */
   nodesIn(site?: string): SimulatedNode[] {
     return [...this.nodes.values()].filter((node) => !node.isOut && (site === undefined || this.siteOf(node) === site));
