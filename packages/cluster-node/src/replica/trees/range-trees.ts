@@ -390,17 +390,24 @@ export class RangeTrees {
     const userKeys = new ReusedBytes();
     let visited = 0;
     let last: Uint8Array | undefined;
-    // A step ends with the first entry that the iterator does not pass.
+    let isInSlice = false;
+    // A step ends with the first entry that the iterator does not pass. After a wait for the disk, no slice counts its time.
     const passes = (storageKey: Uint8Array, meta: Uint8Array): boolean => {
       const key = userKeys.copy(storageKey, prefixBytes, storageKey.length);
       if (!visit(key, partitioning.isIn(key, own) ? meta : undefined)) last = key;
-      return last === undefined && (visited += 1) % stepEntries !== 0;
+      return last === undefined && isInSlice && (visited += 1) % stepEntries !== 0;
     };
     const keys = bucketKeysOf(range, partitioning, records, after);
     const iterator = engine.iterator({ ...keys, passes, tombstones: true, values: false, background });
+    const step = (): ReturnType<typeof iterator.takeMany> => {
+      isInSlice = true;
+      const taken = iterator.takeMany(1);
+      isInSlice = false;
+      return taken;
+    };
     try {
       for (;;) {
-        const taken = await slices.do(() => iterator.takeMany(1), background);
+        const taken = await slices.do(step, background);
         if (taken.length === 0 || last !== undefined) return last;
       }
     } finally {
