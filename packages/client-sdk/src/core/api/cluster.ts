@@ -210,6 +210,7 @@ export class Cluster implements ClusterView {
       run: (request, call) => runRequest(lockRequests, request, call),
     };
     this.watching = {
+      home: this.#home,
       ...this.#requests,
       seeker: this.#seeker,
       topology: () => this.topology,

@@ -163,6 +163,24 @@ describe('a client whose data centre fails', () => {
   });
 });
 
+it('a watch at a local level that has left the last node of its data centre returns with the other nodes', async () => {
+  cluster.keyspace = { readLevel: 'local-quorum' };
+  await connect(`kv://${paris}`);
+  const usual = cluster.node(0).behaviour;
+  const [last, ...others] = nodesIn('paris');
+  cluster.everywhere((message, node) => {
+    const stalled = node === last && others.every(({ isUp }) => !isUp);
+    const reply = { type: 'changes-reply', watcher: 1, sent: 1, states: [], stalled } as const;
+    return message.type === 'changes' ? reply : usual(message, node);
+  });
+  for (const node of cluster.nodes) node.worksForMs = 20;
+  for (const node of others) cluster.stop(node);
+  void kv.keyspace().changes().next();
+  expect(await used('changes')).not.toContain('paris');
+  start(others, true);
+  expect(await used('changes')).toBe('paris');
+});
+
 it('a client of a single data centre asks nothing more after an outage', async () => {
   for (const node of cluster.nodes) node.dataCentre = 'paris';
   await connect(`kv://${paris}`);

@@ -81,6 +81,21 @@ export class Home {
     this.review();
   }
 
+  /**
+   * True if a watcher at this address must return to the data centre that gets the requests. It left while too few nodes there were up,
+   * and would now stop in a cut. Without a local read level it may have left because only the other side has a majority.
+   */
+  callsBack(address: string | undefined, keyspace: string): boolean {
+    const used = this.#used;
+    const near = this.#addresses.get(used);
+    if (address === undefined || near === undefined || near.has(address)) return false;
+    const isFar = [...this.#addresses.values()].some((members) => members.has(address));
+    if (!isFar || this.#state?.keyspaces.find(({ name }) => name === keyspace)?.readLevel.startsWith('local-') !== true)
+      return false;
+    const ready = this.#peersIn(used).filter((peer) => peer.probe() && peer.state === 'up');
+    return 2 * new Set(ready.map((peer) => near.get(peer.address))).size > new Set(near.values()).size;
+  }
+
   #adopt(state: TopologyState): void {
     const { ports, target } = this.#dependencies;
     const { members } = state;

@@ -1,6 +1,6 @@
 /**
  * Sends the long polls of one watcher. It stays with one node, which holds the watcher, until that node fails or cannot reach the owners,
- * or the client turns to another data centre.
+ * or is not in the data centre that the client uses.
  * Polls bypass the send queue and never hedge, because they are slow by design. They are retried for as long as the watch lasts.
  *
  * It takes the nodes in rounds, and not by their counts of attempts as a request does. After a long outage a new node would have the
@@ -14,6 +14,7 @@ import type { Session } from '../transport/session.ts';
 import { closedError, KvError, messageOf } from '../values/errors.ts';
 import { backoffMs } from './attempts.ts';
 import { abortError, CallContext } from './call-context.ts';
+import type { Home } from './home.ts';
 import type { KeyspaceSeeker } from './keyspace-seeker.ts';
 import { lostLinkError, type Verdict } from './request.ts';
 import { onAbort, pause } from './signals.ts';
@@ -21,6 +22,7 @@ import type { Route, TopologyView } from './topology-view.ts';
 
 export interface PollerDependencies {
   readonly ports: Pick<ClientPorts, 'clock' | 'timers' | 'random'>;
+  readonly home?: Pick<Home, 'callsBack'> | undefined;
   readonly peers: Pick<Peers, 'at' | 'bestFirst'>;
   readonly seeker: Pick<KeyspaceSeeker, 'idOf' | 'seek'>;
   readonly stamp: () => Stamp;
@@ -84,7 +86,7 @@ export class Poller {
 
   /** @throws KvError for a failure that no retry can mend */
   async ask<Reply extends PollReply>(poll: Poll<Reply>): Promise<[Reply, Route]> {
-    const { ports, peers, replaced, topology } = this.#dependencies;
+    const { home, ports, peers, replaced, topology } = this.#dependencies;
     /** The last id that a node did not know. */
     let gone: number | undefined;
     let rejections = 0;
@@ -98,7 +100,7 @@ export class Poller {
       throwIfAborted(poll);
       if (failures > 0 && poll.mayRetry?.() === false) throw abortError({ signal: undefined });
       if (route === undefined) continue;
-      if (this.#dataCentre !== topology().dataCentre) {
+      if (this.#dataCentre !== topology().dataCentre || home?.callsBack(this.#address, this.#keyspace)) {
         this.#dataCentre = topology().dataCentre;
         this.#leave();
         this.#tried.clear();
