@@ -109,7 +109,7 @@ describe('runSeed', () => {
     }
   });
 
-  it.each([140, ...inSoak(2, 7, 130)])(
+  it.each([140, ...inSoak(2, 7, 130, 1045, 1051)])(
     'finds no violation while data centres fail, and one is lost for good, seed %i',
     { tags: 'thorough' },
     async (seed) => {

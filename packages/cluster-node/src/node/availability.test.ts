@@ -36,7 +36,13 @@ function at(name: string, topology: RingTopology, down = /^$/, full = /^$/): Ava
   };
   const self = topology.state.members.find((member) => member.name === name)!.id;
   const health = { own: of(self), of };
-  return new Availability({ self, health, stateOf, membership: { changes: 0 }, topology: () => topology });
+  return new Availability({
+    self,
+    health,
+    stateOf,
+    membership: { isRecentlyHeard: () => true },
+    topology: () => topology,
+  });
 }
 
 describe('without local levels', () => {

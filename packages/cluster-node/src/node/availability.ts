@@ -19,7 +19,7 @@ import { knownKeyspace } from '../coordinator/request/request-plan.ts';
 
 interface AvailabilityParts extends Uses<'self'> {
   readonly health: { readonly own: MemberHealth; of(member: string): MemberHealth | undefined };
-  readonly membership: { readonly changes: number };
+  readonly membership: { isRecentlyHeard(member: string): boolean };
   readonly stateOf: StateOf;
   readonly topology: () => PlacedTopology;
 }
@@ -27,7 +27,6 @@ interface AvailabilityParts extends Uses<'self'> {
 export class Availability {
   readonly #parts: AvailabilityParts;
   #served: ServedPartitions | undefined;
-  #changes = 0;
 
   constructor(parts: AvailabilityParts) {
     this.#parts = parts;
@@ -104,10 +103,10 @@ export class Availability {
 
   #servedNow(): ServedPartitions {
     const { membership, topology } = this.#parts;
-    if (this.#served?.topology !== topology() || this.#changes !== membership.changes) {
-      this.#served = new ServedPartitions(topology(), new Set(this.#ids().filter(this.#isAlive)));
-      this.#changes = membership.changes;
-    }
+    // A member that hears nobody is slow to suspect the others.
+    const alive = this.#ids().filter((id) => this.#isAlive(id) && membership.isRecentlyHeard(id));
+    if (this.#served?.isFor(topology(), alive) !== true)
+      this.#served = new ServedPartitions(topology(), new Set(alive));
     return this.#served;
   }
 }
@@ -135,6 +134,10 @@ class ServedPartitions {
     for (const { id, dataCentre } of state.members) {
       if (alive.has(id)) this.#aliveIn.set(dataCentre, (this.#aliveIn.get(dataCentre) ?? 0) + 1);
     }
+  }
+
+  isFor(topology: PlacedTopology, alive: readonly string[]): boolean {
+    return topology === this.topology && alive.length === this.#alive.size && alive.every((id) => this.#alive.has(id));
   }
 
   get hasLocalLevels(): boolean {

@@ -52,6 +52,7 @@ interface DataCentresParts extends OutagesParts, OwnProgressParts, Uses<'engine'
   readonly caughtUp: { readonly stage: CatchUpStage };
   readonly clocks: MemberClocks;
   readonly handshake: Handshake;
+  readonly membership: OutagesParts['membership'] & { isRecentlyHeard(member: string): boolean };
   readonly peers: PeerRequests;
 }
 
@@ -185,14 +186,16 @@ export class DataCentres implements Service {
   }
 
   #statusOf(centre: Centre, states: States): DataCentreStatus {
-    const { clock, stateOf, topology } = this.#parts;
+    const { clock, membership, stateOf, topology } = this.#parts;
     const now = clock.monotonicMs();
     const backlogs = [...states].flatMap(([member, state]) => {
       const sinceMs = now - (this.#states.get(member)?.at ?? now);
       const own = state.backlogs.filter(({ dataCentre }) => dataCentre === centre.name);
       return own.map((each) => ({ ...each, oldestAgeMs: Math.round(each.oldestAgeMs + sinceMs) }));
     });
-    const reachable = centre.members.some((member) => stateOf(member) === 'alive');
+    const reachable = centre.members.some(
+      (member) => stateOf(member) === 'alive' && membership.isRecentlyHeard(member),
+    );
     const isCatchingUp = stageOf(centre, states) !== 'done' && writesMissedBy(centre, states) > 0;
     const isOverdue = backlogs.some((each) => each.isOverdue);
     const completeUntil = this.#momentOf(centre);

@@ -70,7 +70,7 @@ export function* withoutCentres(
   const gone = lost.map(({ id }) => id);
   const before = beforeLargeRemoval(state, gone);
   const planned = [...changedKeyspaces(state, dataCentres)].reduce(withSettings, before);
-  return finishResizing(yield* withoutDead(before, gone, options, stateOf, { planned }));
+  return finishResizing(yield* withoutDead(before, gone, options, stateOf, { planned, isGivingUp: true }));
 }
 
 export function describeCentreRemoval(state: TopologyState, dataCentres: readonly string[]): CentreRemoval {

@@ -21,12 +21,14 @@ const maxNamedPartitions = 16;
  *
  * The other owners that are down in the same data centre count as lost too, and so do places that are not filled yet.
  * @param ranges at least those in which the members have a part
+ * @param isGivingUp true if whole data centres are removed, which is never routine
  */
 export function localWritesAtRisk(
   state: TopologyState,
   ranges: readonly MovingRange[],
   gone: readonly string[],
   isDown: (member: string) => boolean,
+  isGivingUp = false,
 ): LocalRisk[] {
   if ((state.elastic?.spread.length ?? 0) === 0) return [];
   const topology = new RingTopology(state);
@@ -52,7 +54,7 @@ export function localWritesAtRisk(
       if (replicas.length === places || !replicas.some(isRemoved)) return [];
       // Otherwise a keyspace with 2 + 1 replicas could never heal, although few calls choose a local level there.
       const isTolerated = replicas.length === 1 && !isLocalLevel(keyspace.writeLevel) && isOneMachine(dataCentre);
-      return isTolerated ? [] : [dataCentre];
+      return isTolerated && !isGivingUp ? [] : [dataCentre];
     });
   };
   // Most ranges have the same owners as many others.

@@ -90,6 +90,8 @@ interface Successors {
   readonly heir?: string;
   /** The same topology with the settings that its keyspaces have afterwards. Default: they stay. */
   readonly planned?: TopologyState;
+  /** True if the dead members are whole data centres that are given up. */
+  readonly isGivingUp?: boolean;
 }
 
 /**
@@ -102,7 +104,7 @@ export function* withoutDead(
   gone: readonly string[],
   { acceptDataLoss = false }: RemovalOptions,
   stateOf: StateOf,
-  { heir, planned = state }: Successors = {},
+  { heir, planned = state, isGivingUp }: Successors = {},
 ): Steps<TopologyState> {
   const { members } = state;
   const dead = [...members.keys()].filter((member) => gone.includes(members[member]?.id ?? ''));
@@ -116,7 +118,13 @@ export function* withoutDead(
   const ranges = next.elastic.moving.map((range) => ({ range, left: leftOf(range, dead) }));
   if (!acceptDataLoss) {
     const lost = ranges.flatMap(({ range, left }) => (losesNothing(range, left) ? [] : [range]));
-    const local = localWritesAtRisk(state, next.elastic.moving, gone, (member) => !answers(stateOf(member)));
+    const local = localWritesAtRisk(
+      state,
+      next.elastic.moving,
+      gone,
+      (member) => !answers(stateOf(member)),
+      isGivingUp,
+    );
     if (lost.length > 0 || local.length > 0) throw dataLoss(state, gone, lost, local);
   }
   const moving = ranges.map(({ range, left }) => {
