@@ -91,7 +91,8 @@ it('a build reads runs in steps, hashes each entry within its step, and counts t
   };
   while (await trees.buildRange(range));
   expect([tree.tree.toBytes(), tree.keys]).toEqual([expected.toBytes(), keys.length - counts.length]);
-  expect(Math.max(...counts.map((count, at) => count - (counts[at - 1] ?? 0)))).toBe(256);
+  // A step ends when it has waited for the next block, which has 50 entries.
+  expect(Math.max(...counts.map((count, at) => count - (counts[at - 1] ?? 0)))).toBe(50);
 });
 
 it('a listing and a sweep of runs return keys of their own', async () => {
