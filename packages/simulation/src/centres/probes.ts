@@ -108,7 +108,10 @@ export class Probes {
     }
   }
 
-  /** Only one site may pass while it lacks writes, and not one that was down beside a running one. */
+  /**
+   * Only one side of the outage may pass while it lacks writes, and not a site that was down beside a running one. The sites
+   * that stayed together are one side: traffic would gain nothing by going from one of them to another.
+   */
   #checkReturn(current: Return, statuses: Statuses): void {
     const { cluster, violated } = this.#parts;
     const { kind, site: dark } = current.outage;
@@ -117,8 +120,8 @@ export class Probes {
         this.#knowsOfReturn(current, node, status) && status.caughtUp ? this.#stillMissed(current, node) : [];
       return missed.length === 0 ? [] : [{ site: cluster.siteOf(node), name: node.machine.name, missed }];
     });
-    const sites = new Set(lacking.map(({ site }) => site));
-    if (sites.size <= 1 && (kind === 'cut' || !sites.has(dark))) return;
+    const sides = new Set(lacking.map(({ site }) => (site === dark ? 'dark' : 'others')));
+    if (sides.size <= 1 && (kind === 'cut' || !sides.has('dark'))) return;
     const found = lacking.map(({ name, site, missed }) => `${name} in ${site} lacks ${describeWrites(missed)}`);
     violated({ check: 'site-has-missed-writes', message: `these nodes have caught up: ${found.join('; ')}` });
   }
