@@ -16,7 +16,10 @@ export function writeReply(
   more: Partial<WriteReply> = {},
 ): Behaviour {
   return (message) => {
-    const version = 'version' in message && message.version !== undefined ? message.version : aVersion;
+    const version =
+      message.type !== 'record-offer' && 'version' in message && message.version !== undefined
+        ? message.version
+        : aVersion;
     const receipt = cluster.receipt(2, outcome === 'applied' ? 2 : 1);
     return { type: 'write-reply', outcome, version, certain: true, receipt, ...more };
   };

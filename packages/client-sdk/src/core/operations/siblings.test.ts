@@ -59,7 +59,10 @@ function holding(...found: Cart[]): Behaviour {
 }
 
 function taken(message: Message, more: Partial<Extract<Message, { type: 'write-reply' }>> = {}): Message {
-  const version = 'version' in message && message.version !== undefined ? message.version : versionOf(1);
+  const version =
+    message.type !== 'record-offer' && 'version' in message && message.version !== undefined
+      ? message.version
+      : versionOf(1);
   return { type: 'write-reply', outcome: 'applied', version, certain: true, receipt: cluster.receipt(2, 2), ...more };
 }
 
