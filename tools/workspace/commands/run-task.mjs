@@ -135,7 +135,10 @@ async function soak(argv, progress) {
       runChild(process.execPath, line, { cwd: root, output: 'inherit', ...limit }),
     );
   }
-  await follow('simulation, fixed seeds', soakTests('packages/simulation', 1, ['src/run-seed', 'src/centres/relocation'], limit));
+  await follow(
+    'simulation, fixed seeds',
+    soakTests('packages/simulation', 1, ['src/run-seed', 'src/centres/relocation'], limit),
+  );
   await follow(
     'the documented steps',
     soakTests('test-e2e', 1, ['src/network-hosts', 'src/packages/packages.test.ts'], limit),

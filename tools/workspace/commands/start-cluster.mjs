@@ -14,9 +14,10 @@ const line = {
 /** @param {string[]} argv */
 export async function main(argv) {
   const { options } = parseOptions(argv, process.env, line);
+  const dataCentres = options.get('data-centres');
   const cluster = {
     ...readNumber(options, 'nodes'),
-    ...(options.has('data-centres') && { dataCentres: options.get('data-centres') }),
+    ...(dataCentres !== undefined && { dataCentres }),
     ...readNumber(options, 'port'),
     ...readNumber(options, 'redis'),
     ...readAutoscale(options),

@@ -40,7 +40,7 @@ const urlOf = (port: number | string, key: string): string =>
 it('a cluster that divides replicas among data centres refuses founders and new servers of 0.7.0', async () => {
   cluster = await TestCluster.start({ dataCentres: ['berlin', 'berlin', 'paris'] });
   const address = `127.0.0.1:${cluster.ports[0]}`;
-  const refusal = { status: 409, body: { detail: expect.stringContaining('install the same release') } };
+  const refusal = { status: 409, body: { detail: expect.stringContaining('install the same release') as string } };
   const founding = { method: 'GET', path: foundingPath };
   expect(await requestJson(address, founding)).toMatchObject(refusal);
   expect(await requestJson(address, { ...founding, headers: { 'user-agent': 'kv-node/0.8.0' } })).toMatchObject({
