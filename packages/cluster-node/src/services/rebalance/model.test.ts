@@ -11,21 +11,21 @@ const three = { ...still, copies: 3, keys: 1 } as const;
 
 /** For each rule, a run that fails without it: the seed, and the options that are not drawn at random. */
 const decisive: readonly (readonly [Rule, number, Partial<ModelOptions>])[] = [
-  ['a sender stops', 8, three],
-  ['a sender adopts the epoch that it answers for', 215, three],
-  ['a sender has the epoch on disk before it answers', 229, three],
+  ['a sender stops', 1, three],
+  ['a sender adopts the epoch that it answers for', 50, three],
+  ['a sender has the epoch on disk before it answers', 32, three],
   ['a sender erases only what was taken', 43, {}],
-  ['a sender compares with nobody any more', 136, { ...three, mode: 'plain', lossRate: 0.02 }],
-  ['a receiver answers only what it has taken', 1, {}],
+  ['a sender compares with nobody any more', 27, { ...three, mode: 'plain', lossRate: 0.02 }],
+  ['a receiver answers only what it has taken', 64, {}],
   ['a receiver looks once more', 43, {}],
-  ['a receiver fills a place from a majority', 850, { ...three, deaths: true, lossRate: 0.1, members: 5 }],
-  ['a receiver takes answers only to what it does now', 67, {}],
-  ['a receiver has its note on disk before it reports', 264, three],
+  ['a receiver fills a place from a majority', 322, { ...three, deaths: true, lossRate: 0.1, members: 5 }],
+  ['a receiver takes answers only to what it does now', 2, {}],
+  ['a receiver has its note on disk before it reports', 1669, three],
   ['a death fences the keyspace', 261, { ...three, deaths: true }],
   ['another number of copies fences the keyspace', 6, { ...three, resizes: true, copies: 1, members: 3 }],
   ['a request is checked when it is decided', 15, three],
-  ['a report counts for its own step', 168, three],
-  ['a handed over place is never given back', 358, three],
+  ['a report counts for its own step', 557, three],
+  ['a handed over place is never given back', 1008, three],
   ['owners that have no majority take a dropped copy without a round', 10, { ...three, ...troubled, mode: 'strong' }],
 ];
 
