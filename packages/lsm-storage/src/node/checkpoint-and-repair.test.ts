@@ -3,10 +3,9 @@
 
 import { spawn } from 'node:child_process';
 import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { writeRound } from '../testing/filled-store.ts';
 import { bytes, codeOf, contentsOf } from '../testing/store.ts';
 import {
@@ -49,10 +48,6 @@ async function filesIn(directory: string): Promise<Map<string, Buffer>> {
   const files = new Map<string, Buffer>();
   for (const name of await readdir(directory)) files.set(name, await readFile(join(directory, name)));
   return files;
-}
-
-async function snapshotsLeft(): Promise<string[]> {
-  return (await readdir(tmpdir())).filter((name) => name.startsWith('kv-manifest-'));
 }
 
 describe('checkpoint on a disk', () => {
@@ -124,10 +119,14 @@ describe('reading a store on a disk', () => {
     expect(await codeOf(() => openStorage(join(directory.path, 'a'), { readOnly: true }))).toBe('NOT_FOUND');
     expect(await readdir(directory.path)).toEqual([]);
     const contents = await fill(directory.path);
-    const [before, left] = [await filesIn(directory.path), await snapshotsLeft()];
+    const before = await filesIn(directory.path);
+    // Other processes keep their snapshots of manifests in the shared temporary directory.
+    await using snapshots = await temporaryDirectory();
+    vi.stubEnv('TMPDIR', snapshots.path);
+    onTestFinished(() => void vi.unstubAllEnvs());
     expect(await contentsIn(directory.path, true)).toEqual(contents);
     expect(await filesIn(directory.path)).toEqual(before);
-    expect(await snapshotsLeft()).toEqual(left);
+    expect(await readdir(snapshots.path)).toEqual([]);
   });
 
   it.each(['no', 'no database at all'])('says so if its manifest is corrupted: %j', async (left) => {
