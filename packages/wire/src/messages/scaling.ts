@@ -68,6 +68,11 @@ const hotSpot = trailing(
 /** Fills the place of an absent hot spot before a later field. No keyspace has the id 0. */
 const noHotSpot: HotSpot = { keyspaceId: 0, partition: 0, key: new Uint8Array(0), isTag: false, share: 0 };
 
+/** All fields count, so that a frame has only one encoding. */
+function isNoHotSpot({ keyspaceId, partition, key, isTag, share }: HotSpot): boolean {
+  return keyspaceId === 0 && partition === 0 && key.length === 0 && !isTag && Object.is(share, 0);
+}
+
 const scalingTold = mapped<ScalingTold, Omit<ScalingTold, 'type'>>(
   struct<Omit<ScalingTold, 'type'>>({
     ...{ acts: boolean, members: u16, rule: text(64), because: text(1024), hotSpot },
@@ -75,7 +80,7 @@ const scalingTold = mapped<ScalingTold, Omit<ScalingTold, 'type'>>(
   }),
   (told) => (told.dataCentres === undefined ? told : { ...told, hotSpot: told.hotSpot ?? noHotSpot }),
   ({ hotSpot: spot, ...told }) => {
-    const isAbsent = spot === undefined || (told.dataCentres !== undefined && spot.keyspaceId === noHotSpot.keyspaceId);
+    const isAbsent = spot === undefined || (told.dataCentres !== undefined && isNoHotSpot(spot));
     return { type: 'scaling-told', ...told, ...(!isAbsent && { hotSpot: spot }) };
   },
 );
