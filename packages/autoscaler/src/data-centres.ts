@@ -6,7 +6,7 @@ import { GroupPolicy, withinVacancies } from './group-policy.ts';
 import type { Settled } from './options.ts';
 import type { DataCentre, Decision, Situation } from './situation.ts';
 
-/** What one data centre asks for. */
+/** The demand of one data centre. */
 interface Wish {
   readonly name: string;
   readonly decision: Decision;

@@ -41,7 +41,7 @@ export interface Joined {
   readonly topology: TopologyState;
   readonly self: TopologyMember;
   readonly create: boolean;
-  /** What the cluster told the operator when the node joined. It is empty at later starts. */
+  /** The cluster's messages for the operator from the join. It is empty at later starts. */
   readonly advice: readonly string[];
   /** To be called once the node has its identity on disk. */
   readonly started: () => Promise<void>;

@@ -17,7 +17,7 @@ export interface Origin {
   readonly create: boolean;
   /** The founding id if the folder has stored none. Undefined for a member that joined and was not told any. */
   readonly founding: string | undefined;
-  /** What the cluster told the operator when the node joined. */
+  /** The cluster's messages for the operator from the join. */
   readonly advice?: readonly string[];
   readonly started: () => Promise<void>;
 }

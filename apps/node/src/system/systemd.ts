@@ -1,4 +1,4 @@
-/** What a service tells systemd: that it has started (sd_notify), and the priority of each line of its output (sd-daemon). */
+/** Tells systemd that the service has started (sd_notify), and gives each line of output a priority (sd-daemon). */
 import { fstatSync } from 'node:fs';
 
 const standardError = 2;

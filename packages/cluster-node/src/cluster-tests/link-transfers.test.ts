@@ -1,4 +1,4 @@
-/** What hints, repair and moves send between two data centres, also if an owner fails them. The simulator counts their bytes. */
+/** Tests the messages of hints, repair and moves between two data centres, also if an owner fails. The simulator counts their bytes. */
 // @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { decodeFrame, features, type Message } from '@kv/wire';

@@ -19,7 +19,7 @@ export interface Loss {
   readonly site: string;
   /** The site is cut off for this time before it dies, so that it alone holds some writes. */
   readonly cutForMs: number;
-  /** What the operator tries first, without consent to a loss of data. */
+  /** The command that the operator tries first, without consent to a loss of data. */
   readonly command: 'remove' | 'replace' | 'give-up';
 }
 

@@ -64,7 +64,7 @@ export class RemoteTransfers {
     this.#parts.peers.ask(this.#track(request, request.to));
   }
 
-  /** Like {@link ask}, as a promise of the reply or of a refusal that says why there is none. */
+  /** Like {@link ask}, but returns a promise. If no reply comes, it resolves to a refusal with the reason. */
   call<Asking extends Question>(
     request: Omit<Transfer<Asking>, 'answered' | 'failed'>,
   ): Promise<AnswerTo<Asking> | Refusal> {

@@ -34,7 +34,7 @@ const defaultReplicas = 3;
 /** Returns how the ring places these copies. */
 type Place = (copies: Copies) => Copies;
 
-/** What happens to a plain number of copies in a cluster with several data centres. */
+/** Says how a plain number of copies is placed in a cluster with several data centres. */
 export interface Division {
   /** False leaves it to the ring. Default true. */
   readonly mayDivide?: boolean;

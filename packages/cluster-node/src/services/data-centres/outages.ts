@@ -18,7 +18,7 @@ export interface OutagesParts extends Uses<'clock' | 'counters' | 'self'> {
   readonly topology: () => PlacedTopology;
 }
 
-/** What this member knows of one other data centre. Times are monotonic milliseconds. */
+/** The state of the contact with one other data centre. Times are monotonic milliseconds. */
 interface Link {
   /** Its members identify it when it gets another name. */
   centre: Centre;

@@ -20,7 +20,7 @@ import { emptyElastic, finishResizing } from '../../cluster/topology/next-ring.t
 import { copiesWanted } from '../../cluster/topology/places.ts';
 import { answers, beforeLargeRemoval, needsRecovery, type RemovalOptions, withoutDead } from './removal.ts';
 
-/** What the removal of data centres changes. */
+/** The changes that the removal of data centres makes. */
 export interface CentreRemoval {
   /** The names of the members that are removed. */
   readonly nodes: readonly string[];
