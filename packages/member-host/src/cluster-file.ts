@@ -6,6 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { clusterFileName, writeFileAtomically } from './data-folder.ts';
+import { withVotersInTurn } from './first-voters.ts';
 import { FolderError } from './folder-error.ts';
 
 const formatVersion = 1;
@@ -57,7 +58,7 @@ export function inventCluster(nodes: number, dataCentres: readonly string[] = []
     created: false,
     ...inDataCentre(dataCentres[index]),
   }));
-  return { clusterId: randomUUID(), members };
+  return { clusterId: randomUUID(), members: withVotersInTurn(members) };
 }
 
 /** Returns the founding topology: equal members, and a keyspace `default` with three replicas, or one on each member. */

@@ -4,3 +4,4 @@
  */
 export { embeddedLockFile, type FolderHolder, readFolderHolder, writeServedAddress } from './folder-holder.ts';
 export { syncFile, syncFolder } from './sync.ts';
+export { centresIn, withVotersInTurn } from './first-voters.ts';

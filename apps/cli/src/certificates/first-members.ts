@@ -2,8 +2,8 @@
 import { randomUUID } from 'node:crypto';
 import { isIP } from 'node:net';
 import { checkTopologyConfig, type MemberConfig, nextName, type TopologyConfig } from '@kv/cluster-node';
+import { withVotersInTurn } from '@kv/member-host/internal';
 import { CommandError, usageError } from '../terminal/command-error.ts';
-import { withVotersInTurn } from './data-centres.ts';
 import { layOutMachine } from './machines.ts';
 import { isShared, labelOf, portOf, readServer, type TypedServer, unbracketed } from './typed-server.ts';
 
