@@ -132,7 +132,7 @@ export function areTooFewLeft(
   dataCentre: string | undefined,
 ): boolean {
   if (damaged === 0) return false;
-  // Of a keyspace with only a total of replicas, the data centre may have no more than it needs.
+  // If a keyspace has only a total number of replicas, the data centre may have no spare one.
   const copied = dataCentre === undefined ? replicas : (dataCentres?.[dataCentre] ?? 0);
   const counted = mode === 'strong' || copied === 0 ? replicas : copied;
   return damaged + absent + (counted - copied) >= majority(counted);

@@ -38,7 +38,7 @@ export interface CanLoseDomain {
   readonly voters: boolean;
 }
 
-/** Returns those of the members that count. */
+/** Keeps only the members that count, such as those that answer. */
 type Counted = (ids: readonly string[]) => TopologyMember[];
 
 interface CanLoseParts {

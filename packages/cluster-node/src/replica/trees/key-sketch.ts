@@ -124,7 +124,7 @@ function inverseOf(odd: number): number {
   return inverse;
 }
 
-/** Of 16 bits, without a branch: the row of each key is a new random number. */
+/** Counts the set bits of a 16-bit mask. It uses no branch, because the CPU cannot predict the row of a key. */
 function countBits(mask: number): number {
   const twos = mask - ((mask >> 1) & 0x5555);
   const fours = (twos & 0x3333) + ((twos >> 2) & 0x3333);

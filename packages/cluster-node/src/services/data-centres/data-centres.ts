@@ -172,7 +172,7 @@ export class DataCentres implements Service {
     if (own === undefined || !this.areTracked) return false;
     const states = this.#currentStates();
     if (stage === 'comparing') {
-      // It has been away itself, and passes only if its whole data centre has, with a backlog that may take long.
+      // This member has been away. It passes only if its whole data centre was away too, and missed writes are still waiting.
       const isKnown = (member: string): boolean => states.has(member) || stateOf(member) === 'down';
       if (stageOf(own, states) !== stage || !centres.every(({ members }) => members.every(isKnown))) return false;
       if (!centres.some((centre) => writesMissedBy(centre, states) > 0)) return false;
