@@ -13,8 +13,6 @@ export interface Durations {
   readonly phase: number;
   readonly away: number;
   readonly firstMinute: number;
-  /** The time from the end of the doubling to the end of the last measurement. */
-  readonly afterDoubling: number;
   readonly window: number;
 }
 
@@ -44,9 +42,6 @@ export interface Doubling {
   /** Lasts no time if the join ended within the first minute. */
   readonly restOfJoin: Measured;
   readonly joinSeconds: number;
-  /** Under the steady load. */
-  readonly pause: Measured;
-  readonly after: Measured;
 }
 
 const costCallers = 64;
@@ -127,7 +122,8 @@ export async function runJoinAndLeave(bed: TestBed, perSecond: number): Promise<
   return { joining, leaving };
 }
 
-export async function runDoubling(bed: TestBed, perSecond: number, durations: Durations): Promise<Doubling> {
+/** The suite `scale` measures what six nodes serve: here V8's compiler would take much of their small quotas for minutes. */
+export async function runDoubling(bed: TestBed, durations: Durations): Promise<Doubling> {
   const { cluster } = bed;
   using plan = new PlanWatch(cluster.node(1).address, bed.signal, pollMs);
   await bed.settle();
@@ -145,15 +141,7 @@ export async function runDoubling(bed: TestBed, perSecond: number, durations: Du
   joined.catch(() => undefined);
   const firstMinute = await bed.measure('three more join', () => bed.wait(durations.firstMinute));
   const restOfJoin = await bed.measure('three more join', () => joined);
-  const joinedAt = await joined;
-
-  await bed.stopLoad();
-  bed.load.start(perSecond);
-  const sinceJoin = (performance.now() - joinedAt) / 1000;
-  const pauseSeconds = Math.max(0, durations.afterDoubling - durations.phase - sinceJoin);
-  const pause = await bed.measure('six nodes', () => bed.wait(pauseSeconds));
-  const after = await measureCallers(bed, 'six saturated nodes', 2 * saturatingCallers, 'both', durations.phase);
-  return { before, firstMinute, restOfJoin, joinSeconds: (joinedAt - startedAt) / 1000, pause, after };
+  return { before, firstMinute, restOfJoin, joinSeconds: ((await joined) - startedAt) / 1000 };
 }
 
 /** Since these nodes started. */

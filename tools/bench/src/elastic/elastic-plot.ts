@@ -5,15 +5,9 @@ import type { Round } from './elastic-run.ts';
 import { type Engine, engineNames, type Rounds } from './elastic-targets.ts';
 import type { Measured, Window } from './test-bed.ts';
 
-interface Stretch {
-  /** In seconds since the first phase began. */
-  readonly at: number;
-  readonly phases: readonly Measured[];
-}
-
 interface Course {
-  /** The phases of one stretch follow each other without a gap. */
-  readonly stretches: readonly Stretch[];
+  /** They follow each other without a gap. */
+  readonly phases: readonly Measured[];
   /** The moments that all engines share. */
   readonly marks: readonly Mark[];
   /** When the event was over, in seconds since the first phase began. */
@@ -38,29 +32,22 @@ const stories: readonly Story[] = [
         { x: steady.seconds, label: 'killed' },
         { x: backAt, label: 'restarted' },
       ];
-      return { stretches: [{ at: 0, phases: [steady, dead, catchingUp] }], marks, overAt: backAt + catchingUp.seconds };
+      return { phases: [steady, dead, catchingUp], marks, overAt: backAt + catchingUp.seconds };
     },
   },
   {
     title: 'A fourth node joins',
     ending: 'joined',
-    courseOf: ({ join }) =>
-      join && { stretches: [{ at: 0, phases: [join.joining] }], marks: [], overAt: join.joining.seconds },
+    courseOf: ({ join }) => join && { phases: [join.joining], marks: [], overAt: join.joining.seconds },
   },
   {
     title: 'Three saturated nodes double',
     ending: 'joined',
     courseOf({ doubling }) {
       if (doubling === undefined) return undefined;
-      const { before, firstMinute, restOfJoin, joinSeconds, pause, after } = doubling;
+      const { before, firstMinute, restOfJoin, joinSeconds } = doubling;
       const marks = [{ x: before.seconds, label: 'three start' }];
-      // The pause has only the steady load, so its throughput says nothing about the capacity.
-      const pauseEndsAt = before.seconds + firstMinute.seconds + restOfJoin.seconds + pause.seconds;
-      const stretches = [
-        { at: 0, phases: [before, firstMinute, restOfJoin] },
-        { at: pauseEndsAt, phases: [after] },
-      ];
-      return { stretches, marks, overAt: before.seconds + joinSeconds };
+      return { phases: [before, firstMinute, restOfJoin], marks, overAt: before.seconds + joinSeconds };
     },
   },
 ];
@@ -82,9 +69,7 @@ export function plotElastic(rounds: Rounds, versions: Run['versions']): string {
     columns.map(
       ({ story, courses }): Panel => ({
         label: `${story.title}: ${unit}`,
-        lines: courses.flatMap(({ engine, stretches }) =>
-          stretches.map((stretch) => ({ engine, points: pointsOf(stretch, measure) })),
-        ),
+        lines: courses.map(({ engine, phases }) => ({ engine, points: pointsOf(phases, measure) })),
         marks: [
           ...(courses[0]?.marks ?? []),
           ...courses.map(({ engine, overAt }) => ({ x: overAt, label: story.ending, engine })),
@@ -111,9 +96,9 @@ function medianCourse(story: Story, engine: Engine, rounds: readonly Round[]): (
   return middle === undefined ? [] : [{ ...middle, engine }];
 }
 
-function pointsOf({ at, phases }: Stretch, measure: (window: Window) => number | undefined): Point[] {
+function pointsOf(phases: readonly Measured[], measure: (window: Window) => number | undefined): Point[] {
   const points: Point[] = [];
-  let elapsed = at;
+  let elapsed = 0;
   for (const window of phases.flatMap(({ windows }) => windows)) {
     const value = measure(window);
     const middle = elapsed + window.seconds / 2;

@@ -17,14 +17,12 @@ function joinOf(joining: Measured, takenCopies = 192): Round['join'] {
   return { joining: { ...joining, ...copies }, leaving: { ...phase(20), ...copies } };
 }
 
-function doublingOf(firstMinute: number, after: number): Round['doubling'] {
+function doublingOf(firstMinute: number): Round['doubling'] {
   return {
     before: phase(30, 1000),
     firstMinute: phase(60, firstMinute),
     restOfJoin: phase(0),
     joinSeconds: 50,
-    pause: phase(140),
-    after: phase(30, after),
   };
 }
 
@@ -40,7 +38,7 @@ const slow: Round = {
   failure: { dead: phase(60), catchingUp: phase(180, 400, 2000) },
   join: joinOf(phase(400, 400, 4000)),
   idleJoin: undefined,
-  doubling: doublingOf(370, 1200),
+  doubling: doublingOf(370),
 };
 
 const quick: Round = {
@@ -49,7 +47,7 @@ const quick: Round = {
   failure: { dead: phase(60), catchingUp: phase(30, 400, 200) },
   join: joinOf(phase(100, 400, 1000), 230),
   idleJoin: joinOf(phase(50, 0)),
-  doubling: doublingOf(800, 1600),
+  doubling: doublingOf(800),
 };
 
 const judged = (rounds: Rounds) =>
@@ -66,7 +64,6 @@ describe('the targets', () => {
       ['p99 while joining ÷ baseline', 1, 0.25, 'must'],
       ['p99 while joining ÷ no event', 40, 10, 'short of the aim'],
       ['throughput in the first minute of doubling ÷ before', 0.37, 0.8, 'aim'],
-      ['peak throughput three minutes after doubling ÷ before', 1.2, 1.6, 'must'],
       ['CPU time of a get ÷ baseline', 1, 0.5, 'aim'],
       ['CPU time of a put ÷ baseline', 1, 1.2, 'missed'],
       ['minutes to join and to leave', 7, 2, 'aim'],

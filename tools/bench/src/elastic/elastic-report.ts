@@ -48,7 +48,6 @@ const phases: Readonly<Record<string, (round: Round) => Measured | undefined>> =
   'three more join, first minute': ({ doubling }) => doubling?.firstMinute,
   'three more join, the rest': ({ doubling }) =>
     doubling && doubling.joinSeconds > doubling.firstMinute.seconds ? doubling.restOfJoin : undefined,
-  'six saturated nodes': ({ doubling }) => doubling?.after,
 };
 
 const allRounds = (rounds: Rounds): Round[] => engineNames.flatMap((engine) => rounds[engine]);

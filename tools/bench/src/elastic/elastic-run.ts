@@ -77,7 +77,7 @@ export async function runRound(request: RoundRequest, loaded: string, data: stri
     const failure = events.includes('failure') ? await runFailure(bed, durations) : undefined;
     const join = events.includes('join') ? await runJoinAndLeave(bed, perSecond) : undefined;
     const idleJoin = events.includes('idle-join') ? await runJoinAndLeave(bed, 0) : undefined;
-    const doubling = events.includes('double') ? await runDoubling(bed, perSecond, durations) : undefined;
+    const doubling = events.includes('double') ? await runDoubling(bed, durations) : undefined;
     await bed.stopLoad();
     bed.setQuotas('off');
     say('reading everything back');

@@ -51,8 +51,8 @@ interface ElasticArguments {
 }
 
 /** Compactions come in bursts of about 20 s, so a phase under quotas needs a minute. */
-const usual: Durations = { warmUp: 15, cost: 10, phase: 60, away: 60, firstMinute: 60, afterDoubling: 180, window: 5 };
-const small: Durations = { warmUp: 1, cost: 1, phase: 2, away: 3, firstMinute: 3, afterDoubling: 4, window: 1 };
+const usual: Durations = { warmUp: 15, cost: 10, phase: 60, away: 60, firstMinute: 60, window: 5 };
+const small: Durations = { warmUp: 1, cost: 1, phase: 2, away: 3, firstMinute: 3, window: 1 };
 
 const quickEvents: readonly EventName[] = ['failure', 'join'];
 

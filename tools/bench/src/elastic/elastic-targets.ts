@@ -77,13 +77,6 @@ const targets: readonly Target[] = [
     must: 0.6,
     aim: 0.8,
   },
-  {
-    name: 'peak throughput three minutes after doubling ÷ before',
-    figure: ({ doubling }) => ratio(rateOf(doubling?.after), rateOf(doubling?.before)),
-    better: 'more',
-    must: 1.5,
-    aim: 1.9,
-  },
   ...(['get', 'put'] as const).map(
     (call): Target => ({
       name: `CPU time of a ${call} ÷ baseline`,
