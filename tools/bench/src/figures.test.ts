@@ -30,3 +30,9 @@ it('gives the README the latency of a healthy get', () => {
   const [, , , p50, p99] = rows.find(([, condition, system]) => condition === 'healthy' && system === 'kv')!;
   expect(readme).toContain(`a p50 of ${p50} ms and a p99 of ${p99} ms`);
 });
+
+it('gives the README the throughput of six and of twelve nodes', () => {
+  const table = rows.slice(rows.findIndex((cells) => cells.includes('throughput ÷ three nodes')));
+  const [six, twelve] = ['6', '12'].map((size) => table.find(([, nodes]) => nodes === size)![2]);
+  expect(readme).toContain(`six nodes serve ${six} times as much as three, and twelve ${twelve} times`);
+});

@@ -50,10 +50,13 @@ function tabulate(rows: readonly ScaleRow[]): string[][] {
   return [head, ...cells];
 }
 
-function describeConditions({ valuesPerNode, rounds, turnSeconds }: ScaleRequest): string {
-  const load = `${formatNumber(valuesPerNode)} documents of 10 kB and ${callersPerNode} callers for each node`;
-  const turns = `Medians and ranges of ${rounds} turns of ${turnSeconds} s; a pair of figures is one cluster / separate clusters`;
-  return `${load}, half of the calls puts, and a memory budget of ${memoryBudgetMib} MiB. ${turns}.`;
+function describeConditions({ valuesPerNode, rounds, turns, turnSeconds }: ScaleRequest): string {
+  return [
+    `Each node adds ${formatNumber(valuesPerNode)} documents of 10 kB and ${callersPerNode} callers, and has a memory budget of ${memoryBudgetMib} MiB.`,
+    'Half of the calls are puts.',
+    `The figures are the medians and ranges of ${rounds} rounds, in which each side has ${turns} turns of ${turnSeconds} s.`,
+    'A pair of figures means one cluster / separate clusters.',
+  ].join(' ');
 }
 
 export function describeScale(report: Findings<ScaleReport> & Pick<Run, 'quick'>): string[] {

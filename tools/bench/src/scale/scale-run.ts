@@ -2,6 +2,7 @@
  * Compares one cluster with as many nodes in separate clusters of three. Those share nothing, so they scale perfectly. Both sides have
  * the same processes, data and callers, and take turns, so a crowded machine slows them alike.
  */
+import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { connect, type KvClient } from '@kv/client-sdk';
@@ -18,9 +19,11 @@ export const memoryBudgetMib = 32;
 export interface ScaleRequest {
   readonly valuesPerNode: number;
   readonly rounds: number;
+  /** Each side has so many turns in a round. The speed of a shared machine changes within seconds, so the turns are short. */
+  readonly turns: number;
   readonly turnSeconds: number;
-  /** After the data is written. V8 optimises a node's code during its first tens of thousands of calls. */
-  readonly warmUpSecondsPerNode: number;
+  /** After the data is written. Until then V8 compiles in bursts, which take up to a third of a node's CPU time. */
+  readonly warmUpCallsPerNode: number;
 }
 
 /** The work of all nodes of one side, for each call. */
@@ -53,13 +56,26 @@ export async function runScale(
   await one.add(nodes);
   for (let started = 0; started < nodes; started += smallestCluster) await separate.add(smallestCluster);
   say(`${nodes} nodes: warming up`);
-  for (const side of [one, separate]) await side.run(request.warmUpSecondsPerNode * nodes);
+  const sides = [one, separate];
+  while (sides.some((side) => side.calls < request.warmUpCallsPerNode * nodes)) {
+    for (const side of sides) await side.takeTurn();
+  }
+  for (const side of sides) side.endRound();
   const rounds: ScaleRound[] = [];
   while (rounds.length < request.rounds) {
     say(`${nodes} nodes: round ${rounds.length + 1} of ${request.rounds}`);
-    rounds.push({ one: await one.measure(), separate: await separate.measure() });
+    for (let turn = 0; turn < request.turns; turn++) for (const side of sides) await side.takeTurn();
+    rounds.push({ one: one.endRound(), separate: separate.endRound() });
   }
   return rounds;
+}
+
+/**
+ * On a shared core, a node that gets a message would interrupt the sender, and each would evict the other from the CPU's caches. Nodes
+ * on their own machines have no such cost. Linux's policy SCHED_BATCH lets the sender finish its time slice.
+ */
+function stopPreempting(pid: number): void {
+  execFileSync('chrt', ['--all-tasks', '--batch', '--pid', '0', String(pid)]);
 }
 
 /** The clusters that run at the same time. */
@@ -70,6 +86,7 @@ class Side implements AsyncDisposable {
   readonly #clusters: LocalCluster[] = [];
   readonly #clients: KvClient[] = [];
   readonly #loads: { readonly load: DocumentLoad; readonly callers: number }[] = [];
+  #round = { calls: 0, cpuSeconds: 0, writeCalls: 0 };
 
   constructor(name: string, request: ScaleRequest, surroundings: Surroundings) {
     this.#name = name;
@@ -85,6 +102,7 @@ class Side implements AsyncDisposable {
     const cluster = await LocalCluster.start({ nodes, port: 'free', data, environment, signal });
     this.#clusters.push(cluster);
     await cluster.waitReady();
+    for (const { pid } of cluster.nodes) stopPreempting(pid);
     const client = await connect({ nodes: cluster.nodes.map(({ address }) => address) });
     this.#clients.push(client);
     const options = { values: this.#request.valuesPerNode * nodes, valueBytes: documentBytes, perSecond: 0 };
@@ -93,8 +111,13 @@ class Side implements AsyncDisposable {
     await load.fill();
   }
 
+  /** Since the last round ended. */
+  get calls(): number {
+    return this.#round.calls;
+  }
+
   /** Returns the number of calls. */
-  async run(seconds: number): Promise<number> {
+  async #run(seconds: number): Promise<number> {
     const loads = this.#loads.map(({ load }) => load);
     for (const { load, callers } of this.#loads) load.startCallers(callers, 'both');
     await delay(seconds * 1000, undefined, { signal: this.#surroundings.signal }).finally(() =>
@@ -109,15 +132,20 @@ class Side implements AsyncDisposable {
     return phases.reduce((sum, { done }) => sum + done, 0);
   }
 
-  async measure(): Promise<Cost> {
+  async takeTurn(): Promise<void> {
     const nodes = this.#clusters.flatMap((cluster) => cluster.nodes);
     const countWrites = (): number => nodes.reduce((sum, { pid }) => sum + (readWriteCalls(pid) ?? Number.NaN), 0);
     const [secondsBefore, writesBefore] = [processorSeconds(nodes), countWrites()];
-    const calls = await this.run(this.#request.turnSeconds);
-    return {
-      cpuUs: ((processorSeconds(nodes) - secondsBefore) * 1e6) / calls,
-      writeCalls: (countWrites() - writesBefore) / calls,
-    };
+    this.#round.calls += await this.#run(this.#request.turnSeconds);
+    this.#round.cpuSeconds += processorSeconds(nodes) - secondsBefore;
+    this.#round.writeCalls += countWrites() - writesBefore;
+  }
+
+  /** Returns the cost of the turns since the last round. */
+  endRound(): Cost {
+    const { calls, cpuSeconds, writeCalls } = this.#round;
+    this.#round = { calls: 0, cpuSeconds: 0, writeCalls: 0 };
+    return { cpuUs: (cpuSeconds * 1e6) / calls, writeCalls: writeCalls / calls };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -13,11 +13,14 @@ interface ScaleArguments extends ScaleRequest {
   readonly nodes: readonly number[];
 }
 
+const usual = { turns: 5, turnSeconds: 2.5, warmUpCallsPerNode: 20_000 };
+const small = { turns: 1, turnSeconds: 1, warmUpCallsPerNode: 0 };
+
 const options = {
   nodes: option('--nodes LIST', `the sizes of the cluster, multiples of ${smallestCluster}`, sizes(30), '3,6,12', '3'),
   // Compressed, their three replicas take more than the memory budget.
   valuesPerNode: option('--values N', 'the documents for each node', integer(10_000_000), 8000, 100),
-  rounds: option('--rounds N', 'the turns of each side; the figures are medians', integer(100), 5, 1),
+  rounds: option('--rounds N', 'the figures are the medians of so many rounds', integer(100), 5, 1),
 };
 
 export const scaleSuite: Suite<ScaleArguments, Findings<ScaleReport>> = {
@@ -26,10 +29,10 @@ export const scaleSuite: Suite<ScaleArguments, Findings<ScaleReport>> = {
   commandLine: commandLine(options, (values) => {
     const odd = values.nodes.find((nodes) => nodes % smallestCluster !== 0);
     if (odd !== undefined) throw new UsageError(`--nodes takes multiples of ${smallestCluster}, got ${odd}`);
-    return { ...values, turnSeconds: values.quick ? 1 : 7, warmUpSecondsPerNode: values.quick ? 0 : 3 };
+    return { ...values, ...(values.quick ? small : usual) };
   }),
-  async measure({ valuesPerNode, rounds, turnSeconds, warmUpSecondsPerNode, ...args }, { say, signal }) {
-    const request = { valuesPerNode, rounds, turnSeconds, warmUpSecondsPerNode };
+  async measure({ valuesPerNode, rounds, turns, turnSeconds, warmUpCallsPerNode, ...args }, { say, signal }) {
+    const request = { valuesPerNode, rounds, turns, turnSeconds, warmUpCallsPerNode };
     const rows: ScaleRow[] = [];
     for (const nodes of args.nodes) {
       rows.push({
