@@ -1,24 +1,31 @@
 /** Builds projects with the native TypeScript compiler. It follows their references, and skips what is up to date. */
-import { existsSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { buildDashboard } from './dashboard.mjs';
-import { isReadOnly, listProjects, root } from './places.mjs';
+import { withLock } from './lock.mjs';
+import { isReadOnly, listProjects, root, scratch } from './places.mjs';
 import { Refusal } from './refusal.mjs';
 import { runTool } from './tools.mjs';
 
 /**
+ * One build runs at a time. Two at once could record files as built that the other has removed.
+ *
  * @param {readonly string[]} projects their names
  * @param {import('./progress.mjs').Progress} progress
+ * @param {{ clean?: boolean }} [options] `clean` first removes what was built before
  */
-export async function build(projects, progress) {
+export async function build(projects, progress, { clean = false } = {}) {
   const wanted = listProjects().filter(({ name }) => projects.includes(name));
   if (isReadOnly()) return requireBuilt(wanted);
   await progress.during(
     'building',
-    async () => {
-      await compile(wanted.map(({ folder }) => join(folder, 'tsconfig.lib.json')));
-      if (projects.includes('dashboard')) await buildDashboard();
-    },
+    () =>
+      withLock(join(scratch, 'build.lock'), async () => {
+        if (clean)
+          for (const { folder } of wanted) rmSync(join(root, folder, 'dist'), { recursive: true, force: true });
+        await compile(wanted.map(({ folder }) => join(folder, 'tsconfig.lib.json')));
+        if (projects.includes('dashboard')) await buildDashboard();
+      }),
     () => 'built',
   );
 }

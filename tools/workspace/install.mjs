@@ -4,20 +4,11 @@
  * and is repeated.
  */
 import { createHash } from 'node:crypto';
-import {
-  closeSync,
-  existsSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  utimesSync,
-  writeFileSync,
-} from 'node:fs';
+import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { runChild } from './children.mjs';
 import { explainInstallFailure, explainLoadFailure } from './install-failure.mjs';
+import { withLock } from './lock.mjs';
 import { isReadOnly, root, scratch } from './places.mjs';
 import { Refusal } from './refusal.mjs';
 
@@ -64,14 +55,11 @@ export async function install(progress) {
   await progress.during(`installing packages (log: ${logName})`, installOnce, () => 'packages installed');
 }
 
-async function installOnce() {
-  const release = await takeLock();
-  try {
+function installOnce() {
+  return withLock(join(scratch, 'install.lock'), async () => {
     // Another command may have installed while this one waited for the lock.
     if (!isInstalled(root)) await installNow();
-  } finally {
-    release();
-  }
+  });
 }
 
 /** @param {string} at */
@@ -135,43 +123,4 @@ async function requireLoadable(output, logFile) {
 /** @param {string} tool */
 function isOnPath(tool) {
   return (process.env['PATH'] || '').split(delimiter).some((folder) => existsSync(join(folder, tool)));
-}
-
-/**
- * One installation at a time, also between commands that were started side by side on a fresh clone. The lock is a
- * folder, whose creation is atomic; a process renews it while it lives, so that one left by a killed process is found.
- *
- * @returns {Promise<() => void>}
- */
-async function takeLock() {
-  const path = join(scratch, 'install.lock');
-  mkdirSync(scratch, { recursive: true });
-  for (;;) {
-    try {
-      mkdirSync(path);
-      break;
-    } catch (error) {
-      if (/** @type {NodeJS.ErrnoException} */ (error).code !== 'EEXIST') throw error;
-    }
-    if (Date.now() - lastRenewal(path) > abandonedMs) rmSync(path, { recursive: true, force: true });
-    else await new Promise((resolve) => setTimeout(resolve, 200));
-  }
-  const renewal = setInterval(() => utimesSync(path, new Date(), new Date()), 1_000);
-  renewal.unref();
-  return () => {
-    clearInterval(renewal);
-    rmSync(path, { recursive: true, force: true });
-  };
-}
-
-const abandonedMs = 10_000;
-
-/** @param {string} path */
-function lastRenewal(path) {
-  try {
-    return statSync(path).mtimeMs;
-  } catch {
-    // It was released in between: it is free, not abandoned.
-    return Date.now();
-  }
 }

@@ -19,10 +19,10 @@ export async function main() {
     ({ folder }) => folder.startsWith('packages/') && !readJson(join(root, folder, 'package.json')).private,
   );
   // A file in dist whose source is gone would be published too, so the build starts from nothing.
-  for (const { folder } of libraries) rmSync(join(root, folder, 'dist'), { recursive: true, force: true });
   await build(
     libraries.map(({ name }) => name),
     createProgress({ stream: process.stderr, quietMs: 2_000 }),
+    { clean: true },
   );
   await bundlePackages();
 
