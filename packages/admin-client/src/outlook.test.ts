@@ -21,7 +21,10 @@ it.each([
   [{ data: 2, availability: 1 }, 'any node can fail, and requests still succeed'],
   [{ data: 4, availability: 2 }, 'any 2 nodes can fail, and requests still succeed'],
   [{ data: 1, availability: 0 }, 'if one more node fails, some requests fail'],
-  [{ data: 0, availability: -1 }, 'too few replicas of some keys answer: some requests fail'],
+  [
+    { data: 0, availability: -1 },
+    'too few replicas of some keys answer: requests that need a majority of all replicas may fail',
+  ],
   [{ data: -1, availability: -1 }, 'no node that answers has a replica of some keys'],
 ])('%j in words', async (canLose, text) => {
   expect(await said({ canLose }, still)).toEqual([text]);

@@ -103,7 +103,8 @@ function describeCatchingUp(member: MemberActivity): string[] {
 function describeLosable({ data, availability, reads = availability }: Losable): string {
   if (data < 0) return 'no node that answers has a replica of some keys';
   if (availability < 0 && reads >= 0) return 'too few replicas of some keys have disk space: some writes fail';
-  if (availability < 0) return 'too few replicas of some keys answer: some requests fail';
+  if (availability < 0)
+    return 'too few replicas of some keys answer: requests that need a majority of all replicas may fail';
   if (availability === 0) return 'if one more node fails, some requests fail';
   return `any ${availability === 1 ? 'node' : `${availability} nodes`} can fail, and requests still succeed`;
 }

@@ -313,3 +313,14 @@ it('the founders of two data centres learn whose loss stops what', () => {
   ]);
   expect(adviceForFounders(configOf('berlin paris rome'))).toEqual([]);
 });
+
+it.each<MemberChange>([
+  { kind: 'remove', name: 'm53' },
+  { kind: 'recover', lost: ['m53'] },
+])('a refusal of $kind names the command for a lost data centre, if all its members are down', (change) => {
+  const state = founded('berlin berlin berlin paris paris', [{ name: 'orders', replicas: { berlin: 2, paris: 2 } }]);
+  const refused = (down: number[]) => () =>
+    changeMembers(state, change, (id) => (down.map(idOf).includes(id) ? 'down' : 'alive'));
+  expect(refused([53, 54])).toThrow('If all of paris is lost for good, run kv remove --data-centre paris');
+  expect(refused([53])).toThrow(/(--replace m53|one after the other)$/);
+});

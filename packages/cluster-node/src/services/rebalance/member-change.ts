@@ -22,6 +22,7 @@ import { withoutCentres } from './centre-removal.ts';
 import { type CentreNaming, hasCentre, readyFor, usualCentre, withCentreNamed } from './centre-changes.ts';
 import { addressTaken, checkCanJoin } from './join-checks.ts';
 import {
+  adviceOnLostCentre,
   deadNamed,
   memberNamed,
   recovered,
@@ -127,7 +128,7 @@ function* changedBy(state: TopologyState, change: MemberChange, stateOf: StateOf
         { ...state, keyspaces },
         leaver,
         staying,
-        `have one take its place: kv invite --replace ${leaver.name}`,
+        `have one take its place: kv invite --replace ${leaver.name}${adviceOnLostCentre(state, [leaver.id], stateOf)}`,
       );
       const gone = [change.name, ...alongWith].map((name) => deadNamed(state, name, stateOf));
       return yield* withoutDead(state, gone, change, stateOf);

@@ -35,9 +35,18 @@ export function* recovered(
   const gone = options.lost.map((name) => deadNamed(state, name, stateOf));
   if (!needsRecovery(state, gone)) {
     const why = 'most nodes that decide about the topology are left';
-    throw new RequestError('MEMBER_ALIVE', `${why}: remove or replace the lost ones, one after the other`);
+    const remedy = `remove or replace the lost ones, one after the other${adviceOnLostCentre(state, gone, stateOf)}`;
+    throw new RequestError('MEMBER_ALIVE', `${why}: ${remedy}`);
   }
   return yield* withoutDead(beforeLargeRemoval(state, gone), gone, options, stateOf);
+}
+
+/** Returns a further sentence for a refusal if the whole data centre of one of these members is down, and else no text. */
+export function adviceOnLostCentre({ members }: TopologyState, ids: readonly string[], stateOf: StateOf): string {
+  const isLost = (name: string | undefined): boolean =>
+    name !== undefined && members.every(({ id, dataCentre }) => dataCentre !== name || stateOf(id) === 'down');
+  const lost = members.find(({ id, dataCentre }) => ids.includes(id) && isLost(dataCentre))?.dataCentre;
+  return lost === undefined ? '' : `. If all of ${lost} is lost for good, run kv remove --data-centre ${lost}`;
 }
 
 /** True if too few voters are left without these members to decide on an epoch. */
