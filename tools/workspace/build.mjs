@@ -7,6 +7,9 @@ import { isReadOnly, listProjects, root, scratch } from './places.mjs';
 import { Refusal } from './refusal.mjs';
 import { runTool } from './tools.mjs';
 
+/** Its time is the start of the last build of `kv`. Asking the compiler whether anything has changed would take longer than `kv get`. */
+export const kvStamp = join(scratch, 'kv-built');
+
 /**
  * One build runs at a time. Two at once could record files as built that the other has removed.
  *
@@ -21,13 +24,18 @@ export async function build(projects, progress, { clean = false } = {}) {
     'building',
     () =>
       withLock(join(scratch, 'build.lock'), async () => {
-        if (clean)
-          for (const { folder } of wanted) rmSync(join(root, folder, 'dist'), { recursive: true, force: true });
+        if (clean) removeBuilt(wanted);
         await compile(wanted.map(({ folder }) => join(folder, 'tsconfig.lib.json')));
         if (projects.includes('dashboard')) await buildDashboard();
       }),
     () => 'built',
   );
+}
+
+/** @param {readonly import('./places.mjs').Project[]} projects */
+function removeBuilt(projects) {
+  rmSync(kvStamp, { force: true });
+  for (const { folder } of projects) rmSync(join(root, folder, 'dist'), { recursive: true, force: true });
 }
 
 /** @param {readonly string[]} configs */

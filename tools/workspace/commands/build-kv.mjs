@@ -1,13 +1,10 @@
 /** Installs and builds what the command `kv` needs. It leaves standard input and output to the command. */
 import { existsSync, mkdirSync, readdirSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { build } from '../build.mjs';
+import { build, kvStamp } from '../build.mjs';
 import { install } from '../install.mjs';
 import { isReadOnly, listProjects, root, scratch } from '../places.mjs';
 import { createProgress } from '../progress.mjs';
-
-/** Its time is the start of the last build. Asking the compiler whether anything has changed would take longer than `kv get`. */
-const stamp = join(scratch, 'kv-built');
 
 export async function main() {
   // Only the log level `silent` turns the banner off. In .npmrc it would also hide why an installation fails.
@@ -21,14 +18,14 @@ export async function main() {
   await build(['cli'], progress);
   if (isReadOnly()) return 0;
   mkdirSync(scratch, { recursive: true });
-  writeFileSync(stamp, '');
-  utimesSync(stamp, started, started);
+  writeFileSync(kvStamp, '');
+  utimesSync(kvStamp, started, started);
   return 0;
 }
 
 function isBuilt() {
-  if (!existsSync(stamp) || !existsSync(join(root, 'apps/cli/dist/kv.cjs'))) return false;
-  const builtAt = statSync(stamp).mtimeMs;
+  if (!existsSync(kvStamp) || !existsSync(join(root, 'apps/cli/dist/kv.cjs'))) return false;
+  const builtAt = statSync(kvStamp).mtimeMs;
   return listProjects()
     .filter(({ folder }) => /^(apps|packages)\//.test(folder))
     .map(({ folder }) => join(root, folder, 'src'))
