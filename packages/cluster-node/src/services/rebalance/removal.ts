@@ -41,7 +41,7 @@ export function* recovered(
   return yield* withoutDead(beforeLargeRemoval(state, gone), gone, options, stateOf);
 }
 
-/** Returns a further sentence for a refusal if the whole data centre of one of these members is down, and else no text. */
+/** Returns a further sentence for a refusal. It is empty unless the whole data centre of one of these members is down. */
 export function adviceOnLostCentre({ members }: TopologyState, ids: readonly string[], stateOf: StateOf): string {
   const isLost = (name: string | undefined): boolean =>
     name !== undefined && members.every(({ id, dataCentre }) => dataCentre !== name || stateOf(id) === 'down');
