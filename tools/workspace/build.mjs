@@ -7,7 +7,7 @@ import { isReadOnly, listProjects, root, scratch } from './places.mjs';
 import { Refusal } from './refusal.mjs';
 import { runTool } from './tools.mjs';
 
-/** Its time is the start of the last build of `kv`. Asking the compiler whether anything has changed would take longer than `kv get`. */
+/** This file is dated when the last build of `kv` began. Asking the compiler what has changed would take longer than `kv get`. */
 export const kvStamp = join(scratch, 'kv-built');
 
 /**

@@ -13,6 +13,7 @@ import { runKeys } from './keys/keys-run.ts';
 import { latencySuite } from './latency/latency-suite.ts';
 import { withFolder } from './measurement/directory.ts';
 import { Progress } from './progress.ts';
+import { runScale } from './scale/scale-run.ts';
 import { runSpace } from './space/space-run.ts';
 import type { EngineName as StorageEngine } from './storage/engines/bench-engine.ts';
 import { runCampaign as runStorage } from './storage/run/campaign.ts';
@@ -200,4 +201,17 @@ it('the suite space counts the bytes of a real store', { tags: 'soak' }, async (
   expect(space.meanFiles).toBeGreaterThan(1);
   expect(space.maxFiles).toBeGreaterThan(space.meanFiles);
   expect(Math.abs(space.reportedGarbage - space.garbage)).toBeLessThan(0.1);
+});
+
+it('the suite scale measures the cost of a call on both sides', { tags: 'soak', timeout: 120_000 }, async () => {
+  const request = { valuesPerNode: 100, rounds: 2, turns: 1, turnSeconds: 0.5, warmUpCallsPerNode: 10 };
+  const rounds = await withFolder(data, (folder) => runScale(3, request, { folder, say, signal }));
+  const figures = rounds.flatMap(({ one, separate }) => [
+    one.cpuUs,
+    one.writeCalls,
+    separate.cpuUs,
+    separate.writeCalls,
+  ]);
+  expect(figures).toHaveLength(8);
+  expect(figures.filter((figure) => !(Number.isFinite(figure) && figure > 0))).toEqual([]);
 });

@@ -22,7 +22,7 @@ export interface ScaleRequest {
   /** Each side has so many turns in a round. The speed of a shared machine changes within seconds, so the turns are short. */
   readonly turns: number;
   readonly turnSeconds: number;
-  /** After the data is written. Until then V8 compiles in bursts, which take up to a third of a node's CPU time. */
+  /** These calls follow the writing of the data. During them V8 compiles in bursts, which take up to a third of a node's CPU time. */
   readonly warmUpCallsPerNode: number;
 }
 
