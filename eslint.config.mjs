@@ -135,7 +135,8 @@ export default tseslint.config(
   {
     files: ['**/*.{ts,tsx}'],
     processor: onlyImports,
-    languageOptions: { parser: tseslint.parser, parserOptions: { tsconfigRootDir: import.meta.dirname } },
+    // No rule here looks up global names, so the parser need not declare those of a library for each file.
+    languageOptions: { parser: tseslint.parser, parserOptions: { tsconfigRootDir: import.meta.dirname, lib: [] } },
     plugins: { '@nx': nx, kv: { rules: { layers } } },
     rules: {
       '@nx/enforce-module-boundaries': [

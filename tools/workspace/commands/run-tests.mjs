@@ -85,7 +85,9 @@ async function buildAll() {
     () => readCheck('bundles', 0, ''),
     (error) => readCheck('bundles', 1, String(error)),
   );
-  return sumResults(await Promise.all([checkWith('build and types', 'tsc', ['--build']), bundling]), false);
+  // Projects build side by side anyway. Each further checker of a project resolves the same types again.
+  const compiling = checkWith('build and types', 'tsc', ['--build', '--checkers', '1']);
+  return sumResults(await Promise.all([compiling, bundling]), false);
 }
 
 /**
@@ -106,7 +108,8 @@ async function checkRules() {
     await checkWith('references between projects (npx nx sync mends them)', 'nx', ['sync:check'], background),
     await checkWith('format', 'biome', ['format', '.'], background),
     await checkWith('lint of imports', 'eslint', ['.'], background),
-    await checkWith('lint', 'oxlint', ['.'], background),
+    // The rules that need types run in Go. Rarer garbage collections save a quarter of their CPU time, for 600 MB more memory.
+    await checkWith('lint', 'oxlint', ['.'], { ...background, env: { GOGC: '400' } }),
   ];
   return sumResults(results, false);
 }

@@ -3,7 +3,6 @@ import type { Clock, Timer, Timers } from '../core/index.ts';
 
 interface Event {
   readonly at: number;
-  readonly order: number;
   readonly run: () => void;
 }
 
@@ -11,7 +10,7 @@ export class VirtualTime implements Timers {
   /** How far the wall clock is ahead of the time since the test began. */
   wallAheadMs = 1_700_000_000_000;
   #now = 0;
-  #order = 0;
+  /** In the order in which they were set, which decides between those of the same time. */
   readonly #events = new Set<Event>();
 
   get now(): number {
@@ -28,7 +27,7 @@ export class VirtualTime implements Timers {
   };
 
   set(delayMs: number, run: () => void): Timer {
-    const event = { at: this.#now + Math.max(0, delayMs), order: (this.#order += 1), run };
+    const event = { at: this.#now + Math.max(0, delayMs), run };
     this.#events.add(event);
     return { cancel: () => void this.#events.delete(event) };
   }
@@ -56,7 +55,8 @@ export class VirtualTime implements Timers {
   }
 
   #runNext(): boolean {
-    const [next] = [...this.#events].sort((a, b) => a.at - b.at || a.order - b.order);
+    let next: Event | undefined;
+    for (const event of this.#events) if (next === undefined || event.at < next.at) next = event;
     if (next === undefined) return false;
     this.#events.delete(next);
     this.#now = Math.max(this.#now, next.at);
