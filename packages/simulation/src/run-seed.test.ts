@@ -229,7 +229,7 @@ describe('runSeed', () => {
     expect((await runClean('mixed', 387)).hash).not.toBe(first.hash);
   });
 
-  it('lets every operation succeed without faults', async () => {
+  it('lets every operation succeed without faults', { tags: 'thorough' }, async () => {
     for (const seed of [29, ...inSoak(6, 7, 8)]) {
       const { violations, counts, faults } = await runSeed({ scenario: 'calm', seed });
       expect(violations, `seed ${seed}`).toEqual([]);

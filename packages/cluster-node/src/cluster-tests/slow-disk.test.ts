@@ -81,7 +81,9 @@ describe('a member whose disk is slow', () => {
     expect((await Promise.all(cold)).map(textIn)).toEqual(keys.map(() => 'old'));
   });
 
-  it('asks another owner while its own disk does not answer, and gives that disk few further reads', async () => {
+  it('asks another owner while its own disk does not answer, and gives that disk few further reads', {
+    tags: 'thorough',
+  }, async () => {
     const { cluster, member, disk, keys } = await coldCluster(3);
     disk.hold();
     expect(textIn(await cluster.get(member, keys[0]!, { keyspace, r: 1 }))).toBe('old');

@@ -88,7 +88,7 @@ describe('a member whose runs are damaged', () => {
     expect(c.node?.ready).toBe(true);
   });
 
-  it('keeps comparing what it can read, and logs each damaged block once', async () => {
+  it('keeps comparing what it can read, and logs each damaged block once', { tags: 'thorough' }, async () => {
     await openAgain();
     await cluster.elapse(50_000);
     await readAll();

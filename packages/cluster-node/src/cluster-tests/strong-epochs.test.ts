@@ -50,7 +50,7 @@ describe('a strong keyspace', () => {
     expect(await cluster.get(a, 'key', { keyspace: 'strong' })).toMatchObject({ outcome: 'found' });
   });
 
-  it('that changed meanwhile is read by the later topology', async () => {
+  it('that changed meanwhile is read by the later topology', { tags: 'thorough' }, async () => {
     const changed = await cluster.change(c, 'key', 'before');
     for (const other of [a, b]) cluster.cut(c, other);
     await changeKeyspace(a, { kind: 'alter', name: 'strong', settings: { compressed: false } });

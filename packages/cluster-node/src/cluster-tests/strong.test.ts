@@ -241,7 +241,7 @@ describe('with owners out of reach', () => {
     expect(await read(a)).toBe('newer');
   });
 
-  it('is refused before anything is sent once too few are believed to be up', async () => {
+  it('is refused before anything is sent once too few are believed to be up', { tags: 'thorough' }, async () => {
     isolate(a);
     await cluster.elapse(120_000);
     const before = a.node?.counters.acceptorPrepares;
@@ -348,7 +348,7 @@ describe('members that all want the same key', () => {
     expect(await read(b)).toBe('399');
   });
 
-  it('are refused as busy if 64 MiB of them are queued', async () => {
+  it('are refused as busy if 64 MiB of them are queued', { tags: 'thorough' }, async () => {
     const value = 'x'.repeat(1_000_000);
     const changes = Array.from({ length: 70 }, () => ask(a, 'key', value, { timeoutMs: 60_000 }));
     const outcomes = (await together(changes)).map((result) =>

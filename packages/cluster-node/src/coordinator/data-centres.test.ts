@@ -168,7 +168,7 @@ describe('a keyspace with copies in two data centres', () => {
     expect(await cluster.get(berlin[0]!, 'other', local)).toMatchObject({ outcome: 'absent' });
   });
 
-  it('takes the level from clients, which do not know the number behind it', async () => {
+  it('takes the level from clients, which do not know the number behind it', { tags: 'thorough' }, async () => {
     const { node } = berlin[0]!;
     const keyspaceId = node!.topology.keyspace('wide')!.id;
     cutOff();

@@ -138,7 +138,7 @@ describe('with members out of reach', () => {
     expect(put.receipt.replicas.filter(({ answer }) => answer === 'applied')).toMatchObject([{ replica: a.id }]);
   });
 
-  it('rejects a write without sending it once the others are known to be down', async () => {
+  it('rejects a write without sending it once the others are known to be down', { tags: 'thorough' }, async () => {
     cluster.cut(a, b);
     cluster.cut(a, c);
     await cluster.elapse(120_000);

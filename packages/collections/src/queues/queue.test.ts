@@ -97,7 +97,7 @@ describe('a job', () => {
     expect((await db.mail.deadLetters()).items).toMatchObject([{ job: 'first' }]);
   });
 
-  it('of the largest size can become a dead letter', async () => {
+  it('of the largest size can become a dead letter', { tags: 'thorough' }, async () => {
     const db = await store.open({ mail: queue(z.string(), { backoffMs: [0] }) });
     const job = 'x'.repeat(1_000_000 - 2);
     expect(await outcomeOf(db.mail.enqueue(`${job}x`))).toBe('TOO_LARGE');
@@ -141,7 +141,7 @@ describe('the floor of a shard', () => {
     ['before it is raised', 'commit'],
     ['while it is raised', 'set'],
     ['after it was raised', 'none'],
-  ])('stays below a job that a program with a slow clock enqueues %s', async (_, step) => {
+  ])('stays below a job that a program with a slow clock enqueues %s', { tags: 'thorough' }, async (_, step) => {
     const slow = await programAt(start);
     await slow.mail.enqueue('first');
     const enqueueLate = async () => {

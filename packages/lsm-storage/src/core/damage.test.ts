@@ -266,7 +266,9 @@ describe('damage', { timeout: soak.timeout }, () => {
     }
   });
 
-  it('of the log, whenever power is lost: the flush from memory is there, or the damaged log is', async () => {
+  it('of the log, whenever power is lost: the flush from memory is there, or the damaged log is', {
+    tags: 'thorough',
+  }, async () => {
     const damaged = async (): Promise<{ disk: CrashableFileSystem; engine: StorageEngine }> => {
       const disk = new CrashableFileSystem();
       const engine = await openOn(disk, OPTIONS, OVERRIDES);

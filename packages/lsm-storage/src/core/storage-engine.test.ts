@@ -102,7 +102,7 @@ describe('put, get and delete', () => {
     await engine.close();
   });
 
-  it('hold empty keys, metas and values, and the largest ones', async () => {
+  it('hold empty keys, metas and values, and the largest ones', { tags: 'thorough' }, async () => {
     const engine = await open();
     const largest = { key: new Uint8Array(65_535).fill(1), meta: new Uint8Array(255), value: new Uint8Array(2 ** 24) };
     await engine.put(NONE, NONE);

@@ -161,7 +161,9 @@ describe('open storage', () => {
     await engine.close();
   });
 
-  it('gives values of a scan that do not keep the memory of what it passed between them', async () => {
+  it('gives values of a scan that do not keep the memory of what it passed between them', {
+    tags: 'thorough',
+  }, async () => {
     await using directory = await temporaryDirectory();
     const engine = await openStorage(directory.path);
     const keys = Array.from({ length: 10_000 }, (_, i) => bytes(`key${10_000 + i}`));
@@ -190,7 +192,7 @@ describe('open storage', () => {
     reader.close();
   });
 
-  it('tells how far a compaction on its own thread is while it runs', async () => {
+  it('tells how far a compaction on its own thread is while it runs', { tags: 'thorough' }, async () => {
     await using directory = await temporaryDirectory();
     const told: CompactionProgress[] = [];
     const engine = await openStorage(directory.path, {

@@ -51,7 +51,7 @@ it('a watch soon moves to another node', async () => {
   await kv.close();
 });
 
-it('a lock does not wait behind the other writes of its client', async () => {
+it('a lock does not wait behind the other writes of its client', { tags: 'thorough' }, async () => {
   freezes = false;
   for (const node of cluster.nodes) node.worksForMs = 100;
   const kv = await cluster.connect();

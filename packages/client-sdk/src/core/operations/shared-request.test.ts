@@ -97,7 +97,7 @@ describe('the waiting writes of a strong key', () => {
   };
   type Kind = keyof typeof kinds;
 
-  it('take at most 80 round trips for a thousand, in any mix, and keep their order', async () => {
+  it('take at most 80 round trips for a thousand, in any mix, and keep their order', { tags: 'thorough' }, async () => {
     const stretch = fc.tuple(
       fc.constantFrom(...(Object.keys(kinds) as Kind[])),
       fc.constantFrom(1, 1, 2, 8, 9, 14, 40),

@@ -32,7 +32,7 @@ it('a slow node keeps its keys if the other replicas are in another data centre'
   expect(await shareOfFirst(90, ['east', 'west', 'west'])).toBeGreaterThan(0.25);
 });
 
-it('one quick answer does not bring a slow node a burst of requests', async () => {
+it('one quick answer does not bring a slow node a burst of requests', { tags: 'thorough' }, async () => {
   const cluster = new FakeCluster();
   const values = (await cluster.connect()).keyspace();
   const slow = cluster.node(0);

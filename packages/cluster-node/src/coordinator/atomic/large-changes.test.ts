@@ -63,7 +63,9 @@ it('a repeated large change holds one key, and gets the version of the first try
   expect(keys.size).toBe(1);
 });
 
-it('large changes that wait for a key hold up neither a small change nor a later large one', async () => {
+it('large changes that wait for a key hold up neither a small change nor a later large one', {
+  tags: 'thorough',
+}, async () => {
   const giveUp = await stall('commit', [set('a', '2'), set('held', '2')], second);
   const stuck = [1, 2, 3].map((n) =>
     beginChange(first, [...sets(`${n}`, 60), set('held', `${n}`)], { timeoutMs: 9000 }),

@@ -105,7 +105,9 @@ it.each([240, 400])('a change is not taken over from an owner whose rounds take 
   expect(proposers().size).toBe(1);
 });
 
-it('an owner gets changes as soon as it is up, although dials to it failed while it was down', async () => {
+it('an owner gets changes as soon as it is up, although dials to it failed while it was down', {
+  tags: 'thorough',
+}, async () => {
   drop(first, () => true);
   for (const member of [second, third, ...others]) {
     member.intercept = (frame, from) => from !== first.id && member.node?.receive(from, frame);

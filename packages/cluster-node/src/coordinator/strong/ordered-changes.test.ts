@@ -81,7 +81,9 @@ it('a change of a distant client is made although 60 full requests have passed i
   expect(message).toMatchObject({ outcome: 'applied', count: 901 });
 });
 
-it('a retry gets all its outcomes, however many requests of a few other clients came in between', async () => {
+it('a retry gets all its outcomes, however many requests of a few other clients came in between', {
+  tags: 'thorough',
+}, async () => {
   const changes = adds();
   const sums = await ask(first, changes);
   await burst(80);

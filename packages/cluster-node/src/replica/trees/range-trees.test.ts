@@ -63,7 +63,7 @@ function summary({ entries, through }: Listing): unknown {
   return { entries: entries.length, through: through && numberOf(through) };
 }
 
-it('a tree is built once, however many callers wait for its pieces', async () => {
+it('a tree is built once, however many callers wait for its pieces', { tags: 'thorough' }, async () => {
   const count = async (): Promise<void> => {
     while (await trees.buildRange(range));
   };
@@ -73,7 +73,9 @@ it('a tree is built once, however many callers wait for its pieces', async () =>
   expect(trees.toSave().map(({ tree }) => tree.toBytes())).toEqual([expected.toBytes()]);
 });
 
-it('a build reads runs in steps, hashes each entry within its step, and counts the writes between steps once', async () => {
+it('a build reads runs in steps, hashes each entry within its step, and counts the writes between steps once', {
+  tags: 'thorough',
+}, async () => {
   await engine.flush();
   const tree = trees.of(range) as RangeTree;
   const newer = encodeRecordMeta({ kind: 'tombstone', version: { ...version, ms: 2 } });

@@ -94,7 +94,7 @@ describe('a member that was out of contact', () => {
     await expectOwnKeys(c);
   });
 
-  it('is behind if it receives gossip, but only a minority hears it', async () => {
+  it('is behind if it receives gossip, but only a minority hears it', { tags: 'thorough' }, async () => {
     const [a, b, c, d, e] = await start({ members: 5 });
     for (const deaf of [a, b, c]) {
       deaf.intercept = (frame, from) => void (from !== d.id && from !== e.id && deaf.node?.receive(from, frame));
@@ -115,7 +115,7 @@ describe('a member that was out of contact', () => {
     await expectOwnKeys(c);
   });
 
-  it('does not wait for a dead owner', async () => {
+  it('does not wait for a dead owner', { tags: 'thorough' }, async () => {
     const [a, b, c, , dead] = await start({ members: 5 });
     await cluster.kill(dead);
     await cluster.elapseUntil(() => isDownAt(c, dead));

@@ -123,7 +123,7 @@ describe('anti-entropy', () => {
     expect(listed).toBe(0);
   });
 
-  it('has no debt while all is well, and names the owner that causes one', async () => {
+  it('has no debt while all is well, and names the owner that causes one', { tags: 'thorough' }, async () => {
     const [a, b, c] = (await start()) as [TestMember, TestMember, TestMember];
     await cluster.elapse(5000);
     expect(a.node!.status().repairDebt!.ageMs).toBeLessThan(2500);

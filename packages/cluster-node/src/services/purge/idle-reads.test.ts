@@ -55,7 +55,9 @@ async function keysReadIn(ms: number): Promise<number> {
   return keys;
 }
 
-it('values that expire in a month cost no reads and no rounds until then, and are then purged', async () => {
+it('values that expire in a month cost no reads and no rounds until then, and are then purged', {
+  tags: 'thorough',
+}, async () => {
   await start(3, 300, 30 * dayMs);
   expect([await keysReadIn(hourMs), total('watermarksRaised')]).toEqual([0, 0]);
   leap(31 * dayMs);

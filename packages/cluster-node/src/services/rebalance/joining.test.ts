@@ -155,7 +155,7 @@ describe('a member that joins', () => {
     await expectDisksInOrder();
   });
 
-  it('receives ranges that have only one copy', async () => {
+  it('receives ranges that have only one copy', { tags: 'thorough' }, async () => {
     const single = { keyspace: 'single' };
     cluster = await TestCluster.start({
       turn,

@@ -50,7 +50,7 @@ function settle(from: TopologyState): TopologyState {
 describe('several members on each machine', () => {
   const first = clusterOf('a1 a2 b1 b2 c1 c2');
 
-  it('keeps copies and voters apart in every epoch of joins, replacements and removals', () => {
+  it('keeps copies and voters apart in every epoch of joins, replacements and removals', { tags: 'thorough' }, () => {
     let state = settle([join('a3'), join('b3'), join('c3')].reduce((each, next) => change(each, next), first));
     state = settle([join('d1', { rack: 'd' }), join('d2')].reduce((each, next) => change(each, next), state));
     state = settle(change(state, { ...join('b4'), instead: 'a1' }, 'a1'));

@@ -168,7 +168,9 @@ describe('a watch of a key', () => {
 });
 
 describe('the memory of watches', () => {
-  it('is bounded for a watcher that stops polling, which later gets the newest states', async () => {
+  it('is bounded for a watcher that stops polling, which later gets the newest states', {
+    tags: 'thorough',
+  }, async () => {
     await start();
     const keys = Array.from({ length: 40 }, (_, index) => `k${index}`);
     const watcher = await watch(a, 'default', ...keys);

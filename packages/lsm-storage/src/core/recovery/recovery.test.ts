@@ -318,7 +318,9 @@ describe('point-in-time recovery', () => {
     await again.close();
   });
 
-  it('goes on after any segment is damaged at its header or missing, and opens normally afterwards', async () => {
+  it('goes on after any segment is damaged at its header or missing, and opens normally afterwards', {
+    tags: 'thorough',
+  }, async () => {
     const count = (await segmentsOf(await crashedDisk(40))).length;
     for (let index = 0; index < count; index++) {
       for (const harm of ['header', 'missing'] as const) {

@@ -107,7 +107,7 @@ describe('entries block', () => {
     expect(all(block)).toEqual([only]);
   });
 
-  it('of many entries finds each, and nothing else, when it has been asked often', () => {
+  it('of many entries finds each, and nothing else, when it has been asked often', { tags: 'thorough' }, () => {
     const keys = fc.uniqueArray(fc.uint8Array({ minLength: 1, maxLength: 5 }), {
       selector: (key) => key.join(),
       minLength: 260,

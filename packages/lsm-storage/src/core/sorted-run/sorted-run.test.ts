@@ -133,7 +133,7 @@ describe('sorted run', () => {
     );
   });
 
-  it('with several pages of index and filter is searched and walked across them', async () => {
+  it('with several pages of index and filter is searched and walked across them', { tags: 'thorough' }, async () => {
     const opened = await open(MANY);
     const keys = MANY.entries.map(([key]) => key);
     expect(opened.added.pages.length).toBeGreaterThan(2);
