@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { noCodec } from '@kv/lsm-storage/core';
 import type { Version } from '@kv/quorum';
 import type { RegisterValue, TopologyKeyspace } from '@kv/wire';
@@ -52,9 +53,7 @@ function oneByOne(changes: readonly KeyChange[], current?: RegisterValue) {
   return { value, results };
 }
 
-it('a request has the outcomes of single changes, takes one place in the memory, and a later retry gets the same outcomes', {
-  tags: 'thorough',
-}, () => {
+it('a request has the outcomes of single changes, takes one place in the memory, and a later retry gets the same outcomes', () => {
   const [others, own] = [fc.array(write, { maxLength: 3 }), fc.array(write, { minLength: 1, maxLength: 8 })];
   const property = fc.property(others, own, others, (earlier, writes, later) => {
     const before = oneByOne(planned(earlier, 'b')).value;

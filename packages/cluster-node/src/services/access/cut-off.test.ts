@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, expect, it } from 'vitest';
 import type { RequestError } from '../../base/errors.ts';
@@ -7,9 +8,7 @@ import type { TestMember } from '../../testing/test-member.ts';
 let cluster: TestCluster;
 afterEach(() => cluster.close());
 
-it('a token that is revoked while a member is cut off works there for a while, until the member hears of it', {
-  tags: 'thorough',
-}, async () => {
+it('a token that is revoked while a member is cut off works there for a while, until the member hears of it', async () => {
   cluster = await TestCluster.start({ turn: () => setImmediate(), options: { refuseCutOffAfterMs: 30_000 } });
   const [a, b, c] = cluster.members as [TestMember, TestMember, TestMember];
   await cluster.elapse(1000);
