@@ -10,7 +10,7 @@ export class VirtualTime implements Timers {
   /** How far the wall clock is ahead of the time since the test began. */
   wallAheadMs = 1_700_000_000_000;
   #now = 0;
-  /** In the order in which they were set, which decides between those of the same time. */
+  /** Events that are due at the same time run in the order of this set. */
   readonly #events = new Set<Event>();
 
   get now(): number {

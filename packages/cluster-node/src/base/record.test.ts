@@ -1,26 +1,22 @@
-import { deflateSync, inflateSync } from 'node:zlib';
+import { ZstdCodec } from '@kv/lsm-storage';
 import { type Codec, noCodec } from '@kv/lsm-storage/core';
 import { valueCodecs } from '@kv/wire';
 import { describe, expect, it } from 'vitest';
 import { noVersion, openRecord, packValue, unpackValue, valueRecords } from './record.ts';
 
-const deflate: Codec = {
-  id: 1,
-  compress: (bytes) => deflateSync(bytes),
-  decompress(bytes, into) {
-    const value = inflateSync(bytes);
-    into.set(value);
-    return value.length;
-  },
-};
+const zstd = new ZstdCodec();
 const document = new TextEncoder().encode(JSON.stringify(Array.from({ length: 500 }, (_, id) => ({ id, paid: true }))));
-const shrinkingTo = (length: number): Codec => ({ ...deflate, compress: (bytes) => bytes.subarray(0, length) });
+const shrinkingTo = (length: number): Codec => ({
+  ...noCodec,
+  id: zstd.id,
+  compress: (bytes) => bytes.subarray(0, length),
+});
 
 describe('the compression of a value', () => {
   it('stores a document in fewer bytes, and returns it unchanged', () => {
-    const record = valueRecords({ contentType: 'application/json', value: document }, deflate)(noVersion);
+    const record = valueRecords({ contentType: 'application/json', value: document }, zstd)(noVersion);
     expect(record.value.length).toBeLessThan(document.length / 4);
-    expect(openRecord(record, deflate, 0)).toMatchObject({
+    expect(openRecord(record, zstd, 0)).toMatchObject({
       meta: { codec: valueCodecs.plain, contentType: 'application/json', rawLength: document.length },
       value: document,
     });
@@ -28,9 +24,9 @@ describe('the compression of a value', () => {
 
   it.each([
     { length: 127, compressed: 1, codec: valueCodecs.plain },
-    { length: 128, compressed: 1, codec: deflate.id },
+    { length: 128, compressed: 1, codec: zstd.id },
     { length: 800, compressed: 701, codec: valueCodecs.plain },
-    { length: 800, compressed: 700, codec: deflate.id },
+    { length: 800, compressed: 700, codec: zstd.id },
   ])('uses codec $codec for $length bytes that would shrink to $compressed', ({ length, compressed, codec }) => {
     const packed = packValue(document.subarray(0, length), shrinkingTo(compressed));
     expect(packed).toMatchObject({ codec, rawLength: length });
@@ -38,8 +34,8 @@ describe('the compression of a value', () => {
   });
 
   it('refuses an unknown codec, and bytes that decompress to another length', () => {
-    const packed = packValue(document, deflate);
+    const packed = packValue(document, zstd);
     expect(() => unpackValue(packed, noCodec)).toThrow('stored with codec 1');
-    expect(() => unpackValue({ ...packed, rawLength: document.length + 1 }, deflate)).toThrow('decompressed to');
+    expect(() => unpackValue({ ...packed, rawLength: document.length + 1 }, zstd)).toThrow('decompressed to');
   });
 });

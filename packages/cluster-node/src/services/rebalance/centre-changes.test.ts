@@ -236,6 +236,11 @@ describe('servers of a new data centre', () => {
     expect(placesOf(joined(spread(upgraded(twoSites)), 'rome'))).toEqual(['berlin berlin paris']);
   });
 
+  it('move replicas of an upgraded keyspace to a witness, unless the keyspace was spread first', () => {
+    expect(placesOf(joined(upgraded(twoSites), 'rome~')).join()).toContain('rome');
+    expect(placesOf(joined(spread(upgraded(twoSites)), 'rome~'))).toEqual(['berlin berlin paris']);
+  });
+
   it.each([
     ['berlin', 'paris rome', 'berlin paris rome'],
     ['berlin', 'paris paris paris', 'berlin paris paris'],
