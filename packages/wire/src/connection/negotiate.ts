@@ -40,6 +40,7 @@ const otherFeatures = {
   orderedScans: 2_097_152,
   founding: 1_048_576,
   integers: 4_194_304,
+  release9: 268_435_456,
 } as const;
 
 /**
@@ -71,6 +72,7 @@ const otherFeatures = {
  * - `release6` knows all that release 0.6.0 added.
  * - `release7` knows all that release 0.7.0 added.
  * - `release8` knows all that release 0.8.0 added.
+ * - `release9` knows all that release 0.9.0 added.
  */
 export const features: typeof webFeatures & typeof otherFeatures = /* @__PURE__ */ Object.assign(
   {},
