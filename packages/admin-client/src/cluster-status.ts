@@ -34,17 +34,28 @@ export async function askToLeave(address: string, name: string, credentials?: Cr
 /** Makes the other members continue without these, which are gone for good. Throws as {@link askToLeave}. */
 export async function askToRecover(
   address: string,
-  { lost, acceptDataLoss }: { readonly lost: readonly string[]; readonly acceptDataLoss: boolean },
+  {
+    lost,
+    acceptDataLoss,
+    warn,
+  }: {
+    readonly lost: readonly string[];
+    readonly acceptDataLoss: boolean;
+    /** Gets the keyspaces that may have lost writes, although no consent was needed. */
+    readonly warn?: (warning: string) => void;
+  },
   credentials?: Credentials,
 ): Promise<void> {
   const query = new URLSearchParams({ lost: lost.join(), 'accept-data-loss': String(acceptDataLoss) }).toString();
   const refused = `the cluster cannot go on without ${lost.join(', ')}`;
-  await change(address, `/v1/cluster/recover?${query}`, { method: 'POST', credentials }, refused);
+  const answer = await change(address, `/v1/cluster/recover?${query}`, { method: 'POST', credentials }, refused);
+  const { warning } = (answer ?? {}) as { readonly warning?: string };
+  if (warning !== undefined) warn?.(warning);
 }
 
-async function change(address: string, path: string, options: AskOptions, refused: string): Promise<void> {
+async function change(address: string, path: string, options: AskOptions, refused: string): Promise<unknown> {
   const answer = await requestNode(address, path, { ...options, timeoutMs: 10_000 });
-  if (answer?.isOk === true) return;
+  if (answer?.isOk === true) return answer.body;
   const { detail = `${address} does not answer`, code = 'UNREACHABLE' } = (answer?.body ?? {}) as Partial<
     Record<'detail' | 'code', string>
   >;

@@ -18,5 +18,22 @@ it.each([
   ],
 ])('the outlook has a line for a data centre, and rounds its moment down: %o', (centre, line) => {
   const dataCentres = [{ name: 'paris', ...centre }];
-  expect(describeOutlook({ dataCentres }, undefined)).toEqual([`data centre paris is ${line}`]);
+  expect(describeOutlook({ dataCentres }, undefined)[0]).toBe(`data centre paris is ${line}`);
+});
+
+it('the outlook names the step that is due, from the loss of a data centre until it is rebuilt', () => {
+  const whole = { reachable: true, behind: false, waitingWrites: 0 };
+  const stepsWith = (paris?: object, unspread: object[] = []) => {
+    const others = [{ name: 'berlin' }, { name: 'rome', witness: true }];
+    const dataCentres = [...others, ...(paris ? [{ name: 'paris', ...paris }] : [])].map((it) => ({ ...whole, ...it }));
+    const lines = describeOutlook({ dataCentres, canLose: { data: 1, availability: 1, unspread } }, undefined);
+    return lines.filter((line) => line.includes('kv '));
+  };
+  expect(stepsWith({ reachable: false })).toEqual([expect.stringMatching(/kv remove --data-centre paris$/)]);
+  expect(stepsWith()).toEqual([expect.stringMatching(/^only berlin .* kv invite --new/)]);
+  expect(stepsWith({ missingKeyspaces: ['default', 'orders'] }, [{ keyspace: 'default', replicas: '3' }])).toEqual([
+    expect.stringMatching(/kv keyspace change default --replicas 3 --spread$/),
+    expect.stringMatching(/^paris has no replicas of orders\./),
+  ]);
+  expect(stepsWith({})).toEqual([]);
 });

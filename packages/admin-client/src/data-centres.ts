@@ -18,6 +18,10 @@ export interface DataCentreStatus {
   readonly completeUntil?: number | undefined;
   /** True if it is unreachable, or known to lack writes. */
   readonly behind: boolean;
+  /** Set if its nodes are there only to vote. */
+  readonly witness?: true | undefined;
+  /** The keyspaces that have no replicas in it. Absent if there are none, and for a witness. */
+  readonly missingKeyspaces?: readonly string[] | undefined;
 }
 
 /** Returns undefined if the node does not answer. The list is empty with fewer than two data centres, and before release 0.8.0. */
@@ -39,7 +43,29 @@ export function describeDataCentre(centre: DataCentreStatus): string {
   const backlog = waiting ?? `${waitingWrites} writes wait for it, the oldest for ${age}`;
   const complete =
     completeUntil === undefined
-      ? 'it is not known to be complete yet'
+      ? centre.witness
+        ? 'it is a witness'
+        : 'it is not known to be complete yet'
       : `it is complete up to ${new Date(completeUntil).toISOString().replace(/\.\d+Z$/, 'Z')}`;
   return `data centre ${name} is ${state}: ${backlog}; ${complete}`;
+}
+
+/**
+ * Returns the steps of the runbook that may be due, from the loss of a data centre until it is rebuilt.
+ * @param advised the keyspaces for which another line has the command
+ */
+export function describeDueSteps(centres: readonly DataCentreStatus[], advised: readonly string[]): string[] {
+  const [only, second] = centres.filter(({ witness }) => witness !== true);
+  const steps = centres.flatMap(({ name, reachable, missingKeyspaces = [] }) => {
+    if (!reachable)
+      return `if ${name} is lost for good and its servers stay off, give it up: kv remove --data-centre ${name}`;
+    const missing = missingKeyspaces.filter((keyspace) => !advised.includes(keyspace));
+    if (missing.length === 0) return [];
+    return `${name} has no replicas of ${missing.join(', ')}. If it should, run kv keyspace change with --replicas or --spread`;
+  });
+  if (only === undefined || second !== undefined || centres.length === 1) return steps;
+  return [
+    ...steps,
+    `only ${only.name} can hold the data. Add the servers of another data centre: kv invite --new HOST@NAME/RACK`,
+  ];
 }

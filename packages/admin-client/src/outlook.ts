@@ -1,7 +1,7 @@
 /** The lines of `kv status` below the members: how many more nodes may fail, and the progress of recovery and rebalancing. */
 import type { ClusterActivity, MemberActivity } from './activity.ts';
 import { askNode, type Credentials } from './ask-node.ts';
-import { type DataCentreStatus, describeDataCentre } from './data-centres.ts';
+import { type DataCentreStatus, describeDataCentre, describeDueSteps } from './data-centres.ts';
 import { describeHandBack, type HandBack } from './hand-backs.ts';
 import { describeBytes, describeSeconds } from './units.ts';
 
@@ -70,6 +70,7 @@ export function describeOutlook(status: unknown, plan: unknown, activity?: unkno
     ...(canLose?.rack === undefined ? [] : [describeDomain('rack', canLose.rack)]),
     ...(canLose?.dataCentre === undefined ? [] : [describeDomain('data centre', canLose.dataCentre)]),
     ...describeUnspread(canLose?.unspread ?? [], members),
+    ...describeDueSteps(dataCentres, canLose?.unspread?.map(({ keyspace }) => keyspace) ?? []),
     ...(healing === undefined ? [] : describeHealing(healing)),
     ...(healing?.awaited ?? []).map(describeAwaited),
     ...handBacks.map(describeHandBack),

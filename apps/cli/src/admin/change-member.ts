@@ -1,6 +1,8 @@
 /** The steps that `kv leave`, `kv remove` and `kv weight` share. */
 import type { Invocation, Report } from '../command-line/command.ts';
 import { CommandError } from '../terminal/command-error.ts';
+import { printable } from '../terminal/printable.ts';
+import { warn } from '../terminal/say.ts';
 import { askMember } from './ask.ts';
 import { type Endpoint, findEndpoint } from './endpoint.ts';
 import { findNode } from './find-node.ts';
@@ -44,7 +46,7 @@ export async function changeMember(
 }
 
 /** Returns the plan if it is a dry run. @throws CommandError */
-export function askForMove(
+export async function askForMove(
   endpoint: Endpoint,
   address: string,
   options: MoveOptions,
@@ -55,11 +57,17 @@ export function askForMove(
     ...(options['ignore-room'] && { 'ignore-room': 'true' }),
   };
   const search = new URLSearchParams({ ...query, ...flags }).toString();
-  return askMember(endpoint, address, { method, path: `${path}${search && `?${search}`}`, body, timeoutMs }).catch(
-    ({ message, code }: CommandError) => {
-      const hint =
-        code === 'NO_ROOM' ? '. With --ignore-room the move begins anyway, and pauses before a disk is full' : '';
-      throw new CommandError(`${refused}: ${message}${hint}`, code);
-    },
-  );
+  const answer = await askMember(endpoint, address, {
+    method,
+    path: `${path}${search && `?${search}`}`,
+    body,
+    timeoutMs,
+  }).catch(({ message, code }: CommandError) => {
+    const hint =
+      code === 'NO_ROOM' ? '. With --ignore-room the move begins anyway, and pauses before a disk is full' : '';
+    throw new CommandError(`${refused}: ${message}${hint}`, code);
+  });
+  const { warning } = (answer ?? {}) as { readonly warning?: string };
+  if (warning !== undefined) warn(printable(warning));
+  return answer;
 }

@@ -1,11 +1,12 @@
 /** Decides how many copies a restored keyspace gets, and in which data centres. */
 import type { NewKeyspace } from '@kv/client-sdk';
 import type { CopiesByCentre } from '@kv/cluster-node';
+import { withoutWitnesses } from '@kv/wire/internal';
 import type { BackedUpKeyspace } from './backup-document.ts';
 
 /** The cluster that is restored to. */
 export interface Destination {
-  readonly members: readonly { readonly dataCentre?: string | undefined }[];
+  readonly members: readonly { readonly dataCentre?: string | undefined; readonly weight?: number }[];
   readonly keyspaces: readonly Pick<BackedUpKeyspace, 'name' | 'dataCentres'>[];
 }
 
@@ -39,6 +40,7 @@ export function copiesFor(keyspace: BackedUpKeyspace, { members, keyspaces }: De
       lacking,
     };
   }
-  const count = Math.min(keyspace.replicas, members.length, maxReplicas);
+  const servers = withoutWitnesses(members.map((member) => ({ weight: 1, ...member })));
+  const count = Math.min(keyspace.replicas, servers.length, maxReplicas);
   return { replicas: count, count, lacking };
 }

@@ -3,6 +3,8 @@ import { askToRecover } from '@kv/admin-client';
 import { findEndpoint } from '../admin/endpoint.ts';
 import { findNode } from '../admin/find-node.ts';
 import type { Invocation, Report } from '../command-line/command.ts';
+import { printable } from '../terminal/printable.ts';
+import { warn } from '../terminal/say.ts';
 
 interface Options {
   readonly ca?: string;
@@ -12,7 +14,7 @@ interface Options {
 export async function run({ options, args: lost, kv }: Invocation<Options>): Promise<Report> {
   const { address, credentials } = await findNode(findEndpoint(options.ca), kv);
   const recovery = { lost, acceptDataLoss: options['accept-data-loss'] };
-  await askToRecover(address, recovery, credentials);
+  await askToRecover(address, { ...recovery, warn: (warning) => warn(printable(warning)) }, credentials);
   const message = `the cluster goes on without ${lost.join(', ')}: ${kv} plan --wait shows how far it is`;
   return { text: message, json: { message, ...recovery } };
 }

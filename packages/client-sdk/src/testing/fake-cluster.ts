@@ -39,6 +39,7 @@ export class FakeNode {
   /** Has left the cluster. */
   isFormer = false;
   dataCentre: string | undefined;
+  weight = 1;
   /** Accepts links and says no hello, until it is told to by {@link FakeCluster.greet}. */
   isDumb = false;
   /** Refuses every request for a keyspace that does not exist, also one for the topology. */
@@ -173,8 +174,8 @@ export class FakeCluster {
       epoch: this.epoch,
       clusterId,
       partitions: 8,
-      members: members.map(({ id, name, address, dataCentre }) => {
-        return { id, name, address, weight: 1, ...(dataCentre !== undefined && { dataCentre }) };
+      members: members.map(({ id, name, address, weight, dataCentre }) => {
+        return { id, name, address, weight, ...(dataCentre !== undefined && { dataCentre }) };
       }),
       owners: Array.from({ length: 8 }, (_, partition) => partition % members.length),
       keyspaces: [{ ...defaultKeyspace, ...this.keyspace, replicas: Math.min(3, this.nodes.length) }, ...this.further],

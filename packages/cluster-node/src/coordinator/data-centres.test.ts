@@ -56,6 +56,21 @@ describe('a keyspace with copies in two data centres', () => {
     });
   });
 
+  it('is read from remote owners if only a fallback answers at home, and from that fallback in a cut', {
+    tags: 'thorough',
+  }, async () => {
+    const owners = ownersOf('wide', 'key');
+    const fallback = paris.find((member) => !owners.includes(member))!;
+    const read = () => cluster.get(fallback, 'key', { keyspace: 'wide', level: 'local-one' });
+    await cluster.put(fallback, 'key', 'value', { keyspace: 'wide', level: 'all' });
+    for (const owner of paris.filter((member) => member !== fallback)) await cluster.stop(owner);
+    await cluster.elapse(20_000);
+    expect(await read()).toMatchObject({ outcome: 'found', receipt: { mode: 'sloppy' } });
+    cutOff();
+    await cluster.elapse(30_000);
+    expect(await read()).toMatchObject({ outcome: 'absent', receipt: { mode: 'sloppy' } });
+  });
+
   it('is read and written on both sides of a cut, and is the same everywhere after it', {
     tags: 'thorough',
   }, async () => {

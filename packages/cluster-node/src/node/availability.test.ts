@@ -98,6 +98,7 @@ describe('with local levels', () => {
   it('if no data centre serves, the majority decides', () => {
     const pairs = topologyOf({ berlin: 2, paris: 2, rome: 1 }, [{ ...orders, replicas: { berlin: 2, paris: 2 } }]);
     expect(at('paris-1', pairs, /-2/).whyAvoid()).toBeUndefined();
+    expect(at('paris-1', pairs, /-2/).whyUnavailable('orders')).toBeUndefined();
   });
 
   it('a witness needs the majority', () => {
@@ -113,12 +114,42 @@ describe('with local levels', () => {
     expect([member.whyAvoid(), member.whyAvoid('orders')]).toEqual([undefined, expect.stringMatching(/orders/)]);
   });
 
-  it.each([
-    [true, undefined],
-    [false, expect.stringMatching(/too few/)],
-  ])('fallbacks count if the keyspace is sloppy (%s)', (sloppy, answer) => {
-    const topology = topologyOf({ berlin: 3, paris: 7 }, [{ ...orders, sloppy }]);
-    expect(at('paris-1', topology, /paris-[3-7]/).whyAvoid()).toEqual(answer);
+  it('fallbacks count only in a sloppy keyspace, with most of the data centre, and if no other one has enough owners', () => {
+    const passes = (sloppy: boolean, down: RegExp): boolean => {
+      const topology = topologyOf({ berlin: 3, paris: 5 }, [{ ...orders, replicas: { berlin: 3, paris: 2 }, sloppy }]);
+      return at('paris-1', topology, down).whyAvoid() === undefined;
+    };
+    expect(passes(true, /berlin|paris-[45]/)).toBe(true);
+    expect(passes(false, /berlin|paris-[45]/)).toBe(false);
+    expect(passes(true, /berlin|paris-[345]/)).toBe(false);
+    expect(passes(true, /paris-[45]/)).toBe(false);
+  });
+
+  it('a few members that are cut off from their data centre are avoided, even with most voters', () => {
+    const topology = topologyOf({ berlin: 9 }, [usual, { ...orders, replicas: { berlin: 3 } }]);
+    for (const member of [at('berlin-9', topology, /[1-7]/), at('berlin-1', topology, /[4-9]/)]) {
+      const answers = [
+        member.whyAvoid(),
+        member.whyAvoid('orders'),
+        member.whyUnavailable('orders'),
+        member.whyUnavailable('default'),
+      ];
+      expect(answers).not.toContain(undefined);
+    }
+  });
+
+  it('a whole data centre without most voters answers PING for default', () => {
+    expect(at('paris-1', twoSites, /berlin/).whyUnavailable('default')).toBeUndefined();
+  });
+
+  it('an empty data centre is used only while it reaches the owners in another', () => {
+    const { state } = topologyOf(both, [orders]);
+    const moving = state.owners.map((_, partition) => ({ partition, keyspaceId: 1, owners: [0, 1, 2] }));
+    const topology = new RingTopology({ ...state, elastic: { ...state.elastic!, moving } });
+    expect([at('paris-1', topology).whyAvoid(), at('paris-1', topology, /berlin/).whyAvoid()]).toEqual([
+      undefined,
+      noMajority,
+    ]);
   });
 
   it('a full member stands aside while most members of its data centre have room', () => {
@@ -131,9 +162,9 @@ describe('with local levels', () => {
     const owners = [0, 1, 2, 3, vacant, vacant];
     const withMoving = (length: number) => {
       const moving = Array.from({ length }, (_, partition) => ({ partition, keyspaceId: 1, owners }));
-      return at('paris-1', new RingTopology({ ...state, elastic: { ...state.elastic!, moving } })).whyAvoid();
+      return at('paris-1', new RingTopology({ ...state, elastic: { ...state.elastic!, moving } }), /berlin/).whyAvoid();
     };
-    expect([withMoving(31), withMoving(32)]).toEqual([undefined, expect.stringMatching(/too few/)]);
+    expect([withMoving(31), withMoving(32)]).toEqual([undefined, noMajority]);
   });
 
   it('looks at each set of owners once, however many partitions, keyspaces and probes there are', () => {

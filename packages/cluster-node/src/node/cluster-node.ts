@@ -44,7 +44,7 @@ import type { MovePlans } from '../services/rebalance/move-plans.ts';
 import { proposeMembers } from '../services/rebalance/propose-members.ts';
 import type { Room } from '../services/room/room.ts';
 import type { Scrubber } from '../services/scrub/scrubber.ts';
-import { Availability } from './availability.ts';
+import type { Availability } from './availability.ts';
 import { Admission } from './clients/admission.ts';
 import type { ClientBudget } from './clients/byte-budget.ts';
 import { clientRequest } from './clients/client-requests.ts';
@@ -108,7 +108,7 @@ export class ClusterNode {
     this.repairs = new RequestedRepairs(parts);
     this.scrubs = parts.scrubber;
     this.room = parts.room;
-    this.availability = new Availability(parts);
+    this.availability = parts.availability;
     this.redisAddresses = parts.redisAddresses;
     this.#ports = inputs.ports;
     this.#parts = parts;

@@ -103,6 +103,7 @@ import { Scrubber } from '../services/scrub/scrubber.ts';
 import { Splitter } from '../services/split/splitter.ts';
 import { JournalHandover } from '../services/watch/journal-handover.ts';
 import type { Watches } from '../services/watch/service.ts';
+import { Availability } from './availability.ts';
 import type { WorkQueue } from './clients/work-queue.ts';
 import { MemberServer } from './member-server.ts';
 import type { NodeParts } from './open-parts.ts';
@@ -210,6 +211,7 @@ export class Parts extends PartsBase implements Basics {
   readonly redisAddresses: RedisAddresses = new RedisAddresses(this, this.inputs.opened.redisAddress);
   readonly health: Health = new Health(this);
   readonly membership: Membership = new Membership(this);
+  readonly availability: Availability = new Availability(this);
   readonly promises: BallotPromises = new BallotPromises(this);
   readonly acceptors: AcceptorStore = this.strategies.acceptorStore(this);
   readonly ballots: BallotSource = new BallotSource(this);

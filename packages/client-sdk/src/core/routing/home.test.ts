@@ -17,6 +17,7 @@ beforeEach(() => {
   cluster = new FakeCluster(centres.length);
   for (const [index, node] of cluster.nodes.entries()) {
     node.dataCentre = centres[index];
+    if (node.dataCentre === 'witness') node.weight = 0.01;
     node.features |= features.release8 | features.spreads | features.watches | features.release4 | features.release5;
   }
 });

@@ -6,7 +6,7 @@
  */
 import type { Stamp } from '@kv/quorum';
 import type { TopologyMember, TopologyState } from '@kv/wire';
-import { webFeatures } from '@kv/wire/internal';
+import { webFeatures, withoutWitnesses } from '@kv/wire/internal';
 import type { Peer } from '../transport/peer.ts';
 import type { Peers } from '../transport/peers.ts';
 import type { ClientPorts } from '../transport/ports.ts';
@@ -147,8 +147,8 @@ export class Home {
     else if (this.#hasCaughtUp()) this.#answers = undefined;
     if (this.#answers === undefined) return home;
     const usable = others.filter((name) => !this.#hasFailed(name));
-    // A data centre of one node is probably a witness, which has no replicas.
-    return usable.find((name) => new Set(this.#addresses.get(name)?.values()).size > 1) ?? usable[0] ?? home;
+    const storing = withoutWitnesses(this.#state?.members ?? []);
+    return usable.find((name) => storing.some(({ dataCentre }) => dataCentre === name)) ?? usable[0] ?? home;
   }
 
   /** True if requests have found no node there. One request tries only some nodes of a large data centre. */

@@ -34,7 +34,13 @@ export interface TopologyChangerParts extends Uses<'clock' | 'identity' | 'rando
  * - `unknown`: the change may be decided, now or later. It is safe to retry under the same id.
  */
 export type TopologyChangeResult =
-  | { readonly outcome: 'changed'; readonly topology: TopologyState; readonly behind: readonly string[] }
+  | {
+      readonly outcome: 'changed';
+      readonly topology: TopologyState;
+      readonly behind: readonly string[];
+      /** Names the keyspaces that may have lost writes in a removal that needed no consent. */
+      readonly warning?: string;
+    }
   | { readonly outcome: 'refused'; readonly error: RequestError }
   | { readonly outcome: 'unavailable' | 'unknown' };
 

@@ -5,27 +5,19 @@
  */
 import type { Copies } from '@kv/hash-ring';
 import type { Elastic, TopologyMember, TopologyState } from '@kv/wire';
+import { withoutWitnesses } from '@kv/wire/internal';
 import { type CopiesByCentre, copiesOf, countCopies, isAutomatic, nameOfCopies, withCentres } from './data-centres.ts';
 import { lowestBy, rackOf } from './failure-domains.ts';
 import { copiesWanted, stayingOwners } from './places.ts';
 
 /** The most pairs of keyspace and data centre that a topology can list. */
 export const maxNamedCentres = 1024;
-/** A witness has at most this weight, and at most this fraction of the highest weight. */
-const witnessWeight = 0.1;
 
 type Members = readonly TopologyMember[];
 
 /** True if the members are not all in the same data centre. Those without one count as a data centre too. */
 export function spansCentres(members: Members): boolean {
   return members.some(({ dataCentre }) => dataCentre !== members[0]?.dataCentre);
-}
-
-/** Leaves out the witnesses: data centres whose members are all so light that they are there only to vote. */
-export function withoutWitnesses(members: Members): Members {
-  const limit = witnessWeight * Math.min(1, Math.max(...members.map(({ weight }) => weight)));
-  const storing = new Set(members.filter(({ weight }) => weight > limit).map(({ dataCentre }) => dataCentre));
-  return members.filter(({ dataCentre }) => storing.has(dataCentre));
 }
 
 /**
@@ -92,10 +84,32 @@ export function fittedTo(servers: Members, state: TopologyState): TopologyState 
   for (const keyspace of state.keyspaces) {
     const present = copiesOf(state, keyspace);
     if (elastic === undefined || typeof present === 'number' || !isAutomatic(state, keyspace)) continue;
-    const placed = divide(copiesWanted(state, keyspace), servers, state.voters, present);
+    const divided = divide(copiesWanted(state, keyspace), servers, state.voters, present);
+    const placed = typeof divided === 'number' ? besideWitnesses(divided, servers, present) : divided;
     if (nameOfCopies(placed) !== nameOfCopies(present)) elastic = withPlaced(elastic, keyspace.id, placed);
   }
   return elastic === state.elastic ? state : { ...state, elastic };
+}
+
+/**
+ * Places copies for which only witnesses have servers left. A witness keeps the copies that it has, and gets no new one, so the
+ * keyspace may have fewer than `count`.
+ * @returns `count` if there is no witness, or if counts cannot name all servers
+ */
+function besideWitnesses(count: number, servers: Members, present: CopiesByCentre): Copies {
+  const storing = withoutWitnesses(servers);
+  if (storing.length === servers.length) return count;
+  const counts = new Map<string, number>();
+  let left = count;
+  for (const server of new Set([...storing, ...servers])) {
+    const { dataCentre } = server;
+    if (dataCentre === undefined) return count;
+    const copies = counts.get(dataCentre) ?? 0;
+    if (left === 0 || !(storing.includes(server) || copies < (present[dataCentre] ?? 0))) continue;
+    counts.set(dataCentre, copies + 1);
+    left -= 1;
+  }
+  return Object.fromEntries(counts);
 }
 
 /** Returns those of these members that may hold copies of the keyspace, as far as witnesses are concerned. */

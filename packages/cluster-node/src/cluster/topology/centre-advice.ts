@@ -1,7 +1,8 @@
 /** Tells operators what is left to do about their data centres. */
 import type { TopologyKeyspace, TopologyMember, TopologyState } from '@kv/wire';
+import { withoutWitnesses } from '@kv/wire/internal';
 import { atOnce } from '../../base/time-slices.ts';
-import { spansCentres, withoutWitnesses } from './automatic-placement.ts';
+import { spansCentres } from './automatic-placement.ts';
 import { centresOf, countCopies, type MemberLocations, placedCentresOf } from './data-centres.ts';
 import { dataCentreOf, largestShare } from './failure-domains.ts';
 import { firstTopology } from './first-topology.ts';
@@ -21,14 +22,15 @@ export interface UnspreadKeyspace {
   readonly replicas: string;
 }
 
-/** Returns nothing unless two data centres could hold copies. Copies that are on their way count as arrived. */
+/** Returns nothing unless two data centres could hold copies. Copies that are on their way count as arrived, and those of a witness do not count. */
 export function unspreadKeyspaces(topology: PlacedTopology): UnspreadKeyspace[] {
   const { state } = topology;
   const servers = withoutWitnesses(stayingOwners(state));
   if (!spansCentres(servers)) return [];
+  const storing = new Map(servers.map((server) => [server.id, server]));
   const isUnspread = (keyspace: TopologyKeyspace): boolean =>
     atOnce(ownerSetsOf(topology, keyspace)).partitions.some(([partition = 0]) => {
-      const owners = topology.targetOwners(keyspace, partition).flatMap((id) => topology.member(id) ?? []);
+      const owners = topology.targetOwners(keyspace, partition).flatMap((id) => storing.get(id) ?? []);
       return largestShare(owners, dataCentreOf) === owners.length;
     });
   return state.keyspaces
@@ -37,11 +39,13 @@ export function unspreadKeyspaces(topology: PlacedTopology): UnspreadKeyspace[] 
 }
 
 function spreadReplicas(state: TopologyState, keyspace: TopologyKeyspace, servers: readonly TopologyMember[]): string {
-  const [[home, copies] = []] = Object.entries(centresOf(state, keyspace) ?? {});
+  const counts = Object.entries(centresOf(state, keyspace) ?? {});
+  const [home, copies] =
+    counts.find(([name]) => servers.some(({ dataCentre }) => dataCentre === name)) ?? counts[0] ?? [];
   if (home === undefined || copies === undefined) return String(Math.max(2, copiesWanted(state, keyspace)));
   const other = servers.find(({ dataCentre = home }) => dataCentre !== home)?.dataCentre;
   const there = servers.filter(({ dataCentre }) => dataCentre === other).length;
-  return `${home}=${copies},${other ?? 'NAME'}=${Math.min(copies, there, usualCopies)}`;
+  return [...counts, [other ?? 'NAME', Math.min(copies, there, usualCopies)]].map((entry) => entry.join('=')).join();
 }
 
 /** Returns what the operator of a new cluster should know. Of two data centres, at least one cannot be lost without harm. */

@@ -11,6 +11,7 @@ import {
   type TopologyKeyspace,
   type TopologyState,
 } from '@kv/wire';
+import { withoutWitnesses } from '@kv/wire/internal';
 import { RequestError } from '../../base/errors.ts';
 import { maxNamedCentres, placeCopies, withPlaced } from './automatic-placement.ts';
 import { centresOf, copiesOf, isAutomatic, nameOfCopies, withCentres } from './data-centres.ts';
@@ -136,7 +137,11 @@ function created(next: TopologyState, change: KeyspaceChange & { kind: 'create' 
   }
   checkRoom(keyspaces, name);
   const copies = requestedCopies(change);
-  const requested = { name, replicas: copies ?? Math.min(defaultReplicas, stayingOwners(next).length), ...settings };
+  const requested = {
+    name,
+    replicas: copies ?? Math.min(defaultReplicas, withoutWitnesses(stayingOwners(next)).length),
+    ...settings,
+  };
   refuseProblems(problemsOf(requested, next));
   const placed = place(requested.replicas);
   const withCounts = typeof copies === 'object' ? withCentres : withPlaced;
@@ -189,12 +194,14 @@ function checkRoom(others: readonly TopologyKeyspace[], name: string): void {
 }
 
 function problemsOf(requested: NamedKeyspace, state: TopologyState): string[] {
-  const members = stayingOwners(state);
+  const staying = stayingOwners(state);
+  const members = typeof requested.replicas === 'number' ? withoutWitnesses(staying) : staying;
   const problems = keyspaceProblems(requested, members);
-  const hasUncounted = problems.length > 0 && members.length < state.members.length;
-  return hasUncounted
-    ? [...problems, 'servers that have no part of the data yet, or are to leave, do not count']
-    : problems;
+  if (problems.length === 0) return [];
+  if (staying.length < state.members.length)
+    problems.push('servers that have no part of the data yet, or are to leave, do not count');
+  if (members.length < staying.length) problems.push('a witness counts only if the replicas name its data centre');
+  return problems;
 }
 
 /** The mode and the conflict rule of a keyspace cannot change, because its data depends on them. */

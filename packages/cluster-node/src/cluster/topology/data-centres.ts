@@ -3,7 +3,7 @@ import type { Copies } from '@kv/hash-ring';
 import type { DataCentreCopies, Elastic, TopologyKeyspace, TopologyState } from '@kv/wire';
 import { copiesWanted, isVacant } from './places.ts';
 import { journalOf } from './journal-settings.ts';
-import type { Topology } from './topology.ts';
+import type { PlacedTopology, Topology } from './topology.ts';
 
 /** The number of copies, by the name of the data centre. */
 export type CopiesByCentre = Exclude<Copies, number>;
@@ -91,6 +91,19 @@ export function ownersInDataCentre(
   const present = owners.filter((owner) => topology.member(owner)?.dataCentre === dataCentre);
   const missing = (centresOf(topology.state, keyspace)?.[dataCentre] ?? 0) - present.length;
   return [...present, ...owners.filter(isVacant).slice(0, Math.max(0, missing))];
+}
+
+/** Counts the whole copies of a partition in a data centre. A receiver counts only if its sender is there too. */
+export function wholeCopiesIn(
+  dataCentre: string,
+  topology: PlacedTopology,
+  keyspace: TopologyKeyspace,
+  partition: number,
+): number {
+  const { step } = topology.moveOf({ partition, keyspaceId: keyspace.id }) ?? {};
+  const isThere = (member = ''): boolean => topology.member(member)?.dataCentre === dataCentre;
+  const isWhole = (owner: string): boolean => isThere(owner) && (owner !== step?.to || isThere(step.from));
+  return topology.owners(keyspace, partition).filter(isWhole).length;
 }
 
 /** Groups the members outside the `home` data centre by their data centre. */

@@ -4,12 +4,13 @@
  */
 import { answersNeeded, type ConsistencyLevel, majority } from '@kv/quorum';
 import type { TopologyKeyspace } from '@kv/wire';
-import { centresOf, ownersInDataCentre } from './data-centres.ts';
-import type { Topology } from './topology.ts';
+import { centresOf, ownersInDataCentre, wholeCopiesIn } from './data-centres.ts';
+import { isVacant } from './places.ts';
+import type { PlacedTopology } from './topology.ts';
 
 /** One partition of a keyspace, as a topology places it. */
 export interface PlacedPartition {
-  readonly topology: Topology;
+  readonly topology: PlacedTopology;
   readonly keyspace: TopologyKeyspace;
   readonly partition: number;
 }
@@ -55,6 +56,30 @@ export function neededByCentre<Owners extends CentreOwners>(
 }
 
 /**
+ * A data centre that is still being filled cannot serve a local level alone: a majority of its owners would be too few disks, or
+ * might include no whole copy. Returns how many of all owners must answer then, and otherwise undefined. A data centre that only
+ * gains replicas is judged by the number that it had.
+ * @param home the data centre of the coordinator
+ */
+export function neededWhileFilling(
+  { topology, keyspace, partition }: PlacedPartition,
+  level: ConsistencyLevel | undefined,
+  home: string | undefined,
+): number | undefined {
+  const owners = isLocalLevel(level) ? topology.moveOf({ partition, keyspaceId: keyspace.id })?.owners : undefined;
+  if (owners === undefined || home === undefined || !centresOf(topology.state, keyspace)?.[home]) return undefined;
+  const isThere = (member: string): boolean => topology.member(member)?.dataCentre === home;
+  const present = owners.filter((owner) => !isVacant(owner));
+  if (present.every(isThere)) return undefined;
+  const places = ownersInDataCentre(home, topology, keyspace, partition).length;
+  const wanted = topology.targetOwners(keyspace, partition).filter(isThere).length;
+  const size = Math.max(places, Math.min(wanted, topology.copiesBeforeMoves?.(keyspace, home) ?? wanted));
+  if (majority(places) === majority(size) && 2 * wholeCopiesIn(home, topology, keyspace, partition) >= size)
+    return undefined;
+  return level === 'local-one' ? 1 : Math.min(owners.length, majority(Math.max(size, present.length)));
+}
+
+/**
  * Returns the groups of owners that a request needs. It needs enough answers from each group.
  * @param home the data centre of the coordinator
  */
@@ -63,10 +88,12 @@ export function neededOwners(
   level: ConsistencyLevel,
   home: string | undefined,
 ): NeededOwners[] {
-  const separate = neededByCentre(ownersByCentre(placed), level, home);
-  if (separate.length > 0) return separate;
   const { topology, keyspace, partition } = placed;
   const replicas = topology.owners(keyspace, partition);
+  const whileFilling = neededWhileFilling(placed, level, home);
+  if (whileFilling !== undefined) return [{ replicas, needed: whileFilling }];
+  const separate = neededByCentre(ownersByCentre(placed), level, home);
+  if (separate.length > 0) return separate;
   const needed = answersNeeded({ name: 'r', level }, keyspace.replicas);
   return [{ replicas, needed: neededOfCopies(needed, keyspace, replicas.length) }];
 }

@@ -8,10 +8,11 @@ import {
   type TopologyState,
   vacant,
 } from '@kv/wire';
+import { withoutWitnesses } from '@kv/wire/internal';
 import { RequestError } from '../../base/errors.ts';
 import type { Steps } from '../../base/time-slices.ts';
 import { fittedTo, placeCopies, withPlaced } from './automatic-placement.ts';
-import { centresOf, countCopies, maxCopiesOf, placedCentresOf, withCentres } from './data-centres.ts';
+import { centresOf, countCopies, isAutomatic, maxCopiesOf, placedCentresOf, withCentres } from './data-centres.ts';
 import { copiesWanted, stayingOwners } from './places.ts';
 import { RingTopology } from './ring-topology.ts';
 
@@ -56,7 +57,8 @@ export function* ownersInSteps(
   const table = owners.map((owner) => before.indexOf(membersBefore[owner] as TopologyMember));
   // A leaving member keeps its partitions until there are enough others. A member that has joined may not have started
   // yet.
-  const servers = staying.length < countCopies(copies) ? eligible : staying;
+  const losesCopies = keyspaces.some((each) => copiesWanted(fitted, each) < copiesWanted(state, each));
+  const servers = losesCopies || staying.length < countCopies(copies) ? eligible : staying;
   const from = JSON.stringify([members.map(({ id }) => id), servers, copies, before, table]);
   if (last.from !== from) {
     const ring = yield* allocateInSteps({
@@ -191,18 +193,18 @@ export function* growRing(
   isReady: (member: string) => boolean = () => true,
   mayDivide = true,
 ): Steps<Pick<TopologyState, 'owners' | 'keyspaces' | 'elastic'>> {
-  const before = new Set(state.owners).size;
+  const before = withoutWitnesses(ringMembersOf(state)).length;
   const staying = stayingOwners(state, isReady);
-  const after = Math.max(before, Math.min(staying.length, maxAutomaticCopies));
-  // A cluster that began with one or two servers has too few copies. Each new server adds one, up to three.
-  const keyspaces = state.keyspaces.map((keyspace) => {
-    const isSmall =
-      keyspace.replicas === before && before < maxAutomaticCopies && centresOf(state, keyspace) === undefined;
-    return isSmall ? { ...keyspace, replicas: after } : keyspace;
+  const after = Math.min(withoutWitnesses(staying).length, maxAutomaticCopies);
+  // A cluster with one or two servers has too few copies. Each new server adds one, up to three.
+  const growing = state.keyspaces.filter((keyspace) => {
+    const copies = isAutomatic(state, keyspace) ? copiesWanted(state, keyspace) : keyspace.replicas;
+    return copies === before && before < after && centresOf(state, keyspace) === undefined;
   });
+  const keyspaces = state.keyspaces.map((each) =>
+    growing.includes(each) ? { ...each, replicas: Math.max(each.replicas, after) } : each,
+  );
   const placed = (): Copies => (mayDivide ? placeCopies(after, state, staying) : after);
-  const elastic = keyspaces
-    .filter(({ replicas }, index) => replicas !== state.keyspaces[index]?.replicas)
-    .reduce((all, { id }) => all && withPlaced(all, id, placed()), state.elastic);
+  const elastic = growing.reduce((all, { id }) => all && withPlaced(all, id, placed()), state.elastic);
   return { owners: yield* ownersInSteps({ ...state, keyspaces, elastic }, isReady), keyspaces, elastic };
 }

@@ -1,6 +1,6 @@
 /** Numbers the sets of owners, so that a loop over all partitions need not sort and compare lists of ids. */
 import type { TopologyKeyspace } from '@kv/wire';
-import type { Steps } from '../../base/time-slices.ts';
+import { atOnce, type Steps } from '../../base/time-slices.ts';
 import type { PlacedTopology } from './topology.ts';
 
 /** A node of a tree in which the path to it spells a list of owners. */
@@ -61,4 +61,18 @@ export function* ownerSetsOf(topology: PlacedTopology, keyspace: TopologyKeyspac
   setsByPlacement.set(placement, sets);
   while (!sets.fill(partitionsPerStep, (partition) => topology.targetOwners(keyspace, partition))) yield;
   return sets;
+}
+
+/** Groups the partitions of a keyspace by their present owners, sender and receiver. */
+export function groupByOwners(topology: PlacedTopology, keyspace: TopologyKeyspace): (readonly number[])[] {
+  const sets = atOnce(ownerSetsOf(topology, keyspace));
+  const isMoving = topology.state.elastic?.moving.some(({ keyspaceId }) => keyspaceId === keyspace.id);
+  if (isMoving !== true) return sets.partitions.filter(Boolean);
+  const groups = new Map<number | string, number[]>();
+  sets.ofPartition.forEach((target, partition) => {
+    const move = topology.moveOf({ partition, keyspaceId: keyspace.id });
+    const set = move === undefined ? target : `${sets.numberOf(move.owners)} ${move.step?.from} ${move.step?.to}`;
+    if (groups.get(set)?.push(partition) === undefined) groups.set(set, [partition]);
+  });
+  return [...groups.values()];
 }

@@ -2,7 +2,7 @@
 import { tokenOf } from '@kv/hash-ring';
 import type { TopologyKeyspace, TopologyMember, TopologyState } from '@kv/wire';
 import { numberOfRange, type Range } from '../../base/range.ts';
-import { copiesOf, countCopies, placedCentresOf } from './data-centres.ts';
+import { centresOf, type CopiesByCentre, copiesOf, countCopies, placedCentresOf } from './data-centres.ts';
 import { type Placement, Placements } from './placements.ts';
 import { haveSameCopies, placedRanges } from './places.ts';
 import type { PlacedRange, PlacedTopology } from './topology.ts';
@@ -17,9 +17,11 @@ export class RingTopology implements PlacedTopology {
   /** The target placement of each keyspace, by its id. */
   readonly #targets: ReadonlyMap<number, Placement>;
   readonly #placed: ReadonlyMap<number, PlacedRange>;
+  /** By the id of the keyspace. */
+  readonly #beforeMoves: ReadonlyMap<number, CopiesByCentre | undefined>;
 
   /**
-   * @param before another epoch, whose ring is reused if it is the same
+   * @param before an earlier epoch, whose ring is reused if it is the same
    * @throws RingError if the owner table is not a valid ring
    */
   constructor(state: TopologyState, before?: PlacedTopology) {
@@ -32,6 +34,11 @@ export class RingTopology implements PlacedTopology {
     this.#keyspacesById = new Map(keyspaces.map((keyspace) => [keyspace.id, keyspace]));
     this.#targets = new Map(keyspaces.map((each) => [each.id, this.#placements.of(copiesOf(state, each))]));
     this.#placed = placedRanges(state);
+    const moving = new Set(state.elastic?.moving.map(({ keyspaceId }) => keyspaceId));
+    const earlier = before instanceof RingTopology ? before.#beforeMoves : undefined;
+    this.#beforeMoves = new Map(
+      keyspaces.map(({ id }) => [id, moving.has(id) ? earlier?.get(id) : centresOf(state, { id })]),
+    );
   }
 
   member(id: string): TopologyMember | undefined {
@@ -69,6 +76,10 @@ export class RingTopology implements PlacedTopology {
 
   moveOf(range: Range): PlacedRange | undefined {
     return this.#placed.size === 0 ? undefined : this.#placed.get(numberOfRange(range));
+  }
+
+  copiesBeforeMoves({ id }: TopologyKeyspace, dataCentre: string): number | undefined {
+    return this.#beforeMoves.get(id)?.[dataCentre];
   }
 
   /** Returns the numbers of the ranges whose copies may be placed differently than in `before`. */

@@ -37,6 +37,11 @@ export interface PlacedTopology extends Topology {
   holds(member: string, keyspace: TopologyKeyspace, partition: number): boolean;
   /** Returns `undefined` if the copies of the range are where they belong. */
   moveOf(range: Range): PlacedRange | undefined;
+  /**
+   * The number of copies that the keyspace had in the data centre before its present moves. Undefined if it had none, or if
+   * this member has started since.
+   */
+  copiesBeforeMoves?(keyspace: TopologyKeyspace, dataCentre: string): number | undefined;
 }
 
 /** A `MovingRange` that names members by id, not by index. */

@@ -5,6 +5,7 @@ import { heldIn, type HeldRecord, isLiveWithoutBytes, type StoredRecord } from '
 import { busy } from '../../base/refusals.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import { lookAgainMs } from '../../cluster/calls/responsiveness.ts';
+import { groupByRemoteCentre } from '../../cluster/topology/data-centres.ts';
 import { ReadDriver, type StoredReadResult } from '../request/read-driver.ts';
 import type { Answer, ReplicaCall } from '../request/request-driver.ts';
 import type { OwnRead } from './own-read.ts';
@@ -26,6 +27,8 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
   #others: Promise<OtherCopies> | undefined;
   /** Set only during `startWith`, if the local read is still pending. */
   #own: OwnRead | undefined;
+  /** The answer of the fallbacks in this data centre, while the read asks the owners in the others. */
+  #ofFallbacks: StoredReadResult | undefined;
 
   /** Starts the read. It adopts a pending local read, so that the disk is not read twice. */
   startWith(own: OwnRead | undefined): void {
@@ -63,12 +66,38 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
         return this.ask(effect.from, { type: 'hint-read', partition, key });
       case 'repair':
         return this.repair(effect.to, { type: 'replica-write', partition, key, ...effect.value });
-      case 'answer': {
-        const read = { plan: this.plan, nowMs: this.requestContext.nowMs };
-        countStoredRead(this.dependencies, read, effect.result, this.tookMs, this.requestContext.origin);
-        this.done(effect.result);
-      }
+      case 'answer':
+        if (!this.#asksRemoteOwners(effect.result)) this.#answer(effect.result);
     }
+  }
+
+  /**
+   * Fallbacks have only hints. If they alone call the key absent at a local level, the read goes on with the owners
+   * in other data centres that are not down. Their link may only be busy with the copies for this one.
+   */
+  #asksRemoteOwners(result: StoredReadResult): boolean {
+    const { outcome, receipt } = result;
+    const { isLocal, keyspace, recordKey } = this.plan;
+    if (outcome !== 'absent' || isLocal !== true) return false;
+    if (receipt.replicas.some(({ role, answer }) => role === 'primary' && answer === 'absent')) return false;
+    const { membership, self } = this.dependencies;
+    const topology = this.dependencies.topology();
+    const owners = membership.reachable(topology.owners(keyspace, topology.partitionOf(recordKey.key)));
+    const replicas = groupByRemoteCentre(topology.member(self)?.dataCentre, topology, owners).flat();
+    if (replicas.length === 0) return false;
+    this.#ofFallbacks = result;
+    this.restart({ ...this.plan, replicas, needed: 1, down: [], fallbacks: [], isLocal: false });
+    return true;
+  }
+
+  #answer(given: StoredReadResult): void {
+    let result = this.#ofFallbacks ?? given;
+    // Remote owners may lack the latest writes of this data centre.
+    if (result !== given && given.outcome === 'found')
+      result = { ...given, receipt: { ...given.receipt, mode: 'sloppy' } };
+    const read = { plan: this.plan, nowMs: this.requestContext.nowMs };
+    countStoredRead(this.dependencies, read, result, this.tookMs, this.requestContext.origin);
+    this.done(result);
   }
 
   protected onReply({ to, message }: ReplicaCall, answer: Answer, now: number): readonly Effect[] {

@@ -122,7 +122,7 @@ export abstract class RequestDriver<
       epoch: this.plan.epoch,
       plan: () => requestContext.planAgain(requestContext.keyspaceId),
       isWanted,
-      planned: (plan) => this.#restart(plan),
+      planned: (plan) => this.restart(plan),
       refused: requestContext.refused && ((error) => (this.isAcknowledged ? fail() : this.#refuse(error))),
       giveUp: fail,
     });
@@ -190,7 +190,7 @@ export abstract class RequestDriver<
     return attempt === this.attempt && !this.#isOver();
   }
 
-  #restart(plan: Plan): void {
+  protected restart(plan: Plan): void {
     this.plan = plan;
     this.attempt += 1;
     this.start();

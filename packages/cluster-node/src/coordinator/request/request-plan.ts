@@ -3,9 +3,9 @@
  * which lasts until the topology or the state of a member changes. A request's own plan adds the key and the quorum to
  * it.
  */
-import { majority, reachableServers, type ReplicaPlan, type RequestedQuorum } from '@kv/quorum';
+import { type ConsistencyLevel, majority, reachableServers, type ReplicaPlan, type RequestedQuorum } from '@kv/quorum';
 import { chooseReplica, type ReplicaSpeed } from '@kv/quorum/internal';
-import { isCentreLevel, type KeyspaceMode, type TopologyKeyspace } from '@kv/wire';
+import { features, isCentreLevel, type KeyspaceMode, type TopologyKeyspace } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import { lagsPerIteration } from '../../base/lag-monitor.ts';
@@ -14,6 +14,7 @@ import type { MemberSpeeds } from '../../base/member-speeds.ts';
 import type { RecordKey } from '../../base/range.ts';
 import type { RequestOptions } from '../../base/requests.ts';
 import type { CentreLinks } from '../../cluster/calls/centre-links.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import { takesExtraReads } from '../../cluster/calls/usable-owners.ts';
@@ -21,7 +22,13 @@ import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { centresOf, groupByRemoteCentre, ownersInDataCentre } from '../../cluster/topology/data-centres.ts';
 import { sharedMachines } from '../../cluster/topology/machines.ts';
-import { neededByCentre, neededOfCopies } from '../../cluster/topology/needed-owners.ts';
+import {
+  isLocalLevel,
+  neededByCentre,
+  neededOfCopies,
+  neededWhileFilling,
+} from '../../cluster/topology/needed-owners.ts';
+import { isVacant } from '../../cluster/topology/places.ts';
 import { receiverIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology, Topology } from '../../cluster/topology/topology.ts';
 import { checkKey, checkMode, checkQuorum, refuseQuorum } from './request-checks.ts';
@@ -55,10 +62,13 @@ export interface RequestPlan extends ReplicaPlan, PartitionPlan, Omit<QuorumOwne
   readonly recordKey: RecordKey;
   readonly askFirst?: string | undefined;
   readonly isForWatch?: boolean | undefined;
+  /** True at a local level, even if the owners of other data centres count too. */
+  readonly isLocal?: boolean;
 }
 
 interface PlansParts extends Uses<'self'> {
   readonly addresses: Pick<AddressBook, 'of'>;
+  readonly handshake: Pick<Handshake, 'isAnyKnownWithout'>;
   readonly topology: () => PlacedTopology;
   readonly membership: Pick<Membership, 'stateOf' | 'changes'>;
 }
@@ -134,6 +144,7 @@ export class PartitionPlans {
       recordKey,
       askFirst: request.askFirst,
       isForWatch: request.isForWatch,
+      isLocal: isLocalLevel(levelIn(keyspace, quorum)),
     } satisfies Required<RequestPlan>;
   }
 
@@ -145,13 +156,18 @@ export class PartitionPlans {
    */
   count(keyspace: TopologyKeyspace, partition: number, quorum: RequestedQuorum): QuorumOwners {
     const { name, number } = quorum;
-    const usual = name === 'r' ? keyspace.readLevel : keyspace.writeLevel;
-    const level = quorum.level ?? (number === undefined ? usual : undefined);
+    const level = levelIn(keyspace, quorum);
     const owners = this.of(keyspace, partition);
     const ofAll = checkQuorum({ name, number, level }, keyspace.replicas);
     const all = { owners, needed: neededOfCopies(ofAll, keyspace, owners.replicas.length) };
     if (!isCentreLevel(level)) return all;
-    const centres = Object.keys(centresOf(this.#parts.topology().state, keyspace) ?? {});
+    const topology = this.#parts.topology();
+    const whileFilling = neededWhileFilling({ topology, keyspace, partition }, level, this.home);
+    if (whileFilling !== undefined) {
+      const besideOlder = level === 'local-quorum' ? this.#neededBesideOlder(keyspace, partition) : 0;
+      return { owners, needed: Math.max(whileFilling, besideOlder) };
+    }
+    const centres = Object.keys(centresOf(topology.state, keyspace) ?? {});
     // A data centre may not have received its first copies yet.
     const present = centres
       .map((dataCentre) => ({ dataCentre, plan: this.of(keyspace, partition, dataCentre) }))
@@ -175,6 +191,21 @@ export class PartitionPlans {
     // has it.
     const short = separate.find(({ plan }) => (plan.down?.length ?? 0) > spareOwners(plan));
     return counted(short ?? separate.find(({ dataCentre }) => dataCentre === this.home) ?? first);
+  }
+
+  /**
+   * A release before 0.9.0 counts a majority in its data centre, even while that is being filled. Returns how many of all owners
+   * include one of each such majority, or 0 if no member here runs such a release.
+   */
+  #neededBesideOlder(keyspace: TopologyKeyspace, partition: number): number {
+    const { handshake, topology } = this.#parts;
+    const { home } = this;
+    const near = topology().state.members.filter(({ dataCentre }) => dataCentre === home);
+    const present = ({ replicas }: PartitionPlan): number => replicas.filter((owner) => !isVacant(owner)).length;
+    const local = this.of(keyspace, partition, home);
+    const theirs = majority(local.replicas.length);
+    if (present(local) < theirs || !handshake.isAnyKnownWithout(near, features.release9)) return 0;
+    return present(this.of(keyspace, partition)) - theirs + 1;
   }
 
   /**
@@ -245,6 +276,12 @@ export function knownKeyspace(topology: Topology, keyspace: string | number): To
   if (known !== undefined) return known;
   const which = isName ? JSON.stringify(keyspace) : `with id ${keyspace}`;
   throw new RequestError('UNKNOWN_KEYSPACE', `there is no keyspace ${which}`);
+}
+
+/** Returns undefined if the request asks for a number of replicas. */
+function levelIn(keyspace: TopologyKeyspace, { level, name, number }: RequestedQuorum): ConsistencyLevel | undefined {
+  const usual = name === 'r' ? keyspace.readLevel : keyspace.writeLevel;
+  return level ?? (number === undefined ? usual : undefined);
 }
 
 /** The number of owners that a majority can do without. */

@@ -38,5 +38,6 @@ export function planOfRound(topology: PlacedTopology, requested: RecordKey): Req
     recordKey,
     askFirst: undefined,
     isForWatch: undefined,
+    isLocal: false,
   } satisfies Required<RequestPlan>;
 }

@@ -66,6 +66,8 @@ export class CaughtUp {
   #rediscoveredAt = 0;
   #hasHadContact = false;
   #hasCaughtUp = false;
+  /** True while contact with its own data centre is enough. If the others are given up, that lasts until it hears the new voters. */
+  #hasOwnCentre = false;
   #missing: { readonly topology: PlacedTopology; readonly ranges: readonly MovingRange[] } | undefined;
 
   constructor(parts: CaughtUpParts) {
@@ -75,7 +77,8 @@ export class CaughtUp {
 
   /** Call it in every tick, also while the member does not serve. */
   tick(): void {
-    const { clock, repairer } = this.#parts;
+    const { clock, dataCentres, membership, repairer } = this.#parts;
+    this.#hasOwnCentre = membership.contact.isLost && (this.#hasOwnCentre || dataCentres.areTracked);
     const phase = this.#phaseNow();
     if (phase !== this.#phase) {
       if (phase !== 'serving' || !this.#foundsWithPeers()) {
@@ -136,7 +139,9 @@ export class CaughtUp {
   #phaseNow(): Phase {
     const { dataCentres, health, membership, ready } = this.#parts;
     if (!ready() || health.hasSteppedBack) return 'not-serving';
-    if (membership.contact.isLost && (membership.localContact.isLost || !dataCentres.areTracked)) return 'cut-off';
+    const isWithCentre = (): boolean =>
+      !membership.localContact.isLost && (this.#hasOwnCentre || dataCentres.areTracked);
+    if (membership.contact.isLost && !isWithCentre()) return 'cut-off';
     return this.isRestoring ? 'restoring' : 'serving';
   }
 

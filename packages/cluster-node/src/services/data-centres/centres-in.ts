@@ -1,53 +1,67 @@
-/** Lists the data centres of a topology. */
-import { centresOf } from '../../cluster/topology/data-centres.ts';
-import { distinctRanges } from '../../cluster/topology/distinct-ranges.ts';
-import { ownersIn } from '../../cluster/topology/ranges.ts';
+/** Lists the data centres of a topology, and says which keyspaces they hold. */
+import type { TopologyKeyspace } from '@kv/wire';
+import { withoutWitnesses } from '@kv/wire/internal';
+import { placedCentresOf, wholeCopiesIn } from '../../cluster/topology/data-centres.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 
-export interface Centre {
+/** A data centre in one epoch. */
+export class Centre {
   readonly name: string;
   /** The ids of its members. */
   readonly members: readonly string[];
-  /** True if it is small, and no keyspace asks for replicas in it. It cannot take the traffic of the others. */
   readonly isWitness: boolean;
+  readonly #topology: PlacedTopology;
+  readonly #replicas = new Map<TopologyKeyspace, number>();
+  #unfilled: readonly TopologyKeyspace[] | undefined;
+
+  constructor(name: string, topology: PlacedTopology) {
+    const { members } = topology.state;
+    this.name = name;
+    this.members = members.flatMap(({ id, dataCentre }) => (dataCentre === name ? id : []));
+    this.isWitness = !withoutWitnesses(members).some(({ dataCentre }) => dataCentre === name);
+    this.#topology = topology;
+  }
+
+  /** The keyspaces that have replicas here when all moves have ended. */
+  get keyspaces(): TopologyKeyspace[] {
+    return this.#topology.state.keyspaces.filter((keyspace) => this.replicasOf(keyspace) > 0);
+  }
+
+  /** The keyspaces that count replicas here, and have a range without a whole one here. */
+  get unfilled(): readonly TopologyKeyspace[] {
+    return (this.#unfilled ??= this.#findUnfilled());
+  }
+
+  /** How many replicas an average key has here when all moves have ended. */
+  replicasOf(keyspace: TopologyKeyspace): number {
+    const topology = this.#topology;
+    const copies =
+      this.#replicas.get(keyspace) ?? this.members.reduce((sum, id) => sum + topology.shareOf(id, keyspace).copies, 0);
+    this.#replicas.set(keyspace, copies);
+    return copies / topology.state.partitions;
+  }
+
+  #findUnfilled(): TopologyKeyspace[] {
+    const topology = this.#topology;
+    const { state } = topology;
+    const placed = state.keyspaces.filter((keyspace) => placedCentresOf(state, keyspace)?.[this.name]);
+    const filled = new Map(placed.filter((each) => this.replicasOf(each) > 0).map((each) => [each.id, each]));
+    for (const { keyspaceId, partition } of state.elastic?.moving ?? []) {
+      const keyspace = filled.get(keyspaceId);
+      if (keyspace && wholeCopiesIn(this.name, topology, keyspace, partition) === 0) filled.delete(keyspaceId);
+    }
+    return placed.filter(({ id }) => !filled.has(id));
+  }
 }
 
 const centresByEpoch = new WeakMap<PlacedTopology, readonly Centre[]>();
-/** Each epoch has its own objects. */
-const lackingByCentre = new WeakMap<Centre, boolean>();
 
 /** Returns them in the order of their names, or none if there are fewer than two. */
 export function centresIn(topology: PlacedTopology): readonly Centre[] {
   const known = centresByEpoch.get(topology);
   if (known !== undefined) return known;
-  const { members, elastic } = topology.state;
-  const names = [...new Set(members.flatMap(({ dataCentre }) => dataCentre ?? []))].sort();
-  const membersOf = (name: string) => members.filter(({ dataCentre }) => dataCentre === name);
-  const weightOf = (name: string): number => membersOf(name).reduce((sum, { weight }) => sum + weight, 0);
-  const heaviest = Math.max(...names.map(weightOf));
-  const centres = (names.length < 2 ? [] : names).map((name) => ({
-    name,
-    members: membersOf(name).map(({ id }) => id),
-    isWitness: 2 * weightOf(name) < heaviest && !elastic?.spread.some(({ dataCentre }) => dataCentre === name),
-  }));
+  const names = [...new Set(topology.state.members.flatMap(({ dataCentre }) => dataCentre ?? []))].sort();
+  const centres = (names.length < 2 ? [] : names).map((name) => new Centre(name, topology));
   centresByEpoch.set(topology, centres);
   return centres;
-}
-
-/** True if a keyspace asks for replicas in the data centre, and one of its ranges has no complete replica there yet. */
-export function lacksReplicas(topology: PlacedTopology, centre: Centre): boolean {
-  const isLacking = lackingByCentre.get(centre) ?? findsLackingRange(topology, centre);
-  lackingByCentre.set(centre, isLacking);
-  return isLacking;
-}
-
-function findsLackingRange(topology: PlacedTopology, { name, members }: Centre): boolean {
-  const { state } = topology;
-  const asking = new Set(state.keyspaces.filter((each) => centresOf(state, each)?.[name]).map(({ id }) => id));
-  return distinctRanges(topology).some((range) => {
-    const step = topology.moveOf(range)?.step;
-    const filling = step?.kind === 'fill' ? step.to : undefined;
-    const isReplica = (owner: string): boolean => owner !== filling && members.includes(owner);
-    return asking.has(range.keyspaceId) && !ownersIn(topology, range).some(isReplica);
-  });
 }

@@ -13,7 +13,7 @@ import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { Service } from '../../cluster/service.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
-import { type Centre, centresIn, lacksReplicas } from './centres-in.ts';
+import { type Centre, centresIn } from './centres-in.ts';
 import { CompleteUntil, never } from './complete-until.ts';
 import { leads, stageOf, type States, writesMissedBy } from './leading-centre.ts';
 import { Outages, type OutagesParts } from './outages.ts';
@@ -38,7 +38,8 @@ export interface DataCentreStatus {
    *
    * It is in milliseconds since 1970, by the clocks of most members. It is usually one or two `repairIntervalMs` old,
    * and stands still while any member is down, because that member may alone hold a write. A move may set it back a
-   * little. It is absent until the first comparisons, and while the data centre waits for its first replica of a range.
+   * little. It is absent until the first comparisons, while the data centre is empty, and while it waits for its first
+   * replica of a range.
    */
   readonly completeUntil?: number;
   /**
@@ -46,9 +47,14 @@ export interface DataCentreStatus {
    * or it waits for its first replica of a range. Its members may pass the probe `caught-up` all the same.
    */
   readonly behind: boolean;
+  /** Set if its members are there only to vote. */
+  readonly witness?: true;
+  /** The keyspaces that have no replicas in it. Absent if there are none, and for a witness. */
+  readonly missingKeyspaces?: readonly string[];
 }
 
 interface DataCentresParts extends OutagesParts, OwnProgressParts, Uses<'engine' | 'failures'> {
+  readonly availability: { servesIn(dataCentre: string): boolean };
   readonly caughtUp: { readonly stage: CatchUpStage };
   readonly clocks: MemberClocks;
   readonly handshake: Handshake;
@@ -137,12 +143,12 @@ export class DataCentres implements Service {
   }
 
   /**
-   * Returns the moment up to which the data centres that have other members are known to hold the writes of these lost
+   * Returns the moment up to which the whole replicas of other members are known to hold the writes of these lost
    * ones. It asks nobody. See {@link DataCentreStatus.completeUntil}.
    */
   completeWithout(lost: readonly string[]): number | undefined {
     const surviving = this.#centres.filter(({ members }) => members.some((member) => !lost.includes(member)));
-    const moment = Math.min(...surviving.map((centre) => this.#momentOf(centre)));
+    const moment = Math.min(...surviving.map(({ members }) => this.#moments.of(members)));
     return Number.isFinite(moment) ? moment : undefined;
   }
 
@@ -166,7 +172,7 @@ export class DataCentres implements Service {
 
   /** True if this member must pass the probe `caught-up` at this stage, because no other data centre is better off. */
   mustPass(stage: 'comparing' | 'reunited'): boolean {
-    const { self, stateOf } = this.#parts;
+    const { availability, self, stateOf } = this.#parts;
     const centres = this.#centres;
     const own = centres.find(({ members }) => members.includes(self));
     if (own === undefined || !this.areTracked) return false;
@@ -178,7 +184,10 @@ export class DataCentres implements Service {
       if (!centres.some((centre) => writesMissedBy(centre, states) > 0)) return false;
     }
     const awaited = stage === 'comparing' ? centres.map(({ name }) => name) : this.#outages.awaited;
-    return leads(own, centres, states, awaited);
+    // Just after a return, members that have long been serving are still suspect here.
+    const serves = ({ name, members }: Centre): boolean =>
+      members.every((member) => stateOf(member) !== 'down') || availability.servesIn(name);
+    return leads(own, centres, states, { stage, awaited, serves });
   }
 
   get #centres(): readonly Centre[] {
@@ -198,19 +207,20 @@ export class DataCentres implements Service {
     );
     const isCatchingUp = stageOf(centre, states) !== 'done' && writesMissedBy(centre, states) > 0;
     const isOverdue = backlogs.some((each) => each.isOverdue);
-    const completeUntil = this.#momentOf(centre);
+    const isFilling = centre.unfilled.length > 0;
+    const completeUntil = isFilling || centre.keyspaces.length === 0 ? never : this.#moments.of(centre.members);
+    const missingKeyspaces = topology().state.keyspaces.flatMap((each) =>
+      centre.replicasOf(each) > 0 ? [] : each.name,
+    );
     return {
       name: centre.name,
       reachable,
       waitingWrites: backlogs.reduce((sum, { writes }) => sum + writes, 0),
       ...(backlogs.length > 0 && { oldestWaitingMs: Math.max(...backlogs.map(({ oldestAgeMs }) => oldestAgeMs)) }),
       ...(completeUntil !== never && { completeUntil }),
-      behind: !reachable || isOverdue || isCatchingUp || lacksReplicas(topology(), centre),
+      behind: !reachable || isOverdue || isCatchingUp || isFilling,
+      ...(centre.isWitness ? { witness: true } : missingKeyspaces.length > 0 && { missingKeyspaces }),
     };
-  }
-
-  #momentOf(centre: Centre): number {
-    return lacksReplicas(this.#parts.topology(), centre) ? never : this.#moments.of(centre.members);
   }
 
   #ownState(): CentreState {

@@ -1,7 +1,9 @@
 /**
  * After an outage, every data centre may lack writes of the others. Load balancers route by the probe `caught-up`, so
- * one of them must keep passing it. All members rank the data centres by the same reports, and the first one passes.
+ * one of them must keep passing it. All members rank the data centres by the same reports, and of those that hold a keyspace,
+ * the first one passes.
  */
+import type { TopologyKeyspace } from '@kv/wire';
 import type { CatchUpStage, CentreState } from '@kv/wire/internal';
 import type { Centre } from './centres-in.ts';
 
@@ -21,27 +23,44 @@ export function writesMissedBy({ name }: Centre, states: States): number {
   return all.reduce((sum, { dataCentre, writes }) => sum + (dataCentre === name ? writes : 0), 0);
 }
 
-/**
- * True if no other data centre should get the traffic of this one.
- * @param awaited the data centres with which the asking member has yet to compare its ranges
- */
-export function leads(own: Centre, centres: readonly Centre[], states: States, awaited: readonly string[]): boolean {
+/** What the asking member knows. */
+interface Asker {
+  readonly stage: 'comparing' | 'reunited';
+  /** The data centres with which it has yet to compare its ranges. */
+  readonly awaited: readonly string[];
+  readonly serves: (centre: Centre) => boolean;
+}
+
+/** True unless other data centres should get the traffic of this one, and can take it. */
+export function leads(own: Centre, centres: readonly Centre[], states: States, asker: Asker): boolean {
+  const others = centres.filter((other) => other !== own && !other.isWitness && other.keyspaces.length > 0);
   const hasMissedWrites = writesMissedBy(own, states) > 0;
   const isRival = (other: Centre): boolean => {
     const stage = stageOf(other, states);
-    if (other === own || stage === 'absent') return false;
+    if (stage === 'absent' || !asker.serves(other)) return false;
     // No member knows of a missed write, so only the comparisons can tell. Those of `done` have gone both ways.
-    return hasMissedWrites || (stage !== 'done' && awaited.includes(other.name));
+    return hasMissedWrites || (stage !== 'done' && asker.awaited.includes(other.name));
   };
   const ownRank = rankOf(own, centres, states);
-  return !centres.filter(isRival).some((other) => isBefore(rankOf(other, centres, states), ownRank));
+  const better = others.filter((other) => isRival(other) && isBefore(rankOf(other, centres, states), ownRank));
+  const eventual = own.keyspaces.filter(({ mode }) => mode === 'eventual');
+  const shared = eventual.filter((keyspace) => others.some((other) => holds(other, keyspace, own)));
+  // A data centre that has not been away, and that shares no keyspace, has missed nothing of its own.
+  const needed = shared.length === 0 && asker.stage === 'reunited' ? eventual : shared;
+  return better.length === 0 || !needed.every((keyspace) => better.some((other) => holds(other, keyspace, own)));
 }
 
-/** Lower numbers come first. */
+/** A keyspace that ignores data centres may have all its keys in none of them. There, half as much as `own` has is enough. */
+function holds(centre: Centre, keyspace: TopologyKeyspace, own: Centre): boolean {
+  return (
+    centre.replicasOf(keyspace) >= Math.min(1, own.replicasOf(keyspace) / 2) && !centre.unfilled.includes(keyspace)
+  );
+}
+
+/** Lower numbers come first. All releases must rank alike, or two data centres could yield to each other. */
 function rankOf(centre: Centre, centres: readonly Centre[], states: States): number[] {
   const stage = stageOf(centre, states);
   return [
-    Number(centre.isWitness),
     { done: 0, reunited: 0, comparing: 1, absent: 2 }[stage],
     // Reports differ in age. With exact numbers, two data centres that missed about as much could each yield to the other.
     Math.ceil(Math.log2(1 + writesMissedBy(centre, states))),

@@ -173,8 +173,14 @@ describe('a data centre that returns', () => {
     await expectToCatchUp('berlin', 'paris', 'rome');
   });
 
-  it('never yields to a witness, which has missed the fewest writes', async () => {
-    await start({ berlin: 2, paris: 2, attic: 1 }, { weights: [1, 1, 1, 1, 0.01] });
+  const accounts = { name: 'accounts', mode: 'strong', replicas: { berlin: 2, paris: 2, attic: 1 } } as const;
+
+  it.each([
+    ['an empty witness', 0.01, []],
+    ['a witness with a strong replica', 0.01, [accounts]],
+    ['a large data centre with other keyspaces', 2, [{ name: 'logs', replicas: { attic: 1 } }]],
+  ])('never yields to %s, which has missed the fewest writes', async (_, weight, more) => {
+    await start({ berlin: 2, paris: 2, attic: 1 }, { weights: [1, 1, 1, 1, weight], keyspaces: [orders, ...more] });
     for (const site of ['berlin', 'paris']) sites.cutOff(site);
     await elapse(15_000);
     await sites.write('berlin', 3);

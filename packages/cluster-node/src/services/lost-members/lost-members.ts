@@ -258,7 +258,8 @@ export class LostMembers implements Service {
       this.#ruleAgainst(lost, this.#situation(current, answers)) ?? this.#votesAgainst(current.state, answers);
     let hold = judge(topology());
     if (hold !== undefined) return hold;
-    const change = strategies.healing.removal(lost);
+    let warning: string | undefined;
+    const change = { ...strategies.healing.removal(lost), warn: (given: string) => (warning = given) };
     const { unchecked = [] } = (await plans.preview(change)).room ?? {};
     // The room is checked in every round, so one late report would otherwise let a refused removal through.
     const unsure = topology().state.members.find(({ id, name }) => answers.has(id) && unchecked.includes(name));
@@ -274,6 +275,7 @@ export class LostMembers implements Service {
     if (result.outcome === 'refused') throw result.error;
     if (lost.some(({ id }) => topology().member(id) !== undefined)) return hold ?? asking;
     for (const { name } of lost) log.warn('member-removed', { name, epoch: topology().epoch });
+    if (warning !== undefined) log.warn('writes-at-risk', { warning });
     return undefined;
   }
 

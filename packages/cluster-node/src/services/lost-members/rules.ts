@@ -67,7 +67,12 @@ export const healingRules: HealingRules = {
   liveOwners,
   enoughMembers,
   oneAtATime,
-  removal: ([first, ...others]) => ({ kind: 'remove', name: first.name, alongWith: others.map(({ name }) => name) }),
+  removal: ([first, ...others]) => ({
+    kind: 'remove',
+    name: first.name,
+    alongWith: others.map(({ name }) => name),
+    isHealing: true,
+  }),
   remember: withRemoved,
 };
 

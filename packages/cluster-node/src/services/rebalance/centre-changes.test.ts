@@ -190,6 +190,58 @@ describe('a keyspace with a plain number of replicas', () => {
   });
 });
 
+describe('a witness', () => {
+  const withoutParis = (state: TopologyState): TopologyState =>
+    changeMembers(state, { kind: 'remove-centres', dataCentres: ['paris'], acceptDataLoss: true }, (id) =>
+      centresWith(state, [id]) === 'paris' ? 'down' : 'alive',
+    );
+
+  it.each([
+    ['an upgraded cluster', () => upgraded(twoSites), 'berlin berlin paris'],
+    ['two servers', () => founded('berlin paris'), 'berlin paris'],
+    ['one server', () => founded('berlin'), 'berlin'],
+  ])('gets no replica when it joins %s', (_, cluster, places) => {
+    expect(placesOf(joined(cluster(), 'rome~'))).toEqual([places]);
+  });
+
+  it.each([founded, upgraded])(
+    'gets no replica of a lost data centre, and the next server gets the third (%#)',
+    (make) => {
+      const state = withoutParis(make('berlin berlin paris paris rome~'));
+      expect([placesOf(state), settled(state).keyspaces[0]?.replicas]).toEqual([['berlin berlin'], 2]);
+      for (const before of [state, settled(state)])
+        expect(placesOf(joined(before, 'paris'))).toEqual(['berlin berlin paris']);
+    },
+  );
+
+  it('keeps a replica that it has until another server can take it', () => {
+    const state = settled(changed(founded('berlin paris rome'), { kind: 'weigh', name: 'm52', weight: 0.01 }));
+    expect([placesOf(state), placesOf(joined(state, 'berlin'))]).toEqual([
+      ['berlin paris rome'],
+      ['berlin berlin paris'],
+    ]);
+  });
+
+  it('is no server for a new keyspace with a plain number', () => {
+    const state = joined(founded('berlin paris'), 'rome~');
+    expect(placesOf(withKeyspace(state, { kind: 'create', name: 'new', settings: {} }), 'new')).toEqual([
+      'berlin paris',
+    ]);
+    expect(() => altered(state, 3)).toThrow('a witness counts only if the replicas name its data centre');
+  });
+
+  it('does not keep the status from suggesting that a strong keyspace returns to a rebuilt data centre', () => {
+    const accounts = { name: 'accounts', mode: 'strong', replicas: { berlin: 2, paris: 2, rome: 1 } } as const;
+    const rebuilt = joined(
+      settled(withoutParis(founded('berlin berlin paris paris rome~', [accounts]))),
+      'paris paris',
+    );
+    expect(unspreadKeyspaces(new RingTopology(rebuilt))).toEqual([
+      { keyspace: 'accounts', replicas: 'berlin=2,rome=1,paris=2' },
+    ]);
+  });
+});
+
 describe('servers of a new data centre', () => {
   it.each([
     ['berlin berlin berlin', 'berlin'],
@@ -234,11 +286,6 @@ describe('servers of a new data centre', () => {
       expect.stringContaining('kv keyspace change default --spread'),
     ]);
     expect(placesOf(joined(spread(upgraded(twoSites)), 'rome'))).toEqual(['berlin berlin paris']);
-  });
-
-  it('move replicas of an upgraded keyspace to a witness, unless the keyspace was spread first', () => {
-    expect(placesOf(joined(upgraded(twoSites), 'rome~')).join()).toContain('rome');
-    expect(placesOf(joined(spread(upgraded(twoSites)), 'rome~'))).toEqual(['berlin berlin paris']);
   });
 
   it.each([

@@ -1,10 +1,12 @@
 /** Names data centres, and admits the first server of a new one. Copies stay in their data centres. */
 import type { TopologyKeyspace, TopologyMember, TopologyState } from '@kv/wire';
+import { withoutWitnesses } from '@kv/wire/internal';
 import { RequestError } from '../../base/errors.ts';
-import { withPlaced } from '../../cluster/topology/automatic-placement.ts';
+import { placeCopies, withPlaced } from '../../cluster/topology/automatic-placement.ts';
 import { type CopiesByCentre, copiesOf, nameOfCopies } from '../../cluster/topology/data-centres.ts';
 import { memberOf } from '../../cluster/topology/first-topology.ts';
 import { emptyElastic, maxAutomaticCopies, withRing } from '../../cluster/topology/next-ring.ts';
+import { copiesWanted, stayingOwners } from '../../cluster/topology/places.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import { memberNamed } from './removal.ts';
 
@@ -91,17 +93,21 @@ export function usualCentre({ members }: TopologyState): string | undefined {
  * Prepares for the first server of a data centre: each keyspace with a plain number gets counts that keep its copies in
  * their data centres. A cluster of one or two members needs every server that it can get, and stays as it is. So
  * does a keyspace that the ring has put into several data centres at random, because no counts describe it.
+ * Before a witness joins, these get counts too, or the ring would give it copies.
  */
-export function readyFor({ dataCentre }: TopologyMember, given: TopologyState): TopologyState {
-  const onRing = new Set(given.owners);
+export function readyFor(member: TopologyMember, given: TopologyState): TopologyState {
+  const { dataCentre } = member;
+  const isWitness = !withoutWitnesses([...given.members, member]).includes(member);
+  const isNeeded = !isWitness && new Set(given.owners).size < maxAutomaticCopies;
   const isPlain = (keyspace: TopologyKeyspace): boolean => typeof copiesOf(given, keyspace) === 'number';
-  if (hasCentre(given, dataCentre) || onRing.size < maxAutomaticCopies || !given.keyspaces.some(isPlain)) return given;
-  const isUnnamed = given.members.every((member) => member.dataCentre === undefined);
+  if (hasCentre(given, dataCentre) || isNeeded || !given.keyspaces.some(isPlain)) return given;
+  const isUnnamed = given.members.every((each) => each.dataCentre === undefined);
   const state = isUnnamed ? renamed(given, given.members, dataCentre === firstCentre ? 'main' : firstCentre) : given;
   const topology = new RingTopology(state);
   let { elastic = emptyElastic } = state;
   for (const keyspace of state.keyspaces.filter(isPlain)) {
-    const counts = presentCounts(topology, keyspace);
+    const divided = isWitness ? placeCopies(copiesWanted(state, keyspace), state, stayingOwners(state)) : undefined;
+    const counts = presentCounts(topology, keyspace) ?? divided;
     if (counts !== undefined) elastic = withPlaced(elastic, keyspace.id, counts);
   }
   // With counts the ring may choose other racks in the same data centre. The join begins the new epoch.

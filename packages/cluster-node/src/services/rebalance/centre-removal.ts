@@ -4,9 +4,11 @@
  */
 import type { Copies } from '@kv/hash-ring';
 import type { TopologyKeyspace, TopologyMember, TopologyState } from '@kv/wire';
+import { withoutWitnesses } from '@kv/wire/internal';
 import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import type { Steps } from '../../base/time-slices.ts';
+import { placeCopies, withPlaced } from '../../cluster/topology/automatic-placement.ts';
 import {
   centresOf,
   isAutomatic,
@@ -69,8 +71,9 @@ export function* withoutCentres(
   }
   const gone = lost.map(({ id }) => id);
   const before = beforeLargeRemoval(state, gone);
-  const planned = [...changedKeyspaces(state, dataCentres)].reduce(withSettings, before);
-  return finishResizing(yield* withoutDead(before, gone, options, stateOf, { planned, isGivingUp: true }));
+  const changed = [...changedKeyspaces(state, dataCentres)].reduce(withSettings, before);
+  const planned = awayFromWitnesses(changed, membersLeft(state, dataCentres));
+  return finishResizing(yield* withoutDead(before, gone, options, stateOf, { planned, by: 'give-up' }));
 }
 
 export function describeCentreRemoval(state: TopologyState, dataCentres: readonly string[]): CentreRemoval {
@@ -89,9 +92,25 @@ function checkNoneIsDark({ members }: TopologyState, named: readonly string[], s
   throw new RequestError('UNKNOWN_MEMBER', `${found}: the one that is down is called ${dark.dataCentre}`);
 }
 
-function changedKeyspaces(state: TopologyState, lost: readonly string[]): Map<TopologyKeyspace, ChangedKeyspace> {
+function membersLeft(state: TopologyState, lost: readonly string[]): TopologyMember[] {
   const gone = membersIn(state, lost);
-  const left = state.members.filter((member) => member.weight > 0 && !gone.includes(member));
+  return state.members.filter((member) => member.weight > 0 && !gone.includes(member));
+}
+
+/** The ring would restore the lost copies of a keyspace without counts on a witness too. */
+function awayFromWitnesses(state: TopologyState, left: readonly TopologyMember[]): TopologyState {
+  const storing = withoutWitnesses(left);
+  if (storing.length === left.length) return state;
+  let { elastic = emptyElastic } = state;
+  for (const keyspace of state.keyspaces.filter((each) => placedCentresOf(state, each) === undefined)) {
+    const count = Math.min(copiesWanted(state, keyspace), storing.length);
+    elastic = withPlaced(elastic, keyspace.id, placeCopies(count, state, storing));
+  }
+  return { ...state, elastic };
+}
+
+function changedKeyspaces(state: TopologyState, lost: readonly string[]): Map<TopologyKeyspace, ChangedKeyspace> {
+  const left = withoutWitnesses(membersLeft(state, lost));
   const changed = new Map<TopologyKeyspace, ChangedKeyspace>();
   for (const keyspace of state.keyspaces) {
     const before = centresOf(state, keyspace) ?? copiesWanted(state, keyspace);
@@ -111,7 +130,6 @@ function changedKeyspaces(state: TopologyState, lost: readonly string[]): Map<To
   return changed;
 }
 
-/** Chooses by weight, so that a witness gets no keyspace. */
 function inLargestCentre(copies: number, members: readonly TopologyMember[]): Copies {
   const inCentre = (centre: string | undefined) => members.filter(({ dataCentre }) => dataCentre === centre);
   const weightOf = (centre: string | undefined) => inCentre(centre).reduce((sum, { weight }) => sum + weight, 0);

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
 import type { NamedKeyspace } from '../../cluster/topology/keyspace-settings.ts';
 import { startResizing } from '../../cluster/topology/next-ring.ts';
+import { withMoment } from './data-loss.ts';
 import { changeMembers, type MemberChange } from './member-change.ts';
 
 const idOf = (n: number): string => `00000000-0000-4000-8000-${String(n).padStart(12, '0')}`;
@@ -88,4 +89,77 @@ describe('no consent is needed', () => {
     const after = changed(clusterOf({ berlin: 3, paris: 3 }, keyspace), replace('p1'), down);
     expect(after.members.map(({ name }) => name)).not.toContain('p1');
   });
+});
+
+/** Says whether the change asks for consent or warns, and names the keyspace in either case. */
+function answerTo(state: TopologyState, change: MemberChange, down: string): string {
+  let answer = 'is silent';
+  const asked = { ...change, warn: (warning: string) => (answer = warning.includes('orders') ? 'warns' : warning) };
+  try {
+    changed(state, asked, down);
+  } catch (error) {
+    return /keyspaces: orders.*--accept-data-loss/.test(String(error)) ? 'needs consent' : String(error);
+  }
+  return answer;
+}
+
+const remove = { kind: 'remove', name: 'p1' } as const;
+const giveUp = (dataCentre: string): MemberChange => ({ kind: 'remove-centres', dataCentres: [dataCentre] });
+
+describe('beside writes of sloppy quorums', () => {
+  it.each<[string, string, MemberChange, string]>([
+    ['giving up a data centre', 'needs consent', giveUp('paris'), 'p1 p2 p3'],
+    ['a replacement in a dark data centre', 'needs consent', replace('p1'), 'p1 p2 p3'],
+    ['the removal of one of two dead machines', 'needs consent', remove, 'p1 p2'],
+    ['its replacement', 'warns', replace('p1'), 'p1 p2'],
+    ['its healing', 'warns', { ...remove, isHealing: true }, 'p1 p2'],
+    ['the removal of the only dead machine of its data centre', 'warns', remove, 'p1 r1'],
+    ['the removal of the only dead machine', 'is silent', remove, 'p1'],
+    ['giving up a data centre of one machine', 'is silent', giveUp('rome'), 'r1'],
+  ])('%s %s', (_, answer, change, down) => {
+    for (const replicas of [3, { berlin: 3 }])
+      expect(answerTo(clusterOf({ berlin: 3, paris: 3, rome: 1 }, { replicas }), change, down)).toBe(answer);
+  });
+
+  it('a single data centre only warns', () => {
+    expect(answerTo(clusterOf({ paris: 6 }, { replicas: 3 }), remove, 'p1 p2')).toBe('warns');
+  });
+});
+
+describe('while a keyspace leaves a data centre', () => {
+  const siblings = { conflict: 'siblings', ...local } as const;
+
+  it('for a plain number, giving up that data centre needs consent', () => {
+    const whole = clusterOf({ berlin: 3, paris: 3 }, { replicas: { berlin: 3, paris: 2 }, ...siblings });
+    expect(answerTo(startResizing(whole, whole, 1, 3, { berlin: 2, paris: 1 }), giveUp('paris'), 'p1 p2 p3')).toBe(
+      'needs consent',
+    );
+  });
+
+  it.each([
+    [2, 'needs consent'],
+    [1, 'warns'],
+  ])('giving up its %i machines during the last handover %s', (paris, answer) => {
+    const state = clusterOf({ berlin: 3, paris }, { replicas: { berlin: 3 }, ...siblings });
+    const step = { kind: 'drop', phase: 'handing-over', since: 1, from: 3 } as const;
+    const elastic = { ...state.elastic!, moving: [{ partition: 0, keyspaceId: 1, owners: [0, 1, 2], step }] };
+    expect(answerTo({ ...state, elastic }, giveUp('paris'), 'p1 p2')).toBe(answer);
+  });
+});
+
+it('a refusal names no moment for a keyspace that loses a whole range', () => {
+  const first = clusterOf({ berlin: 3, paris: 3 }, { replicas: { berlin: 3 } });
+  const spreading = startResizing(first, first, 1, { berlin: 3, paris: 3 });
+  const refuse = (state: TopologyState) => () => {
+    try {
+      changed(state, giveUp('berlin'), 'b1 b2 b3');
+    } catch (error) {
+      throw withMoment(error, 0);
+    }
+  };
+  expect(refuse(spreading)).toThrow('Some keys of orders have no replica left. Start');
+  const keyspaces = [...spreading.keyspaces, { ...first.keyspaces[0]!, id: 2, name: 'everywhere', replicas: 6 }];
+  expect(refuse({ ...spreading, keyspaces })).toThrow(
+    'The remaining replicas of everywhere are known to be complete up to 1970',
+  );
 });

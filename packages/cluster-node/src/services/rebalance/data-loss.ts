@@ -1,79 +1,24 @@
-/** Finds the writes at `local-quorum` that a removal may lose, and words the refusal of a removal that lacks consent. */
-import type { MovingRange, TopologyKeyspace, TopologyState } from '@kv/wire';
+/** Words the refusal of a removal that lacks consent, and the warning of one that needs none. */
+import type { TopologyKeyspace, TopologyState } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import type { Range } from '../../base/range.ts';
-import { machinesOf } from '../../cluster/topology/machines.ts';
-import { isLocalLevel, localMajoritiesAmong } from '../../cluster/topology/needed-owners.ts';
-import { isVacant } from '../../cluster/topology/places.ts';
-import { RingTopology } from '../../cluster/topology/ring-topology.ts';
+import type { Risk } from './writes-at-risk.ts';
 
-/** The owners of this data centre may be the only ones with acknowledged writes of this keyspace. */
-interface LocalRisk {
-  readonly keyspace: TopologyKeyspace;
-  readonly dataCentre: string;
+interface Losses {
+  /** The ranges whose remaining copies may lack what a majority of all owners acknowledged. */
+  readonly lost: readonly Range[];
+  /** The keyspaces that lose a whole range. */
+  readonly broken: readonly TopologyKeyspace[];
+  readonly risks: readonly Risk[];
 }
 
 /** The loss of a data centre affects hundreds of partitions, which would bury the rest of the message. */
 const maxNamedPartitions = 16;
 
-/**
- * Returns where the removal of the members `gone` may lose writes at `local-quorum`.
- *
- * The other owners that are down in the same data centre count as lost too, and so do places that are not filled yet.
- * @param ranges at least those in which the members have a part
- * @param isGivingUp true if whole data centres are removed, which is never routine
- */
-export function localWritesAtRisk(
-  state: TopologyState,
-  ranges: readonly MovingRange[],
-  gone: readonly string[],
-  isDown: (member: string) => boolean,
-  isGivingUp = false,
-): LocalRisk[] {
-  if ((state.elastic?.spread.length ?? 0) === 0) return [];
-  const topology = new RingTopology(state);
-  const machineOf = machinesOf(state);
-  const removed = state.members.filter(({ id }) => gone.includes(id));
-  const isOneMachine = (dataCentre: string): boolean => {
-    const down = state.members.filter((member) => member.dataCentre === dataCentre && isDown(member.id));
-    // The server that replaces a member has not started yet, and owns nothing.
-    const owning = down.filter((member) => state.owners.includes(state.members.indexOf(member)));
-    return new Set([...removed, ...owning].map(machineOf)).size === 1;
-  };
-  const centresAtRisk = (keyspace: TopologyKeyspace, { partition }: Range): string[] => {
-    const { step } = topology.moveOf({ partition, keyspaceId: keyspace.id }) ?? {};
-    // During a handover the writes of a place are still with its sender, if it has one.
-    const holdersOf = (owner: string): (string | undefined)[] =>
-      step?.phase === 'handing-over' && step.to === owner ? [owner, step.from] : [owner];
-    const isLost = (owner: string): boolean =>
-      isVacant(owner) || holdersOf(owner).some((holder) => holder === undefined || isDown(holder));
-    const isRemoved = (owner: string): boolean => holdersOf(owner).some((holder = '') => gone.includes(holder));
-    const places = topology.owners(keyspace, partition).length;
-    return localMajoritiesAmong({ topology, keyspace, partition }, isLost).flatMap(({ dataCentre, replicas }) => {
-      // A majority of the only data centre is a majority of all owners, which `losesNothing` judges.
-      if (replicas.length === places || !replicas.some(isRemoved)) return [];
-      // Otherwise a keyspace with 2 + 1 replicas could never heal, although few calls choose a local level there.
-      const isTolerated = replicas.length === 1 && !isLocalLevel(keyspace.writeLevel) && isOneMachine(dataCentre);
-      return isTolerated && !isGivingUp ? [] : [dataCentre];
-    });
-  };
-  // Most ranges have the same owners as many others.
-  const distinct = [
-    ...new Map(ranges.map((range) => [JSON.stringify([range.keyspaceId, range.owners, range.step]), range])).values(),
-  ];
-  return state.keyspaces.flatMap((keyspace) => {
-    const own = distinct.filter(({ keyspaceId }) => keyspaceId === keyspace.id);
-    const centres = new Set(own.flatMap((range) => centresAtRisk(keyspace, range)));
-    return Array.from(centres, (dataCentre) => ({ keyspace, dataCentre }));
-  });
-}
-
-/** @param lost the ranges whose remaining copies may lack what a majority of all owners acknowledged */
 export function dataLoss(
   { keyspaces, members }: TopologyState,
   gone: readonly string[],
-  lost: readonly Range[],
-  local: readonly LocalRisk[],
+  { lost, broken, risks }: Losses,
 ): RequestError {
   const names = members.flatMap(({ id, name }) => (gone.includes(id) ? [name] : [])).join(', ');
   const ranges = keyspaces.flatMap((keyspace) => {
@@ -83,25 +28,51 @@ export function dataLoss(
       ? []
       : [`${keyspace.name} (${partitions.slice(0, maxNamedPartitions).join(', ')}${more})`];
   });
-  const inCentres = [...new Set(local.map(({ dataCentre }) => dataCentre))].map((centre) => {
-    const named = local.flatMap(({ keyspace, dataCentre }) => (dataCentre === centre ? [keyspace.name] : []));
-    return `the nodes that are down in ${centre} may be the only ones with writes at local-quorum of these keyspaces: ${named.join(', ')}`;
-  });
   const tooFew = `without ${names} too few replicas are left of these partitions to know all that was acknowledged`;
-  const reasons = [...inCentres, ...(ranges.length > 0 ? [`${tooFew}: ${ranges.join('; ')}`] : [])];
-  const start = local.length > 0 ? 'the nodes that are down' : names;
+  const reasons = [describeRisks(risks), ranges.length > 0 ? `${tooFew}: ${ranges.join('; ')}` : ''];
+  const start = risks.some(({ needsConsent }) => needsConsent) ? 'the nodes that are down' : names;
   const remedy = `Start ${start} again, or accept the loss with --accept-data-loss, or with KV_ACCEPT_DATA_LOSS=true for kv join`;
-  return new DataLoss(reasons.join('; and '), remedy);
+  const whole = keyspaces.filter((keyspace) => !broken.includes(keyspace));
+  return new DataLoss({ reason: reasons.filter(Boolean).join('; and '), remedy, broken, whole });
+}
+
+/** Names each keyspace once. Returns an empty text if there is no risk. */
+export function describeRisks(risks: readonly Risk[]): string {
+  const local = new Set(risks.flatMap(({ keyspace, dataCentre }) => (dataCentre === undefined ? [] : keyspace)));
+  const named = risks.filter(({ keyspace, dataCentre }) => dataCentre !== undefined || !local.has(keyspace));
+  const describe = (centre: string | undefined): string => {
+    const keyspaces = namesOf(named.flatMap(({ keyspace, dataCentre }) => (dataCentre === centre ? keyspace : [])));
+    const [where, writes] = centre === undefined ? ['', 'sloppy writes'] : [` in ${centre}`, 'writes at local-quorum'];
+    return `the nodes that are down${where} may be the only ones with ${writes} of these keyspaces: ${keyspaces}`;
+  };
+  return [...new Set(named.map(({ dataCentre }) => dataCentre))].map(describe).join('; and ');
+}
+
+function namesOf(keyspaces: readonly TopologyKeyspace[]): string {
+  return [...new Set(keyspaces.map(({ name }) => name))].join(', ');
+}
+
+interface Wording extends Pick<Losses, 'broken'> {
+  readonly reason: string;
+  readonly remedy: string;
+  /** The other keyspaces. A moment holds only for these. */
+  readonly whole: readonly TopologyKeyspace[];
 }
 
 class DataLoss extends RequestError {
-  readonly reason: string;
-  readonly remedy: string;
+  readonly wording: Wording;
 
-  constructor(reason: string, remedy: string) {
-    super('DATA_LOSS', `${reason}. ${remedy}`);
-    this.reason = reason;
-    this.remedy = remedy;
+  constructor(wording: Wording, moment?: string) {
+    const { reason, remedy, broken, whole } = wording;
+    const which = broken.length > 0 ? `of ${namesOf(whole)} ` : '';
+    const sentences = [
+      reason,
+      broken.length > 0 && `Some keys of ${namesOf(broken)} have no replica left`,
+      moment && whole.length > 0 && `The remaining replicas ${which}are known to be complete up to ${moment}`,
+      remedy,
+    ];
+    super('DATA_LOSS', sentences.filter(Boolean).join('. '));
+    this.wording = wording;
   }
 }
 
@@ -112,7 +83,5 @@ class DataLoss extends RequestError {
 export function withMoment(error: unknown, ms: number | undefined): unknown {
   if (!(error instanceof DataLoss) || ms === undefined) return error;
   // oxlint-disable-next-line no-restricted-globals -- it only formats a given time
-  const moment = `${new Date(ms).toISOString().slice(0, 19)}Z`;
-  const known = `The remaining replicas are known to be complete up to ${moment}`;
-  return new DataLoss(`${error.reason}. ${known}`, error.remedy);
+  return new DataLoss(error.wording, `${new Date(ms).toISOString().slice(0, 19)}Z`);
 }

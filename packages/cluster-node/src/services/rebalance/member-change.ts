@@ -64,7 +64,13 @@ export type MemberChange =
   | CentreNaming
   /** Removes a member that is down for good. `alongWith` names further such members, which go in the same epoch. */
   | (RemovalOptions &
-      RoomOptions & { readonly kind: 'remove'; readonly name: string; readonly alongWith?: readonly string[] })
+      RoomOptions & {
+        readonly kind: 'remove';
+        readonly name: string;
+        readonly alongWith?: readonly string[];
+        /** True if healing asks, which cannot give consent. */
+        readonly isHealing?: boolean;
+      })
   /** Removes all lost members when most voters are lost for good. `lost` has the names of these members. */
   | (RemovalOptions & { readonly kind: 'recover'; readonly lost: readonly string[] })
   /** Gives up data centres that are down for good, also if most voters were there. Their keyspaces keep the other replicas. */
@@ -131,7 +137,7 @@ function* changedBy(state: TopologyState, change: MemberChange, stateOf: StateOf
         `have one take its place: kv invite --replace ${leaver.name}${adviceOnLostCentre(state, [leaver.id], stateOf)}`,
       );
       const gone = [change.name, ...alongWith].map((name) => deadNamed(state, name, stateOf));
-      return yield* withoutDead(state, gone, change, stateOf);
+      return yield* withoutDead(state, gone, change, stateOf, { by: change.isHealing ? 'healing' : 'operator' });
     }
     case 'recover':
       return yield* recovered(state, change, stateOf);
@@ -209,7 +215,10 @@ function* joined(
   const next = { ...ready, elastic, members: [...ready.members, member] };
   checkClocks(state, { ...next, members: [...members.filter(({ name }) => name !== instead), member] }, member);
   if (instead === undefined) return { ...next, epoch: state.epoch + 1 };
-  return yield* withoutDead(next, [deadNamed(state, instead, stateOf)], options, stateOf, { heir: member.id });
+  return yield* withoutDead(next, [deadNamed(state, instead, stateOf)], options, stateOf, {
+    heir: member.id,
+    by: 'replacement',
+  });
 }
 
 /** Each member needs a partition of its own. */

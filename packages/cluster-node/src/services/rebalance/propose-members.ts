@@ -15,7 +15,7 @@ import { withMoment } from './data-loss.ts';
 import { changeMembersInSteps, type MemberChange } from './member-change.ts';
 import { answers } from './removal.ts';
 
-export interface ProposeMembersParts extends Uses<'clock' | 'ready' | 'slices'> {
+export interface ProposeMembersParts extends Uses<'clock' | 'log' | 'ready' | 'slices'> {
   readonly addresses: AddressBook;
   readonly agree: TopologyChanger['agree'];
   readonly changer: TopologyChanger;
@@ -33,21 +33,28 @@ export function proposeMembers(
   timeoutMs: number,
   done: (result: TopologyChangeResult) => void,
 ): void {
-  const { addresses, agree, changer, clock, handshake, room, slices, topology } = parts;
+  const { addresses, agree, changer, clock, handshake, log, room, slices, topology } = parts;
   const deadline = clock.monotonicMs() + timeoutMs;
+  let warning: string | undefined;
+  const asked = { ...change, warn: (given: string) => (warning = given) };
   const next = (current: TopologyState): TopologyState => {
     // A new server may take an address that a member has left, and must learn where the members are now.
     const present = addresses.applyTo(current);
-    const changed = atOnce(changedInSteps(parts, present, change));
+    const changed = atOnce(changedInSteps(parts, present, asked));
     if (changed === present) return current;
     if (change.kind === 'join' && change.isOlder === true) handshake.checkOlderServer(current);
     return changed;
   };
+  const decided = (result: TopologyChangeResult): void => {
+    if (warning === undefined || result.outcome !== 'changed') return done(result);
+    log.warn('writes-at-risk', { warning });
+    done({ ...result, warning });
+  };
   const decide = (): void => {
     const leftMs = deadline - clock.monotonicMs();
     const lost = lostInRecovery(topology().state, change);
-    if (lost === undefined) agree(next, leftMs, done);
-    else void changer.recover(lost, next, leftMs).then(done);
+    if (lost === undefined) agree(next, leftMs, decided);
+    else void changer.recover(lost, next, leftMs).then(decided);
   };
   const decideIfRoom = async (changed: TopologyState): Promise<void> => {
     if (!needsRoom(room, change)) return decide();

@@ -11,12 +11,15 @@ import type { Steps } from '../../base/time-slices.ts';
 import { withoutLostJournals } from '../../cluster/topology/journal-keepers.ts';
 import { emptyElastic, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
 import { epochsAhead, votersFor, votersOf } from '../../cluster/topology/voters.ts';
-import { dataLoss, localWritesAtRisk } from './data-loss.ts';
+import { dataLoss, describeRisks } from './data-loss.ts';
 import { type Places, withoutMember } from './next-places.ts';
+import { brokenKeyspaces, type Removal, writesAtRisk } from './writes-at-risk.ts';
 
 export interface RemovalOptions {
   /** True removes the members even if the remaining copies may lack acknowledged writes. */
   readonly acceptDataLoss?: boolean | undefined;
+  /** Gets the keyspaces at risk if the removal needs no consent. It is called each time that the change is computed. */
+  readonly warn?: (warning: string) => void;
 }
 
 const maxFormer = 1024;
@@ -99,8 +102,8 @@ interface Successors {
   readonly heir?: string;
   /** The same topology with the settings that its keyspaces have afterwards. Default: they stay. */
   readonly planned?: TopologyState;
-  /** True if the dead members are whole data centres that are given up. */
-  readonly isGivingUp?: boolean;
+  /** Default `operator`. */
+  readonly by?: Removal['by'];
 }
 
 /**
@@ -111,9 +114,9 @@ interface Successors {
 export function* withoutDead(
   state: TopologyState,
   gone: readonly string[],
-  { acceptDataLoss = false }: RemovalOptions,
+  { acceptDataLoss = false, warn }: RemovalOptions,
   stateOf: StateOf,
-  { heir, planned = state, isGivingUp }: Successors = {},
+  { heir, planned = state, by = 'operator' }: Successors = {},
 ): Steps<TopologyState> {
   const { members } = state;
   const dead = [...members.keys()].filter((member) => gone.includes(members[member]?.id ?? ''));
@@ -127,14 +130,11 @@ export function* withoutDead(
   const ranges = next.elastic.moving.map((range) => ({ range, left: leftOf(range, dead) }));
   if (!acceptDataLoss) {
     const lost = ranges.flatMap(({ range, left }) => (losesNothing(range, left) ? [] : [range]));
-    const local = localWritesAtRisk(
-      state,
-      next.elastic.moving,
-      gone,
-      (member) => !answers(stateOf(member)),
-      isGivingUp,
-    );
-    if (lost.length > 0 || local.length > 0) throw dataLoss(state, gone, lost, local);
+    const isDown = (member: string): boolean => !answers(stateOf(member));
+    const risks = writesAtRisk(state, next.elastic.moving, { gone, isDown, by });
+    if (lost.length > 0 || risks.some(({ needsConsent }) => needsConsent))
+      throw dataLoss(state, gone, { lost, risks, broken: brokenKeyspaces(state, isDown) });
+    if (risks.length > 0) warn?.(describeRisks(risks));
   }
   const moving = ranges.map(({ range, left }) => {
     const places = losesNothing(range, left) ? left : leftOf(givenBack(range, dead), dead);

@@ -12,6 +12,7 @@ import {
   type TopologyMember,
   type TopologyState,
 } from '@kv/wire';
+import { withoutWitnesses } from '@kv/wire/internal';
 import type { HotSpot } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { StateOf } from '../../base/member-state.ts';
@@ -23,7 +24,7 @@ import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { TopologyChanger } from '../../cluster/consensus/topology-changer.ts';
 import type { Health } from '../../cluster/health/health.ts';
 import type { Service } from '../../cluster/service.ts';
-import { spansCentres, withoutWitnesses } from '../../cluster/topology/automatic-placement.ts';
+import { spansCentres } from '../../cluster/topology/automatic-placement.ts';
 import { placedCentresOf } from '../../cluster/topology/data-centres.ts';
 import { dataCentreOf } from '../../cluster/topology/failure-domains.ts';
 import { emptyElastic } from '../../cluster/topology/next-ring.ts';

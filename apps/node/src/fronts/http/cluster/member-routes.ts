@@ -56,7 +56,10 @@ const joinedSchema = z.object({
   name: z.string(),
   topology: z.string().meta({ description: 'The topology with which the node starts, in Base64.' }),
   founding: z.string().optional().meta({ description: 'The bootstrap id of the cluster, if this node knows it.' }),
-  advice: z.array(z.string()).optional().meta({ description: 'What is left to do about its data centre.' }),
+  advice: z
+    .array(z.string())
+    .optional()
+    .meta({ description: 'What is left to do about its data centre, and which writes a replacement may have lost.' }),
 });
 
 export const dryParameter = {
@@ -163,9 +166,10 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
     const change = { kind: 'join', member: { id, ...asked }, instead, formerly, acceptDataLoss, ...release } as const;
     if (isDry) return context.json(viewPlan(await here.plans.preview(change), here.topology));
     const result = await new Promise<TopologyChangeResult>((done) => here.changeMembers(change, timeoutMs, done));
-    const { topology } = requireDecided(result, here.topology, 'ask again under the same id');
+    const { topology, warning } = requireDecided(result, here.topology, 'ask again under the same id');
     const joined = topology.members.find((each) => each.id === id);
     const advice = joined === undefined ? [] : adviceAfterJoin(topology, joined);
+    if (warning !== undefined) advice.push(warning);
     return context.json({
       name: joined?.name,
       topology: Buffer.from(encodeTopologyRecord(topology)).toString('base64'),

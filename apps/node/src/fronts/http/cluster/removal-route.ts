@@ -3,6 +3,7 @@ import type { HttpBindings } from '@hono/node-server';
 import type { ClusterNode, TopologyChangeResult } from '@kv/cluster-node';
 import type { Context, Hono } from 'hono';
 import { describeRoute, type DescribeRouteOptions } from 'hono-openapi';
+import { z } from 'zod';
 import { Problem } from '../../../base/problem-details.ts';
 import { jsonAnswer, problemResponses, timeoutParameter } from '../openapi/openapi-parts.ts';
 import { booleanOf, readParameters } from '../request/parameters.ts';
@@ -21,9 +22,16 @@ const acceptsLossParameter = {
     '`DATA_LOSS` then, and names the keyspaces.',
 } as const;
 
+const warnedSchema = z.object({
+  warning: z
+    .string()
+    .optional()
+    .meta({ description: 'The keyspaces that may have lost writes, although no consent was needed.' }),
+});
+
 const removalResponses = {
   200: jsonAnswer('The plan of a dry run.', planSchema),
-  202: { description: 'It is decided. To copy what it had takes a while.' },
+  202: jsonAnswer('It is decided. To copy what it had takes a while.', warnedSchema),
   ...problemResponses([400, 404, 409, 503, 504]),
 };
 
@@ -84,7 +92,7 @@ const describeRecovery: DescribeRouteOptions = {
     timeoutParameter,
   ],
   responses: {
-    202: { description: 'It is decided. The others copy what the lost ones had, which takes a while.' },
+    202: jsonAnswer('It is decided. The others copy what the lost ones had, which takes a while.', warnedSchema),
     ...problemResponses([400, 404, 409, 503, 504]),
   },
 };
@@ -99,10 +107,15 @@ const adviceIfUnknown: Partial<Record<Change['kind'], string>> = {
 };
 
 export function addRemovalRoute(app: Hono<{ Bindings: HttpBindings }>, { member }: MemberRoutesDependencies): void {
-  const decide = async (change: Change, timeoutMs: number): Promise<void> => {
+  const decide = async (change: Change, timeoutMs: number): Promise<z.infer<typeof warnedSchema>> => {
     const here = member();
     const result = await new Promise<TopologyChangeResult>((done) => here.changeMembers(change, timeoutMs, done));
-    requireDecided(result, here.topology, adviceIfUnknown[change.kind] ?? 'look at the nodes to find out');
+    const { warning } = requireDecided(
+      result,
+      here.topology,
+      adviceIfUnknown[change.kind] ?? 'look at the nodes to find out',
+    );
+    return { warning };
   };
 
   const remove = async (context: Context<{ Bindings: HttpBindings }>, removed: Removed): Promise<Response> => {
@@ -116,8 +129,7 @@ export function addRemovalRoute(app: Hono<{ Bindings: HttpBindings }>, { member 
     const change = { ...removed, acceptDataLoss, ignoreRoom: booleanOf(parameters, 'ignore-room') };
     if (booleanOf(parameters, 'dry'))
       return context.json(viewPlan(await member().plans.preview(change), member().topology));
-    await decide(change, timeoutMs);
-    return context.body(null, 202);
+    return context.json(await decide(change, timeoutMs), 202);
   };
 
   app.post('/v1/cluster/members/:name/remove', describeRoute(describeRemoval), (context) =>
@@ -132,7 +144,7 @@ export function addRemovalRoute(app: Hono<{ Bindings: HttpBindings }>, { member 
     const { parameters, timeoutMs } = readParameters(context.env.incoming, ['lost', acceptsLoss, 'timeout']);
     const lost = (parameters.get('lost') ?? '').split(',').filter(Boolean);
     if (lost.length === 0) throw new Problem('INVALID_PARAMETER', 'lost names the nodes that are gone for good');
-    await decide({ kind: 'recover', lost, acceptDataLoss: booleanOf(parameters, acceptsLoss) }, timeoutMs);
-    return context.body(null, 202);
+    const acceptDataLoss = booleanOf(parameters, acceptsLoss);
+    return context.json(await decide({ kind: 'recover', lost, acceptDataLoss }, timeoutMs), 202);
   });
 }

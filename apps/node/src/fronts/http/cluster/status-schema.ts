@@ -25,6 +25,12 @@ const dataCentreSchema = z.object({
       'Its replicas hold all writes that were acknowledged before this moment, in milliseconds since 1970. Absent: not known.',
   }),
   behind: z.boolean().meta({ description: 'True if it is unreachable, or known to lack writes.' }),
+  witness: z.literal(true).optional().meta({ description: 'Its nodes are there only to vote.' }),
+  missingKeyspaces: z
+    .array(z.string())
+    .readonly()
+    .optional()
+    .meta({ description: 'The keyspaces without replicas in it. Absent for a witness.' }),
 });
 
 const memberSchema = z.object({

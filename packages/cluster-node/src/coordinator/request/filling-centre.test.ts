@@ -1,0 +1,84 @@
+import { majority } from '@kv/quorum';
+import { type MoveStep, vacant } from '@kv/wire';
+import { describe, expect, it } from 'vitest';
+import { ownersInDataCentre } from '../../cluster/topology/data-centres.ts';
+import { firstTopology } from '../../cluster/topology/first-topology.ts';
+import { startResizing } from '../../cluster/topology/next-ring.ts';
+import { isVacant } from '../../cluster/topology/places.ts';
+import { RingTopology } from '../../cluster/topology/ring-topology.ts';
+import { PartitionPlans } from './request-plan.ts';
+
+const idOf = (n: number): string => `00000000-0000-4000-8000-${String(n).padStart(12, '0')}`;
+const names = ['b1', 'b2', 'b3', 'p1', 'p2', 'p3', 'p4', 'p5'];
+const members = names.map((name, n) => ({
+  ...{ id: idOf(n + 1), name, address: `${name}:1` },
+  dataCentre: name.startsWith('b') ? 'berlin' : 'paris',
+}));
+
+/**
+ * Plans a write at local-quorum in Paris, while its replicas change from `before` to `after`.
+ * @param places those beside Berlin's three: `-` is vacant, `>p2` is being filled, and `p1>p2` is being handed over
+ */
+function plan(before: number, after: number, places: string, hasOlder = false) {
+  const replicas = { berlin: 3, ...(before > 0 && { paris: before }) };
+  const first = firstTopology({
+    clusterId: idOf(0),
+    partitions: 16,
+    members,
+    keyspaces: [{ id: 1, name: 'k', replicas }],
+  });
+  const state = startResizing(first, first, 1, { berlin: 3, paris: after });
+  const indexOf = (name = '-') => (name === '-' ? vacant : names.indexOf(name));
+  const owners = `b1 b2 b3 ${places}`
+    .trim()
+    .split(' ')
+    .map((place) => indexOf(place.split('>').at(-1)));
+  const [, from, to] = /(\w*)>(\w+)/.exec(places) ?? [];
+  const kind = from ? ({ kind: 'relieve', from: indexOf(from) } as const) : ({ kind: 'fill' } as const);
+  const step: MoveStep = { ...kind, to: indexOf(to), phase: 'handing-over', since: 1 };
+  const moving = [{ partition: 0, keyspaceId: 1, owners, ...(to && { step }) }];
+  const topology = new RingTopology({ ...state, elastic: { ...state.elastic!, moving } }, new RingTopology(first));
+  const plans = new PartitionPlans({
+    ...{ self: idOf(4), topology: () => topology, addresses: { of: (id) => `${id}:1` } },
+    ...{ handshake: { isAnyKnownWithout: () => hasOlder }, membership: { stateOf: () => 'alive', changes: 0 } },
+  });
+  const keyspace = state.keyspaces[0]!;
+  const counted = plans.count(keyspace, 0, { name: 'w', level: 'local-quorum' });
+  return { ...counted, local: ownersInDataCentre('paris', topology, keyspace, 0) };
+}
+
+const cases = [
+  [0, 3, '', '2 of all'],
+  [0, 3, '>p1', '3 of all'],
+  [0, 3, 'p1', '3 of all'],
+  [0, 3, 'p1 >p2', '3 of all'],
+  [0, 3, 'p1 p2', '2 in Paris'],
+  [0, 4, 'p1 p2 p3', '4 of all'],
+  [0, 5, '', '3 of all'],
+  [0, 1, '>p1', '3 of all'],
+  [3, 3, '- - p3', '3 of all'],
+  [3, 3, '- - -', '2 of all'],
+  [3, 3, 'p1 >p2 -', '3 of all'],
+  [3, 3, '- p2 p3', '2 in Paris'],
+  [2, 2, 'p1 -', '2 in Paris'],
+  [1, 1, 'p1>p2', '1 in Paris'],
+  [1, 3, 'p1', '1 in Paris'],
+  [1, 3, 'p1 >p2', '2 in Paris'],
+  [3, 5, 'p1 p2 p3', '2 in Paris'],
+] as const;
+
+describe('local-quorum in a data centre whose replicas move', () => {
+  it.each(cases)('from %i to %i replicas, with the places "%s", needs %s', (before, after, places, expected) => {
+    const { needed, others } = plan(before, after, places);
+    expect(`${needed} ${others === undefined ? 'of all' : 'in Paris'}`).toBe(expected);
+  });
+
+  it('overlaps each local majority of a release before 0.9.0', () => {
+    for (const [before, after, places] of cases) {
+      const { needed, owners, local } = plan(before, after, places, true);
+      const [ours, theirs] = [owners.replicas, local].map((all) => all.filter((owner) => !isVacant(owner)).length);
+      expect(needed, places).toBeLessThanOrEqual(owners.replicas.length);
+      if (theirs! >= majority(local.length)) expect(needed + majority(local.length), places).toBeGreaterThan(ours!);
+    }
+  });
+});
