@@ -28,6 +28,7 @@ const bugsOfCi = [
   'complete-without-hints',
   'context-not-kept',
   'counts-ack-twice',
+  'counts-first-replica',
   'forgets-given-watermark',
   'forgets-local-writes',
   'forgets-operations',
@@ -109,8 +110,8 @@ describe('runSeed', () => {
     }
   });
 
-  it.each([140, ...inSoak(2, 7, 130, 1045, 1051)])(
-    'finds no violation while data centres fail, and one is lost for good, seed %i',
+  it.each([8, 26, ...inSoak(1, 4, 10, 17, 140)])(
+    'finds no violation while data centres fail, and one is lost and rebuilt, seed %i',
     { tags: 'thorough' },
     async (seed) => {
       const { violations, faults } = await runClean('centres', seed);

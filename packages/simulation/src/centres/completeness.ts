@@ -1,5 +1,4 @@
 /** Checks the moment up to which the nodes say that a site is complete, against the storage of that site's nodes. */
-import type { ClusterNode } from '@kv/cluster-node';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
 import { startOfTimeMs } from '../world/kernel/wall-clock.ts';
 import type { OutageParts, Statuses } from './outage-parts.ts';
@@ -15,20 +14,17 @@ export function virtualTimeOf(moment: number, { setup }: Pick<OutageParts, 'setu
 
 export class Completeness {
   readonly #parts: OutageParts;
-  /** The time up to which each node was found complete. A node that has restarted is checked anew. */
-  readonly #checkedUntil = new Map<ClusterNode | SimulatedNode, number>();
+  /** The time up to which a site was found complete, by the epoch and by the lives of its nodes. */
+  readonly #checkedUntil = new Map<string, number>();
 
   constructor(parts: OutageParts) {
     this.#parts = parts;
   }
 
   check(statuses: Statuses): void {
-    const { cluster } = this.#parts;
     for (const [observer, { dataCentres = [] }] of statuses) {
       for (const { name, completeUntil } of dataCentres) {
-        if (completeUntil === undefined) continue;
-        for (const node of cluster.nodesIn(name))
-          this.#checkNode(node, virtualTimeOf(completeUntil, this.#parts), observer);
+        if (completeUntil !== undefined) this.#checkSite(name, virtualTimeOf(completeUntil, this.#parts), observer);
       }
     }
   }
@@ -47,19 +43,44 @@ export class Completeness {
     violated({ check: 'moment-advances', message: `the moment of ${late} is more than ${limitMs / 1000} s old` });
   }
 
-  #checkNode(node: SimulatedNode, until: number, observer: SimulatedNode): void {
+  #checkSite(site: string, until: number, observer: SimulatedNode): void {
     const { cluster, written, violated } = this.#parts;
-    const life = node.node ?? node;
-    const from = this.#checkedUntil.get(life) ?? 0;
     const topology = observer.node?.topology;
-    if (until <= from || topology === undefined) return;
-    // A node that replaces another owns more and more, so it is checked from the beginning until the moves have ended.
-    if ((topology.state.elastic?.moving.length ?? 0) === 0 && topology.member(node.config.nodeId)) {
-      this.#checkedUntil.set(life, until);
+    if (topology === undefined) return;
+    const isMember = ({ config }: SimulatedNode): boolean => topology.member(config.nodeId)?.dataCentre === site;
+    const nodes = [...cluster.nodes.values()].filter(isMember);
+    const running = nodes.flatMap(({ node }) => node ?? []);
+    // A node of a later epoch may have deleted the ranges that it has handed over, or may have left.
+    if (running.some((node) => node.topology.epoch > topology.epoch) || nodes.some((it) => it.isOut && it.mayLeave))
+      return;
+    const state = [
+      site,
+      topology.epoch,
+      ...nodes.map(({ node }) => node?.members.find(({ id }) => id === node.id)?.generation),
+    ].join();
+    const from = this.#checkedUntil.get(state) ?? -Infinity;
+    if (until <= from) return;
+    this.#checkedUntil.set(state, until);
+    const refute = (fact: string): void => {
+      const claim = `${observer.machine.name} says that ${site} is complete up to ${until.toFixed(0)} ms`;
+      violated({ check: 'moment-holds', message: `${claim}, but ${fact}` });
+    };
+    const isThere = (owner: string): boolean => topology.member(owner)?.dataCentre === site;
+    const { keyspaces, owners } = topology.state;
+    if (
+      !keyspaces.some((keyspace) => owners.some((_, partition) => topology.owners(keyspace, partition).some(isThere)))
+    )
+      refute('it has no replica');
+    const writes = written.between(from, until);
+    const awaited = writes.filter(
+      (write) =>
+        written.ownersOf(write, topology, 'targetOwners').some(isThere) &&
+        !nodes.some((node) => written.isHeld(write, node)),
+    );
+    if (awaited.length > 0) refute(`it still waits for ${describeWrites(awaited)}`);
+    for (const node of nodes) {
+      const missed = written.missedBy(node, topology, writes);
+      if (missed.length > 0) refute(`${node.machine.name} lacks ${describeWrites(missed)}`);
     }
-    const missed = written.missedBy(node, topology, written.between(from, until));
-    if (missed.length === 0) return;
-    const claim = `${observer.machine.name} says that ${cluster.siteOf(node)} is complete up to ${until.toFixed(0)} ms`;
-    violated({ check: 'moment-holds', message: `${claim}, but ${node.machine.name} lacks ${describeWrites(missed)}` });
   }
 }

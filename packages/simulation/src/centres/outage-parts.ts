@@ -5,6 +5,7 @@ import type { Violation } from '../history/history.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
 import type { OutageSetup } from './outage-draw.ts';
+import type { Reach } from './reach.ts';
 import type { SiteCluster } from './site-cluster.ts';
 import type { WrittenKeys } from './written-keys.ts';
 
@@ -13,8 +14,9 @@ export interface OutageParts {
   readonly random: SeededRandom;
   readonly setup: OutageSetup;
   readonly cluster: SiteCluster;
+  readonly reach: Reach;
   readonly written: WrittenKeys;
-  /** True if nothing has been wrong with the nodes of the site since this time. A cut does not count. */
+  /** True if the site has had its replicas and all its nodes since this time. A cut of the whole site does not count. */
   readonly isSoundSince: (site: string, time: number) => boolean;
   /** Only the first violation of each check is kept. */
   readonly violated: (violation: Pick<Violation, 'check' | 'message'>) => void;

@@ -1,27 +1,31 @@
 /**
- * One run of the scenario `centres` in which whole sites fail. Each site has an application. Once or twice a site is cut
- * off or loses power, and returns. In the end one is lost for good.
+ * One run of the scenario `centres` through the whole life of sites. Each site has an application. A site may be added. Once or
+ * twice one fails and returns. Then one is lost for good and rebuilt, and in the end one may be retired.
  */
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
 import type { KeyspaceHistory, StoredCopy, Violation } from '../history/history.ts';
 import type { FaultEpisode } from '../scenario/fault-plan.ts';
+import { limits } from '../scenario/limits.ts';
 import type { ScenarioOptions } from '../scenario/options.ts';
 import type { OperationCounts } from '../scenario/recorder.ts';
 import type { SeedSettings } from '../scenario/simulation.ts';
 import { World } from '../world/world.ts';
 import { Completeness } from './completeness.ts';
-import { drawOutages, foundersOf, keyspacesOf, type Outage, outageOptions, type OutageSetup } from './outage-draw.ts';
+import { LocalLevels } from './local-levels.ts';
+import { drawOutages, foundingOf, type Outage, outageOptions, type OutageSetup } from './outage-draw.ts';
 import type { OutageParts } from './outage-parts.ts';
 import { Probes } from './probes.ts';
+import { noticeMs, Reach } from './reach.ts';
 import { SiteClient } from './site-client.ts';
 import { SiteCluster, siteNetwork } from './site-cluster.ts';
 import { SiteLoss } from './site-loss.ts';
-import { WrittenKeys } from './written-keys.ts';
+import { SiteOperator } from './site-operator.ts';
+import { describeWrites, type Written, WrittenKeys } from './written-keys.ts';
 
 const checkEveryMs = 700;
 const downAfterCrashMs = 3000;
-/** After this time the nodes have noticed a change, and clients have returned to their site. */
-const noticeMs = 15_000;
+/** A node that reaches too few owners must fail its probe after this time. */
+const cornerNoticedMs = 30_000;
 /** The longest backlog needs 10 s of the narrowest line. */
 const maxCatchUpMs = 90_000;
 
@@ -35,11 +39,12 @@ export class OutageRun {
   readonly #parts: OutageParts;
   readonly #probes: Probes;
   readonly #completeness: Completeness;
+  readonly #localLevels: LocalLevels;
+  readonly #operator: SiteOperator;
+  readonly #loss: SiteLoss;
   readonly #clients: SiteClient[] = [];
   /** The time until which something was wrong with the nodes of each site. */
   readonly #troubledUntil = new Map<string, number>();
-  /** False once the cluster may have given writes up. */
-  #isChecking = true;
   #caughtUpAt = 0;
 
   constructor({ seed, bug, onTrace }: SeedSettings) {
@@ -50,13 +55,14 @@ export class OutageRun {
     this.options = outageOptions(seed, setup);
     const { partitions } = this.options.cluster;
     const cluster = new SiteCluster(this.world, {
-      ...{ founders: foundersOf(setup), keyspaces: keyspacesOf(setup), line, clockSpreadMs, partitions },
+      ...{ ...foundingOf(setup), line, clockSpreadMs, partitions },
       options: { hintMaxAgeMs, repairIntervalMs, repairTreeLevels: 1, splitBelowCopies: 0 },
       replacements: bug ?? {},
     });
     this.#parts = {
       ...{ world: this.world, setup, cluster, written: new WrittenKeys(), random: this.world.random.fork('outages') },
-      isSoundSince: (site, time) => (this.#troubledUntil.get(site) ?? 0) <= time,
+      reach: new Reach(this.world),
+      isSoundSince: (site, time) => site in setup.replicas && (this.#troubledUntil.get(site) ?? 0) <= time,
       violated: ({ check, message }) => {
         if (this.violations.some((each) => each.check === check)) return;
         this.violations.push({ check, operations: [], message: `${message} (at ${this.world.now.toFixed(0)})` });
@@ -64,6 +70,9 @@ export class OutageRun {
     };
     this.#probes = new Probes(this.#parts);
     this.#completeness = new Completeness(this.#parts);
+    this.#localLevels = new LocalLevels(this.#parts);
+    this.#operator = new SiteOperator(this.#parts);
+    this.#loss = new SiteLoss(this.#parts);
   }
 
   get recorder(): { readonly counts: OperationCounts } {
@@ -72,30 +81,98 @@ export class OutageRun {
   }
 
   async run(): Promise<StoredCopy[]> {
+    const { added, loss, retired } = this.setup;
+    await this.#found();
+    if (added.length > 0) {
+      await this.#operator.addServers(added);
+      // The nodes get the time to find a moment, which they must not state for an empty site.
+      await this.world.run(this.setup.repairIntervalMs + noticeMs);
+      await this.#operator.spread();
+    }
+    if (loss.during !== 'spread') await this.#live();
+    await this.#loseSite();
+    await this.#rebuildSite();
+    if (retired !== undefined) {
+      this.#trouble([retired], Infinity);
+      await this.#operator.retire(retired);
+    }
+    await this.#checkWrites();
+    this.#loss.checkConsent();
+    return [];
+  }
+
+  async #found(): Promise<void> {
     const { cluster } = this.#parts;
-    const sites = Object.keys(this.setup.replicas);
+    const { added, replicas, servers } = this.setup;
+    this.#trouble(added, Infinity);
     await cluster.start();
     await cluster.meet();
     await this.#awaitCaughtUp('the founding');
-    for (const site of sites) this.#clients.push(new SiteClient(this.#parts, site, await cluster.connect(site)));
-    for (const client of this.#clients) client.begin(sites);
+    for (const site of Object.keys(servers)) {
+      const nodes = [...new Set([...cluster.nodesIn(site), ...cluster.nodesIn()])].map(({ config }) => config.address);
+      const client = new SiteClient(this.#parts, site, await cluster.connect(site, { nodes, dataCentre: site }));
+      if (this.#clients.push(client) === 1) await cluster.finish('no keys were written', client.writeOldKeys());
+    }
+    for (const client of this.#clients) client.begin(Object.keys(replicas));
     this.#keepChecking();
     await this.world.run(5000);
-    for (const outage of this.setup.outages) await this.#suffer(outage);
-    const loss = new SiteLoss(this.#parts, this.#clients);
-    const { replacedIn } = this.setup;
+  }
+
+  /** The time in which all sites have their replicas. */
+  async #live(): Promise<void> {
+    const { added, outages, replacedIn, replicas } = this.setup;
+    await this.#parts.cluster.settle();
+    await this.#recover('the spread', added);
+    for (const outage of outages) await this.#suffer(outage);
     if (replacedIn !== undefined) {
-      this.#trouble(sites, Infinity);
-      await loss.replaceOneNode(replacedIn);
-      await this.#recover('a replacement', sites);
+      this.#trouble(Object.keys(replicas), Infinity);
+      await this.#loss.replaceOneNode(replacedIn);
+      await this.#recover('a replacement', Object.keys(replicas));
     }
     await this.#completeness.awaitAdvance(this.#caughtUpAt);
     await this.#checkWatchers();
-    this.#trouble([this.setup.loss.site], Infinity);
-    await loss.destroySite();
-    this.#isChecking = false;
-    await loss.giveUpSite();
-    return [];
+  }
+
+  async #loseSite(): Promise<void> {
+    const { cluster, random } = this.#parts;
+    const { added, loss, replicas } = this.setup;
+    this.#trouble([loss.site], Infinity);
+    const others = Object.keys(replicas).filter((site) => site !== loss.site);
+    if (loss.during === 'withdrawal') await this.#operator.place('local', others);
+    if (loss.during !== undefined) await this.world.run(random.logBetween(100, 10_000));
+    for (const site of [loss.site, ...(loss.during === 'spread' ? added : [])]) {
+      for (const client of this.#clients) client.giveUp(site);
+    }
+    await this.#loss.destroySite();
+    await this.#loss.removeSite();
+    await cluster.settle();
+  }
+
+  async #rebuildSite(): Promise<void> {
+    const { cluster } = this.#parts;
+    const { added, loss } = this.setup;
+    if (cluster.nodesIn(loss.site).length === 0) await this.#operator.addServers([loss.site]);
+    await this.#operator.spread();
+    await cluster.settle();
+    await this.#recover('the rebuilding', [loss.site, ...added]);
+    await this.#checkWatchers();
+  }
+
+  /** Every owner must get all writes that were not given up. */
+  async #checkWrites(): Promise<void> {
+    const { cluster, violated, world, written } = this.#parts;
+    for (const client of this.#clients) client.stop();
+    await world.run(5000);
+    const kept = written.between(0, Infinity);
+    const findMissed = (): Written[] =>
+      cluster.nodesIn().flatMap((node) => written.missedBy(node, cluster.serving().topology, kept));
+    const limit = world.now + 2 * this.setup.repairIntervalMs + limits.healed;
+    while (findMissed().length > 0 && world.now < limit) await world.run(5000);
+    // A sample is enough for the path of a read.
+    const sample = kept.filter((_, index) => index % 50 === 0);
+    const reads = Promise.all(this.#clients.map((client) => client.findAbsent(sample)));
+    const absent = [...findMissed(), ...(await cluster.finish('the keys were not read', reads)).flat()];
+    if (absent.length > 0) violated({ check: 'no-lost-write', message: `owners lack ${describeWrites(absent)}` });
   }
 
   async #suffer(outage: Outage): Promise<void> {
@@ -106,13 +183,14 @@ export class OutageRun {
       const victim = random.pick(cluster.nodesIn().filter((node) => cluster.siteOf(node) !== site));
       this.world.scheduler.after(crashAfterMs, () => this.#crashBriefly(victim));
     }
-    const end = this.#begin(outage);
-    await this.world.run(noticeMs);
+    const ends = this.#begin(outage);
+    await this.world.run(kind === 'corner' ? cornerNoticedMs : noticeMs);
     while (this.world.now < endsAt) {
-      this.#probes.checkOutage(outage);
+      if (kind === 'corner') this.#probes.checkCorner(site);
+      else this.#probes.checkOutage(outage);
       await this.world.run(2000);
     }
-    end();
+    for (const end of ends) end();
     this.#probes.outageEnded(outage);
     // The crash may still be ahead.
     await this.world.run(Math.max(5000, (crashAfterMs ?? 0) - forMs + 2 * downAfterCrashMs));
@@ -128,23 +206,35 @@ export class OutageRun {
     await this.world.run(Math.max(0, ...[...this.#troubledUntil.values()].map((until) => until - this.world.now)));
   }
 
-  /** Returns the function that ends the outage. */
-  #begin({ kind, site }: Outage): () => void {
-    const { cluster, written } = this.#parts;
-    if (kind === 'cut') return cluster.sites.cut(site);
-    const victims = cluster.nodesIn(site).slice(kind === 'remnant' ? 1 : 0);
-    this.world.faults.fired('outage');
+  /** Returns the functions that end the outage. */
+  #begin({ kind, site }: Outage): (() => void)[] {
+    const { cluster, random, reach } = this.#parts;
+    const nodes = cluster.nodesIn(site);
+    if (kind === 'cut') return [cluster.sites.cut(site), reach.separate(nodes)];
     this.#trouble([site], Infinity);
-    for (const node of victims) written.crash(node);
-    return () => victims.forEach((node) => node.start());
+    if (kind === 'corner') {
+      const corner = random.shuffled(nodes).slice(0, Math.min(nodes.length - 1, random.pick([1, 2, 2, 3])));
+      return [cluster.cutOff(corner), reach.separate(corner)];
+    }
+    this.world.faults.fired('outage');
+    return nodes.slice(kind === 'remnant' ? 1 : 0).map((node) => this.#crash(node));
+  }
+
+  /** Returns the function that starts the node again. */
+  #crash(node: SimulatedNode): () => void {
+    const end = this.#parts.reach.separate([node]);
+    this.#parts.written.crash(node);
+    return () => {
+      node.start();
+      end();
+    };
   }
 
   /** The clients of any site may be using the node. */
   #crashBriefly(node: SimulatedNode): void {
     this.world.faults.fired('crash');
     this.#trouble(Object.keys(this.setup.servers), this.world.now + downAfterCrashMs + noticeMs);
-    this.#parts.written.crash(node);
-    this.world.scheduler.after(downAfterCrashMs, () => node.start());
+    this.world.scheduler.after(downAfterCrashMs, this.#crash(node));
   }
 
   #trouble(sites: readonly string[], until: number): void {
@@ -152,21 +242,32 @@ export class OutageRun {
   }
 
   #keepChecking(): void {
-    if (!this.#isChecking) return;
     const running = this.#parts.cluster
       .nodesIn()
       .flatMap((node) => (node.ready && node.node ? [[node, node.node.status()] as const] : []));
     const statuses = new Map(running);
     this.#probes.check(statuses);
     this.#completeness.check(statuses);
+    this.#checkWitness();
+    this.#localLevels.call();
     this.world.scheduler.after(checkEveryMs, () => this.#keepChecking());
+  }
+
+  #checkWitness(): void {
+    const { cluster, violated } = this.#parts;
+    for (const { config, node } of cluster.nodesIn('witness')) {
+      const held = node?.topology.state.keyspaces.find(
+        (keyspace) => keyspace.name !== 'accounts' && node.topology.shareOf(config.nodeId, keyspace).copies > 0,
+      );
+      if (held) violated({ check: 'witness-stays-empty', message: `the witness gets replicas of ${held.name}` });
+    }
   }
 
   async #awaitCaughtUp(after: string): Promise<void> {
     const { cluster } = this.#parts;
     const hasCaughtUp = ({ node }: SimulatedNode): boolean => {
       const status = node?.status();
-      return status?.caughtUp === true && status.dataCentres?.some(({ behind }) => behind) === false;
+      return status?.caughtUp === true && status.dataCentres?.some(({ behind }) => behind) !== true;
     };
     await cluster.until(
       `not all sites caught up after ${after}`,
@@ -177,9 +278,9 @@ export class OutageRun {
 
   /** The writes of far sites must reach the watchers too. */
   async #checkWatchers(): Promise<void> {
-    const counts = this.#clients.map(({ site, count }) => ({ site, count }));
-    const findLate = () =>
-      this.#clients.find((client) => counts.some(({ site, count }) => !client.hasSeen(site, count)));
+    const watching = this.#clients.filter(({ site }) => site in this.setup.replicas);
+    const counts = watching.map(({ site, count }) => ({ site, count }));
+    const findLate = () => watching.find((client) => counts.some(({ site, count }) => !client.hasSeen(site, count)));
     await this.world.run(noticeMs, () => findLate() === undefined);
     const late = findLate();
     if (late === undefined) return;

@@ -4,7 +4,7 @@ import { majority } from '@kv/quorum';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
 import type { Outage } from './outage-draw.ts';
 import type { OutageParts, Statuses } from './outage-parts.ts';
-import { describeWrites, type Written } from './written-keys.ts';
+import { describeWrites, isAtLocalLevel, type Written } from './written-keys.ts';
 
 /** The time after an outage, until all sites have caught up. */
 interface Return {
@@ -57,11 +57,37 @@ export class Probes {
     });
   }
 
+  /** Call it 30 s after some nodes of this site were cut off. */
+  checkCorner(site: string): void {
+    const { cluster, isSoundSince, reach, setup, violated, world } = this.#parts;
+    if (!Object.keys(setup.replicas).some((other) => isSoundSince(other, world.now))) return;
+    const nodes = cluster.nodesIn(site);
+    for (const server of nodes) {
+      const { machine, node } = server;
+      const keyspace = node?.topology.keyspace('local');
+      if (node === undefined || keyspace === undefined) continue;
+      const reached = cluster.nodesIn().filter((other) => reach.joins(server, other));
+      const near = reached.filter((other) => nodes.includes(other)).map(({ config }) => config.nodeId);
+      const isServed = (_: unknown, partition: number): boolean =>
+        node.topology.owners(keyspace, partition).filter((owner) => near.includes(owner)).length >=
+        majority(setup.replicas[site] ?? 0);
+      const { owners } = node.topology.state;
+      const serves = 2 * owners.filter(isServed).length > owners.length;
+      // Most nodes of a site cannot tell this cut from the death of all others, after which only they could serve.
+      if (!serves && reached.length === near.length && 2 * near.length > nodes.length) continue;
+      if (serves === (node.availability.whyAvoid() === undefined)) continue;
+      const message = `${machine.name} ${serves ? 'fails with enough' : 'passes with too few'} owners`;
+      violated({ check: 'healthy-probe', message });
+    }
+  }
+
   outageEnded(outage: Outage): void {
     const { cluster, world, written } = this.#parts;
     // A node that is down cannot hand its writes over, and nobody waits for it.
     if (outage.crashAfterMs !== undefined) return;
-    const before = written.between(0, world.now - replicationMs);
+    // Nor does `caught-up` wait for hints, in which alone a corner or a write at `quorum` may have stored a value.
+    if (outage.kind === 'corner') return;
+    const before = written.between(0, world.now - replicationMs).filter(isAtLocalLevel);
     this.#return = { outage, heardAt: new Map(), missed: new Map(cluster.nodesIn().map((node) => [node, before])) };
   }
 

@@ -1,13 +1,15 @@
 /**
- * The application of one site, on the real SDK. It writes new keys at `local-quorum` and reads them back. It also counts
- * up a key of its own, and watches the counters of all sites.
+ * The application of one site, on the real SDK. It writes new keys to all keyspaces, reads them back, and reads old
+ * ones. It also counts up a key of its own, and watches the counters of all sites.
  */
 import { type KvClient, KvError } from '@kv/client-sdk/core';
+import { checkAbsent } from './local-levels.ts';
 import type { OutageParts } from './outage-parts.ts';
-import type { Written } from './written-keys.ts';
+import { isAtLocalLevel, type Written } from './written-keys.ts';
 
 const writeEveryMs = 1000;
 const countEveryMs = 3000;
+const oldKeys = 16;
 const maxValueBytes = 8000;
 /** A watcher must get a write of its own site within this time. */
 const watchedWithinMs = 10_000;
@@ -25,7 +27,7 @@ export class SiteClient {
   #keys = 0;
   #counted = 0;
   #isStopped = false;
-  #givenUp: string | undefined;
+  readonly #givenUp = new Set<string>();
 
   constructor(parts: OutageParts, site: string, kv: KvClient) {
     this.site = site;
@@ -33,10 +35,23 @@ export class SiteClient {
     this.#kv = kv;
   }
 
+  async writeOldKeys(): Promise<void> {
+    const { world, written } = this.#parts;
+    for (let number = 0; number < oldKeys; number += 1) {
+      const write = { keyspace: 'local', key: `old-${number}` } as const;
+      written.begin(write);
+      await this.#kv.keyspace(write.keyspace).set(write.key, number, { level: 'all', sloppy: false });
+      written.old.push({ ...write, acknowledgedAt: world.now });
+    }
+    written.all.push(...written.old);
+  }
+
   /** @param sites those whose counters it watches */
   begin(sites: readonly string[]): void {
     const local = this.#kv.keyspace<number>('local');
     this.#repeat(writeEveryMs, () => this.#writeNewKey());
+    this.#repeat(countEveryMs, () => this.#readOldKey());
+    if (!sites.includes(this.site)) return;
     this.#repeat(countEveryMs, () => this.#countUp());
     for (const site of sites) void this.#follow('watch', local.watch(counterPrefix + site));
     void this.#follow('changes', local.changes({ prefix: counterPrefix }));
@@ -49,7 +64,7 @@ export class SiteClient {
 
   /** Lets the counter of a site go back, because its last writes are about to be given up. */
   giveUp(site: string): void {
-    this.#givenUp = counterPrefix + site;
+    this.#givenUp.add(counterPrefix + site);
   }
 
   /** True if both kinds of watch have yielded this value of a site's counter, or a later one. */
@@ -57,11 +72,11 @@ export class SiteClient {
     return Object.values(this.#seen).every((seen) => (seen.get(counterPrefix + site) ?? 0) >= count);
   }
 
-  /** Resolves to the writes that a read at `local-quorum` does not find. */
+  /** Resolves to the writes that a read does not find. */
   async findAbsent(writes: readonly Written[]): Promise<Written[]> {
     const absent: Written[] = [];
     for (const write of writes) {
-      if (!(await this.#kv.keyspace(write.keyspace).has(write.key, { level: 'local-quorum' }))) absent.push(write);
+      if (!(await this.#kv.keyspace(write.keyspace).has(write.key, optionsOf(write)))) absent.push(write);
     }
     return absent;
   }
@@ -77,19 +92,32 @@ export class SiteClient {
 
   async #writeNewKey(): Promise<void> {
     const { world, random, written, isSoundSince, violated } = this.#parts;
-    const write = { keyspace: random.pick(['local', 'chosen'] as const), key: `${this.site}-${(this.#keys += 1)}` };
-    const keyspace = this.#kv.keyspace(write.keyspace);
-    const options = write.keyspace === 'chosen' ? ({ level: 'local-quorum' } as const) : {};
+    const name = random.pick(['local', 'local', 'chosen', 'default', 'default', 'accounts'] as const);
+    const write = { keyspace: name, key: `${this.site}-${(this.#keys += 1)}` };
+    const [keyspace, options, isLocal] = [this.#kv.keyspace(name), optionsOf(write), isAtLocalLevel(write)];
     const value = new Uint8Array(random.integer(1, maxValueBytes));
     const begunAt = world.now;
     written.begin(write);
-    if ((await this.#call(`a set of ${write.key}`, () => keyspace.set(write.key, value, options))) === undefined)
+    if (
+      (await this.#call(`a set of ${write.key}`, () => keyspace.set(write.key, value, options), isLocal)) === undefined
+    )
       return;
     written.all.push({ ...write, acknowledgedAt: world.now });
-    const isFound = await this.#call(`a get of ${write.key}`, () => keyspace.has(write.key, options));
-    if (isFound === false && isSoundSince(this.site, begunAt)) {
+    const isFound = await this.#call(`a get of ${write.key}`, () => keyspace.has(write.key, options), isLocal);
+    if (isFound === false && isLocal && isSoundSince(this.site, begunAt)) {
       violated({ check: 'local-calls', message: `${this.site} did not find its own write of ${write.key}` });
     }
+  }
+
+  async #readOldKey(): Promise<void> {
+    const { cluster, random, world, written } = this.#parts;
+    const [old, begunAt, serving] = [
+      random.pick(written.old),
+      world.now,
+      cluster.nodesIn().filter(({ ready }) => ready),
+    ];
+    const isFound = await this.#call(`a get of ${old.key}`, () => this.#kv.keyspace(old.keyspace).has(old.key));
+    if (isFound === false) checkAbsent(this.#parts, old, serving, begunAt);
   }
 
   async #countUp(): Promise<void> {
@@ -105,8 +133,8 @@ export class SiteClient {
     });
   }
 
-  /** Resolves to `undefined` if the call fails. */
-  async #call<Result>(what: string, call: () => Promise<Result>): Promise<Result | undefined> {
+  /** Resolves to `undefined` if the call fails. Only calls at local levels must survive the outage of another site. */
+  async #call<Result>(what: string, call: () => Promise<Result>, isLocal = true): Promise<Result | undefined> {
     const { world, isSoundSince, violated } = this.#parts;
     const begunAt = world.now;
     this.calls.begun += 1;
@@ -118,7 +146,7 @@ export class SiteClient {
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       const message = `${what} failed in ${this.site} with ${error.code}: ${error.message}`;
-      if (isSoundSince(this.site, begunAt)) violated({ check: 'local-calls', message });
+      if (isLocal && isSoundSince(this.site, begunAt)) violated({ check: 'local-calls', message });
       return undefined;
     } finally {
       this.calls.underWay -= 1;
@@ -133,11 +161,15 @@ export class SiteClient {
         if (typeof key !== 'string') continue;
         const [count, before] = [Number(value ?? 0), seen.get(key) ?? 0];
         const message = `${kind} in ${this.site} yielded ${count} for ${key} after ${before}`;
-        if (count < before && key !== this.#givenUp) violated({ check: 'local-watches', message });
+        if (count < before && !this.#givenUp.has(key)) violated({ check: 'local-watches', message });
         seen.set(key, count);
       }
     } catch (error) {
       violated({ check: 'local-watches', message: `${kind} in ${this.site} threw ${String(error)}` });
     }
   }
+}
+
+function optionsOf({ keyspace }: Pick<Written, 'keyspace'>): { readonly level?: 'local-quorum' } {
+  return keyspace === 'chosen' ? { level: 'local-quorum' } : {};
 }

@@ -2,6 +2,7 @@
 import { type ConnectOptions, connectWith, type KvClient } from '@kv/client-sdk/core';
 import type { ClusterNode, MemberConfig, TopologyChangeResult, TopologyConfig } from '@kv/cluster-node';
 import { noCodec } from '@kv/lsm-storage/core';
+import type { TopologyState } from '@kv/wire';
 import { drawUuid } from '../cluster/draw-uuid.ts';
 import { frameIn } from '../cluster/greeted-frame.ts';
 import { sdkPorts } from '../cluster/sdk-ports.ts';
@@ -42,6 +43,8 @@ export class SiteCluster {
   readonly sites: Sites;
   /** By name, in the order in which they joined. */
   readonly nodes: Map<string, SimulatedNode> = new Map();
+  /** The warnings that came with changes of the topology. */
+  readonly warnings: string[] = [];
   readonly #config: SiteClusterConfig;
   readonly #random: SeededRandom;
   readonly #founding: TopologyConfig;
@@ -113,17 +116,37 @@ export class SiteCluster {
    * @param instead the name of a dead node that it replaces
    * @throws Error with the refusal as its cause
    */
-  async join(server: Server, instead?: string): Promise<SimulatedNode> {
+  async join(server: Server, instead?: string, acceptDataLoss = false): Promise<SimulatedNode> {
     const member = this.#drawMember(server);
-    const result = await this.change((done) =>
-      this.serving().changeMembers({ kind: 'join', member, instead }, limits.ready, done),
+    const topology = await this.require((done) =>
+      this.serving().changeMembers({ kind: 'join', member, instead, acceptDataLoss }, limits.ready, done),
     );
-    if (result.outcome === 'refused')
-      throw new Error(`${member.name} did not join: ${result.error.message}`, { cause: result.error });
-    if (result.outcome !== 'changed') throw new Error(`the join of ${member.name} ended as ${result.outcome}`);
     const node = this.#add(server.site, member);
-    node.join(result.topology);
+    node.join(topology);
     return node;
+  }
+
+  /** Like `change`, but the change must succeed. @throws Error with the refusal as its cause */
+  async require(propose: (done: (result: TopologyChangeResult) => void) => void): Promise<TopologyState> {
+    const result = await this.change(propose);
+    if (result.outcome === 'refused')
+      throw new Error(`a change was refused: ${result.error.message}`, { cause: result.error });
+    if (result.outcome !== 'changed') throw new Error(`a change ended as ${result.outcome}`);
+    if (result.warning !== undefined) this.warnings.push(result.warning);
+    return result.topology;
+  }
+
+  /** Cuts these nodes off from all other nodes, but not from clients. Returns the function that ends the cut. */
+  cutOff(inside: readonly SimulatedNode[]): () => void {
+    const { network } = this.world;
+    const cut = { kind: 'partition', holds: false } as const;
+    for (const outside of this.nodesIn().filter((node) => !inside.includes(node))) {
+      for (const { config } of inside) {
+        network.block(cut, config.address, outside.config.address);
+        network.block(cut, outside.config.address, config.address);
+      }
+    }
+    return () => network.lift(cut);
   }
 
   /** Runs the world until a change of the topology has its result. */

@@ -4,24 +4,33 @@ import type { SimulatedNode } from '../cluster/simulated-node.ts';
 import { limits } from '../scenario/limits.ts';
 import { virtualTimeOf } from './completeness.ts';
 import type { OutageParts } from './outage-parts.ts';
-import type { SiteClient } from './site-client.ts';
 import { describeWrites, type Written } from './written-keys.ts';
 
 type MemberChange = Parameters<ClusterNode['changeMembers']>[0];
 
+/** A command that removes dead nodes. It throws an error whose cause is the refusal. */
+interface Removal {
+  readonly nodes: readonly SimulatedNode[];
+  readonly ask: (acceptDataLoss: boolean) => Promise<unknown>;
+}
+
 /** The refusal MEMBER_ALIVE lasts up to a minute after a loss. */
 const retries = { count: 20, afterMs: 5000 };
-const moment = /\d{4}-\d\d-\d\dT[\d:.]+Z/;
+const statedMoment = /The remaining replicas (of .* )?are known to be complete up to (\S+Z)/;
+
+const names = (text: string, { keyspace }: Written): boolean => new RegExp(` ${keyspace}\\b`).test(text);
 
 export class SiteLoss {
   readonly #parts: OutageParts;
-  readonly #clients: readonly SiteClient[];
   /** The nodes of the lost site that are still members. */
   #lost: SimulatedNode[] = [];
+  /** The refusals that the operator has overridden. */
+  readonly #accepted: string[] = [];
+  /** The writes whose last owner may have been removed before any message had named their keyspace. */
+  readonly #unannounced = new Set<Written>();
 
-  constructor(parts: OutageParts, clients: readonly SiteClient[]) {
+  constructor(parts: OutageParts) {
     this.#parts = parts;
-    this.#clients = clients;
   }
 
   /** The site must have more than one replica. */
@@ -29,106 +38,112 @@ export class SiteLoss {
     const { cluster, random, violated } = this.#parts;
     const victim = random.pick(cluster.nodesIn(site));
     await this.#destroy([victim]);
-    const refusal = await this.#repeat(() => this.#replace(victim));
+    const refusal = await this.#try(this.#replacementOf(victim), false);
     if (refusal === undefined) return cluster.settle();
     violated({ check: 'one-node-needs-no-consent', message: refusal.message });
   }
 
   async destroySite(): Promise<void> {
-    const { cluster, setup, world } = this.#parts;
+    const { cluster, reach, setup, world } = this.#parts;
     const { site, cutForMs } = setup.loss;
-    const endCut = cluster.sites.cut(site);
-    await world.run(cutForMs);
-    for (const client of this.#clients) if (client.site === site) client.stop();
     this.#lost = cluster.nodesIn(site);
+    const endCut = cluster.sites.cut(site);
+    reach.separate(this.#lost);
+    await world.run(cutForMs);
     await this.#destroy(this.#lost);
     // New servers may stand there.
     endCut();
   }
 
-  async giveUpSite(): Promise<void> {
+  /** Replaces the nodes of the lost site, or gives it up. */
+  async removeSite(): Promise<void> {
     const { cluster, setup, world } = this.#parts;
-    const giveUp = { kind: 'remove-centres', dataCentres: [setup.loss.site] } as const;
-    for (const client of this.#clients) client.giveUp(setup.loss.site);
-    const refusal = await this.#tryWithoutConsent(giveUp);
-    if (refusal !== undefined) this.#checkRefusal(refusal);
-    const mayBeLost = new Set(refusal === undefined ? [] : this.#onlyInLostSite());
-    const again = await this.#repeat(() => this.#change({ ...giveUp, acceptDataLoss: refusal !== undefined }));
-    if (again !== undefined) throw again;
-    await cluster.settle();
-    for (const client of this.#clients) client.stop();
-    await world.run(5000);
-    await this.#checkSurvivors(mayBeLost);
-  }
-
-  /** Goes on until the cluster asks for consent, and returns that refusal. */
-  async #tryWithoutConsent(giveUp: MemberChange): Promise<RequestError | undefined> {
-    const { cluster, setup, violated } = this.#parts;
-    const { command } = setup.loss;
+    const { command, site } = setup.loss;
     const { voters } = cluster.serving().topology.state;
-    const votersLeft = voters.filter((id) => this.#lost.every(({ config }) => config.nodeId !== id));
-    const lost = this.#lost.map(({ machine }) => machine.name);
-    const oneByOne = this.#lost.map((node) => ({
-      nodes: [node],
-      ask: () =>
-        command === 'replace' ? this.#replace(node) : this.#change({ kind: 'remove', name: node.machine.name }),
-    }));
-    const recovery = [{ nodes: this.#lost, ask: () => this.#change({ kind: 'recover', lost }) }];
-    const steps = command === 'give-up' ? [] : 2 * votersLeft.length > voters.length ? oneByOne : recovery;
-    for (const { nodes, ask } of [...steps, { nodes: this.#lost, ask: () => this.#change(giveUp) }]) {
-      const refusal = await this.#repeat(ask);
-      // A refusal for a single node may concern only some of the writes.
-      if (refusal !== undefined && nodes === this.#lost && refusal.code === 'DATA_LOSS') return refusal;
-      if (refusal !== undefined) continue;
-      this.#lost = this.#lost.filter((node) => !nodes.includes(node));
-      const gone = this.#findLost(this.#lost);
-      if (gone.length > 0)
-        violated({ check: 'loss-needs-consent', message: `${command} gave up ${describeWrites(gone)}` });
+    const nodes = this.#lost;
+    const hasVoters = 2 * nodes.filter(({ config }) => voters.includes(config.nodeId)).length < voters.length;
+    if (command === 'replace' && hasVoters) {
+      for (const node of nodes) {
+        await this.#insist(this.#replacementOf(node));
+        await world.run(8000);
+      }
+      return;
     }
-    return undefined;
+    if (command !== 'give-up') {
+      const tried = hasVoters
+        ? nodes.map((node) => this.#removalOf([node], { kind: 'remove', name: node.machine.name }))
+        : [this.#removalOf(nodes, { kind: 'recover', lost: nodes.map(({ machine }) => machine.name) })];
+      for (const removal of tried) await this.#try(removal, false);
+    }
+    await this.#insist(this.#removalOf(this.#lost, { kind: 'remove-centres', dataCentres: [site] }));
   }
 
-  /** The refusal must name the keyspaces that lose writes, and a moment before these writes. */
-  #checkRefusal({ message }: RequestError): void {
-    const { violated } = this.#parts;
-    const lost = this.#onlyInLostSite();
-    const unnamed = lost.find(({ keyspace }) => !new RegExp(` ${keyspace}[,;. ]`).test(message));
-    if (unnamed) violated({ check: 'loss-needs-consent', message: `this leaves out ${unnamed.keyspace}: ${message}` });
-    const [stated] = moment.exec(message) ?? [];
-    if (stated === undefined)
-      return violated({ check: 'moment-advances', message: `this names no moment: ${message}` });
-    // oxlint-disable-next-line no-restricted-globals -- it only parses a given time
-    const until = virtualTimeOf(Date.parse(stated), this.#parts);
-    const earlier = lost.filter(({ acknowledgedAt }) => acknowledgedAt < until);
-    if (earlier.length > 0)
-      violated({ check: 'moment-holds', message: `${describeWrites(earlier)}, are lost: ${message}` });
+  /** Call it when all hints have arrived. The operator must have been told of each write that is gone. */
+  checkConsent(): void {
+    const { cluster, setup, violated, written } = this.#parts;
+    const gone = [...written.atRisk].filter((write) => !cluster.nodesIn().some((node) => written.isHeld(write, node)));
+    const unannounced = gone.filter((write) => this.#unannounced.has(write));
+    if (unannounced.length > 0) {
+      const message = `${setup.loss.command} gave up ${describeWrites(unannounced)}, and said: ${this.#accepted.join()}`;
+      violated({ check: 'loss-needs-consent', message });
+    }
+    for (const message of this.#accepted) {
+      const [, keyspaces, stated] = statedMoment.exec(message) ?? [];
+      if (stated === undefined) {
+        // A site that is being filled may have no keyspace whole.
+        if (setup.loss.during !== 'spread') violated({ check: 'moment-advances', message: `no moment: ${message}` });
+        continue;
+      }
+      // oxlint-disable-next-line no-restricted-globals -- it only parses a given time
+      const until = virtualTimeOf(Date.parse(stated), this.#parts);
+      const earlier = gone.filter((write) => write.acknowledgedAt < until && (!keyspaces || names(keyspaces, write)));
+      if (earlier.length > 0)
+        violated({ check: 'moment-holds', message: `${describeWrites(earlier)}, are lost: ${message}` });
+    }
   }
 
-  /** Every site that is left must find all other writes. */
-  async #checkSurvivors(mayBeLost: ReadonlySet<Written>): Promise<void> {
-    const { cluster, setup, violated, world, written } = this.#parts;
-    const kept = written.all.filter((write) => !mayBeLost.has(write));
-    const findMissed = () =>
-      cluster.nodesIn().flatMap((node) => written.missedBy(node, cluster.serving().topology, kept));
-    const limit = world.now + 2 * setup.repairIntervalMs + limits.healed;
-    while (findMissed().length > 0 && world.now < limit) await world.run(5000);
-    // A sample is enough for the path of a read.
-    const readers = this.#clients.filter(({ site }) => site !== setup.loss.site);
-    const reads = Promise.all(readers.map((client) => client.findAbsent(kept.filter((_, index) => index % 20 === 0))));
-    const absent = [...findMissed(), ...(await cluster.finish('the keys were not read', reads)).flat()];
-    if (absent.length > 0)
-      violated({ check: 'no-lost-write', message: `the sites that are left lack ${describeWrites(absent)}` });
+  /** Gives consent only if the cluster asks for it. */
+  async #insist(removal: Removal): Promise<void> {
+    let refusal = await this.#try(removal, false);
+    if (refusal?.code === 'DATA_LOSS') {
+      this.#accepted.push(refusal.message);
+      refusal = await this.#try(removal, true);
+    }
+    if (refusal !== undefined) throw refusal;
   }
 
-  #onlyInLostSite(): Written[] {
-    return this.#findLost([]);
+  /** Resolves to the refusal, if there is one. It asks again while the cluster is not sure that the nodes are down. */
+  async #try({ nodes, ask }: Removal, acceptDataLoss: boolean): Promise<RequestError | undefined> {
+    for (let tries = 1; ; tries += 1) {
+      try {
+        this.#noteWritesAtRisk();
+        await ask(acceptDataLoss);
+        this.#noteRemoved(nodes);
+        return undefined;
+      } catch (error) {
+        if (!(error instanceof Error && error.cause instanceof RequestError)) throw error;
+        if (error.cause.code !== 'MEMBER_ALIVE' || tries === retries.count) return error.cause;
+        await this.#parts.world.run(retries.afterMs);
+      }
+    }
   }
 
-  /** The writes that neither a running node nor one of these dead ones holds. */
-  #findLost(dead: readonly SimulatedNode[]): Written[] {
+  #noteWritesAtRisk(): void {
     const { cluster, written } = this.#parts;
-    const holders = [...cluster.nodesIn(), ...dead];
-    return written.all.filter((write) => !holders.some((node) => written.isHeld(write, node)));
+    if (this.#lost.length === 0) return;
+    for (const write of written.all) {
+      if (!cluster.nodesIn().some((node) => written.isServedBy(write, node))) written.atRisk.add(write);
+    }
+  }
+
+  #noteRemoved(nodes: readonly SimulatedNode[]): void {
+    const { cluster, setup, written } = this.#parts;
+    this.#lost = this.#lost.filter((node) => !nodes.includes(node));
+    // One dead machine needs no consent, so there a warning is enough.
+    const told = [...this.#accepted, ...(setup.servers[setup.loss.site] === 1 ? cluster.warnings : [])].join();
+    for (const write of written.atRisk) {
+      if (!names(told, write) && !this.#lost.some((node) => written.isHeld(write, node))) this.#unannounced.add(write);
+    }
   }
 
   async #destroy(nodes: readonly SimulatedNode[]): Promise<void> {
@@ -147,32 +162,18 @@ export class SiteLoss {
     );
   }
 
-  /** Asks again while the cluster is not sure that the nodes are down. */
-  async #repeat(ask: () => Promise<RequestError | undefined>): Promise<RequestError | undefined> {
-    for (let tries = 1; ; tries += 1) {
-      const refusal = await ask();
-      if (refusal?.code !== 'MEMBER_ALIVE' || tries === retries.count) return refusal;
-      await this.#parts.world.run(retries.afterMs);
-    }
+  #removalOf(nodes: readonly SimulatedNode[], change: MemberChange & { readonly acceptDataLoss?: boolean }): Removal {
+    const { cluster } = this.#parts;
+    const ask = (acceptDataLoss: boolean): Promise<unknown> => {
+      const asked = { ...change, acceptDataLoss };
+      return cluster.require((done) => cluster.serving().changeMembers(asked, limits.ready, done));
+    };
+    return { nodes, ask };
   }
 
-  /** Resolves to the refusal, if there is one. */
-  async #change(change: MemberChange): Promise<RequestError | undefined> {
+  #replacementOf(lost: SimulatedNode): Removal {
     const { cluster } = this.#parts;
-    const result = await cluster.change((done) => cluster.serving().changeMembers(change, limits.ready, done));
-    if (result.outcome === 'refused') return result.error;
-    if (result.outcome === 'changed') return undefined;
-    throw new Error(`the change ${change.kind} ended as ${result.outcome}`);
-  }
-
-  async #replace(lost: SimulatedNode): Promise<RequestError | undefined> {
-    const { cluster } = this.#parts;
-    try {
-      await cluster.join({ site: cluster.siteOf(lost) }, lost.machine.name);
-      return undefined;
-    } catch (error) {
-      if (error instanceof Error && error.cause instanceof RequestError) return error.cause;
-      throw error;
-    }
+    const site = cluster.siteOf(lost);
+    return { nodes: [lost], ask: (acceptDataLoss) => cluster.join({ site }, lost.machine.name, acceptDataLoss) };
   }
 }

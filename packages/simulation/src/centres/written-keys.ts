@@ -1,26 +1,32 @@
 /** The acknowledged writes of a run, and the truth about them in the nodes' storage. Each key is written once. */
-import type { Topology } from '@kv/cluster-node';
+import type { PlacedTopology } from '@kv/cluster-node';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
 import { totalPowerLoss } from '../world/disk/crash.ts';
 import { keyspaceIds } from './outage-draw.ts';
 
 export interface Written {
-  readonly keyspace: 'local' | 'chosen';
+  readonly keyspace: keyof typeof keyspaceIds;
   readonly key: string;
   /** In virtual milliseconds. */
   readonly acknowledgedAt: number;
 }
+
+type Key = Pick<Written, 'keyspace' | 'key'>;
 
 const encoder = new TextEncoder();
 
 export class WrittenKeys {
   /** In the order of their acknowledgements. */
   readonly all: Written[] = [];
+  /** The first of these, which all replicas have acknowledged. */
+  readonly old: Written[] = [];
+  /** Those that no running owner held when the nodes of a lost site were to be removed. They may be gone. */
+  readonly atRisk: Set<Written> = new Set();
   /** The keys that each node held when it last went down. */
   readonly #heldAtCrash = new Map<SimulatedNode, ReadonlySet<string>>();
-  readonly #begun: Pick<Written, 'keyspace' | 'key'>[] = [];
+  readonly #begun: Key[] = [];
 
-  begin(write: Pick<Written, 'keyspace' | 'key'>): void {
+  begin(write: Key): void {
     this.#begun.push(write);
   }
 
@@ -31,27 +37,47 @@ export class WrittenKeys {
     node.crash(totalPowerLoss);
   }
 
-  isHeld({ keyspace, key }: Pick<Written, 'keyspace' | 'key'>, node: SimulatedNode): boolean {
+  isHeld({ keyspace, key }: Key, node: SimulatedNode): boolean {
     if (node.node === undefined) return this.#heldAtCrash.get(node)?.has(key) === true;
     return node.stores(keyspaceIds[keyspace], encoder.encode(key));
   }
 
-  /** The writes that were acknowledged in this time. */
+  /** True if the node holds the write as an owner that has received its whole range. */
+  isServedBy(write: Written, node: SimulatedNode): boolean {
+    const topology = node.node?.topology;
+    if (topology === undefined || !this.ownersOf(write, topology).includes(node.config.nodeId)) return false;
+    return topology.moveOf(rangeOf(write, topology))?.step?.to !== node.config.nodeId && this.isHeld(write, node);
+  }
+
+  ownersOf(write: Key, topology: PlacedTopology, which: 'owners' | 'targetOwners' = 'owners'): readonly string[] {
+    const keyspace = topology.keyspace(write.keyspace);
+    return keyspace === undefined ? [] : topology[which](keyspace, rangeOf(write, topology).partition);
+  }
+
+  /** The writes that were acknowledged in this time, and that must not be lost. */
   between(from: number, to: number): Written[] {
-    return this.all.filter(({ acknowledgedAt }) => from <= acknowledgedAt && acknowledgedAt < to);
+    return this.all.filter(
+      (write) => from <= write.acknowledgedAt && write.acknowledgedAt < to && !this.atRisk.has(write),
+    );
   }
 
   /** Those of the writes that the node owns in this topology, and does not hold. */
-  missedBy(node: SimulatedNode, topology: Topology, writes: readonly Written[]): Written[] {
-    return writes.filter((write) => {
-      const keyspace = topology.keyspace(write.keyspace);
-      const owners = keyspace && topology.owners(keyspace, topology.partitionOf(encoder.encode(write.key)));
-      return owners?.includes(node.config.nodeId) === true && !this.isHeld(write, node);
-    });
+  missedBy(node: SimulatedNode, topology: PlacedTopology, writes: readonly Written[]): Written[] {
+    return writes.filter(
+      (write) => this.ownersOf(write, topology).includes(node.config.nodeId) && !this.isHeld(write, node),
+    );
   }
+}
+
+function rangeOf({ keyspace, key }: Key, topology: PlacedTopology): { keyspaceId: number; partition: number } {
+  return { keyspaceId: keyspaceIds[keyspace], partition: topology.partitionOf(encoder.encode(key)) };
 }
 
 export function describeWrites(writes: readonly Written[]): string {
   const [first] = writes;
-  return `${writes.length} acknowledged writes, such as ${first?.key} of ${first?.acknowledgedAt.toFixed(0)} ms`;
+  return `${writes.length} acknowledged writes, such as ${first?.key} in ${first?.keyspace} of ${first?.acknowledgedAt.toFixed(0)} ms`;
+}
+
+export function isAtLocalLevel({ keyspace }: Key): boolean {
+  return keyspace === 'local' || keyspace === 'chosen';
 }

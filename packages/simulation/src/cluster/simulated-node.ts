@@ -156,14 +156,15 @@ export class SimulatedNode {
     return (await this.#engine?.get(encodeKey(bucketOf(partition, topology.state), keyspaceId, key))) === undefined;
   }
 
-  /** True if the storage of this running node has a record of the key in an eventual keyspace. It takes no virtual time. */
+  /** True if the storage of this running node has a record of the key. It takes no virtual time. */
   stores(keyspaceId: number, key: Uint8Array): boolean {
     const topology = this.#node?.topology;
     if (topology === undefined) return false;
     const bucket = bucketOf(topology.partitionOf(key), topology.state);
+    const encodeKey = topology.keyspaceById(keyspaceId)?.mode === 'strong' ? encodeAcceptorKey : encodeDataKey;
     this.#isInspected = true;
     try {
-      return this.#engine?.getEntrySync(encodeDataKey(bucket, keyspaceId, key)) !== undefined;
+      return this.#engine?.getEntrySync(encodeKey(bucket, keyspaceId, key)) !== undefined;
     } finally {
       this.#isInspected = false;
     }

@@ -1,4 +1,4 @@
-/** Bugs in what a cluster tells its operator about the writes of a data centre. */
+/** Bugs in how a cluster loses and fills a data centre, and in what it tells its operator about that. */
 import { defaultStrategies } from '@kv/cluster-node';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 
@@ -33,4 +33,96 @@ export const forgetsLocalWrites: PlantedBug = {
         changeMembers({ ...change, ...consent }, timeoutMs, done);
       });
   },
+};
+
+export const forgetsSloppyWrites: PlantedBug = {
+  name: 'forgets-sloppy-writes',
+  wrong: 'does not tell the operator that a lost data centre may alone hold the writes of sloppy quorums',
+  opened: (node) => {
+    const changeMembers = node.changeMembers.bind(node);
+    node.changeMembers = (change, timeoutMs, done) =>
+      changeMembers(change, timeoutMs, (result) => {
+        if (result.outcome === 'refused')
+          result.error.message = result.error.message.replace(/sloppy writes[^.;]*/, '');
+        done(result);
+      });
+  },
+};
+
+export const countsFirstReplica: PlantedBug = {
+  name: 'counts-first-replica',
+  wrong: 'takes the first replica in a new data centre for its majority',
+  strategies: (defaults) => ({
+    ...defaults,
+    dataCentres: (parts) => {
+      const { topology } = parts;
+      Object.assign(parts, { topology: () => Object.assign(topology(), { copiesBeforeMoves: () => 1 }) });
+      return defaultStrategies.dataCentres(parts);
+    },
+  }),
+};
+
+export const believesEmptyFallbacks: PlantedBug = {
+  name: 'believes-empty-fallbacks',
+  wrong: 'lets empty fallbacks call a key absent at a local level, although owners in another data centre are up',
+  strategies: (defaults) => ({
+    ...defaults,
+    readOperation: (plan, startedAt) => defaults.readOperation(Object.assign(plan, { isLocal: false }), startedAt),
+  }),
+};
+
+export const completeWhileFilling: PlantedBug = {
+  name: 'complete-while-filling',
+  wrong: 'calls a data centre complete while it is empty, or still waits for replicas',
+  strategies: (defaults) => ({
+    ...defaults,
+    dataCentres: (parts) => {
+      const centres = defaultStrategies.dataCentres(parts);
+      const status = centres.status.bind(centres);
+      centres.status = () => {
+        const completeUntil = centres.completeWithout([]);
+        return status()?.map((centre) => ({ ...(completeUntil && { completeUntil }), ...centre }));
+      };
+      return centres;
+    },
+  }),
+};
+
+export const healthyByFallbacks: PlantedBug = {
+  name: 'healthy-by-fallbacks',
+  wrong: 'passes the probe `healthy` while it hears any other node of its data centre',
+  opened: (node) => {
+    const whyAvoid = node.availability.whyAvoid.bind(node.availability);
+    node.availability.whyAvoid = (keyspace) => {
+      const home = node.topology.member(node.id)?.dataCentre;
+      const near = node.members.filter(({ dataCentre, state }) => dataCentre === home && state === 'alive');
+      return keyspace === undefined && near.length >= 2 ? undefined : whyAvoid(keyspace);
+    };
+  },
+};
+
+export const yieldsToWitness: PlantedBug = {
+  name: 'yields-to-witness',
+  wrong: 'leaves the probe `caught-up` to a witness after an outage',
+  strategies: (defaults) => ({
+    ...defaults,
+    dataCentres: (parts) => {
+      const centres = defaultStrategies.dataCentres(parts);
+      const mustPass = centres.mustPass.bind(centres);
+      centres.mustPass = (stage) => mustPass(stage) && !centres.status()?.some((it) => it.witness && it.reachable);
+      return centres;
+    },
+  }),
+};
+
+export const storesOnWitness: PlantedBug = {
+  name: 'stores-on-witness',
+  wrong: 'leaves a plain number of replicas to the ring, which puts some on a witness',
+  strategies: (defaults) => ({
+    ...defaults,
+    dataCentres: (parts) => {
+      parts.handshake.mayDivideCopies = () => false;
+      return defaultStrategies.dataCentres(parts);
+    },
+  }),
 };

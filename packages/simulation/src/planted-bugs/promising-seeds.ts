@@ -36,10 +36,15 @@ const burstOfChanges = load(({ cause, work }) => cause.kind === 'burst' && work 
 
 /** Enough replicas are left to overlap every global majority, so only the local level shows the risk. */
 const losesLocalWrites: Condition = ({ sites }) => {
-  if (sites === undefined || sites.hasDefault || sites.loss.cutForMs === 0) return false;
+  if (sites === undefined || sites.loss.cutForMs === 0) return false;
   const all = Object.values(sites.replicas).reduce((sum, count) => sum + count);
   return 2 * (sites.replicas[sites.loss.site] ?? 0) <= all;
 };
+
+const hasOutage =
+  (kind: OutageSetup['outages'][number]['kind']): Condition =>
+  ({ sites }) =>
+    sites?.outages[0]?.kind === kind && sites.outages[0].site === 'berlin' && sites.loss.during !== 'spread';
 
 const has =
   (...kinds: readonly FaultEpisode['kind'][]): Condition =>
@@ -165,6 +170,10 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'background-floods': [load(({ cause, work }) => cause.kind === 'pause' && work === 'strong-put')],
   'background-has-fixed-rate': [({ recovery }) => recovery?.backlog === 'hints'],
   'background-never-yields': [({ recovery }) => recovery?.backlog === 'join'],
+  'believes-empty-fallbacks': [
+    ({ sites }) => sites?.sloppy === true && sites.replicas['berlin'] === 2,
+    hasOutage('remnant'),
+  ],
   'complete-without-hints': [({ sites }) => sites?.hintMaxAgeMs === 1000 && sites.line.bytesPerSecond === 50_000],
   'context-not-kept': [keyspace('siblings', readsOneOfMany), operationsMeet, has('loss')],
   'copies-over-leftovers': halvesMove,
@@ -181,6 +190,10 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'forgets-promises': [losesPower],
   'forgets-removed': [hasSpareNodes(3, 1), incident('outage', (each) => isLong(each) && each.machines.length === 1)],
   'forgets-seals': [purges],
+  'forgets-sloppy-writes': [({ sites }) => sites?.loss.site === 'paris' && sites.loss.cutForMs > 0],
+  'healthy-by-fallbacks': [({ sites }) => sites?.servers['berlin'] === 5, hasOutage('corner')],
+  'stores-on-witness': [({ sites }) => sites?.added.includes('witness') === true],
+  'yields-to-witness': [({ sites }) => sites?.servers['witness'] === 1, hasOutage('cut')],
   'halves-forget-losses': [splitsBetween(0, Infinity), rotsAtRest, readsFromRuns, hasNo('crash', 'wipe')],
   'halves-forget-seals': [purgesSoon, deletes, splitsBetween(20_000, 35_000), staysWhole],
   'hands-back-deleted': [...isCutOffAndRemoved, purgesSoon, awaitsRemoved(false)],
