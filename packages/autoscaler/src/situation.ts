@@ -21,6 +21,33 @@ export interface MemberLoad {
   readonly name?: string | undefined;
   /** The name of one of the situation's `dataCentres`. */
   readonly dataCentre?: string | undefined;
+  /**
+   * The size of its data. If any load has it, the policy weighs what a move costs, keeps a floor, and expects the event
+   * loop to be busy as that of a node of this store is.
+   */
+  readonly bytes?: number | undefined;
+  /** Default: a rack of its own. */
+  readonly rack?: string | undefined;
+  /** Its capacity, relative to the others. Default 1. */
+  readonly weight?: number | undefined;
+  /** Set while it leaves. Only an `automatic` leave may be cancelled. */
+  readonly leaving?: 'automatic' | 'manual' | undefined;
+}
+
+/** The function `idealCopies` of `@kv/hash-ring`: how many copies each server holds, by its id. */
+export type IdealCopies = (
+  servers: readonly { readonly id: string; readonly weight: number; readonly rack?: string }[],
+  partitions: number,
+  copies: number,
+) => ReadonlyMap<string, number>;
+
+/** One step of the floor: the cluster does not shrink below this size until this time. */
+export interface FloorStep {
+  /** The data centre to which it applies, if the situation lists any. */
+  readonly dataCentre?: string | undefined;
+  readonly members: number;
+  /** On the clock of the situation's `wallMs`. */
+  readonly untilMs: number;
 }
 
 export interface DataCentre {
@@ -29,6 +56,10 @@ export interface DataCentre {
   readonly copies?: number | undefined;
   /** The number of its members that are down. Default 0. */
   readonly down?: number | undefined;
+  /** The number of servers that are wanted there, and have not joined yet. Default 0. */
+  readonly starting?: number | undefined;
+  /** Each number of copies that some key has there. Default: only `copies`. */
+  readonly replicationFactors?: readonly number[] | undefined;
 }
 
 export interface Situation {
@@ -54,10 +85,39 @@ export interface Situation {
    * discarded.
    */
   readonly waitingFor?: string | undefined;
+  /** Replaces the bounds of the options. */
+  readonly bounds?: { readonly minMembers: number; readonly maxMembers: number } | undefined;
+  /** True while replicas move. The policy may then grow or cancel a leave, but does not shrink. */
+  readonly isMoving?: boolean | undefined;
+  /** The number of servers that are wanted, and have not joined yet. A decision counts them. Default 0. */
+  readonly starting?: number | undefined;
+  /** Each number of copies that some key has. Default: only `copies`. */
+  readonly replicationFactors?: readonly number[] | undefined;
+  /** Places the copies. Default: an estimate, in which each rack holds an equal part unless there are more racks than copies. */
+  readonly idealCopies?: IdealCopies | undefined;
+  /** How fast an idle member sends or receives replicas. Default 150,000,000. */
+  readonly moveBytesPerSecond?: number | undefined;
+  /** The `floor` of earlier decisions, also of other instances. The policy merges it with its own. */
+  readonly floor?: readonly FloorStep[] | undefined;
+  /** The time for the floor, on a clock that all instances share. Default: `nowMs`. */
+  readonly wallMs?: number | undefined;
+}
+
+/** Why the size stays as it is. */
+export interface Hold {
+  /**
+   * `minimum`: the bounds or the copies. `load`: fewer members would have too much load or data. `floor`: an earlier peak.
+   * `delay`: the reason for a change has not lasted long enough. `change`: members join or leave, or one is down.
+   */
+  readonly by: 'minimum' | 'load' | 'floor' | 'delay' | 'change';
+  /** The reason in words, without the time that is left. */
+  readonly because: string;
+  /** How long it still holds if the load stays as it is. Absent if it has no end. */
+  readonly forMs?: number;
 }
 
 export interface Decision {
-  /** How many members there should be, including those that are down. */
+  /** How many members there should be, including those that are down or starting, and without those that go on leaving. */
   readonly members: number;
   /**
    * The reason: the name of a measure that stayed above its target; `spare` if fewer members would do; `bounds` if
@@ -69,4 +129,14 @@ export interface Decision {
   readonly because: string;
   /** Where to add the members, or each data centre that can spare one, the idlest first. Absent if any place will do. */
   readonly dataCentres?: readonly string[];
+  /** The names of the members whose automatic leave is to be cancelled. `members` counts them. */
+  readonly cancelLeaves?: readonly string[];
+  /** How many members the load needs, if `maxMembers` or `vacancies` allow only fewer. This field and the next ones need `bytes`. */
+  readonly needed?: number;
+  /** Present if the rule is `steady`. */
+  readonly hold?: Hold;
+  /** The wanted size, or else the next size that relieves the busiest member, and how long the moves would take at the present load. */
+  readonly growth?: { readonly members: number; readonly ms: number };
+  /** Store it, and pass it to the next instance. It stays the same array until it changes, a few times a day under a steady load. */
+  readonly floor?: readonly FloorStep[];
 }
