@@ -71,9 +71,26 @@ tests:
           - { labels: '{alertname="KvAccessRefused"}', value: 1 }
           - { labels: '{alertname="KvFewFilesLeft"}', value: 1 }
 
+  - name: one pod is scaled away, then the others stop answering, then they are deleted, and then one returns
+    interval: 1m
+    input_series:
+      - { series: 'up{job="kv", instance="a"}', values: '1+0x9 0+0x4 stale _x14 1+0x5' }
+      - { series: 'up{job="kv", instance="b"}', values: '1+0x9 0+0x4 stale' }
+      - { series: 'up{job="kv", instance="c"}', values: '1+0x2 stale' }
+      - { series: 'up{job="other", instance="d"}', values: '1+0x35' }
+    promql_expr_test:
+      - { expr: 'count_over_time(ALERTS[1h])', eval_time: 9m, exp_samples: [] }
+      # It is one alert, which fires without a gap from the 11th minute on.
+      - expr: count_over_time(ALERTS{alertstate="firing", alertname="KvClusterDown"}[1h])
+        eval_time: 29m
+        exp_samples:
+          - { labels: '{alertname="KvClusterDown", alertstate="firing", job="kv", severity="critical"}', value: 19 }
+      - { expr: 'ALERTS', eval_time: 31m, exp_samples: [] }
+
   - name: the same two dead nodes put one cluster out of service, use up the margin of another, and do not endanger a third
     interval: 1m
     input_series:
+      - { series: 'up{job="kv", instance="a"}', values: '1+0x20' }
       - { series: 'kv_can_lose_members{job="three-copies", instance="a", keeping="availability"}', values: '-1+0x20' }
       - { series: 'kv_can_lose_members{job="five-copies", instance="a", keeping="availability"}', values: '0+0x20' }
       - { series: 'kv_members{job="five-copies", instance="a", state="down"}', values: '2+0x20' }
@@ -95,6 +112,7 @@ tests:
   - name: somebody has paused a move of copies, and nobody resumes it
     interval: 1m
     input_series:
+      - { series: 'up{job="kv", instance="a"}', values: '1+0x1500' }
       - { series: 'kv_members_wanted{job="kv", instance="a", rule="waits"}', values: '4+0x1500' }
       - { series: 'kv_members_wanted{job="kv", instance="b", rule="waits"}', values: '4+0x1500' }
     promql_expr_test:
@@ -135,6 +153,7 @@ tests:
   - name: a is overloaded with short lulls, which stalls its writes, and b has one burst
     interval: 1m
     input_series:
+      - { series: 'up{job="kv", instance="a"}', values: '1+0x25' }
       - { series: 'kv_overloaded{job="kv", instance="a"}', values: '1+0x7 0 1+0x7 0 1+0x7' }
       - { series: 'kv_storage_stalled_seconds_total{job="kv", instance="a"}', values: '0+12x25' }
       - { series: 'kv_overloaded{job="kv", instance="b"}', values: '0+0x9 1 1 0+0x13' }
@@ -147,6 +166,7 @@ tests:
   - name: a client writes a key with siblings without reading it, by way of a, and b owns the key
     interval: 1m
     input_series:
+      - { series: 'up{job="kv", instance="a"}', values: '1+0x60' }
       - { series: 'kv_writes_total{job="kv", instance="a", outcome="applied"}', values: '0+600x60' }
       - { series: 'kv_writes_total{job="kv", instance="a", outcome="rejected"}', values: '0+600x60' }
       - { series: 'kv_siblings_refused_total{job="kv", instance="a"}', values: '0+0x60' }
@@ -157,6 +177,7 @@ tests:
   - name: backups of one cluster have stopped, another was never backed up, and a third was backed up without one member
     interval: 1m
     input_series:
+      - { series: 'up{job="kv", instance="a"}', values: '1+0x1700' }
       - { series: 'kv_ready{job="stopped", instance="a"}', values: '1+0x1700' }
       - { series: 'kv_backup_age_seconds{job="stopped", instance="a"}', values: '0+60x1700' }
       - { series: 'kv_ready{job="never", instance="a"}', values: '1+0x1700' }
@@ -174,6 +195,7 @@ tests:
   - name: paris stays behind, rome catches up after a short outage, and only a node that is cut off misses berlin
     interval: 1m
     input_series:
+      - { series: 'up{job="kv", instance="a"}', values: '1+0x20' }
       - { series: 'kv_data_centre_behind{job="kv", instance="a", data_centre="paris"}', values: '1+0x20' }
       - { series: 'kv_data_centre_behind{job="kv", instance="b", data_centre="paris"}', values: '1+0x20' }
       - { series: 'kv_data_centre_behind{job="kv", instance="a", data_centre="rome"}', values: '1+0x3 0+0x16' }

@@ -9,12 +9,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} does not answer'
           runbook: docs/operations/failure-modes.md#one-owner-of-a-key-is-down
+      # If service discovery no longer finds a node, as with a deleted or pending pod, its series "up" ends instead of becoming 0.
       - alert: KvClusterDown
-        expr: max by (job) (up{job="kv"}) == 0
+        expr: max by (job) (up{job="kv"}) == 0 or absent(up{job="kv"})
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: 'no node answers'
+          summary: 'no node answers, or Prometheus finds none'
           runbook: docs/operations/failure-modes.md#all-owners-of-a-key-are-down
       # A node that is cut off sees the worst, so these two take the best view of all nodes.
       - alert: KvKeysUnavailable
