@@ -6,6 +6,7 @@ export { firstCentre } from './services/rebalance/centre-changes.ts';
 export { maxReplicas } from './cluster/topology/keyspace-settings.ts';
 export { maxMaintenanceMs } from './services/lost-members/healing-part.ts';
 export { type HealingRules, healingRules } from './services/lost-members/rules.ts';
+export { firstTopology } from './cluster/topology/first-topology.ts';
 export { RingTopology } from './cluster/topology/ring-topology.ts';
 export { applyInOrder } from './coordinator/strong/apply-in-order.ts';
 export type { ClientCall } from './node/clients/client-call.ts';

@@ -6,19 +6,42 @@ import { withVotersInTurn } from '@kv/member-host/internal';
 import { CommandError, usageError } from '../terminal/command-error.ts';
 import { layOutMachine } from './machines.ts';
 import { isShared, labelOf, portOf, readServer, type TypedServer, unbracketed } from './typed-server.ts';
+import { asWitness, whyNoWitness } from './witnesses.ts';
 
 /**
  * Lays out a cluster of these servers, with new ids and three copies of each key.
+ * @param witnesses further servers, each with one member that gets none of these copies
  * @throws CommandError, ClusterNodeError
  */
-export function layOutCluster(typed: readonly string[], perMachine = 1): TopologyConfig {
-  const servers = typed.map((each) => readServer(each));
+export function layOutCluster(
+  typed: readonly string[],
+  perMachine = 1,
+  witnesses: readonly string[] = [],
+): TopologyConfig {
+  const servers = [...typed, ...witnesses].map((each) => readServer(each));
   if (servers.some(({ host }) => isShared(host))) throw usageError('a new cluster needs the name of each server');
-  const members = withVotersInTurn(perMachine === 1 ? layOutServers(servers) : layOutMachines(servers, perMachine));
-  const keyspaces = [{ id: 1, name: 'default', replicas: Math.min(3, members.length) }];
+  const laidOut =
+    perMachine === 1 ? layOutServers(servers) : layOutMachines(servers.slice(0, typed.length), perMachine);
+  const storing = laidOut.slice(0, typed.length * perMachine);
+  if (perMachine > 1)
+    for (const server of servers.slice(typed.length)) laidOut.push(...layOutMachine(server, 1, laidOut));
+  const voting = laidOut.slice(storing.length).map(asWitness);
+  for (const witness of voting) checkWitness(witness, storing);
+  const members = withVotersInTurn([...storing, ...voting]);
+  const keyspaces = [{ id: 1, name: 'default', replicas: Math.min(3, storing.length) }];
   const topology = { clusterId: randomUUID(), partitions: partitionsFor(members.length), members, keyspaces };
   checkTopologyConfig(topology);
   return topology;
+}
+
+/** @throws CommandError if the witness would get copies of the first keyspace */
+function checkWitness(witness: MemberConfig, storing: readonly MemberConfig[]): void {
+  // The ring places a keyspace whose servers cannot be counted by data centre, and it uses every member.
+  const unnamed = storing.find(({ dataCentre }) => dataCentre === undefined);
+  if (unnamed !== undefined)
+    throw usageError(`beside a witness, each server needs a data centre: write ${unnamed.address}@DATA-CENTRE/RACK`);
+  const reason = whyNoWitness(witness, storing);
+  if (reason !== undefined) throw usageError(reason);
 }
 
 /**

@@ -57,7 +57,8 @@ export function writeJoinedFolder(name: string, invitation: Invitation): JoinedF
   const configuration = {
     node,
     ...(joining === undefined ? { topology: beside('topology.json') } : joinOptions(topology, joining)),
-    ...(replace !== undefined && { replace }),
+    // A replacement gets the weight that the replaced member has now.
+    ...(replace === undefined ? joining?.weight !== undefined && { weight: joining.weight } : { replace }),
     data: beside('store'),
     ...(listen !== address && { listen }),
     ...(nodesOnMachine > 1 && { nodesOnMachine }),

@@ -16,6 +16,7 @@ interface Options {
   readonly 'also-named': readonly string[];
   readonly topology?: string;
   readonly 'per-machine'?: string;
+  readonly witness: readonly string[];
 }
 
 export async function run({ options, args, kv, usage }: Invocation<Options>): Promise<Report> {
@@ -25,12 +26,14 @@ export async function run({ options, args, kv, usage }: Invocation<Options>): Pr
   const perMachine = readWholeNumber('per-machine', options['per-machine'] ?? '1', 1, maxPerMachine);
   if (perMachine > 1 && args.length === 0)
     throw usageError('--per-machine lays out a new cluster: leave out --topology');
+  if (options.witness.length > 0 && args.length === 0)
+    throw usageError('--witness lays out a new cluster: leave out --topology');
   const { text: KV_TOKEN, entry } = drawToken(Date.now());
   const first = { ...entry, name: 'applications', admin: false, metrics: true, grants: [allKeys] };
   // An existing cluster keeps the tokens that it has, so only a new one gets the first token.
   const { alsoNamed, ...cluster }: Cluster =
     options.topology === undefined
-      ? { topology: { ...layOutCluster(args, perMachine), access: [first] }, alsoNamed: [] }
+      ? { topology: { ...layOutCluster(args, perMachine, options.witness), access: [first] }, alsoNamed: [] }
       : readExisting(options.topology);
   const folder = await ClusterFolder.create(options.out, {
     ...cluster,

@@ -11,6 +11,7 @@ import { describeServices, type Invited, viewInvited } from '../certificates/ins
 import { joinCommand } from '../certificates/invitation.ts';
 import { layOutMachine, maxPerMachine, membersOn, perMachineIn, pickPlace, placeOn } from '../certificates/machines.ts';
 import { hostOf, portOf, readServer } from '../certificates/typed-server.ts';
+import { asWitness, whyNoWitness } from '../certificates/witnesses.ts';
 import type { Invocation, Report } from '../command-line/command.ts';
 import { CommandError, usageError } from '../terminal/command-error.ts';
 import { warn } from '../terminal/say.ts';
@@ -22,14 +23,20 @@ interface Options {
   readonly move?: string;
   readonly replace?: string;
   readonly 'per-machine'?: string;
+  readonly witness?: string;
 }
 
 export async function run({ options, args: [arg], kv, usage }: Invocation<Options>): Promise<Report> {
-  const { ca, new: isNew, move, replace, 'per-machine': typedCount } = options;
+  const { ca, new: isNew, move, replace, 'per-machine': typedCount, witness } = options;
+  if (witness !== undefined && (arg ?? move ?? replace ?? typedCount) !== undefined) {
+    throw usageError(
+      `write ${kv} invite --witness HOST@DATA-CENTRE/RACK alone; a witness that is moved or replaced stays one`,
+    );
+  }
   if (move !== undefined && (arg === undefined || isNew || replace !== undefined)) {
     throw usageError(`write ${kv} invite --move NODE HOST`);
   }
-  const asked = move ?? replace ?? arg;
+  const asked = witness ?? move ?? replace ?? arg;
   if (asked === undefined) throw usageError(`something is missing: write ${usage}`);
   const adds = isNew && replace === undefined;
   if (typedCount !== undefined && !adds) throw usageError('--per-machine is for a new server: add --new');
@@ -37,7 +44,15 @@ export async function run({ options, args: [arg], kv, usage }: Invocation<Option
   const folder = ClusterFolder.open(ca);
   const sharesMachines = perMachineIn(folder.members) > 1;
   const invited: Invited[] = [];
-  if (adds) {
+  if (witness !== undefined) {
+    const { members } = folder;
+    for (const member of newcomers(members, witness, 1).map(asWitness)) {
+      invited.push(await inviteNew(folder, member));
+      // The folder also lists members that have left, so this is no reason to refuse.
+      const reason = whyNoWitness(member, members);
+      if (reason !== undefined) warn(reason);
+    }
+  } else if (adds) {
     const { members } = folder;
     for (const member of newcomers(members, asked, count)) invited.push(await inviteNew(folder, member));
     for (const advice of invited.slice(0, 1).flatMap(({ member }) => adviceForNewcomer(members, member))) warn(advice);

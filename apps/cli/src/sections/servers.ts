@@ -19,6 +19,10 @@ export const servers: Section = {
       options: {
         out: textOr(defaultFolder, 'DIR', 'the new directory for the keys of the cluster'),
         'per-machine': text('NUMBER', 'how many nodes each server runs, on consecutive ports (default: 1)'),
+        witness: list(
+          'HOST',
+          'add a small server in a data centre of its own, which votes and gets no replicas of default',
+        ),
         'also-named': list('NAME', 'make the certificates valid for this name too, such as that of a load balancer'),
         topology: text('FILE', 'make certificates for the cluster that this file describes'),
       },
@@ -27,6 +31,7 @@ export const servers: Section = {
         ['10.0.0.1 10.0.0.2 10.0.0.3', 'make a cluster of three servers'],
         ['kv1 kv2 kv3 --per-machine 4', 'use three servers with eight cores each'],
         ['kv1@berlin/a kv2@berlin/b kv3@paris/a', 'name the data centre and the rack of each server'],
+        ['kv1@berlin/a kv2@paris/a --witness kv3@rome/a', 'use two data centres and a witness'],
       ],
       load: () => import('../commands/init.ts'),
     }),
@@ -52,9 +57,13 @@ export const servers: Section = {
         'Type it where the directory of kv init is, and paste the command that it prints into a shell on the server. For a cluster of kv start, see kv node --help.',
         'If a server runs several nodes, its host in place of NODE stands for all of them.',
       ],
-      forms: ['NODE', '--new HOST', '--move NODE HOST', '--replace NODE [HOST]'],
+      forms: ['NODE', '--new HOST', '--witness HOST', '--move NODE HOST', '--replace NODE [HOST]'],
       options: {
         new: flag('invite a new server, which joins the cluster'),
+        witness: text(
+          'HOST',
+          'invite a small server in a data centre of its own, which votes and gets no replicas of default',
+        ),
         replace: text('NODE', 'invite a server in place of this node, which is down for good'),
         'per-machine': text('NUMBER', 'with --new: how many nodes the server runs (default: as the others)'),
         move: text('NODE', 'give this node another address; it keeps its data'),
@@ -63,6 +72,7 @@ export const servers: Section = {
       args: [0, 1],
       examples: [
         ['--new 10.0.0.4', 'add a server'],
+        ['--witness 10.0.2.1@rome/a', 'add a witness'],
         ['--replace node-2 10.0.0.5', 'replace node-2 by a new server'],
         ['--replace node-2', 'start node-2 again on an empty disk'],
         ['node-2', 'renew the certificate of node-2'],

@@ -1,0 +1,27 @@
+/** Makes a server a witness: a data centre so light that it votes, and holds only the keyspaces that name it. */
+import type { MemberConfig } from '@kv/cluster-node';
+import { withoutWitnesses } from '@kv/wire/internal';
+import { usageError } from '../terminal/command-error.ts';
+
+/** The lowest weight that the options of a node allow. */
+const weight = 0.01;
+
+/** @throws CommandError if the server names no data centre */
+export function asWitness(member: MemberConfig): MemberConfig {
+  if (member.dataCentre !== undefined) return { ...member, weight };
+  throw usageError('a witness needs a data centre of its own: write --witness HOST@DATA-CENTRE/RACK');
+}
+
+/** Returns the members that are in no witness. */
+export function storingMembers(members: readonly MemberConfig[]): readonly MemberConfig[] {
+  return withoutWitnesses(members.map((member) => ({ ...member, weight: member.weight ?? 1 })));
+}
+
+/** Returns why this server would be no witness beside these members, or undefined if it would be one. */
+export function whyNoWitness(server: MemberConfig, members: readonly MemberConfig[]): string | undefined {
+  const neighbour = storingMembers(members).find(({ dataCentre }) => dataCentre === server.dataCentre);
+  return (
+    neighbour &&
+    `${server.name} is no witness while ${neighbour.name} stores data in ${server.dataCentre}: give it a data centre of its own`
+  );
+}
