@@ -2,6 +2,7 @@
 import { type JsonAnswer, type JsonRequest, requestJson } from '@kv/admin-client';
 import { CommandError } from '../terminal/command-error.ts';
 import { authOf, type Endpoint, nameAnother } from './endpoint.ts';
+import { liveNodes } from './live-nodes.ts';
 
 /** @throws CommandError if the node refuses or does not answer */
 export async function askMember(
@@ -19,12 +20,13 @@ export async function askMember(
 /** Returns the answer of the first node that answers. @throws CommandError */
 export async function askAny(endpoint: Endpoint, method: string, path: string, body?: object): Promise<unknown> {
   const failures: string[] = [];
-  for (const address of endpoint.addresses) {
+  const onFailure = (address: string, { message }: Error): void => void failures.push(`${address} (${message})`);
+  for await (const address of liveNodes(endpoint, { onFailure })) {
     const answer = await requestJson(address, { method, path, body, ...authOf(endpoint), agent: endpoint.agent }).catch(
       (error: Error) => error,
     );
     if (!(answer instanceof Error)) return answerOf(address, answer);
-    failures.push(`${address} (${answer.message})`);
+    onFailure(address, answer);
   }
   throw new CommandError(`no node answers at ${failures.join(', ')}: ${nameAnother}`, 'UNREACHABLE');
 }

@@ -54,6 +54,9 @@ it('the administrator asks where the variables that kv init printed name his clu
   const [, url = '', ca = '', token = ''] = /^export KV_URL=(\S+) KV_CA=(\S+) KV_TOKEN=(\S+)$/m.exec(printed) ?? [];
   for (const [name, value] of Object.entries({ KV_URL: url, KV_CA: ca, KV_TOKEN: token })) vi.stubEnv(name, value);
   expect(findEndpoint(undefined)).toEqual(findEndpoint('kv-cluster'));
+  vi.stubEnv('KV_URL', 'kvs://10.0.0.2,10.0.0.9');
+  expect(findEndpoint(undefined).addresses).toEqual(['10.0.0.2:7400', '10.0.0.1:7400']);
+  vi.stubEnv('KV_URL', url);
   rmSync(join(here, 'kv-cluster/cluster.json'));
   expect(findEndpoint(undefined)).toMatchObject({ addresses: ['10.0.0.1:7400', '10.0.0.2:7400'], token });
 });

@@ -85,7 +85,11 @@ function administratorEndpoint(folder: string): Endpoint {
 function environmentEndpoint(administrator: Endpoint | undefined): Endpoint {
   const { nodes, dataCentre, tls, token } = fromEnv();
   const home = dataCentre === undefined ? {} : { dataCentre };
-  if (administrator?.addresses.some((address) => nodes.includes(address))) return { ...administrator, ...home };
+  if (administrator?.addresses.some((address) => nodes.includes(address))) {
+    // The order of `KV_URL` says which nodes are near, and which data centre a client belongs to.
+    const named = nodes.filter((address) => administrator.addresses.includes(address));
+    return { ...administrator, addresses: [...new Set([...named, ...administrator.addresses])], ...home };
+  }
   return { addresses: nodes, ...home, tls: tls?.(), token: token?.(), variables: {} };
 }
 

@@ -4,6 +4,7 @@ import { splitAddress } from '@kv/client-sdk/core';
 import { dnsCache } from '@kv/client-sdk/internal/dns';
 import { CommandError } from '../terminal/command-error.ts';
 import { credentialsOf, type Endpoint } from './endpoint.ts';
+import { liveNodes } from './live-nodes.ts';
 
 export interface ServingNode {
   readonly address: string;
@@ -13,6 +14,7 @@ export interface ServingNode {
   readonly status: HealthStatus;
 }
 
+const deadNodeMs = 2000;
 /** The time for a node that is known to run. An operator needs the status most when the nodes are overloaded. */
 const slowNodeMs = 15_000;
 
@@ -28,8 +30,11 @@ export async function findNode(endpoint: Endpoint, kv: string, timeoutMs?: numbe
   let refusal: string | undefined;
   let refusalCode: string | undefined;
   let starting: string | undefined;
-  for (const address of addresses) {
-    const answer = await requestNode(address, '/v1/cluster/status', { credentials, timeoutMs });
+  for await (const address of liveNodes(endpoint, { timeoutMs: timeoutMs ?? deadNodeMs })) {
+    const answer = await requestNode(address, '/v1/cluster/status', {
+      credentials,
+      timeoutMs: timeoutMs ?? deadNodeMs,
+    });
     const members = parseStatus(answer?.body);
     if (members !== undefined) return { address, credentials, members, status: answer?.body as HealthStatus };
     const { code, detail } = (answer?.body ?? {}) as { readonly code?: string; readonly detail?: string };

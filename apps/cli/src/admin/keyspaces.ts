@@ -5,6 +5,7 @@ import { CommandError, usageError } from '../terminal/command-error.ts';
 import { formatTable } from '../terminal/format-table.ts';
 import { describeBytes, formatDuration, readDuration, readWholeNumber } from '../terminal/units.ts';
 import type { Endpoint } from './endpoint.ts';
+import { liveFirst } from './live-nodes.ts';
 
 type Keyspaces = KvClient['keyspaces'];
 type Level = NonNullable<ChangedKeyspace['readLevel']>;
@@ -21,10 +22,10 @@ export interface SettingOptions {
 }
 
 export async function withKeyspaces<Result>(
-  { addresses: nodes, tls, token }: Endpoint,
+  endpoint: Endpoint,
   work: (keyspaces: Keyspaces) => Promise<Result>,
 ): Promise<Result> {
-  const client = await connect({ nodes, tls, token });
+  const client = await connect({ nodes: await liveFirst(endpoint), tls: endpoint.tls, token: endpoint.token });
   try {
     return await work(client.keyspaces);
   } finally {

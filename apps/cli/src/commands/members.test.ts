@@ -1,7 +1,6 @@
 // @module-tag thorough
-import { EventEmitter } from 'node:events';
 import type { RequestOptions } from 'node:http';
-import { Readable } from 'node:stream';
+import { Readable, Writable } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Endpoint } from '../admin/endpoint.ts';
 
@@ -39,15 +38,15 @@ function nodesThat(answer: (method: string, url: string) => Answer | undefined):
   const request = (
     { method = '', hostname, port, path }: RequestOptions,
     respond: (response: Readable) => void,
-  ): EventEmitter => {
-    const sent = new EventEmitter();
+  ): Writable => {
+    const sent = new Writable();
     const end = (): void => {
       const found = answer(method, `http://${hostname}:${port}${path}`);
       if (found === undefined) return void sent.emit('error', new Error('refused'));
       const body = found.body === undefined ? [] : [Buffer.from(JSON.stringify(found.body))];
       respond(Object.assign(Readable.from(body), { statusCode: found.status ?? 200, headers: {} }));
     };
-    return Object.assign(sent, { end });
+    return Object.assign(sent, { end: () => (queueMicrotask(end), sent) });
   };
   for (const module of ['node:http', 'node:https']) {
     vi.doMock(module, async (original) => ({ ...(await original<object>()), request }));

@@ -3,6 +3,7 @@ import { askNode } from '@kv/admin-client';
 import type { StatusView } from '@kv/node/formats';
 import { credentialsOf, type Endpoint, findEndpoint } from '../../admin/endpoint.ts';
 import { findKeyspace, formatKeyspaces, withKeyspaces } from '../../admin/keyspaces.ts';
+import { liveNodes } from '../../admin/live-nodes.ts';
 import type { Invocation, Report } from '../../command-line/command.ts';
 
 export async function run({ options, args: [name] }: Invocation<{ readonly ca?: string }>): Promise<Report> {
@@ -20,7 +21,7 @@ export async function run({ options, args: [name] }: Invocation<{ readonly ca?: 
 
 /** Returns undefined if the caller may not see the status, or if the node runs an earlier release. */
 async function askSizes(endpoint: Endpoint): Promise<StatusView['estimatedSizes']> {
-  for (const address of endpoint.addresses) {
+  for await (const address of liveNodes(endpoint)) {
     const status = await askNode<StatusView>(address, '/v1/cluster/status', { credentials: credentialsOf(endpoint) });
     if (status !== undefined) return status.estimatedSizes;
   }

@@ -1,0 +1,82 @@
+/** Chooses the node that a command asks. A dark node delays the command once, and only for a moment. */
+import { requestText } from '@kv/admin-client';
+import { authOf, type Endpoint } from './endpoint.ts';
+
+/** A node has this long to answer before the next one is asked too. */
+const headStartMs = 1000;
+/** The head starts are shorter in a long list, so that the last node is asked within this time. */
+const allAskedWithinMs = 5000;
+
+/** Whether each node has answered its last request of this process. */
+const hasAnswered = new Map<string, boolean>();
+
+export interface Search {
+  /** For each node. Default: that of `requestText`. */
+  readonly timeoutMs?: number | undefined;
+  /** Gets each node that is left out because it has not answered. */
+  readonly onFailure?: (address: string, error: Error) => void;
+}
+
+/**
+ * Yields the nodes that are worth a request, in the order of the endpoint. A caller takes the next one only if the one before has failed.
+ * The search sends only probes, because a request of the caller may be slow, or unsafe to send to two nodes.
+ */
+export async function* liveNodes(endpoint: Endpoint, search: Search = {}): AsyncGenerator<string> {
+  const left = new Set(silentLast(endpoint.addresses));
+  while (left.size > 0) {
+    const [first = ''] = left;
+    const address = left.size === 1 || hasAnswered.get(first) ? first : await firstToAnswer(endpoint, left, search);
+    if (address === undefined) return;
+    left.delete(address);
+    hasAnswered.set(address, true);
+    yield address;
+    hasAnswered.set(address, false);
+  }
+}
+
+/** Returns the addresses for a client of the SDK, which would wait for the dark ones again. */
+export async function liveFirst(endpoint: Endpoint): Promise<string[]> {
+  await liveNodes(endpoint, { timeoutMs: 2 * headStartMs }).next();
+  return silentLast(endpoint.addresses);
+}
+
+function silentLast(addresses: readonly string[]): string[] {
+  const isSilent = (address: string): number => Number(hasAnswered.get(address) === false);
+  return addresses.toSorted((one, other) => isSilent(one) - isSilent(other));
+}
+
+/** Removes the nodes that fail from `left`. Returns undefined if all do. */
+function firstToAnswer(
+  endpoint: Endpoint,
+  left: Set<string>,
+  { timeoutMs, onFailure }: Search,
+): Promise<string | undefined> {
+  const unasked = [...left];
+  const pauseMs = Math.min(headStartMs, allAskedWithinMs / unasked.length);
+  const found = new AbortController();
+  const probe = { method: 'GET', path: '/livez', timeoutMs, signal: found.signal, ...authOf(endpoint) };
+  let headStart: NodeJS.Timeout | undefined;
+  return new Promise<string | undefined>((resolve) => {
+    const askNext = (): void => {
+      clearTimeout(headStart);
+      const address = unasked.shift();
+      if (address === undefined) return;
+      hasAnswered.set(address, false);
+      headStart = setTimeout(askNext, pauseMs);
+      requestText(address, probe).then(
+        () => resolve(address),
+        (error: Error) => {
+          if (found.signal.aborted) return;
+          onFailure?.(address, error);
+          left.delete(address);
+          if (left.size === 0) resolve(undefined);
+          else askNext();
+        },
+      );
+    };
+    askNext();
+  }).finally(() => {
+    clearTimeout(headStart);
+    found.abort();
+  });
+}
