@@ -13,7 +13,7 @@ const documentSchema = z.object({
   format: z.literal('kv-backup'),
   /** 2 if it is encrypted, and 3 if it is of one data centre, so that earlier releases refuse it. */
   version: z.literal([1, 2, 3]),
-  /** Only the members there are copied. */
+  /** Only the members there are copied, and those that name another data centre. */
   dataCentre: z.string().optional(),
   /** Names of the keyspaces that these members did not cover. They are not among `keyspaces`. */
   uncovered: z.array(z.string()).optional(),
@@ -34,6 +34,8 @@ const documentSchema = z.object({
     z.object({
       id: z.guid(),
       name: z.string(),
+      /** Only in a backup of another data centre. It is a field of the member, so that the checksum of release 0.8.0 covers it. */
+      dataCentre: z.string().optional(),
       /** Number of the last write in the copy. A restore repeats only later writes from the log. */
       sequence: z.number().int(),
       /** Maps each file's name in the member's storage to its name in the target. */
@@ -93,6 +95,11 @@ export function folderOf({ id }: Pick<BackedUpMember, 'id'>): string {
 /** Paths in the target. */
 export function filesOf({ members }: Pick<BackupDocument, 'members'>): string[] {
   return members.flatMap((member) => Object.values(member.files).map((file) => `${folderOf(member)}/${file}`));
+}
+
+/** The data centres that a backup has copied, its own first. It is empty for a backup of the whole cluster. */
+export function centresIn({ dataCentre, members }: BackupDocument): string[] {
+  return [...new Set([dataCentre, ...members.map((member) => member.dataCentre)])].filter((name) => name !== undefined);
 }
 
 /** Equal for backups of the same data. A cluster that is founded anew on empty folders keeps its id, but has another origin. */

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { CommandError } from '../terminal/command-error.ts';
 import { warn } from '../terminal/say.ts';
-import { type BackupDocument, filesOf } from './backup-document.ts';
+import { type BackupDocument, centresIn, filesOf } from './backup-document.ts';
 import type { BackupSpan } from './backup-log.ts';
 import type { CopiedCluster } from './copy-cluster.ts';
 import type { Target } from './target.ts';
@@ -25,11 +25,16 @@ export function describeBackup(target: Target, copied: CopiedCluster): string {
 }
 
 /** Says what a backup of one data centre lacks. It is empty for a backup of the whole cluster. */
-export function describeScope({ dataCentre, uncovered = [] }: BackupDocument): string[] {
+export function describeScope(document: BackupDocument): string[] {
+  const { uncovered = [] } = document;
+  const [dataCentre, ...also] = centresIn(document);
   if (dataCentre === undefined) return [];
   const lacking = `it lacks these keyspaces, of which ${dataCentre} had too few replicas: ${uncovered.join(', ')}`;
   return [
     `it is a backup of ${dataCentre}, and has writes of other data centres only if they had arrived there`,
+    ...(also.length === 0
+      ? []
+      : [`it also has the nodes of ${also.join(', ')}, because some keyspaces need their replicas`]),
     ...(uncovered.length === 0 ? [] : [lacking]),
   ];
 }

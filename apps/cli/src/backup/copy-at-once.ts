@@ -5,17 +5,9 @@ import { Agent as TlsAgent } from 'node:https';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Endpoint } from '../admin/endpoint.ts';
 import { CommandError } from '../terminal/command-error.ts';
+import { askEach, discardCopies, findSilent } from './ask-members.ts';
 import type { BackupDocument } from './backup-document.ts';
-import {
-  askEach,
-  checkHandovers,
-  discardCopies,
-  type Member,
-  type Members,
-  readMembers,
-  readStatus,
-  unsettled,
-} from './members.ts';
+import { checkHandovers, type Member, type Members, readMembers, readStatus, unsettled } from './members.ts';
 
 interface Moment extends Pick<BackupDocument, 'partitions'> {
   readonly epoch: number;
@@ -30,7 +22,7 @@ export interface Copies extends Members, Pick<BackupDocument, 'partitions' | 'cr
 }
 
 export interface CopyAtOnceOptions {
-  /** Only the members in this data centre are copied. Default: all. */
+  /** Makes a backup of this data centre. Default: of all. */
   readonly dataCentre?: string | undefined;
   /** If true, the members keep their log from now on. */
   readonly follows?: boolean;
@@ -54,12 +46,14 @@ export async function copyAtOnce(endpoint: Endpoint, options: CopyAtOnceOptions)
   const { stopped, timeoutMs = 600_000, waiting } = options;
   const deadline = performance.now() + timeoutMs;
   let busyTries = 0;
+  const silent = new Set<string>();
   for (let pauseMs = firstPauseMs; ; pauseMs *= 2) {
     stopped?.throwIfAborted();
     // On a busy node a TLS handshake takes longer than the request, so none may be needed while writes wait.
     const agent = new (endpoint.tls === undefined ? Agent : TlsAgent)({ keepAlive: true });
     try {
-      return await tryOnce({ ...endpoint, agent }, options);
+      const connected = { ...endpoint, agent };
+      return await tryOnce(connected, await reachMembers(connected, options.dataCentre, silent), options);
     } catch (error) {
       const { code, message } = error as CommandError;
       if (code === busy) busyTries += 1;
@@ -75,6 +69,28 @@ export async function copyAtOnce(endpoint: Endpoint, options: CopyAtOnceOptions)
 }
 
 /**
+ * Returns the members, once all that must hold writes have answered. So a data centre that has just gone dark costs one short
+ * timeout, and is not asked again until the cluster has judged it.
+ * @param silent the ids of the members that did not answer in earlier tries. This function adds to them.
+ */
+async function reachMembers(endpoint: Endpoint, dataCentre: string | undefined, silent: Set<string>): Promise<Members> {
+  const members = await readMembers(endpoint, dataCentre);
+  const doubtful = holdersIn(members).filter(
+    (member) => member.state === 'suspect' && (silent.has(member.id) || !members.present.includes(member)),
+  );
+  if (doubtful.length > 0)
+    throw new CommandError(`${doubtful.map(({ name }) => name).join(', ')} did not answer lately`, unsettled);
+  const failures = await findSilent(endpoint, holdersIn(members));
+  const [failure] = failures.values();
+  if (failure === undefined) return members;
+  for (const id of failures.keys()) silent.add(id);
+  // Waiting does not help if the cluster hears a member that this command cannot reach, unless it is joining or leaving.
+  const steady = (await readStatus(endpoint)).members.filter(({ state, change }) => state === 'alive' && !change);
+  const lasting = steady.map(({ id }) => failures.get(id)).find((error) => error !== undefined);
+  throw lasting ?? new CommandError(failure.message, unsettled);
+}
+
+/**
  * Writes wait from before the first copy until after the last one: so the copies are of one moment. They wait for three
  * requests that each member answers from memory. Whatever needs the disk comes before or after those.
  *
@@ -82,13 +98,11 @@ export async function copyAtOnce(endpoint: Endpoint, options: CopyAtOnceOptions)
  */
 async function tryOnce(
   endpoint: Endpoint,
+  first: Members,
   { follows = false, beside = '', dataCentre }: CopyAtOnceOptions,
 ): Promise<Copies> {
-  const first = await readMembers(endpoint, dataCentre);
   const { present, epoch: firstEpoch } = first;
   const others = first.centre?.others ?? [];
-  const silent = others.filter(({ state }) => state === 'suspect').map(({ name }) => name);
-  if (silent.length > 0) throw new CommandError(`${silent.join(', ')} did not answer lately`, unsettled);
   const path = `/v1/backups/${randomUUID()}`;
   const askAll = (method: string, step = ''): Promise<unknown[]> => askEach(endpoint, present, method, path + step);
   const notAtOnce = 'the nodes could not be copied in the same moment';

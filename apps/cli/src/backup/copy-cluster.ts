@@ -5,6 +5,7 @@ import type { CopiedStorage } from '@kv/node/formats';
 import { askMember } from '../admin/ask.ts';
 import type { Endpoint } from '../admin/endpoint.ts';
 import { CommandError } from '../terminal/command-error.ts';
+import { askEach, discardCopies, reportStored } from './ask-members.ts';
 import {
   type BackedUpMember,
   type Backup,
@@ -17,7 +18,7 @@ import {
 import { type Copies, copyAtOnce, type CopyAtOnceOptions } from './copy-at-once.ts';
 import type { Encryption } from './encryption.ts';
 import { fetchFile } from './fetch-file.ts';
-import { areTooFewLeft, askEach, discardCopies, type Member, reportStored } from './members.ts';
+import { areTooFewLeft, type Member } from './members.ts';
 import { splitStoredName, stemOf, StoredFiles } from './stored-files.ts';
 import type { Target } from './target.ts';
 import { readRecentlyVerified } from './verified-files.ts';
@@ -171,7 +172,8 @@ class Transfer {
     const { absent, keyspaces, centre } = this.#copies;
     const found = await this.#forEachMember((member, over) => this.#damageAt(member, over));
     const damaged = found.filter((damage) => damage.length > 0).length;
-    const endangered = keyspaces.find((each) => areTooFewLeft(each, { damaged, absent: absent.length }, centre?.name));
+    const centres = centre === undefined ? [] : [centre.name, ...centre.also];
+    const endangered = keyspaces.find((each) => areTooFewLeft(each, { damaged, absent: absent.length }, centres));
     this.warnings.push(...found.flat());
     if (endangered === undefined) return;
     const verdict = `no backup is made: keyspace ${endangered.name} may have too few intact replicas`;
@@ -208,7 +210,8 @@ class Transfer {
         candidates.find((name) => name === skipped?.stored) ?? (await this.#firstIntact(folder, candidates, over));
       stored[file.name] = intact ?? (await this.#fetch(member, file, over));
     }
-    return { id: member.id, name: member.name, sequence, files: stored };
+    const { id, name, dataCentre = '' } = member;
+    return { id, name, ...(this.#copies.centre?.also.includes(dataCentre) && { dataCentre }), sequence, files: stored };
   }
 
   async #firstIntact(folder: string, names: readonly string[], over: AbortSignal): Promise<string | undefined> {

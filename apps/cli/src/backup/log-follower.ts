@@ -4,11 +4,12 @@ import type { KeptSegments, LogSegment } from '@kv/node/formats';
 import { askMember } from '../admin/ask.ts';
 import type { Endpoint } from '../admin/endpoint.ts';
 import { CommandError } from '../terminal/command-error.ts';
+import { discardCopies, reportStored } from './ask-members.ts';
 import { listDocuments } from './backup-document.ts';
 import type { Encryption } from './encryption.ts';
 import { fetchFile } from './fetch-file.ts';
 import { extendChain, folderOfLog, type LogIndex, withMark, writeIndex } from './log-index.ts';
-import { discardCopies, type Member, type Members, readMembers, reportStored, tooFewIn } from './members.ts';
+import { type Member, type Members, readMembers, tooFewIn } from './members.ts';
 import type { Target } from './target.ts';
 
 /** The last segment that was copied from a member, and the checksum of all up to it. */
@@ -26,6 +27,8 @@ export class LogFollower {
   readonly #encryption: Encryption | undefined;
   /** By member id. */
   readonly #ends = new Map<string, LogEnd>();
+  /** The members that were up at the last copy. */
+  #present: readonly Member[];
   #index: Required<Omit<LogIndex, 'until'>> = { found: [], marks: [] };
 
   constructor(
@@ -37,6 +40,7 @@ export class LogFollower {
     this.name = name;
     this.path = copies.path;
     this.members = copies.present;
+    this.#present = copies.present;
     this.centre = copies.centre;
     this.#target = target;
     this.#encryption = encryption;
@@ -65,6 +69,7 @@ export class LogFollower {
       throw new CommandError(`backup ${this.name} was made without ${joined.name}`, 'UNKNOWN_BACKUP');
     }
     this.#checkCoverage(members);
+    this.#present = present;
     const copies = present.map((member) => this.#copyFrom(endpoint, member));
     // The next call must not overlap with a copy that still runs.
     await Promise.allSettled(copies);
@@ -81,7 +86,7 @@ export class LogFollower {
 
   /** Makes the members stop keeping their log. */
   end(endpoint: Endpoint): Promise<void> {
-    return discardCopies(endpoint, this.members, `${this.path}/log`);
+    return discardCopies(endpoint, this.#present, `${this.path}/log`);
   }
 
   /** The description of a backup names the uncovered keyspaces for its whole log. @throws CommandError if they have changed */
@@ -89,7 +94,10 @@ export class LogFollower {
     const before = this.centre?.uncovered;
     if (centre === undefined || isDeepStrictEqual(centre.uncovered, before)) return;
     const more = centre.uncovered.filter((name) => !before?.includes(name));
-    if (more.length > 0 && present.length < this.members.length) throw tooFewIn(centre.name, absent, more);
+    const countThere = (some: readonly Member[]): number =>
+      some.filter((each) => each.dataCentre === centre.name).length;
+    // A witness that is down must not stop the log of the other keyspaces.
+    if (more.length > 0 && countThere(present) < countThere(this.members)) throw tooFewIn(centre.name, absent, more);
     throw new CommandError(`${centre.name} covers other keyspaces than in backup ${this.name}`, 'UNKNOWN_BACKUP');
   }
 

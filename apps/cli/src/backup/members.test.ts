@@ -7,6 +7,13 @@ it.each([
   [{ mode: 'strong', dataCentres: { berlin: 5, paris: 1 } }, 2],
   [{ mode: 'eventual' }, 0],
 ] as const)('a backup of berlin with the keyspace %j can do without %i damaged copies', (keyspace, spare) => {
-  const isTooMuch = (damaged: number) => areTooFewLeft({ replicas: 6, ...keyspace }, { damaged, absent: 0 }, 'berlin');
+  const isTooMuch = (damaged: number) =>
+    areTooFewLeft({ replicas: 6, ...keyspace }, { damaged, absent: 0 }, ['berlin']);
   expect([isTooMuch(spare), isTooMuch(spare + 1)]).toEqual([false, true]);
+});
+
+it('the replicas of a second copied data centre count for a strong keyspace', () => {
+  const keyspace = { replicas: 7, mode: 'strong', dataCentres: { berlin: 3, paris: 2, rome: 2 } } as const;
+  const isTooMuch = (damaged: number) => areTooFewLeft(keyspace, { damaged, absent: 0 }, ['berlin', 'rome']);
+  expect([isTooMuch(1), isTooMuch(2)]).toEqual([false, true]);
 });

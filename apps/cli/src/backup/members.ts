@@ -1,37 +1,39 @@
-/** Finds the members that a backup can copy, and sends them its requests. */
+/** Finds the members that a backup can copy. */
 import { isRestoring } from '@kv/cluster-node';
 import type { PlanView, RingView, StatusView } from '@kv/node/formats';
 import { majority } from '@kv/quorum';
 import { defaultFounding } from '@kv/wire';
-import { askAny, askMember } from '../admin/ask.ts';
+import { withoutWitnesses } from '@kv/wire/internal';
+import { askAny } from '../admin/ask.ts';
 import type { Endpoint } from '../admin/endpoint.ts';
 import { CommandError, usageError } from '../terminal/command-error.ts';
 
-export type Member = Pick<StatusView['members'][number], 'id' | 'name' | 'address'>;
+export type Member = Pick<StatusView['members'][number], 'id' | 'name' | 'address' | 'state' | 'dataCentre'>;
 
 export interface Members extends Pick<StatusView, 'clusterId' | 'founding' | 'epoch' | 'keyspaces'> {
   readonly present: readonly Member[];
   /** Names of the members that are down. */
   readonly absent: readonly string[];
-  /** Only for a backup of one data centre. The other fields then have only its members, and the keyspaces that they cover. */
+  /** Only for a backup of one data centre. The other fields then have only the copied members, and the keyspaces that they cover. */
   readonly centre?: Centre | undefined;
 }
 
 interface Centre {
   readonly name: string;
-  /** Names of the keyspaces that its members do not cover. */
+  /** Other data centres whose members are copied too, because they cover more keyspaces together. */
+  readonly also: readonly string[];
+  /** Names of the keyspaces that the copied members do not cover. */
   readonly uncovered: readonly string[];
   /** The epoch in which that was judged. */
   readonly epoch: number;
-  /** The members elsewhere that are not down. */
-  readonly others: readonly (Member & { readonly state: string })[];
+  /** The members that are neither copied nor down. */
+  readonly others: readonly Member[];
 }
+
+type Coverage = Pick<Centre, 'also' | 'epoch' | 'uncovered'>;
 
 /** The code of a CommandError whose cause ends by itself. */
 export const unsettled = 'CLUSTER_UNSETTLED';
-
-/** A member may have to flush its memtables before it answers. */
-const answerTimeoutMs = 120_000;
 
 /** Nodes of release 0.2.0 name no founding. */
 export type Status = Omit<StatusView, 'founding'> & Partial<Pick<StatusView, 'founding'>>;
@@ -41,7 +43,7 @@ export async function readStatus(endpoint: Endpoint): Promise<Status> {
 }
 
 /**
- * @param dataCentre only its members are copied. Default: all
+ * @param dataCentre only its members are copied, and those that {@link widestCoverage} adds. Default: all
  * @throws CommandError if the members that are up may lack acknowledged writes; with the code {@link unsettled} if waiting helps
  */
 export async function readMembers(endpoint: Endpoint, dataCentre?: string): Promise<Members> {
@@ -56,26 +58,67 @@ export async function readMembers(endpoint: Endpoint, dataCentre?: string): Prom
 /** @throws CommandError if its members cover no keyspace */
 async function readCentre(endpoint: Endpoint, status: Status, name: string): Promise<Members> {
   const { clusterId, founding = defaultFounding, epoch, members } = status;
-  const there = members.filter(({ dataCentre }) => dataCentre === name);
-  if (there.length === 0) {
+  if (!members.some(({ dataCentre }) => dataCentre === name)) {
     const known = [...new Set(members.flatMap(({ dataCentre }) => dataCentre ?? []))].join(', ');
     throw usageError(`no node is in the data centre ${name}: ${known ? `choose one of ${known}` : 'none has one'}`);
   }
+  const coverage = await widestCoverage(endpoint, status, name);
+  const there = members.filter(({ dataCentre = '' }) => [name, ...coverage.also].includes(dataCentre));
   const absent = namesIn({ ...status, members: there }, 'down');
-  const path = `/v1/cluster/data-centres/${encodeURIComponent(name)}/coverage`;
-  const coverage = (await askAny(endpoint, 'GET', `${path}?absent=${encodeURIComponent(absent.join())}`).catch(
-    (error: CommandError) => {
-      if (error.code !== 'NOT_FOUND') throw error;
-      throw new CommandError('a backup of one data centre needs nodes of release 0.8.0 or later', 'MEMBERS_TOO_OLD');
-    },
-  )) as Pick<Centre, 'epoch' | 'uncovered'>;
   const keyspaces = status.keyspaces.filter((keyspace) => !coverage.uncovered.includes(keyspace.name));
   const uncovered = coverage.uncovered.filter((keyspace) => !isRestoring({ name: keyspace }));
   if (keyspaces.length === 0) throw tooFewIn(name, absent, uncovered);
   const up = members.filter(({ state }) => state !== 'down');
-  const centre = { name, uncovered, epoch: coverage.epoch, others: up.filter((member) => !there.includes(member)) };
+  const centre = { ...coverage, name, uncovered, others: up.filter((member) => !there.includes(member)) };
   const present = up.filter((member) => there.includes(member));
   return { clusterId, founding, epoch, keyspaces, present, absent, centre };
+}
+
+/** Adds the other data centres that are needed to cover more keyspaces. */
+async function widestCoverage(endpoint: Endpoint, status: Status, name: string): Promise<Coverage> {
+  const path = `/v1/cluster/data-centres/${encodeURIComponent(name)}/coverage`;
+  const ask = async (also: readonly string[]): Promise<Coverage> => {
+    const query = `absent=${encodeURIComponent(namesIn(status, 'down').join())}`;
+    const more = also.length === 0 ? '' : `&also=${encodeURIComponent(also.join())}`;
+    return { ...((await askAny(endpoint, 'GET', `${path}?${query}${more}`)) as Coverage), also };
+  };
+  const countLacking = ({ uncovered }: Coverage): number => uncovered.filter((name) => !isRestoring({ name })).length;
+  const alone = await ask([]).catch((error: CommandError) => {
+    if (error.code !== 'NOT_FOUND') throw error;
+    throw new CommandError('a backup of one data centre needs nodes of release 0.8.0 or later', 'MEMBERS_TOO_OLD');
+  });
+  const helpers = helpersOf(name, status);
+  if (countLacking(alone) === 0 || helpers.length === 0) return alone;
+  try {
+    let best = await ask(helpers);
+    for (const helper of helpers) {
+      const without = await ask(best.also.filter((each) => each !== helper));
+      if (countLacking(without) <= countLacking(best)) best = without;
+    }
+    return best;
+  } catch (error) {
+    // Nodes of release 0.8.0 judge only one data centre.
+    if ((error as CommandError).code === 'UNKNOWN_PARAMETER') return alone;
+    throw error;
+  }
+}
+
+/**
+ * The data centres that may be copied beside this one, the witnesses last. A witness is small, so it always may. The others have
+ * much data to send, so they may only while a data centre is down.
+ */
+function helpersOf(name: string, { members }: Status): string[] {
+  const centresOf = (some: Status['members']): string[] => [
+    ...new Set(some.flatMap(({ dataCentre }) => dataCentre ?? [])),
+  ];
+  const up = centresOf(members.filter(({ state }) => state !== 'down'));
+  // A data centre that is down has no backup of its own.
+  if (!up.includes(name)) return [];
+  const storing = centresOf([...withoutWitnesses(members)]);
+  const isOutage = storing.some((centre) => !up.includes(centre));
+  const others = up.filter((centre) => centre !== name);
+  const witnesses = others.filter((centre) => !storing.includes(centre));
+  return [...(isOutage ? others.filter((centre) => storing.includes(centre)) : []), ...witnesses];
 }
 
 /** @param absent the names of its members that are down */
@@ -124,46 +167,17 @@ export async function checkHandovers(endpoint: Endpoint, { keyspaces, absent, ce
 
 /**
  * True if damage may have taken the last copy of a write that a majority acknowledged.
- * @param dataCentre the only one that is copied. Default: all are
+ * @param centres the copied data centres, the one that the user named first. It is empty if all are copied.
  */
 export function areTooFewLeft(
   { replicas, mode, dataCentres }: Pick<StatusView['keyspaces'][number], 'replicas' | 'mode' | 'dataCentres'>,
   { damaged, absent }: Record<'damaged' | 'absent', number>,
-  dataCentre: string | undefined,
+  centres: readonly string[],
 ): boolean {
   if (damaged === 0) return false;
   // If a keyspace has only a total number of replicas, the data centre may have no spare one.
-  const copied = dataCentre === undefined ? replicas : (dataCentres?.[dataCentre] ?? 0);
-  const counted = mode === 'strong' || copied === 0 ? replicas : copied;
-  return damaged + absent + (counted - copied) >= majority(counted);
-}
-
-/** @throws CommandError if one of them refuses */
-export async function askEach(
-  endpoint: Endpoint,
-  members: readonly Member[],
-  method: string,
-  path: string,
-): Promise<unknown[]> {
-  const request = { method, path, timeoutMs: answerTimeoutMs };
-  const answers = members.map(({ address }) => askMember(endpoint, address, request));
-  // A request that is still on its way would overtake the caller's clean-up, and leave a copy that blocks the next backup.
-  await Promise.allSettled(answers);
-  return Promise.all(answers);
-}
-
-/** Makes the members remove their copies for a backup. Copies that cannot be removed expire. */
-export async function discardCopies(endpoint: Endpoint, members: readonly Member[], path: string): Promise<void> {
-  await Promise.allSettled(members.map(({ address }) => askMember(endpoint, address, { method: 'DELETE', path })));
-}
-
-/** Tells the members the latest moment that the backup can restore, for their metric. The backup is good also if they miss it. */
-export async function reportStored(
-  endpoint: Endpoint,
-  members: readonly Member[],
-  path: string,
-  moment: Date,
-): Promise<void> {
-  const request = { method: 'POST', path: `${path}/stored?momentMs=${moment.getTime()}` };
-  await Promise.allSettled(members.map(({ address }) => askMember(endpoint, address, request)));
+  const [local = 0, ...elsewhere] = centres.length === 0 ? [replicas] : centres.map((each) => dataCentres?.[each] ?? 0);
+  const isLocal = mode !== 'strong' && local > 0;
+  const uncopied = isLocal ? 0 : elsewhere.reduce((rest, copies) => rest - copies, replicas - local);
+  return damaged + absent + uncopied >= majority(isLocal ? local : replicas);
 }

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { storedDataCentres, type StoredKeyspace } from '@kv/cluster-node';
 import { openStorage, type StorageEngine, StorageError } from '@kv/lsm-storage';
 import { CommandError } from '../terminal/command-error.ts';
-import { type BackedUpKeyspace, type BackedUpMember, folderOf } from './backup-document.ts';
+import { type BackedUpKeyspace, type BackedUpMember, centresIn, folderOf } from './backup-document.ts';
 import { IncompleteLog, replayLog } from './backup-log.ts';
 import type { ChosenBackup } from './choose-backup.ts';
 import { digestOfFile } from './digest.ts';
@@ -114,7 +114,7 @@ export class OpenCopies {
     const closed = this.#copies.length - open.length;
     const { document, log } = this.#backup;
     const absent = document.absent + (log?.marks?.at(-1)?.absent ?? 0);
-    const isTooMuch = (damaged: number): boolean => areTooFewLeft(keyspace, { damaged, absent }, document.dataCentre);
+    const isTooMuch = (damaged: number): boolean => areTooFewLeft(keyspace, { damaged, absent }, centresIn(document));
     const tooFew = 'too few replicas of it can be read';
     if (isTooMuch(closed))
       throw new CommandError(
@@ -145,7 +145,7 @@ export class OpenCopies {
       return !areTooFewLeft(
         keyspace,
         { damaged: damaged.length, absent: document.absent + absent },
-        document.dataCentre,
+        centresIn(document),
       );
     };
     if (!hasMarks(0, 0)) return 'Find a good backup with kv backup verify, and choose it with --name';

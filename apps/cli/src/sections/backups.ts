@@ -18,7 +18,7 @@ export const backups: Section = {
       options: {
         to: text('DIR', 'where to keep the backups: a directory, or s3://BUCKET/FOLDER'),
         name: text('NAME', 'the name of the backup (default: the time)'),
-        'data-centre': text('NAME', 'copy only the nodes there; the exit code is 1 if they do not cover all keyspaces'),
+        'data-centre': text('NAME', 'back up this data centre; the exit code is 1 if the backup lacks a keyspace'),
         keep: text('NUMBER', 'remove older backups, and keep this many; with --follow, this many days'),
         follow: flag('also copy what is written from then on, until you stop it'),
         'skip-verified': text('DURATION', 'skip the files that were verified within this time, such as 7d'),

@@ -36,6 +36,12 @@ it.each([
   expect(uncovered(new RingTopology(state), centre, absent)).toBe(expected);
 });
 
+it('the members of another data centre count if they are copied too', () => {
+  const topology = new RingTopology(state);
+  expect(uncoveredKeyspaces(topology, 'paris', [], ['berlin'])).toEqual([]);
+  expect(uncoveredKeyspaces(topology, 'paris', ['b1', 'b2', 'b3'], ['berlin'])).toHaveLength(2);
+});
+
 it('a place counts only if it is filled, and during a handover only if its sender is copied too', () => {
   const isCovered = (owner: number, step?: MoveStep): boolean => {
     const moving = [{ partition: 3, keyspaceId: 1, owners: [0, 1, 2, owner], ...(step && { step }) }];

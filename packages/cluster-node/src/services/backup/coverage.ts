@@ -8,15 +8,18 @@ import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 /**
  * Returns the keyspaces of which the members in this data centre may lack a write that one of them acknowledged. An eventual
  * keyspace with replicas there is judged by its local majority, and any other by the majority of all its owners.
- * @param absent the names of its members that are not copied
+ * @param absent the names of the members that are not copied
+ * @param also other data centres whose members are copied too
  */
 export function uncoveredKeyspaces(
   topology: PlacedTopology,
   dataCentre: string,
   absent: readonly string[],
+  also: readonly string[] = [],
 ): TopologyKeyspace[] {
   const { keyspaces, members, elastic } = topology.state;
-  const copied = members.filter((member) => member.dataCentre === dataCentre && !absent.includes(member.name));
+  const centres = new Set<string | undefined>([dataCentre, ...also]);
+  const copied = members.filter((member) => centres.has(member.dataCentre) && !absent.includes(member.name));
   const isCopied = (member: string | undefined): boolean => copied.some(({ id }) => id === member);
   const mayLackWrites = (keyspace: TopologyKeyspace, partition: number): boolean => {
     const { step } = topology.moveOf({ partition, keyspaceId: keyspace.id }) ?? {};

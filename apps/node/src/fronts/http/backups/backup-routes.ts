@@ -80,7 +80,13 @@ const describeCoverage: DescribeRouteOptions = {
       name: 'absent',
       in: 'query',
       schema: { type: 'string' },
-      description: 'Names of its nodes that are not copied, with commas between them.',
+      description: 'Names of the nodes that are not copied, with commas between them.',
+    },
+    {
+      name: 'also',
+      in: 'query',
+      schema: { type: 'string' },
+      description: 'Other data centres whose nodes are copied too, with commas between them.',
     },
   ],
   responses: {
@@ -132,9 +138,10 @@ export function addBackupRoutes(
   { member, copy, lastBackup }: BackupRoutesDependencies,
 ): void {
   app.get('/v1/cluster/data-centres/:name/coverage', describeRoute(describeCoverage), (context) => {
-    const absent = readParameters(context.env.incoming, ['absent']).parameters.get('absent')?.split(',') ?? [];
+    const { parameters } = readParameters(context.env.incoming, ['absent', 'also']);
+    const [absent = [], also] = ['absent', 'also'].map((name) => parameters.get(name)?.split(','));
     const { topology } = member();
-    const uncovered = uncoveredKeyspaces(topology, context.req.param('name'), absent).map(({ name }) => name);
+    const uncovered = uncoveredKeyspaces(topology, context.req.param('name'), absent, also).map(({ name }) => name);
     return context.json({ epoch: topology.epoch, uncovered });
   });
 
