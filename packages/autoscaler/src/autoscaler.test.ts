@@ -196,7 +196,7 @@ it.each([
   [{ minMembers: 4, maxMembers: 3 }, 'whole numbers'],
   [{ minMembers: 1, maxMembers: 3, operations: 0 }, 'operations must be above 0'],
   [{ minMembers: 1, maxMembers: 3, outAfterMs: Number.NaN }, 'outAfterMs must be above 0'],
-  [{ minMembers: 1, maxMembers: 3, outAfterMs: 600_000 }, 'at least the delay before adding'],
+  [{ minMembers: 1, maxMembers: 3, outAfterMs: 600_000, inAfterMs: 300_000 }, 'at least the delay before adding'],
   [{ minMembers: 1, maxMembers: 3, loop: Infinity, disk: Infinity }, 'a target'],
 ])('refuses options that cannot work: %o', (options, message) => {
   expect(() => new Autoscaler(options)).toThrow(message);

@@ -38,3 +38,8 @@ export const ofOne: Readonly<Record<Measure, (member: string, figure: string) =>
 export function inSeconds(ms: number): string {
   return `${Math.round(ms / 1000)} s`;
 }
+
+export function inWords(ms: number): string {
+  if (ms <= 300_000) return inSeconds(ms);
+  return ms < 7_200_000 ? `${Math.round(ms / 60_000)} min` : `${Math.round(ms / 3_600_000)} h`;
+}

@@ -1,6 +1,7 @@
-/** Keeps the recent utilisation of the members, as averages over slots of time. A utilisation of 1 is the target. */
-import { type Measure, measures, type Settled } from './options.ts';
+/** Keeps the recent utilisation of each member, as averages over slots of time. */
+import { type Measure, measures } from './options.ts';
 import type { MemberLoad } from './situation.ts';
+import type { Targets } from './targets.ts';
 
 /** The utilisation of one measure. */
 export interface Utilisation {
@@ -16,47 +17,60 @@ export type Slot = Readonly<Record<Measure, Utilisation>>;
 export const slotsToAdd = 6;
 
 export class History {
-  readonly slotsToRemove: number;
-  readonly #options: Settled;
+  readonly #targets: Targets;
   readonly #slotMs: number;
-  /** The slots that have ended, oldest first. */
+  /** The latest slots that have ended, oldest first. */
   #slots: Slot[] = [];
-  /** The samples of the current slot, and when it ends. */
-  #samples: (readonly MemberLoad[])[] = [];
+  /** The current slot: for each measure the sums of the members, the number of samples, and when it ends. */
+  #sums: number[][] = [];
+  #samples = 0;
   #until = 0;
   #recent: Slot | undefined;
 
-  constructor(options: Settled) {
-    this.#options = options;
-    this.#slotMs = options.outAfterMs / slotsToAdd;
-    this.slotsToRemove = Math.ceil(options.inAfterMs / this.#slotMs);
+  constructor(targets: Targets, slotMs: number) {
+    this.#targets = targets;
+    this.#slotMs = slotMs;
   }
 
   clear(): void {
     this.#slots = [];
-    this.#samples = [];
+    this.#samples = 0;
     this.#recent = undefined;
   }
 
-  /** Call {@link clear} first if the members have changed. */
-  record(nowMs: number, loads: readonly MemberLoad[]): void {
-    // There was a gap in the calls, so the old slots are stale.
-    if (nowMs >= this.#until + this.#slotMs) this.clear();
-    if (this.#samples.length > 0 && nowMs >= this.#until) {
-      const kept = Number.isFinite(this.slotsToRemove) ? this.slotsToRemove : slotsToAdd;
-      this.#slots = [...this.#slots, this.#current()].slice(-kept);
-      this.#samples = [];
-      const latest = this.#slots.slice(-slotsToAdd);
-      this.#recent = averageOf((measure) => latest.map((slot) => slot[measure].members));
-    }
-    if (this.#samples.length === 0) this.#until = nowMs + this.#slotMs;
-    this.#samples.push(loads.map((load) => ({ ...load })));
+  /** True if there was a gap in the calls, so that the slots are stale. */
+  isStale(nowMs: number): boolean {
+    return nowMs >= this.#until + this.#slotMs;
   }
 
-  /** True if the condition held in at least this fraction of the latest slots that have ended. */
-  lasted(slots: number, fraction: number, isSo: (slot: Slot) => boolean): boolean {
-    const latest = this.#slots.slice(-slots);
-    return latest.length === slots && latest.filter(isSo).length >= fraction * slots;
+  /** Call {@link clear} first if the members have changed. @returns the slot that has just ended, if one has */
+  record(nowMs: number, loads: readonly MemberLoad[]): Slot | undefined {
+    const targets = this.#targets;
+    const ended = this.#samples > 0 && nowMs >= this.#until ? this.#current() : undefined;
+    if (ended !== undefined) {
+      if (this.#slots.push(ended) > slotsToAdd) this.#slots.shift();
+      this.#samples = 0;
+      this.#recent = this.#slotOf(this.#slots.length, (measure) => {
+        const sums = loads.map(() => 0);
+        for (const slot of this.#slots) addTo(sums, slot[measure].members);
+        return sums;
+      });
+    }
+    const sample = targets.measures.map((measure) => targets.utilisationsOf(measure, loads));
+    if (this.#samples === 0) [this.#sums, this.#until] = [sample, nowMs + this.#slotMs];
+    else this.#sums.forEach((sums, at) => addTo(sums, sample[at] ?? []));
+    this.#samples += 1;
+    return ended;
+  }
+
+  /** True if the members have been measured for `outAfterMs`. */
+  get isFull(): boolean {
+    return this.#slots.length === slotsToAdd;
+  }
+
+  /** True if the condition held in every slot of the last `outAfterMs`. */
+  lasted(isSo: (slot: Slot) => boolean): boolean {
+    return this.isFull && this.#slots.every(isSo);
   }
 
   /** The average over the last `outAfterMs`, or over the time measured so far. */
@@ -65,24 +79,40 @@ export class History {
   }
 
   #current(): Slot {
-    return averageOf((measure) =>
-      this.#samples.map((loads) => loads.map((load) => (load[measure] ?? 0) / this.#options[measure])),
-    );
+    return this.#slotOf(this.#samples, (_, at) => this.#sums[at] ?? []);
+  }
+
+  /** @param sumsOf returns for each member the sum of `count` utilisations */
+  #slotOf(count: number, sumsOf: (measure: Measure, at: number) => readonly number[]): Slot {
+    const slot = { ...unmeasured };
+    this.#targets.measures.forEach((measure, at) => {
+      let [total, peak] = [0, 0];
+      const members: number[] = [];
+      for (const sum of sumsOf(measure, at)) {
+        members.push(sum / count);
+        total += sum / count;
+        peak = Math.max(peak, sum / count);
+      }
+      slot[measure] = { members, mean: total / Math.max(1, members.length), peak };
+    });
+    return slot;
   }
 }
 
-/** @param rowsOf returns a row for each moment, with a number for each member */
-function averageOf(rowsOf: (measure: Measure) => readonly (readonly number[])[]): Slot {
-  const slot: Partial<Record<Measure, Utilisation>> = {};
-  for (const measure of measures) {
-    const rows = rowsOf(measure);
-    const members = (rows[0] ?? []).map((_, at) => rows.reduce((sum, row) => sum + (row[at] ?? 0), 0) / rows.length);
-    slot[measure] = { members, mean: meanOf(members), peak: Math.max(0, ...members) };
-  }
-  return slot as Slot;
+function addTo(sums: number[], values: readonly number[]): void {
+  for (let at = 0; at < sums.length; at += 1) sums[at] = (sums[at] as number) + (values[at] as number);
+}
+
+const none: Utilisation = { members: [], mean: 0, peak: 0 };
+const unmeasured = Object.fromEntries(measures.map((measure) => [measure, none])) as Slot;
+
+export function sumOf<Each>(list: readonly Each[], numberOf: (each: Each, at: number) => number): number {
+  let sum = 0;
+  for (let at = 0; at < list.length; at += 1) sum += numberOf(list[at] as Each, at);
+  return sum;
 }
 
 /** Returns 0 for an empty list. */
 export function meanOf(numbers: readonly number[]): number {
-  return numbers.reduce((sum, number) => sum + number, 0) / Math.max(1, numbers.length);
+  return sumOf(numbers, (number) => number) / Math.max(1, numbers.length);
 }

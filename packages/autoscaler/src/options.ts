@@ -6,13 +6,22 @@ export type Measure = (typeof measures)[number];
 export interface AutoscalerConfig extends Partial<Readonly<Record<Measure, number>>> {
   readonly minMembers: number;
   readonly maxMembers: number;
-  /** How long a target must be exceeded before members are added. Default one minute. */
+  /** How long a target must be exceeded before members are added. Default: one minute, or longer if moves are slow and the load is bearable. */
   readonly outAfterMs?: number;
-  /** How long fewer members must have been enough before one is removed. Default five minutes; `Infinity`: no member is ever removed. */
+  /**
+   * How long fewer members must have been enough before one is removed. It turns the floor off, and with `Infinity` no member
+   * is ever removed. Default: five minutes, or longer if moves are slow.
+   */
   readonly inAfterMs?: number;
 }
 
-export type Settled = Readonly<Record<Measure | 'minMembers' | 'maxMembers' | 'outAfterMs' | 'inAfterMs', number>>;
+export type Bounds = Pick<AutoscalerConfig, 'minMembers' | 'maxMembers'>;
+
+export interface Settled extends Bounds, Readonly<Record<Measure | 'outAfterMs' | 'inAfterMs', number>> {
+  /** A delay that was given does not depend on the data. */
+  readonly isOutGiven: boolean;
+  readonly isInGiven: boolean;
+}
 
 const ignored = Number.POSITIVE_INFINITY;
 /** Loads may lack these measures, so their default targets do not count as a target. */
@@ -25,23 +34,23 @@ const defaults = {
   diskLoad: 0.6,
   refused: 0.01,
   overloaded: 0.5,
-  outAfterMs: 60_000,
-  inAfterMs: 300_000,
 };
+const defaultOutAfterMs = 60_000;
+const defaultInAfterMs = 300_000;
 
 /** @throws RangeError */
 export function settle(options: AutoscalerConfig): Settled {
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
-  const settled: Settled = { ...options, ...defaults, ...Object.fromEntries(given) };
-  const { minMembers, maxMembers, outAfterMs, inAfterMs } = settled;
-  if (!(Number.isInteger(minMembers) && Number.isInteger(maxMembers) && minMembers >= 1 && maxMembers >= minMembers)) {
-    throw new RangeError(
-      `the minimum and maximum of nodes must be whole numbers with 1 ≤ minimum ≤ maximum, got ${minMembers} and ${maxMembers}`,
-    );
-  }
+  const outAfterMs = options.outAfterMs ?? Math.min(defaultOutAfterMs, options.inAfterMs ?? defaultInAfterMs);
+  const inAfterMs = options.inAfterMs ?? Math.max(defaultInAfterMs, outAfterMs);
+  const [isOutGiven, isInGiven] = [options.outAfterMs !== undefined, options.inAfterMs !== undefined];
+  const delays = { outAfterMs, inAfterMs, isOutGiven, isInGiven };
+  const settled: Settled = { ...options, ...defaults, ...Object.fromEntries(given), ...delays };
+  checkBounds(settled);
   if (!measures.some((name) => Number.isFinite(optional.includes(name) ? options[name] : settled[name])))
     throw new RangeError('needed a target for some measure');
-  const wrong = [...measures, 'outAfterMs' as const].find((name) => !(settled[name] > 0));
+  const delay = isOutGiven ? 'outAfterMs' : 'inAfterMs';
+  const wrong = ([...measures, delay] as const).find((name) => !(settled[name] > 0));
   if (wrong !== undefined) throw new RangeError(`${wrong} must be above 0, got ${settled[wrong]}`);
   if (!(inAfterMs >= outAfterMs)) {
     throw new RangeError(
@@ -49,4 +58,13 @@ export function settle(options: AutoscalerConfig): Settled {
     );
   }
   return settled;
+}
+
+/** @throws RangeError */
+export function checkBounds({ minMembers, maxMembers }: Bounds): void {
+  if (Number.isInteger(minMembers) && Number.isInteger(maxMembers) && minMembers >= 1 && maxMembers >= minMembers)
+    return;
+  throw new RangeError(
+    `the minimum and maximum of nodes must be whole numbers with 1 ≤ minimum ≤ maximum, got ${minMembers} and ${maxMembers}`,
+  );
 }

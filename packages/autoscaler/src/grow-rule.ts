@@ -1,0 +1,157 @@
+/**
+ * Asks for as many members as the load needs once a measure has been above its target for a while, unless more members
+ * would not help. If moves are slow, it first waits to see whether a bearable load lasts.
+ */
+import { figures, inSeconds, ofOne, percent } from './describe.ts';
+import { describeAverage, type Group } from './group.ts';
+import { meanOf, type Slot, slotsToAdd, type Utilisation } from './history.ts';
+import type { Measure } from './options.ts';
+import type { Decision, Hold } from './situation.ts';
+import { symptoms, traffic } from './targets.ts';
+
+/** A shortage below a hundredth of one member's capacity does not count. */
+const minShortage = 0.01;
+
+/** A period in which a measure was above its target on average. */
+interface Excess {
+  readonly slots: number;
+  /** The integral of the utilisation above 1 over time. */
+  readonly ms: number;
+  /** The utilisation above 1 in the latest slot. */
+  readonly latest: number;
+  /** The number of slots since a member last had more than it can bear. */
+  readonly bearableSlots: number;
+}
+
+const noExcess: Excess = { slots: 0, ms: 0, latest: 0, bearableSlots: Number.POSITIVE_INFINITY };
+
+export class GrowRule {
+  /** The measures for which members were added as a trial, with their utilisation before that. */
+  readonly #trials = new Map<Measure, Utilisation>();
+  readonly #excesses = new Map<Measure, Excess>();
+  /** The size to which the excesses refer. */
+  #members = 0;
+
+  record(slot: Slot, group: Group): void {
+    const { targets, demand, delays, options, members, isSettled, slotMs } = group;
+    if (members !== this.#members) this.#excesses.clear();
+    this.#members = members;
+    for (const measure of targets.traffic) {
+      const before = this.#excesses.get(measure) ?? noExcess;
+      const mean = utilisationAt(demand.totals(measure).at(-1) ?? 0, measure, group);
+      const peak = isSettled ? slot[measure].peak : 0;
+      const latest = Math.max(mean, peak / targets.limitOf(measure)) - 1;
+      // The cap lets an excess outlast a dip, and still end soon after the load.
+      const ms = Math.min(before.ms + latest * slotMs, delays.toleratedMs + options.outAfterMs);
+      const bearableSlots = Math.max(mean, peak) > targets.bearableOf(measure) ? 0 : before.bearableSlots + 1;
+      this.#excesses.set(measure, ms > 0 ? { slots: before.slots + 1, ms, latest, bearableSlots } : noExcess);
+    }
+  }
+
+  /** Returns the largest demand of any measure, whatever the bounds are. It has a `hold` if the load must last longer first. */
+  decide(group: Group): Decision | undefined {
+    let largest: Decision | undefined;
+    for (const measure of group.targets.measures) {
+      const decision = this.#judge(measure, group);
+      if (decision !== undefined && decision.members > (largest?.members ?? -1)) largest = decision;
+    }
+    return largest;
+  }
+
+  /** Returns what this measure alone asks for, or undefined if it is within its target and its limit. */
+  #judge(measure: Measure, group: Group): Decision | undefined {
+    const { targets, history, demand, placement, situation, options, members, isSettled } = group;
+    // A move doubles data on the disks, and slows requests.
+    if (!(traffic.includes(measure) ? demand.isFull : isSettled && history.isFull)) return undefined;
+    const limit = targets.limitOf(measure);
+    const total = demand.average(measure);
+    const isAbove = (each: number): boolean => utilisationAt(each, measure, group) > 1;
+    const excess = (members === this.#members && this.#excesses.get(measure)) || noExcess;
+    const recurs = group.knowsData && excess.slots >= 2 * slotsToAdd;
+    const isHigh = isAbove(total) && (recurs || demand.totals(measure).every(isAbove));
+    if (!isHigh && !(isSettled && history.lasted((slot) => slot[measure].peak > limit))) {
+      const isCalm = (slot: Slot): boolean => slot[measure].mean <= 1 && slot[measure].peak <= limit;
+      if (this.#trials.has(measure) && isSettled && history.lasted(isCalm)) this.#trials.delete(measure);
+      return undefined;
+    }
+    const described = isHigh ? describeTotal(total, measure, group) : describeBusiest(measure, group);
+    const because = `${described} for ${inSeconds(options.outAfterMs)}`;
+    const { hotSpot } = situation;
+    if (hotSpot !== undefined && isHot(measure, group)) {
+      this.#excesses.delete(measure);
+      const cause = `${hotSpot.name} gets ${percent(hotSpot.share)} of the requests`;
+      return { members, rule: 'hot', because: `${because}, but more servers would not help: ${cause}` };
+    }
+    const hold = traffic.includes(measure) ? holdOf(excess, group) : undefined;
+    if (hold !== undefined) return { members, rule: 'steady', because, hold };
+    // The cause may be one slow disk or one greedy client. Without this check, it would grow the cluster to its maximum.
+    const isTrial = !isHigh || measure === 'refused';
+    if (isTrial && !this.#tryMore(measure, group)) {
+      const advice = 'more servers would not help: the last one did not';
+      return { members, rule: 'uneven', because: `${because}, but ${advice}` };
+    }
+    const needed = symptoms.includes(measure) ? 0 : placement.sizeFor(total - minShortage * placement.newWeight);
+    return { members: Math.max(placement.sizeAbove(members), needed), rule: measure, because };
+  }
+
+  /**
+   * Notes a trial. Returns false instead if the last one failed: as many members are above the limit as before, and the
+   * busiest one got less than half of the relief that even load would give.
+   */
+  #tryMore(measure: Measure, { history, targets }: Group): boolean {
+    const now = history.recent[measure];
+    const before = this.#trials.get(measure) ?? now;
+    const overloaded = ({ members }: Utilisation): number =>
+      members.filter((each) => each > targets.limitOf(measure)).length;
+    const expected = before.members.length / now.members.length;
+    const hasFailed =
+      expected < 1 && overloaded(now) >= overloaded(before) && now.peak > (before.peak * (1 + expected)) / 2;
+    if (!hasFailed) this.#trials.set(measure, now);
+    return !hasFailed;
+  }
+}
+
+/** True if the hot spot alone keeps its owners above the target, and all other members are within it. */
+export function isHot(measure: Measure, { history, situation }: Group): boolean {
+  const { hotSpot, loads, copies = 1 } = situation;
+  if (hotSpot === undefined || measure === 'disk') return false;
+  const sorted = history.recent[measure].members.toSorted((a, b) => b - a);
+  const [hot, spread] = [hotSpot.share / copies, (1 - hotSpot.share) / loads.length];
+  const causedByHot = ((sorted[0] ?? 0) * hot) / (hot + spread);
+  return hot >= spread && causedByHot > 1 && meanOf(sorted.slice(copies)) <= 1;
+}
+
+/** The average utilisation after the present change. Beside a leave, the member that will be busiest counts against its limit too. */
+function utilisationAt(total: number, measure: Measure, { placement, members, targets, situation }: Group): number {
+  const { capacity, busiest } = placement.at(members);
+  const isLeaving = placement.members < situation.loads.length;
+  return Math.max(total / capacity, isLeaving ? (total * busiest) / targets.limitOf(measure) : 0);
+}
+
+/** There is no reason to wait if cancelling a leave brings the members. */
+function holdOf({ ms, latest, bearableSlots }: Excess, { delays, situation }: Group): Hold | undefined {
+  const canCancel = situation.loads.some(({ leaving }) => leaving === 'automatic');
+  if (ms >= delays.toleratedMs || bearableSlots < slotsToAdd || canCancel) return undefined;
+  const because = 'the nodes can bear this load, and it may end before a move would';
+  return { by: 'delay', because, ...(latest > 0 && { forMs: Math.round((delays.toleratedMs - ms) / latest) }) };
+}
+
+function describeTotal(total: number, measure: Measure, group: Group): string {
+  const { members, placement, situation } = group;
+  const { capacity, busiest } = placement.at(members);
+  const described =
+    total > capacity
+      ? describeAverage(group, measure, total / capacity)
+      : describeOne('one node', total * busiest, measure, group);
+  return members === situation.loads.length ? described : `with ${members} nodes, ${described}`;
+}
+
+function describeBusiest(measure: Measure, group: Group): string {
+  const { members, peak } = group.history.recent[measure];
+  return describeOne(group.situation.loads[members.indexOf(peak)]?.name ?? 'one node', peak, measure, group);
+}
+
+function describeOne(name: string, utilisation: number, measure: Measure, { targets }: Group): string {
+  const figure = (each: number): string => figures[measure](targets.valueAt(measure, each));
+  return `${ofOne[measure](name, figure(utilisation))}, above the limit of ${figure(targets.limitOf(measure))}`;
+}
