@@ -45,9 +45,9 @@ describe('placement', () => {
   it('keeps six nodes in three racks if a leave would fill one disk', () => {
     expect(watch(quick)(5 * minute, nodesIn('abcabc', { gb: 870 }))).toMatchObject({
       members: 6,
-      hold: { by: 'load', because: '5 nodes would have the disk of node-1 87 % full, and the limit is 85 %' },
+      hold: { by: 'load', because: '5 nodes would have the disk of the busiest node 87 % full, and the target is 70 %' },
     });
-    expect(watch(quick)(5 * minute, nodesIn('abcabc', { gb: 600 })).members).toBe(5);
+    expect(watch(quick)(5 * minute, nodesIn('abcabc', { gb: 550 })).members).toBe(5);
   });
 
   it('grows by a node in each rack that needs one', () => {
@@ -124,7 +124,7 @@ describe('during a move', () => {
     const during = (leaving: MemberLoad['leaving'], load: number) =>
       watch()(70, withLast(nodesIn('abcabc', { load }), { leaving }), moving);
     expect(during('automatic', 0.5)).toMatchObject({ members: 5, hold: { by: 'change' } });
-    expect(during('automatic', 1.7)).toMatchObject({ members: 6, cancelLeaves: ['node-6'] });
+    expect(during('automatic', 2)).toMatchObject({ members: 6, cancelLeaves: ['node-6'] });
     expect(during('manual', 5.5)).toSatisfy(({ members, cancelLeaves }: Decision) => members > 6 && !cancelLeaves);
   });
 
@@ -164,6 +164,14 @@ describe('shrinking', () => {
     expect(run(26 * minute, nodesIn('abcabc', { gb: 50 })).members).toBe(6);
     expect(run(minute, nodesIn('abcabc', { gb: 50 })).members).toBe(5);
     expect(run(6 * minute, nodesIn('abcab', { gb: 50 })).members).toBe(4);
+  });
+
+  it('waits anew after a short peak that fewer nodes would have grown for', () => {
+    const run = watch();
+    run(25 * minute, nodesIn('abcabc', { gb: 50 }));
+    run(minute, nodesIn('abcabc', { gb: 50, load: 1.7 }));
+    expect(run(25 * minute, nodesIn('abcabc', { gb: 50 })).members).toBe(6);
+    expect(run(4 * minute, nodesIn('abcabc', { gb: 50 })).members).toBe(5);
   });
 
   it('keeps the size that would have survived a peak for three days, also in another instance', () => {

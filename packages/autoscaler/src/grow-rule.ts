@@ -83,7 +83,13 @@ export class GrowRule {
       return { members, rule: 'hot', because: `${because}, but more servers would not help: ${cause}` };
     }
     const hold = traffic.includes(measure) ? holdOf(excess, group) : undefined;
-    if (hold !== undefined) return { members, rule: 'steady', because, hold };
+    if (hold !== undefined) {
+      // Cancelling a leave costs little, so that does not wait.
+      const leavers = situation.loads.filter(({ leaving }) => leaving === 'automatic').length;
+      return leavers > 0
+        ? { members: members + leavers, rule: measure, because }
+        : { members, rule: 'steady', because, hold };
+    }
     // The cause may be one slow disk or one greedy client. Without this check, it would grow the cluster to its maximum.
     const isTrial = !isHigh || measure === 'refused';
     if (isTrial && !this.#tryMore(measure, group)) {
@@ -128,10 +134,8 @@ function utilisationAt(total: number, measure: Measure, { placement, members, ta
   return Math.max(total / capacity, isLeaving ? (total * busiest) / targets.limitOf(measure) : 0);
 }
 
-/** There is no reason to wait if cancelling a leave brings the members. */
-function holdOf({ ms, latest, bearableSlots }: Excess, { delays, situation }: Group): Hold | undefined {
-  const canCancel = situation.loads.some(({ leaving }) => leaving === 'automatic');
-  if (ms >= delays.toleratedMs || bearableSlots < slotsToAdd || canCancel) return undefined;
+function holdOf({ ms, latest, bearableSlots }: Excess, { delays }: Group): Hold | undefined {
+  if (ms >= delays.toleratedMs || bearableSlots < slotsToAdd) return undefined;
   const because = 'the nodes can bear this load, and it may end before a move would';
   return { by: 'delay', because, ...(latest > 0 && { forMs: Math.round((delays.toleratedMs - ms) / latest) }) };
 }

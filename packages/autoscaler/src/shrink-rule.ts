@@ -3,7 +3,7 @@
  * are slow, it waits longer, and keeps a floor.
  */
 import { totalOf } from './demand.ts';
-import { figures, inWords, ofAll, ofOne } from './describe.ts';
+import { figures, inWords, ofOne } from './describe.ts';
 import type { Floor } from './floor.ts';
 import type { Group } from './group.ts';
 import { isHot } from './grow-rule.ts';
@@ -11,7 +11,6 @@ import type { Slot } from './history.ts';
 import type { Measure } from './options.ts';
 import { maxPlacedSize, type Placement, rounding } from './placement.ts';
 import type { Decision, Hold } from './situation.ts';
-import { maxAboveTarget } from './targets.ts';
 import { Window } from './window.ts';
 
 /** A condition is lasting if it holds in this fraction of the slots. */
@@ -24,11 +23,11 @@ const stillLasting = 0.8;
  */
 const maxAfterwards = 0.8;
 
-/** The utilisation that a measure would have after a leave: on average, or on the busiest member. */
+/** The utilisation that a measure would have after a leave. */
 interface Obstacle {
   readonly measure: Measure;
   readonly utilisation: number;
-  /** The index of the busiest member, or undefined for the average. */
+  /** The index of a member, whose own load counts against the limit. Undefined for the one with most replicas under an even load. */
   readonly member: number | undefined;
   /** The utilisation as a fraction of its target or limit. */
   readonly fraction: number;
@@ -67,8 +66,8 @@ export class ShrinkRule {
     const { targets, demand, placement, situation, options, delays, slotMs } = group;
     const nearness = slot.overloaded.peak > 0 ? Number.POSITIVE_INFINITY : this.#obstacleIn(slot, group).fraction;
     this.#nearness.add(nearness, options.inAfterMs / slotMs);
-    const latest = targets.traffic.map((measure) => demand.totals(measure).at(-1) ?? 0);
-    this.#traffic.add(Math.max(0, ...latest), delays.shrinkAfterMs / slotMs);
+    const totals = targets.traffic.map((measure) => demand.average(measure));
+    this.#traffic.add(Math.max(0, ...totals), delays.shrinkAfterMs / slotMs);
     if (!delays.needsFloor || !demand.isFull) return;
     const spread = targets.traffic.filter((measure) => !isHot(measure, group));
     const total = Math.max(0, ...spread.map((measure) => demand.average(measure) / targets.bearableOf(measure)));
@@ -81,13 +80,12 @@ export class ShrinkRule {
     const { options, delays, placement, history, members, slotMs } = group;
     const left = members - 1;
     const { capacity, busiest } = placement.leave(this.#mayAnyLeave);
-    const slotsUntil = (window: Window, ms: number, max: number): number =>
-      window.slotsUntil(Math.ceil(ms / slotMs), this.#hasSpare ? stillLasting : lasting, max);
-    const isSlow = delays.shrinkAfterMs > options.inAfterMs;
-    const maxTraffic = Math.min(maxAfterwards * capacity, maxAboveTarget / busiest);
+    const fraction = this.#hasSpare ? stillLasting : lasting;
+    const [calmSlots, longSlots] = [Math.ceil(options.inAfterMs / slotMs), Math.ceil(delays.shrinkAfterMs / slotMs)];
     const slots = Math.max(
-      slotsUntil(this.#nearness, options.inAfterMs, maxAfterwards * rounding),
-      isSlow ? slotsUntil(this.#traffic, delays.shrinkAfterMs, maxTraffic) : 0,
+      this.#nearness.slotsUntil(calmSlots, fraction, maxAfterwards * rounding),
+      // A short peak that recurs would bring the member back each time.
+      longSlots > calmSlots ? this.#traffic.slotsUntil(longSlots, fraction, maxAfterwards / busiest, capacity) : 0,
     );
     const floor = options.isInGiven ? undefined : this.#floor.above(this.#dataCentre, left);
     const delay = inWords(Math.max(options.inAfterMs, delays.shrinkAfterMs));
@@ -112,13 +110,13 @@ export class ShrinkRule {
   #obstacleIn(slot: Slot, { targets, placement, situation }: Group): Obstacle {
     let worst: Obstacle = { measure: 'loop', utilisation: 0, member: undefined, fraction: 0 };
     if (placement.members < 2) return worst;
-    const { capacity, growth } = placement.leave(this.#mayAnyLeave);
+    const { busiest, growth } = placement.leave(this.#mayAnyLeave);
     const consider = (measure: Measure, utilisation: number, max: number, member?: number): void => {
       if (!(utilisation / max <= worst.fraction)) worst = { measure, utilisation, member, fraction: utilisation / max };
     };
     for (const measure of targets.measures) {
       if (slot[measure].peak === 0) continue;
-      consider(measure, totalOf(slot, measure, situation.loads) / capacity, 1);
+      consider(measure, totalOf(slot, measure, situation.loads) * busiest, 1);
       const limit = targets.limitOf(measure);
       slot[measure].members.forEach((each, at) => consider(measure, each * (growth[at] ?? 1), limit, at));
     }
@@ -129,7 +127,7 @@ export class ShrinkRule {
 function describe({ measure, utilisation, member }: Obstacle, { targets, situation }: Group): string {
   const figure = (each: number): string => figures[measure](targets.valueAt(measure, each));
   const predicted = figure(measure === 'loop' ? Math.min(utilisation, targets.utilisationOf(measure, 1)) : utilisation);
-  if (member === undefined) return `${ofAll[measure](predicted)}, and the target is ${figure(1)}`;
-  const name = situation.loads[member]?.name ?? 'one node';
-  return `${ofOne[measure](name, predicted)}, and the limit is ${figure(targets.limitOf(measure))}`;
+  const name = member === undefined ? 'the busiest node' : (situation.loads[member]?.name ?? 'one node');
+  const bound = member === undefined ? `target is ${figure(1)}` : `limit is ${figure(targets.limitOf(measure))}`;
+  return `${ofOne[measure](name, predicted)}, and the ${bound}`;
 }

@@ -9,7 +9,7 @@ export const symptoms: readonly Measure[] = ['latencyMs', 'refused', 'overloaded
 /** These measures cannot exceed 1. */
 const fractions: readonly Measure[] = ['loop', 'disk', 'diskLoad', 'overloaded'];
 /** A single member may have this multiple of a target, because load is never quite even. */
-export const maxAboveTarget: number = 4 / 3;
+const maxAboveTarget = 4 / 3;
 /** A move gets at least this share of a member's CPU time, however busy the member is. */
 export const minMoveShare = 0.2;
 
