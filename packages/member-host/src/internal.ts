@@ -3,5 +3,5 @@
  * @packageDocumentation
  */
 export { embeddedLockFile, type FolderHolder, readFolderHolder, writeServedAddress } from './folder-holder.ts';
-export { syncFile, syncFolder } from './sync.ts';
+export { syncFile, syncFolder, syncFolderNow } from './sync.ts';
 export { centresIn, withVotersInTurn } from './first-voters.ts';

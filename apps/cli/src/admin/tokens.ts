@@ -1,7 +1,8 @@
 /** The parts that the `kv token` commands share. */
-import { renameSync, writeFileSync } from 'node:fs';
+import { existsSync, realpathSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { idOfToken } from '@kv/node/formats';
+import { checkWritable, type FileKind, writeWhole } from '../certificates/write-whole.ts';
 import type { Report } from '../command-line/command.ts';
 import { CommandError } from '../terminal/command-error.ts';
 import { exportCommand } from '../terminal/export-command.ts';
@@ -37,29 +38,31 @@ export interface Destination {
   readonly to?: string | undefined;
 }
 
+const tokenKind: FileKind = {
+  name: 'a token',
+  isSecret: true,
+  matches: (text) => idOfToken(text.trim()) !== undefined,
+};
+
 /** Asks for a new token, and returns the `export` command that gives it to an application. @throws CommandError */
 export async function issueToken({ ca: folder, to }: Destination, path: string, body: object): Promise<Report> {
-  const next = to && `${to}.new`;
-  const write = (text: string): void => {
-    try {
-      if (next) writeFileSync(next, text, { mode: 0o600 });
-    } catch (error) {
-      throw new CommandError(
-        `cannot write ${next}: ${(error as Error).message}`,
-        (error as NodeJS.ErrnoException).code,
-      );
-    }
-  };
-  // Check that the file is writable first, or the new token would be lost.
-  write('');
+  // An application may read the file that a link points to.
+  const file = to ? { path: existsSync(to) ? realpathSync(to) : to, kind: tokenKind } : undefined;
+  if (file !== undefined) checkWritable(file);
   const endpoint = findTlsEndpoint(folder);
   const { token } = (await askAny(endpoint, 'POST', path, body)) as { readonly token: string };
+  const id = idOfToken(token);
   const report = (identity: Record<string, string>): Report => {
     const variables = { ...endpoint.variables, ...identity };
-    return { text: exportCommand(variables), json: { id: idOfToken(token), variables } };
+    return { text: exportCommand(variables), json: { id, variables } };
   };
-  if (!to || !next) return report({ KV_TOKEN: token });
-  write(`${token}\n`);
-  renameSync(next, to);
+  if (!to || file === undefined) return report({ KV_TOKEN: token });
+  try {
+    writeWhole([{ ...file, text: `${token}\n` }]);
+  } catch (cause) {
+    const { message, code } = cause as CommandError;
+    const lost = `token ${id} was made, but not saved: replace it with kv token rotate ${id} --to FILE`;
+    throw new CommandError(`${message}\n${lost}`, code, { cause });
+  }
   return report({ KV_TOKEN: '', KV_TOKEN_FILE: resolve(to) });
 }

@@ -9,24 +9,34 @@
  *       servers.json            the servers that `kv scale` has started
  */
 import { X509Certificate } from 'node:crypto';
-import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { MemberConfig } from '@kv/cluster-node';
 import { makeFolder } from '@kv/member-host';
 import { certificateDays, certify, createAuthority, type Credential } from '@kv/node/certificates';
-import { clientNamePattern } from '@kv/node/formats';
+import { clientNamePattern, holderOf } from '@kv/node/formats';
 import { CommandError } from '../terminal/command-error.ts';
 import { exportCommand } from '../terminal/export-command.ts';
 import { warn } from '../terminal/say.ts';
-import { type Cluster, currentMembers, readCluster, readClusterIn, readIn } from './cluster-description.ts';
+import { type Cluster, currentMembers, readClusterIn, readIn } from './cluster-description.ts';
 import { hostOf, isShared } from './typed-server.ts';
-import { type Invitation, writeInvitation } from './invitation.ts';
+import { gitIgnore, ignoreEverything, privateKey } from './file-kinds.ts';
+import { type Invitation, invitationStart, writeInvitation } from './invitation.ts';
 import { sharingWith } from './machines.ts';
-import { writeWhole } from './write-whole.ts';
+import { checkKinds, type FileKind, type FileOfKind, isOfKind, type WholeFile, writeWhole } from './write-whole.ts';
 
-/** The text of a `.gitignore` that makes git ignore the whole folder. */
-const everything = '*\n';
 const dayMs = 86_400_000;
+
+const description: FileKind = {
+  name: 'a list of servers that kv init wrote',
+  isSecret: true,
+  matches: (text) => Array.isArray((JSON.parse(text) as Cluster).topology.members),
+};
+const invitationKind: FileKind = {
+  name: 'an invitation',
+  isSecret: true,
+  matches: (text) => text.includes(invitationStart),
+};
 
 export interface ClientCertificate {
   readonly name: string;
@@ -82,21 +92,25 @@ export class ClusterFolder {
         'FOLDER_IN_USE',
       );
     }
-    const [members, ignored] = [join(path, 'cluster.json'), join(path, '.gitignore')];
-    const isOfKvStart = existsSync(members) && readCluster(members) === undefined;
-    if (isOfKvStart || (existsSync(ignored) && readFileSync(ignored, 'utf8') !== everything)) {
-      throw new CommandError(
-        `${path} has files of another program: choose another directory with --out DIR`,
-        'FOLDER_IN_USE',
-      );
-    }
-    makeFolder(path);
     const authority = await createAuthority(cluster.topology.clusterId);
     const folder = new ClusterFolder(path, cluster);
-    // The command often runs in the folder of a project, which git may keep.
-    folder.#write('.gitignore', everything);
-    folder.#writeCluster();
-    folder.#writeCredential('ca', authority);
+    const list = folder.#clusterFile();
+    const wasInterrupted = isOfKind(list);
+    const files = [
+      // The command often runs in the folder of a project, which git may keep.
+      { path: join(path, '.gitignore'), kind: gitIgnore, text: ignoreEverything },
+      list,
+      { path: join(path, 'ca.pem'), kind: unusedAuthority(wasInterrupted), text: authority.certificate },
+      { path: join(path, 'ca.key'), kind: privateKey('an authority', false), text: authority.key },
+    ];
+    const adminKey = { path: join(path, 'admin.key'), kind: privateKey('a client', wasInterrupted) };
+    checkKinds([...files, adminKey, ...folder.members.map((member) => folder.#invitationFile(member.name))], {
+      remedy: `${path} has files of another program, so choose another directory with --out DIR`,
+      code: 'FOLDER_IN_USE',
+    });
+    makeFolder(path);
+    if (wasInterrupted) rmSync(adminKey.path, { force: true });
+    writeWhole(files);
     return folder;
   }
 
@@ -112,6 +126,7 @@ export class ClusterFolder {
    */
   async inviteNew(member: MemberConfig, replace?: string): Promise<string> {
     const invitation = await this.#invitationOf(member, replace);
+    checkKinds([this.#invitationFile(member.name)]);
     if (!isShared(member.address)) {
       // `kv scale` invites several servers at once, and the others may have been added since this folder was opened.
       this.#cluster = readClusterIn(this.path);
@@ -128,7 +143,7 @@ export class ClusterFolder {
     const { joined = [] } = this.#cluster;
     this.#cluster = { ...this.#cluster, joined: joined.filter((member) => member.name !== name) };
     this.#writeCluster();
-    rmSync(join(this.path, `${name}.invitation`), { force: true });
+    rmSync(this.#invitationFile(name).path, { force: true });
   }
 
   /** Remembers the data centre of these members, so that later invitations name it. */
@@ -203,8 +218,12 @@ export class ClusterFolder {
 
   #writeInvitation(invitation: Invitation): string {
     const line = writeInvitation(invitation);
-    this.#write(`${invitation.node}.invitation`, `${line}\n`);
+    writeWhole([{ ...this.#invitationFile(invitation.node), text: `${line}\n` }]);
     return line;
+  }
+
+  #invitationFile(node: string): FileOfKind {
+    return { path: join(this.path, `${node}.invitation`), kind: invitationKind };
   }
 
   /**
@@ -220,8 +239,14 @@ export class ClusterFolder {
     }
     const { clusterId } = this.#cluster.topology;
     const credential = await certify(this.#signer(), { type: 'client', clusterId, name });
-    this.#writeCredential(name, credential);
     const [certificate, key] = [join(this.path, `${name}.pem`), join(this.path, `${name}.key`)];
+    const kind = clientCertificate(clusterId);
+    const isRenewal = isOfKind({ path: certificate, kind });
+    // The certificate comes first, so that the command can be repeated after an interruption.
+    writeWhole([
+      { path: certificate, kind, text: credential.certificate },
+      { path: key, kind: privateKey('a client of this cluster', isRenewal), text: credential.key },
+    ]);
     const expires = new Date(new X509Certificate(credential.certificate).validTo);
     // A token that is already in the environment would take precedence.
     const command = this.export({ KV_CLIENT_CERTIFICATE: certificate, KV_CLIENT_KEY: key, KV_TOKEN: '' });
@@ -252,15 +277,24 @@ export class ClusterFolder {
   }
 
   #writeCluster(): void {
-    this.#write('cluster.json', `${JSON.stringify(this.#cluster, undefined, 2)}\n`);
+    writeWhole([this.#clusterFile()]);
   }
 
-  #writeCredential(name: string, { certificate, key }: Credential): void {
-    this.#write(`${name}.pem`, certificate, 0o644);
-    this.#write(`${name}.key`, key);
+  #clusterFile(): WholeFile {
+    const text = `${JSON.stringify(this.#cluster, undefined, 2)}\n`;
+    return { path: join(this.path, 'cluster.json'), kind: description, text };
   }
+}
 
-  #write(file: string, text: string, mode = 0o600): void {
-    writeWhole(join(this.path, file), text, mode);
-  }
+function clientCertificate(clusterId: string): FileKind {
+  const matches = (text: string): boolean => {
+    const holder = holderOf(new X509Certificate(text));
+    return holder?.type === 'client' && holder.clusterId === clusterId;
+  };
+  return { name: 'the certificate of a client of this cluster', matches };
+}
+
+function unusedAuthority(wasInterrupted: boolean): FileKind {
+  const matches = (text: string): boolean => wasInterrupted && new X509Certificate(text).subject.startsWith('CN=kv ');
+  return { name: 'the authority of an interrupted kv init', matches };
 }

@@ -8,18 +8,31 @@
  *       store/          the node's own files
  */
 import { randomUUID, X509Certificate } from 'node:crypto';
-import { existsSync, renameSync } from 'node:fs';
+import { existsSync, mkdtempSync, renameSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { MemberConfig, TopologyConfig } from '@kv/cluster-node';
 import { makeFolder } from '@kv/member-host';
 import { encodeFounding, foundingFile, holderOf, uriOf } from '@kv/node/formats';
 import { readPem } from '@kv/node/system';
-import { stringify } from 'yaml';
+import { parse, stringify } from 'yaml';
 import { CommandError } from '../terminal/command-error.ts';
+import { gitIgnore, hasCertificate, ignoreEverything, privateKey } from './file-kinds.ts';
 import { hostOf } from './typed-server.ts';
 import type { Invitation } from './invitation.ts';
 import { joiningAddress } from './joining-address.ts';
-import { writeWhole } from './write-whole.ts';
+import { checkKinds, type FileKind, isOfKind, type Refusal, type WholeFile, writeWhole } from './write-whole.ts';
+
+const elsewhere = 'choose another directory with --data DIR';
+const inUse: Refusal = { remedy: `move it away, or ${elsewhere}`, code: 'FOLDER_IN_USE' };
+
+const configurationKind: FileKind = {
+  name: 'a configuration that kv join wrote',
+  matches: (text) =>
+    (parse(text, { logLevel: 'error' }) as { tlsKey: string }).tlsKey.endsWith('security/certificate.key'),
+};
+const authorities: FileKind = { name: 'a list of certificates', matches: hasCertificate };
+const anyCertificate: FileKind = { name: 'a certificate', matches: (text) => new X509Certificate(text).raw.length > 0 };
+const ticketKind: FileKind = { name: 'empty', matches: () => false };
 
 export interface JoinedFolder {
   readonly path: string;
@@ -35,23 +48,24 @@ export interface JoinedFolder {
 /**
  * Writes the files that a node starts from. In an existing folder of the same member it replaces an older certificate,
  * but keeps the configuration, which the user may have changed.
- * @throws CommandError if the folder belongs to another member
+ * @throws CommandError if the folder belongs to another member, or has files of another program that this would replace
  */
 export function writeJoinedFolder(name: string, invitation: Invitation): JoinedFolder {
   const path = resolve(name);
   const file = (relative: string): string => join(path, relative);
   const chosen = invitation.earlier?.find((each) => holds(file('security/certificate.pem'), each)) ?? invitation;
-  const { node, topology, joining, replace, nodesOnMachine = 1, ca, certificate, key } = chosen;
+  const { node, topology, joining, replace, nodesOnMachine = 1, certificate } = chosen;
   const isKnown = isOfSameMember(path, file('security/certificate.pem'), certificate);
   const isRenewed = isKnown && isNewer(certificate, readPem(file('security/certificate.pem')));
   const { address = '' } = joining ?? topology.members.find((member) => member.name === node) ?? {};
   const listen = joiningAddress(address);
-  makeFolder(path);
-  makeFolder(file('security'));
-  writeWhole(file('security/.gitignore'), '*\n');
   // Commands such as `kv status` find the cluster by this file, even if all other members have left or are lost.
   const members = joining === undefined ? topology.members : [...topology.members, joining];
-  writeWhole(file('topology.json'), `${JSON.stringify({ ...topology, members }, undefined, 2)}\n`);
+  const topologyFile = {
+    path: file('topology.json'),
+    kind: topologyKind(topology),
+    text: `${JSON.stringify({ ...topology, members }, undefined, 2)}\n`,
+  };
   // The user can move the folder, because its paths begin at the configuration file.
   const beside = (relative: string): string => `\${configDir}/${relative}`;
   const configuration = {
@@ -66,14 +80,18 @@ export function writeJoinedFolder(name: string, invitation: Invitation): JoinedF
     tlsCertificate: beside('security/certificate.pem'),
     tlsKey: beside('security/certificate.key'),
   };
-  if (!isKnown || !existsSync(file('node.yaml'))) writeWhole(file('node.yaml'), stringify(configuration));
+  const ignored = { path: file('security/.gitignore'), kind: gitIgnore, text: ignoreEverything };
+  const options = { path: file('node.yaml'), kind: configurationKind, text: stringify(configuration) };
+  const settings = [topologyFile, ...[ignored, options].filter((each) => !isKnown || !existsSync(each.path))];
+  // Neither a key nor a certificate of another authority says whose it is, but the files that are written before them do.
+  const isOurs = holds(file('security/certificate.pem'), chosen) || isOfKind(topologyFile) || isOfKind(options);
+  const credentials = isRenewed || !isKnown ? credentialFiles(file('security'), chosen, isOurs) : [];
+  checkKinds([...settings, ...credentials], inUse);
+  makeFolder(path);
+  makeFolder(file('security'));
+  writeWhole(settings);
   if (joining === undefined) issueTicket(file('store'), isKnown);
-  if (isRenewed || !isKnown) {
-    addAuthority(file('security/ca.pem'), ca);
-    writeWhole(file('security/certificate.key'), key, 0o600);
-    // The certificate is written last: a folder that has one counts as complete.
-    writeWhole(file('security/certificate.pem'), certificate);
-  }
+  writeWhole(credentials);
   return { path, configuration: file('node.yaml'), host: hostOf(address), listen, isRenewed };
 }
 
@@ -82,15 +100,16 @@ export function writeJoinedFolder(name: string, invitation: Invitation): JoinedF
  * folder of a known member is never made again: if it is gone or its disk was exchanged, the data is lost, and the node refuses to start.
  */
 function issueTicket(store: string, isKnown: boolean): void {
-  const ticket = encodeFounding({ ticket: randomUUID() });
+  const text = encodeFounding({ ticket: randomUUID() });
+  const writeIn = (folder: string): void => writeWhole([{ path: join(folder, foundingFile), kind: ticketKind, text }]);
   const has = (name: string): boolean => existsSync(join(store, name));
   if (!isKnown && !existsSync(store)) {
-    makeFolder(`${store}.new`);
-    writeWhole(join(`${store}.new`, foundingFile), ticket);
-    renameSync(`${store}.new`, store);
+    const unfinished = mkdtempSync(`${store}.new-`);
+    writeIn(unfinished);
+    renameSync(unfinished, store);
   } else if (has('made-by-kv-join') && !has('identity.json') && !has(foundingFile)) {
     // Release 0.2.0 marked its new folders in this way.
-    writeWhole(join(store, foundingFile), ticket);
+    writeIn(store);
   }
 }
 
@@ -101,18 +120,17 @@ function joinOptions({ members }: TopologyConfig, { address, rack, dataCentre }:
 
 /** True if the file has a certificate of the member that the invitation is for. */
 function holds(certificateFile: string, { certificate }: Invitation): boolean {
-  if (!existsSync(certificateFile)) return false;
+  if (!isOfKind({ path: certificateFile, kind: anyCertificate })) return false;
   const [held, invited] = [readPem(certificateFile), certificate].map((pem) => holderOf(new X509Certificate(pem)));
   return held !== undefined && invited !== undefined && uriOf(held) === uriOf(invited);
 }
 
 /** @throws CommandError if the folder belongs to another member */
 function isOfSameMember(path: string, certificateFile: string, certificate: string): boolean {
-  const elsewhere = 'choose another directory with --data DIR';
   if (existsSync(join(path, 'cluster.json'))) {
     throw new CommandError(`${path} holds a cluster that kv start made: ${elsewhere}`, 'FOLDER_IN_USE');
   }
-  if (!existsSync(certificateFile)) return false;
+  if (!isOfKind({ path: certificateFile, kind: anyCertificate })) return false;
   const [before, after] = [readPem(certificateFile), certificate].map((pem) => holderOf(new X509Certificate(pem)));
   if (before?.type !== 'member' || after === undefined || uriOf(before) === uriOf(after)) return true;
   throw new CommandError(
@@ -127,8 +145,20 @@ function isNewer(certificate: string, before: string): boolean {
   return certificate !== before && from >= beforeFrom;
 }
 
-/** Keeps the others: while an authority is replaced, some members still have certificates of the old one. */
-function addAuthority(path: string, ca: string): void {
-  const known = existsSync(path) ? readPem(path).trim() : '';
-  if (!known.includes(ca.trim())) writeWhole(path, `${known}\n${ca}`.trimStart());
+function topologyKind({ clusterId }: TopologyConfig): FileKind {
+  const matches = (text: string): boolean => (JSON.parse(text) as TopologyConfig).clusterId === clusterId;
+  return { name: 'the topology of this cluster', matches };
+}
+
+function credentialFiles(folder: string, { ca, certificate, key }: Invitation, isOurs: boolean): WholeFile[] {
+  const trusted = { path: join(folder, 'ca.pem'), kind: authorities };
+  // The other authorities stay: while one is replaced, some members still have certificates of the old one.
+  const known = isOfKind(trusted) ? readPem(trusted.path).trim() : '';
+  const ownCertificate = { name: "this node's certificate", matches: (text: string) => isOurs && hasCertificate(text) };
+  return [
+    ...(known.includes(ca.trim()) ? [] : [{ ...trusted, text: `${known}\n${ca}`.trimStart() }]),
+    { path: join(folder, 'certificate.key'), kind: privateKey('this node', isOurs), text: key },
+    // The certificate is written last: a folder that has one counts as complete.
+    { path: join(folder, 'certificate.pem'), kind: ownCertificate, text: certificate },
+  ];
 }

@@ -1,16 +1,155 @@
-import { chownSync, existsSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
+/**
+ * Writes the files that users keep: keys, certificates, invitations, tokens and configuration. A file replaces only an empty file or
+ * one of its own kind, because a lost key cannot be made again.
+ */
+import { randomUUID } from 'node:crypto';
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  type Stats,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
+import { syncFolderNow } from '@kv/member-host/internal';
+import { decodeSavedAscii } from '@kv/node/system';
+import { CommandError } from '../terminal/command-error.ts';
+import { warn } from '../terminal/say.ts';
+
+export interface FileKind {
+  /** Ends the sentence "the file is not …". */
+  readonly name: string;
+  /** Only its owner may read a new file of this kind. */
+  readonly isSecret?: boolean;
+  /** True if a file with this text may be replaced. A test that throws counts as false. */
+  readonly matches: (text: string) => boolean;
+}
+
+export interface FileOfKind {
+  readonly path: string;
+  readonly kind: FileKind;
+}
+
+export interface WholeFile extends FileOfKind {
+  readonly text: string;
+}
+
+/** The end and the code of the error for a file of another kind. */
+export interface Refusal {
+  readonly remedy: string;
+  readonly code: string;
+}
+
+const moveAway: Refusal = { remedy: 'move it away, or choose another name', code: 'FILE_IN_USE' };
+/** No file of ours is larger, so a larger one is not read. */
+const maxBytes = 16 * 1024 * 1024;
 
 /**
- * Replaces a file as a whole: if the disk is full or the power fails, it stays as it was. Writes nothing if the file has this text already, so that a service
- * can join again on a full disk. The file keeps its owner, also if root replaces it: the node may run as another user.
+ * Checks all files, and then writes them in order. If the disk is full or the power fails, each has its old text or its new one. A file
+ * that has its text already is not written, so that a service can join again on a full disk.
+ * @throws CommandError
  */
-export function writeWhole(path: string, text: string, mode = 0o666): void {
-  const isThere = existsSync(path);
-  if (isThere && readFileSync(path, 'utf8') === text) return;
-  writeFileSync(`${path}.new`, text, { mode, flush: true });
-  if (isThere && process.getuid?.() === 0) {
-    const { uid, gid } = statSync(path);
-    chownSync(`${path}.new`, uid, gid);
+export function writeWhole(files: readonly WholeFile[], refusal: Refusal = moveAway): void {
+  checkKinds(files, refusal);
+  for (const file of files) if (textOf(file.path) !== file.text) replace(file);
+}
+
+/** @throws CommandError if one of these files exists, is not empty, and is of another kind or cannot be read */
+export function checkKinds(files: readonly FileOfKind[], { remedy, code }: Refusal = moveAway): void {
+  for (const { path, kind } of files) {
+    const text = textOf(path);
+    if (text !== undefined && (text.trim() === '' || matches(kind, text))) continue;
+    throw new CommandError(`${path} is not ${kind.name}, so it is not replaced: ${remedy}`, code);
   }
-  renameSync(`${path}.new`, path);
+}
+
+/** For a text that the cluster gives only once: finds out beforehand whether it can be saved. @throws CommandError */
+export function checkWritable(file: FileOfKind): void {
+  checkKinds([file]);
+  // An empty file would also fit on a full disk.
+  withTemporary({ ...file, text: '\n' }, () => undefined);
+}
+
+/** True if the file exists, and is of this kind. @throws CommandError if it cannot be read */
+export function isOfKind({ path, kind }: FileOfKind): boolean {
+  const text = textOf(path);
+  return text !== undefined && matches(kind, text);
+}
+
+function matches(kind: FileKind, text: string): boolean {
+  try {
+    return kind.matches(text);
+  } catch {
+    return false;
+  }
+}
+
+/** Returns '' if there is no such file, and undefined for a directory, a device or a very large file. */
+function textOf(path: string): string | undefined {
+  try {
+    const found = statSync(path);
+    if (!found.isFile() || found.size > maxBytes) return undefined;
+    return found.size === 0 ? '' : decodeSavedAscii(readFileSync(path));
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException;
+    if (code === 'ENOENT' || code === 'ENOTDIR') return '';
+    throw new CommandError(`${path} cannot be read (${code}), so it is not replaced`, code, { cause });
+  }
+}
+
+function replace(file: WholeFile): void {
+  withTemporary(file, (temporary) => {
+    const before = statSync(file.path, { throwIfNoEntry: false });
+    const loss = before && keepReaders(temporary, before, file.kind);
+    renameSync(temporary, file.path);
+    syncFolderNow(dirname(file.path));
+    if (loss !== undefined)
+      warn(`${file.path} ${loss}: if a service needs it, give it to that service's user or group`);
+  });
+}
+
+function withTemporary({ path, text, kind }: WholeFile, use: (temporary: string) => void): void {
+  const temporary = join(dirname(path), `.kv-${randomUUID()}.tmp`);
+  try {
+    writeFileSync(temporary, text, { flag: 'wx', mode: kind.isSecret ? 0o600 : 0o666, flush: true });
+    use(temporary);
+  } catch (cause) {
+    const { code, message } = cause as NodeJS.ErrnoException;
+    throw new CommandError(`cannot write ${path}: ${message.split(',')[0]}`, code, { cause });
+  } finally {
+    if (existsSync(temporary)) rmSync(temporary);
+  }
+}
+
+/**
+ * Gives the new file the owner, the group and the mode of the old one, because a service may read it as another user. A secret never
+ * becomes readable for everybody, or for another group.
+ * @returns who can no longer read the file, if anybody
+ */
+function keepReaders(path: string, before: Stats, { isSecret }: FileKind): string | undefined {
+  const made = statSync(path);
+  const keepsGroup = made.gid === before.gid || succeeds(() => chownSync(path, -1, before.gid));
+  const allowed = isSecret ? (keepsGroup ? 0o770 : 0o700) : 0o777;
+  // Some file systems have no modes. The mode comes before the owner, because only the owner may set it.
+  succeeds(() => chmodSync(path, (before.mode & allowed) | 0o400));
+  const keepsOwner = made.uid === before.uid || succeeds(() => chownSync(path, before.uid, -1));
+  const { mode } = statSync(path);
+  if ((mode & 0o004) !== 0) return undefined;
+  if ((before.mode & 0o004) !== 0) return 'was readable for all users, and is not any more';
+  if (!keepsOwner) return `no longer belongs to user ${before.uid}`;
+  const groupLost = (before.mode & 0o040) !== 0 && !(keepsGroup && (mode & 0o040) !== 0);
+  return groupLost ? `is no longer readable for group ${before.gid}` : undefined;
+}
+
+function succeeds(change: () => void): boolean {
+  try {
+    change();
+    return true;
+  } catch {
+    return false;
+  }
 }

@@ -5,8 +5,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { NodeFileSystem } from '@kv/lsm-storage';
-import { writeFileAtomically } from '@kv/member-host';
 import { z } from 'zod';
+import { type FileKind, writeWhole } from '../certificates/write-whole.ts';
 import { CommandError } from '../terminal/command-error.ts';
 
 const serverSchema = z.object({
@@ -26,6 +26,7 @@ const serverSchema = z.object({
 export type Server = Readonly<z.output<typeof serverSchema>>;
 
 const fileSchema = z.object({ servers: z.array(serverSchema) });
+const kind: FileKind = { name: 'a list of servers', matches: (text) => fileSchema.safeParse(JSON.parse(text)).success };
 
 export class ServerList implements AsyncDisposable {
   readonly #path: string;
@@ -76,7 +77,7 @@ export class ServerList implements AsyncDisposable {
   }
 
   #store(servers: readonly Server[]): void {
-    writeFileAtomically(this.#path, `${JSON.stringify({ servers }, undefined, 2)}\n`);
+    writeWhole([{ path: this.#path, kind, text: `${JSON.stringify({ servers }, undefined, 2)}\n` }]);
     this.#servers = servers;
   }
 }

@@ -1,5 +1,5 @@
 /** `kv token` as it is typed, where the environment says who types it. */
-import { mkdtempSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, fromEnv } from '@kv/client-sdk';
@@ -73,7 +73,27 @@ it('writes a token to a file, for its owner alone, and another one in its place'
   expect(statSync(file).mode & 0o077).toBe(0);
   await kv('rotate', first, '--to', file);
   expect(idOfToken(readFileSync(file, 'utf8').trim())).not.toBe(first);
-  await expect(kv('rotate', first, '--to', '/nowhere/token')).rejects.toThrow('cannot write /nowhere/token.new');
+  await expect(kv('rotate', first, '--to', '/nowhere/token')).rejects.toThrow('cannot write /nowhere/token: ENOENT');
+});
+
+it('makes no token if its file is of another kind', async () => {
+  const [key, before] = [join(folder, 'admin.key'), await kv('list')];
+  const [text, id = ''] = [readFileSync(key, 'utf8'), before.split('\n')[1]?.slice(0, 8)];
+  for (const args of [
+    ['create', 'web', '--metrics'],
+    ['rotate', id],
+  ]) {
+    await expect(kv(...args, '--to', key)).rejects.toMatchObject({ code: 'FILE_IN_USE' });
+  }
+  expect([readFileSync(key, 'utf8'), await kv('list')]).toEqual([text, before]);
+});
+
+it('writes a token through a link', async () => {
+  const [file, link] = [join(folder, 'linked'), join(folder, 'link')];
+  writeFileSync(file, '', { mode: 0o600 });
+  symlinkSync(file, link);
+  expect(await kv('create', 'linked', '--metrics', '--to', link)).toContain(`KV_TOKEN_FILE=${link}`);
+  expect(idOfToken(readFileSync(file, 'utf8').trim())).toBeDefined();
 });
 
 it('replaces the token in the file of an application, which goes on', async () => {
