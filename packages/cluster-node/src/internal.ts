@@ -1,16 +1,16 @@
 /** Names that only the packages of this workspace use. They may change in any release. */
 export { countBuckets } from './base/partitioning.ts';
 export { adviceAfterJoin, adviceForFounders, caseWarnings, howToExtend } from './cluster/topology/centre-advice.ts';
-export { dividesCopies } from './cluster/topology/first-topology.ts';
+export { dividesCopies, firstTopology } from './cluster/topology/first-topology.ts';
 export { firstCentre } from './services/rebalance/centre-changes.ts';
 export { maxReplicas } from './cluster/topology/keyspace-settings.ts';
 export { maxMaintenanceMs } from './services/lost-members/healing-part.ts';
 export { type HealingRules, healingRules } from './services/lost-members/rules.ts';
-export { firstTopology } from './cluster/topology/first-topology.ts';
 export { RingTopology } from './cluster/topology/ring-topology.ts';
 export { applyInOrder } from './coordinator/strong/apply-in-order.ts';
 export type { ClientCall } from './node/clients/client-call.ts';
 export { clientRequest } from './node/clients/client-requests.ts';
+export { audit, keyspaceAction } from './services/access/audit.ts';
 export type { CollectedHistory } from './services/activity/history-reports.ts';
 export type { Histogram } from './base/count-requests.ts';
 export type { MeasuredPeriod } from './services/activity/history.ts';

@@ -44,7 +44,7 @@ beforeEach(async () => {
   gate = new Gate(credentials, {
     clusterId,
     members: () => [],
-    access: () => ({ entries: [], find: () => drawn.entry as AccessEntry, forbidden: 0 }),
+    access: () => ({ entries: [], find: () => ({ ...drawn.entry, name: 'web' }) as AccessEntry, forbidden: 0 }),
     faults: { report: (event) => faults.push(event) },
     log,
     clock: { monotonicMs: () => nowMs },
@@ -197,7 +197,7 @@ it('speaks no older TLS with a member', async () => {
 it('knows from where a token comes', () => {
   const socket = { remoteAddress: '127.0.0.1' } as IncomingMessage['socket'];
   const caller = gate.callerOf({ headers: { authorization: `Bearer ${drawn.text}` }, socket });
-  expect(caller).toEqual({ token: drawn.entry.id, address: '127.0.0.1' });
+  expect(caller).toEqual({ token: drawn.entry.id, tokenName: 'web', address: '127.0.0.1' });
 });
 
 it('tells an address with too many wrong tokens to wait, for a minute, and still serves its valid ones', () => {

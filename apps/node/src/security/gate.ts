@@ -132,7 +132,7 @@ export class Gate implements ServerTls {
     }
     const entry = access.find(id);
     if (entry !== undefined && isTokenOf(token, entry)) {
-      return { token: id, address: (socket as TLSSocket).remoteAddress };
+      return { token: id, tokenName: entry.name, address: (socket as TLSSocket).remoteAddress };
     }
     const detail = `token ${id} is not valid: it was revoked, has expired, or is that of another cluster`;
     throw this.#refuse(socket, 'unknown-token', detail, { token: id });
@@ -148,7 +148,7 @@ export class Gate implements ServerTls {
     if (!this.#isOfCluster(certificate)) {
       throw this.#refuse(socket, 'other-cluster', `the certificate is not one of cluster ${clusterId}`, { holder });
     }
-    const caller = { certificate: holder };
+    const caller = { certificate: holder, address: (socket as TLSSocket).remoteAddress };
     if (member === undefined) {
       this.#known.set(socket, caller);
       // A member warns of its own certificate.

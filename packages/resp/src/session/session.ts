@@ -289,7 +289,8 @@ export class Session {
     let encoded: ReplyBuffer;
     try {
       // The first command in a database may create it, so the store opens only after the command is authorized.
-      const opening = job.isLocal ? undefined : store.open?.(demand.kind, this.#host.guard?.mayCreate?.(store));
+      const { guard } = this.#host;
+      const opening = job.isLocal ? undefined : store.open?.(demand.kind, guard?.mayCreate?.(store), guard);
       blocks = isBarrier || opening !== undefined;
       this.#isBehindBarrier = blocks;
       if (opening !== undefined) await opening;

@@ -2,6 +2,7 @@
  * What the commands need from a store. A method that fails rejects with a `ReplyError`, which the client receives. Its
  * code must be `UNKNOWN` if a write may have been made, and any other only if nothing was changed.
  */
+import type { Guard } from './host.ts';
 
 export interface Entry {
   readonly value: Uint8Array;
@@ -84,8 +85,9 @@ export interface Store<Version = unknown> {
    * Called before each command. Returns a promise if the store cannot be used yet.
    * @param kind a `scan` works only on the keys that it lists, so a store that does not exist yet need not be created
    * @param mayCreate if false, a store that does not exist must appear empty. Default: true
+   * @param guard that of the connection, so that the store can log who created it
    */
-  open?(kind?: 'read' | 'write' | 'scan', mayCreate?: boolean): Promise<void> | undefined;
+  open?(kind?: 'read' | 'write' | 'scan', mayCreate?: boolean, guard?: Guard): Promise<void> | undefined;
   /** The clock for deadlines, in whole milliseconds since 1970. */
   now(): number;
   /** Returns the states that these keys had at one moment. */

@@ -32,6 +32,7 @@ import { keyShortcut, type Shortcut } from './keys/key-shortcut.ts';
 import { addKeyspaceRoutes } from './keyspaces/keyspace-routes.ts';
 import { addMetricsRoute, type MetricsDependencies } from './metrics/metrics-route.ts';
 import { addOpenApiRoute } from './openapi/openapi-route.ts';
+import { auditChanges } from './request/audit.ts';
 import { authenticatedCaller, type HttpAccess, requireAuthentication } from './request/authentication.ts';
 import { routingPath } from './request/request-target.ts';
 import { followTraces } from './request/traces.ts';
@@ -94,7 +95,7 @@ export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
   if (starter !== undefined && access === undefined) app.use(starterPaths, relayToStarter(starter));
   app.use(serveDashboard({ starter }));
   if (origins.length > 0) app.use(allowCrossOrigin(origins, access !== undefined));
-  if (access !== undefined) app.use(requireAuthentication(access, log));
+  if (access !== undefined) app.use(auditChanges(log), requireAuthentication(access));
   else app.use(refuseReboundPages(origins, () => dependencies.status()?.members ?? []));
   // With `*` any page may send requests, but not with the certificate of the user who opened it.
   app.use(refuseForeignPages(access === undefined ? origins : origins.filter((origin) => origin !== '*')));

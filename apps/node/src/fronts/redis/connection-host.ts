@@ -45,6 +45,10 @@ export class ConnectionHost implements Guard, Budget {
     return this.#budget.tenant;
   }
 
+  get caller(): Caller | undefined {
+    return this.#caller;
+  }
+
   get isAuthenticated(): boolean {
     return this.#gate === undefined || this.#caller !== undefined;
   }

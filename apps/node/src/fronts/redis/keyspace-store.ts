@@ -5,6 +5,7 @@
 import {
   type AtomicChangeResult,
   type AtomicReadResult,
+  type Caller,
   type ChangeRequest,
   type ChangeResult,
   type ClusterNode,
@@ -21,6 +22,7 @@ import {
   type Change,
   type CommitOptions,
   type Demand,
+  type Guard,
   type KeyState,
   ReplyError,
   type RequestOptions,
@@ -77,13 +79,17 @@ export class KeyspaceStore implements Store<Version> {
     return Math.floor(this.#member.wallMs());
   }
 
-  open(kind?: Demand['kind'], mayCreate = true): Promise<void> | undefined {
+  open(
+    kind?: Demand['kind'],
+    mayCreate = true,
+    guard?: Guard & { readonly caller?: Caller | undefined },
+  ): Promise<void> | undefined {
     const { entrance } = this.#member;
     const known = entrance.topology.keyspace(this.keyspace);
     if (known !== undefined && known.conflict !== 'siblings') return undefined;
     // Tools look into all databases, which must not create them. So a scan creates only database 0.
     const creates = mayCreate && (kind !== 'scan' || this.keyspace === redisKeyspaces[0]);
-    const open = (): Promise<void> => openKeyspace(entrance, this.keyspace, creates).catch(refuse);
+    const open = (): Promise<void> => openKeyspace(this.#member, this.keyspace, creates, guard?.caller).catch(refuse);
     if (!creates) return open();
     return (this.#creating ??= open().finally(() => (this.#creating = undefined)));
   }

@@ -1,4 +1,5 @@
-import type { Entrance, TopologyChangeResult } from '@kv/cluster-node';
+import type { Caller, ClusterNode, TopologyChangeResult } from '@kv/cluster-node';
+import { keyspaceAction } from '@kv/cluster-node/internal';
 import { ReplyError } from '@kv/resp';
 import { redisKeyspaces } from '../../config/redis-options.ts';
 import { ask, tryTimeoutMs as timeoutMs } from './retries.ts';
@@ -6,9 +7,15 @@ import { ask, tryTimeoutMs as timeoutMs } from './retries.ts';
 /**
  * Finds the keyspace of a database, and creates it if it is one of the default ones.
  * @param creates if false, a default keyspace may still be missing afterwards
+ * @param caller for the audit log. It needs no right to administer the cluster
  * @throws ReplyError, RequestError
  */
-export async function openKeyspace(entrance: Entrance, name: string, creates: boolean): Promise<void> {
+export async function openKeyspace(
+  { entrance, access }: Pick<ClusterNode, 'entrance' | 'access'>,
+  name: string,
+  creates: boolean,
+  caller: Caller | undefined,
+): Promise<void> {
   const refresh = (): Promise<void> =>
     ask((done, refused) => entrance.refresh(name, (refusal) => (refusal === undefined ? done() : refused(refusal))));
   if (!entrance.knows(name)) await refresh();
@@ -18,6 +25,9 @@ export async function openKeyspace(entrance: Entrance, name: string, creates: bo
     const result = await ask<TopologyChangeResult>((done) =>
       entrance.changeKeyspace(undefined, { change, timeoutMs }, done),
     );
+    const { action, details } = keyspaceAction(change);
+    const code = result.outcome === 'refused' ? result.error.code : undefined;
+    if (caller !== undefined) access.note(caller, action, { details, outcome: result.outcome, code });
     // Another node may have created it at the same time.
     if (result.outcome === 'refused' && result.error.code !== 'KEYSPACE_EXISTS') throw result.error;
     if (!entrance.knows(name)) await refresh();

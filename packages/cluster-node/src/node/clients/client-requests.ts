@@ -5,6 +5,7 @@
 import type { AtomicPart, ChangeTo, Message, MessageType, Verb } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import type { Permission } from '../../services/access/access-control.ts';
+import { type Action, keyspaceAction } from '../../services/access/audit.ts';
 import type { ClientCall, HandlerParts } from './client-call.ts';
 import { serveAtomicRead, serveGet, serveGetSiblings, serveScan } from './read-handlers.ts';
 import { serveChangeKeyspace, serveTopology } from './topology-handlers.ts';
@@ -46,6 +47,8 @@ export interface ClientRequest<Type extends MessageType = MessageType> {
   work?(message: OfType<Message, Type>, keyspaceId: number): Work | undefined;
   /** Returns the permissions that the caller must all have. */
   rights(operation: OfType<Operation, Type>, keyspace: string): Permission | Permission[];
+  /** Describes a request that changes the cluster. It is then logged with its caller, however it ends. */
+  action?(message: OfType<Message, Type>): Action;
   /** Runs after the request was admitted and its rights were checked. */
   serve(message: OfType<Message, Type>, call: ClientCall, parts: HandlerParts, watches: WatchEntrance): void;
 }
@@ -140,6 +143,7 @@ export const clientRequests: { readonly [Type in MessageType]?: ClientRequest<Ty
   'change-keyspace': {
     kind: 'none',
     rights: () => admin,
+    action: ({ change }) => keyspaceAction(change),
     serve: serveChangeKeyspace,
   },
 };

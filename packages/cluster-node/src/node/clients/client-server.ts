@@ -14,6 +14,7 @@ import { checkName } from '../../cluster/topology/renames.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { unavailableAt } from '../../coordinator/request/get-result.ts';
 import type { Caller } from '../../services/access/access-control.ts';
+import { audit } from '../../services/access/audit.ts';
 import { overheadBytes } from './admission.ts';
 import type { BudgetShare, ClientBudget } from './byte-budget.ts';
 import { quorumIn } from './client-call.ts';
@@ -32,6 +33,9 @@ interface ClientServerParts extends Uses<'clock' | 'counters' | 'framePool' | 'l
 const maxWaitMs = 750;
 
 const noBytes = new Uint8Array(0);
+
+/** The outcome of a change that fails with one of these codes. Any other code means that it was refused. */
+const outcomes: Readonly<Record<string, string>> = { TOO_FEW_VOTERS: 'unavailable', CHANGE_UNKNOWN: 'unknown' };
 
 export class ClientServer {
   readonly #parts: ClientServerParts;
@@ -57,8 +61,13 @@ export class ClientServer {
     const keys = request.keys?.(message) ?? 1;
     let share: BudgetShare | undefined;
     const span = traceparent === undefined ? undefined : this.#parts.tracer?.begin(message.type, traceparent);
+    const action = caller && request.action?.(message);
     const send = (frame: Uint8Array, failure: string | undefined): void => {
       span?.end(failure);
+      if (action !== undefined) {
+        const outcome = failure === undefined ? 'changed' : (outcomes[failure] ?? 'refused');
+        audit(this.#parts.log, { ...caller, ...action, outcome, code: failure });
+      }
       reply(frame, () => share?.giveBack());
     };
     const refuse = (error: unknown): void => {
@@ -71,7 +80,7 @@ export class ClientServer {
     const answer = (answered: Message): void => {
       const frame = this.#encodeAnswer(header, answered);
       const busy = share && this.#account(share, kind, frame.length, keys);
-      if (busy === undefined) send(frame, span && failureIn(answered));
+      if (busy === undefined) send(frame, (span ?? action) && failureIn(answered));
       else refuse(busy);
     };
     if (hasExpiredInSocket(this.#parts, header)) return refuse(expired);

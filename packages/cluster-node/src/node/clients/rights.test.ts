@@ -266,15 +266,16 @@ describe('over frames and over methods', () => {
     expect(begins(atomicRead(keys), caller)).toEqual([false, false]);
   });
 
-  it('a frame that changes a keyspace is written to the audit log', async () => {
-    const caller = await tokenFor({ admin: true });
+  it.each([true, false])('a frame that changes a keyspace is written to the audit log, admin: %s', async (admin) => {
+    const caller = await tokenFor({ admin });
+    member.logged.length = 0;
     const id = changeIdAt(cluster.time.wallMs(), '0'.repeat(19));
     const header = { operationId: 1, epoch: 1, keyspaceId: 0, deadlineMs: 1000, stamp: version };
     const change = { kind: 'create', name: 'noted', settings: {} } as const;
     const message = encodeFrame(header, { type: 'change-keyspace', id, change });
     member.node!.serve(message, ignore, undefined, caller);
     await cluster.elapse(500);
-    expect(member.logged).toContain('audit');
+    expect(member.logged.filter((event) => event === 'audit')).toHaveLength(1);
   });
 
   it('a request for a dropped keyspace gets UNKNOWN_KEYSPACE, not FORBIDDEN', async () => {

@@ -19,14 +19,9 @@ export function serveTopology(message: TopologyRequest, call: ClientCall, parts:
 }
 
 export function serveChangeKeyspace({ id, change }: ChangeKeyspace, call: ClientCall, parts: HandlerParts): void {
-  const { caller } = call;
   // No request may take longer, and a timer of more than 2^31 - 1 ms would fire at once.
   const timeoutMs = Math.min(call.timeoutMs ?? parts.options.requestTimeoutMs, maxTimeoutMs);
-  changeKeyspaces(parts, { id, change, timeoutMs }, (result) => {
-    const { outcome } = result;
-    if (caller !== undefined) parts.access.note(caller, `${change.kind} keyspace ${change.name}`, { outcome });
-    call.answer(keyspaceReply(result, parts));
-  });
+  changeKeyspaces(parts, { id, change, timeoutMs }, (result) => call.answer(keyspaceReply(result, parts)));
 }
 
 function keyspaceReply(result: TopologyChangeResult, { addresses }: HandlerParts): Message {

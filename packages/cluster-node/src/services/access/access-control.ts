@@ -11,12 +11,13 @@ import type { Membership } from '../../cluster/membership/membership.ts';
 import type { Service } from '../../cluster/service.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { hearsMajority } from '../../cluster/topology/voters.ts';
+import { audit } from './audit.ts';
 import { type AccessChange, changeAccess } from './change-access.ts';
 
-/** The name in the caller's certificate, which allows everything; or the id of its token, with its address. */
+/** The name in the caller's certificate, which allows everything; or the id of its token. The other fields are for the log. */
 export type Caller =
-  | { readonly certificate: string }
-  | { readonly token: string; readonly address?: string | undefined };
+  | { readonly certificate: string; readonly address?: string | undefined }
+  | { readonly token: string; readonly tokenName?: string | undefined; readonly address?: string | undefined };
 
 export type Permission =
   /** The right to use all these verbs on a key, or on all keys with this prefix. */
@@ -107,7 +108,7 @@ export class AccessControl implements Service {
 
   /** Writes an administrative action to the audit log. The fields may hold names, but never keys, values or tokens. */
   note(caller: Caller, action: string, fields: LogFields): void {
-    this.#parts.log.info('audit', { ...caller, action, ...fields });
+    audit(this.#parts.log, { ...caller, action, ...fields });
   }
 
   /** Changes the tokens of the whole cluster. @throws RequestError NOT_READY */

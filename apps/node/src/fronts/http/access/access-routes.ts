@@ -13,6 +13,7 @@ import { Problem } from '../../../base/problem-details.ts';
 import { drawToken, idOfToken } from '../../../security/tokens.ts';
 import { behindHeader, requireDecided } from '../cluster/topology-answers.ts';
 import { keyForm, readKeyForm } from '../keys/json-forms.ts';
+import { addToAudit } from '../request/audit.ts';
 import type { HttpAccess } from '../request/authentication.ts';
 import { readJsonAs } from '../request/body.ts';
 import { readParameters } from '../request/parameters.ts';
@@ -38,18 +39,21 @@ export function addAccessRoutes(
   /** Returns the header that names the members which may not have the change yet. */
   const change = async (incoming: IncomingMessage, asked: AccessChange): Promise<ReturnType<typeof behindHeader>> => {
     const { timeoutMs } = readParameters(incoming, ['timeout']);
+    if (asked.kind !== 'revoke')
+      addToAudit(incoming, { newToken: (asked.kind === 'create' ? asked.entry : asked.to).id });
     const result = await new Promise<TopologyChangeResult>((done) => access.control().change(asked, timeoutMs, done));
     return behindHeader(requireDecided(result, member().topology, 'look at the tokens to find out'));
   };
 
   /** A member that was cut off may not know the token yet. @throws Problem UNKNOWN_TOKEN */
-  const known = async (context: Context): Promise<AccessEntry> => {
+  const known = async (context: Context<{ Bindings: HttpBindings }>): Promise<AccessEntry> => {
     const asked = context.req.param('id') ?? '';
     // A client may send the whole token in place of its id.
     const id = idOfToken(asked) ?? asked;
     const find = (): AccessEntry | undefined => access.control().find(id);
     if (find() === undefined) await new Promise((resolve) => member().refreshTopology(resolve));
     const entry = find();
+    addToAudit(context.env.incoming, { name: entry?.name });
     if (entry !== undefined) return entry;
     throw new Problem('UNKNOWN_TOKEN', `there is no token ${JSON.stringify(id.slice(0, 40))}, or it has expired`);
   };

@@ -4,7 +4,7 @@
  */
 import type { IncomingMessage } from 'node:http';
 import type { HttpBindings } from '@hono/node-server';
-import type { AccessControl, Caller, Log } from '@kv/cluster-node';
+import type { AccessControl, Caller } from '@kv/cluster-node';
 import type { MiddlewareHandler } from 'hono';
 
 export interface HttpAccess {
@@ -21,22 +21,11 @@ const openPaths: ReadonlySet<string> = new Set(['/livez', '/readyz']);
 
 const callers = new WeakMap<IncomingMessage, Caller>();
 
-/** @param log gets a line for each request that may have changed the cluster */
-export function requireAuthentication(
-  access: HttpAccess,
-  log: Pick<Log, 'info'>,
-): MiddlewareHandler<{ Bindings: HttpBindings }> {
-  return async (context, next) => {
-    const { incoming } = context.env;
+export function requireAuthentication(access: HttpAccess): MiddlewareHandler<{ Bindings: HttpBindings }> {
+  return (context, next) => {
     const { path, method } = context.req;
-    if (openPaths.has(path)) return next();
-    const caller = authenticate(incoming, access, neededFor(method, path));
-    await next();
-    if (!administers(method, path)) return;
-    const { remoteAddress: address } = incoming.socket;
-    // A client may have sent a whole token in place of its id, in any encoding. An id has eight characters.
-    const action = `${method} ${path}`.replace(/(\/access\/+(?:kv_)?[^/]{8})[^/]*/, '$1');
-    log.info('audit', { ...caller, action, status: context.res.status, address });
+    if (!openPaths.has(path)) authenticate(context.env.incoming, access, neededFor(method, path));
+    return next();
   };
 }
 
@@ -63,17 +52,7 @@ export function authenticatedCaller(incoming: IncomingMessage): Caller {
   return caller;
 }
 
-/**
- * True if the request may have changed keyspaces, members or tokens, or begun a backup. Its path has their names, and
- * no key. Deletions of copied log segments and progress reports do not count: `kv backup --follow` sends them every few
- * seconds.
- */
-function administers(method: string, path: string): boolean {
-  if (/^\/v1\/backups\/[^/]+\/(log\/|stored$)/.test(path)) return false;
-  return !isReading(method) && /^\/v1\/(keyspaces\/[^/]+$|(cluster|access|backups)\b)/.test(path);
-}
-
-function isReading(method: string): boolean {
+export function isReading(method: string): boolean {
   return ['GET', 'HEAD', 'OPTIONS'].includes(method);
 }
 

@@ -7,6 +7,7 @@ import type { IncomingMessage } from 'node:http';
 import type { z } from 'zod';
 import { Problem } from '../../../base/problem-details.ts';
 import { decodeSavedText, TextEncodingError } from '../../../base/saved-text.ts';
+import { addToAudit } from './audit.ts';
 import { askForBody } from './expectations.ts';
 
 /** How long and how much a client may go on sending after it was refused, before its connection is cut. */
@@ -106,7 +107,10 @@ export function readJsonBody(bytes: Uint8Array): JsonBody {
 /** The limit for the bodies of administrative requests. */
 const maxBodyBytes = 64 * 1024;
 
-/** Parses a JSON body with the schema. An empty body counts as `{}`. @throws Problem MALFORMED_BODY */
+/**
+ * Parses the JSON body of an administrative request with the schema. An empty body counts as `{}`. A valid body appears in the audit log.
+ * @throws Problem MALFORMED_BODY
+ */
 export async function readJsonAs<Schema extends z.ZodType>(
   incoming: IncomingMessage,
   schema: Schema,
@@ -114,7 +118,10 @@ export async function readJsonAs<Schema extends z.ZodType>(
 ): Promise<z.output<Schema>> {
   const bytes = await readBoundedBody(incoming, maxBytes);
   const { data, error } = schema.safeParse(bytes.length === 0 ? {} : readJsonBody(bytes).value);
-  if (data !== undefined) return data;
+  if (data !== undefined) {
+    addToAudit(incoming, data as object);
+    return data;
+  }
   const faults = (error?.issues ?? []).map((issue) => `${issue.path.join('.')} ${issue.message}`.trim());
   throw new Problem('MALFORMED_BODY', faults.join('; '));
 }

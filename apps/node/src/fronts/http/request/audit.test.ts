@@ -1,17 +1,31 @@
 import { RequestError } from '@kv/cluster-node';
 import { expect, it } from 'vitest';
-import { createHttpApp } from '../app.ts';
+import { createHttpApp, type HttpApp } from '../app.ts';
+import { isAudited } from './audit.ts';
 
-it('a request that may have changed the cluster is written down, with who sent it and what came of it', async () => {
-  const noted: unknown[] = [];
+function startingNode(noted: unknown[] = []): HttpApp {
   const notReady = (): never => {
     throw new RequestError('NOT_READY', 'this node is starting');
   };
-  const app = createHttpApp({
+  return createHttpApp({
     ...{ member: notReady, status: () => undefined, connections: () => 0, nameOf: (id) => id, maxValueBytes: 1 },
     access: { callerOf: () => ({ certificate: 'admin' }), control: notReady },
     log: { info: (event, fields) => noted.push([event, fields]), warn: () => undefined, error: () => undefined },
   });
+}
+
+it('only the routes that change keys are not logged', () => {
+  const changing = startingNode().routes.filter(({ method }) => !['ALL', 'GET', 'HEAD'].includes(method));
+  const unlogged = changing
+    .filter(({ method, path }) => !isAudited(method, path))
+    .map(({ path }) => path.split('/')[4]);
+  expect(new Set(unlogged)).toEqual(new Set(['keys', 'atomic', 'batch']));
+});
+
+it('a request that may have changed the cluster is written down, with who sent it and what came of it', async () => {
+  const noted: unknown[] = [];
+  const app = startingNode(noted);
+  app.post('/v1/new', (context) => context.body(null, 204));
   const ask = async (method: string, url: string): Promise<void> => {
     const incoming = { url, method, headers: {}, socket: { remoteAddress: '127.0.0.1' } };
     await app.fetch(new Request(`http://x${url}`, { method }), { incoming });
@@ -26,14 +40,21 @@ it('a request that may have changed the cluster is written down, with who sent i
   await ask('DELETE', `/v1/access/abcdefgh_${'-secret'.repeat(6)}`);
   await ask('DELETE', `/v1/access//kv_abcdefgh_${'-secret'.repeat(6)}`);
   await ask('DELETE', '/v1/keyspaces/kv_customer_orders?confirm=kv_customer_orders');
-  const common = { certificate: 'admin', status: 503, address: '127.0.0.1' };
+  await ask('PUT', '/v1/keyspace/shop/keys/secret');
+  await ask('POST', `/v1/new?long=${'x'.repeat(300)}`);
+  const sender = { certificate: 'admin', address: '127.0.0.1' };
+  const common = { ...sender, status: 503, code: 'NOT_READY' };
   expect(noted).toEqual([
-    ['audit', { ...common, action: 'DELETE /v1/keyspaces/shop' }],
+    ['audit', { ...common, action: 'DELETE /v1/keyspaces/shop', details: { confirm: 'shop' } }],
     ['audit', { ...common, action: 'DELETE /v1/access/abcdefgh' }],
     ['audit', { ...common, action: 'DELETE /v1/access/kv_abcdefgh' }],
     ['audit', { ...common, action: 'DELETE /v1/access/kv%5Fabc' }],
     ['audit', { ...common, action: 'DELETE /v1/access/abcdefgh' }],
-    ['audit', { ...common, action: 'DELETE /v1/access//kv_abcdefgh', status: 404 }],
-    ['audit', { ...common, action: 'DELETE /v1/keyspaces/kv_customer_orders' }],
+    ['audit', { ...sender, action: 'DELETE /v1/access//kv_abcdefgh', status: 404 }],
+    [
+      'audit',
+      { ...common, action: 'DELETE /v1/keyspaces/kv_customer_orders', details: { confirm: 'kv_customer_orders' } },
+    ],
+    ['audit', { ...sender, action: 'POST /v1/new', details: { long: `${'x'.repeat(256)}…` }, status: 204 }],
   ]);
 });
