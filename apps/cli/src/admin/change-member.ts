@@ -1,4 +1,5 @@
 /** The steps that `kv leave`, `kv remove` and `kv weight` share. */
+import { warnOfValidCertificate } from '../certificates/removed-servers.ts';
 import type { Invocation, Report } from '../command-line/command.ts';
 import { CommandError } from '../terminal/command-error.ts';
 import { printable } from '../terminal/printable.ts';
@@ -28,6 +29,8 @@ interface MemberChange extends Omit<MoveRequest, 'path'> {
   /** Follows the path of the member. */
   readonly suffix?: string;
   readonly begun: string;
+  /** The node will be no member afterwards. */
+  readonly removes?: boolean;
 }
 
 /** Longer than the node waits for the voters, so that its own answer arrives. */
@@ -36,13 +39,15 @@ const timeoutMs = 65_000;
 /** Changes the member that the first argument names. @throws CommandError */
 export async function changeMember(
   { options, args: [name = ''], kv }: Invocation<MoveOptions>,
-  { suffix = '', begun, ...request }: MemberChange,
+  { suffix = '', begun, removes = false, ...request }: MemberChange,
 ): Promise<Report> {
   const endpoint = findEndpoint(options.ca);
   const { address } = await findNode(endpoint, kv);
   const path = `/v1/cluster/members/${encodeURIComponent(name)}${suffix}`;
   const answer = await askForMove(endpoint, address, options, { ...request, path });
-  return options['dry-run'] ? reportDryRun(answer as Plan) : reportMove(endpoint, begun, { wait: options.wait, kv });
+  if (options['dry-run']) return reportDryRun(answer as Plan);
+  if (removes && endpoint.tls !== undefined) warnOfValidCertificate(name, kv);
+  return reportMove(endpoint, begun, { wait: options.wait, kv });
 }
 
 /** Returns the plan if it is a dry run. @throws CommandError */

@@ -10,6 +10,7 @@ import { layOutNewcomer, movedAddress } from '../certificates/first-members.ts';
 import { describeServices, type Invited, viewInvited } from '../certificates/instructions.ts';
 import { joinCommand } from '../certificates/invitation.ts';
 import { layOutMachine, maxPerMachine, membersOn, perMachineIn, pickPlace, placeOn } from '../certificates/machines.ts';
+import { warnOfValidCertificate } from '../certificates/removed-servers.ts';
 import { hostOf, portOf, readServer } from '../certificates/typed-server.ts';
 import { asWitness, whyNoWitness } from '../certificates/witnesses.ts';
 import type { Invocation, Report } from '../command-line/command.ts';
@@ -74,6 +75,7 @@ export async function run({ options, args: [arg], kv, usage }: Invocation<Option
       else invited.push({ member, line: await folder.invite(member) });
     }
   }
+  if (replace !== undefined) warnOfValidCertificate(`the old ${replace}`, kv);
   // An invitation says how many members divide its machine, which is known only when the folder lists them all.
   if (invited.length > 1) {
     for (const [index, { member }] of invited.entries()) {

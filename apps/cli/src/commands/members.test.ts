@@ -1,7 +1,7 @@
 // @module-tag thorough
 import type { RequestOptions } from 'node:http';
 import { Readable, Writable } from 'node:stream';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Endpoint } from '../admin/endpoint.ts';
 
 /** What the client says that cannot connect. */
@@ -200,6 +200,23 @@ describe('kv leave, kv remove and kv recover', () => {
     expect(asked.at(-1)).toBe(
       `POST http://127.0.0.1:7800/v1/cluster/members/node-4/remove?accept-data-loss=${accepts}`,
     );
+  });
+
+  it.each([
+    ['remove node-4', true, true],
+    ['remove --data-centre paris', true, true],
+    ['leave node-4', true, true],
+    ['recover node-4', true, true],
+    ['remove node-4 --dry-run', true, false],
+    ['remove node-4', false, false],
+  ])('kv %s, with TLS: %s, warns that the certificate stays valid: %s', async (line, hasTls, warns) => {
+    if (hasTls) endpoint = { ...endpoint, tls: { ca: 'authority' } };
+    const centreRemoval = { nodes: ['node-4'], keyspaces: [] };
+    const [command, ...argv] = line.split(' ');
+    const written = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+    onTestFinished(() => written.mockRestore());
+    await type(command as 'remove', argv, { status: 202, body: { members: [], copies: { left: 0 }, centreRemoval } });
+    expect(/stays valid.*\nif the server was stolen/.test(written.mock.calls.join())).toBe(warns);
   });
 
   it('ask a node, and say what happens', async () => {

@@ -2,6 +2,7 @@
 import { askToRecover } from '@kv/admin-client';
 import { findEndpoint } from '../admin/endpoint.ts';
 import { findNode } from '../admin/find-node.ts';
+import { warnOfValidCertificate } from '../certificates/removed-servers.ts';
 import type { Invocation, Report } from '../command-line/command.ts';
 import { printable } from '../terminal/printable.ts';
 import { warn } from '../terminal/say.ts';
@@ -15,6 +16,7 @@ export async function run({ options, args: lost, kv }: Invocation<Options>): Pro
   const { address, credentials } = await findNode(findEndpoint(options.ca), kv);
   const recovery = { lost, acceptDataLoss: options['accept-data-loss'] };
   await askToRecover(address, { ...recovery, warn: (warning) => warn(printable(warning)) }, credentials);
+  if (credentials !== undefined) warnOfValidCertificate('each lost node', kv);
   const message = `the cluster goes on without ${lost.join(', ')}: ${kv} plan --wait shows how far it is`;
   return { text: message, json: { message, ...recovery } };
 }

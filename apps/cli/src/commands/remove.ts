@@ -3,6 +3,7 @@ import { askForMove, changeMember, type MoveOptions } from '../admin/change-memb
 import { findEndpoint } from '../admin/endpoint.ts';
 import { findNode } from '../admin/find-node.ts';
 import { type Plan, reportDryRun, reportMove } from '../admin/plan.ts';
+import { warnOfValidCertificate } from '../certificates/removed-servers.ts';
 import type { Invocation, Report } from '../command-line/command.ts';
 import { usageError } from '../terminal/command-error.ts';
 import { printable } from '../terminal/printable.ts';
@@ -24,6 +25,7 @@ export function run(invocation: Invocation<Options>): Promise<Report> {
   return changeMember(invocation, {
     ...request,
     suffix: '/remove',
+    removes: true,
     refused: `${name} cannot be removed`,
     begun: `the others restore the replicas that ${name} had`,
   });
@@ -48,6 +50,7 @@ async function removeCentre(
   }
   for (const line of changes) warn(line);
   await askForMove(endpoint, address, options, request);
+  if (endpoint.tls !== undefined && removal.nodes.length > 0) warnOfValidCertificate(`each node of ${centre}`, kv);
   return reportMove(endpoint, `the cluster goes on without ${centre}`, { wait: options.wait, kv });
 }
 

@@ -1,0 +1,11 @@
+import { warn } from '../terminal/say.ts';
+
+/** Nodes have no list of revoked certificates, so an operator who removes a stolen server must do more. */
+export function warnOfValidCertificate(server: string, kv: string): void {
+  warn(
+    [
+      `the certificate of ${server} stays valid until it expires, and allows everything: erase the disk and the invitation once the node is gone`,
+      `if the server was stolen, renew the authority as the manual says under "Renew certificates": begin with ${kv} init --topology kv-cluster/cluster.json --out kv-cluster-2`,
+    ].join('\n'),
+  );
+}
