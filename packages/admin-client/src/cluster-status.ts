@@ -25,9 +25,15 @@ export async function fetchStatus(
 /**
  * Makes a member leave the cluster. Resolves when the cluster has decided so; the member then hands its data over and
  * stops. Rejects with the reason if the cluster refuses.
+ * @param options `automatic` lets the autoscaler cancel the leave. Nodes before 0.9.0 refuse it
  */
-export async function askToLeave(address: string, name: string, credentials?: Credentials): Promise<void> {
-  const path = `/v1/cluster/members/${encodeURIComponent(name)}`;
+export async function askToLeave(
+  address: string,
+  name: string,
+  credentials?: Credentials,
+  options: { readonly automatic?: boolean } = {},
+): Promise<void> {
+  const path = `/v1/cluster/members/${encodeURIComponent(name)}${options.automatic ? '?automatic=true' : ''}`;
   await change(address, path, { method: 'DELETE', credentials }, `${name} cannot leave`);
 }
 

@@ -48,7 +48,7 @@ export {
   type TreeSketch,
   type TreeSummary,
 } from './messages/tree.ts';
-export type { HotSpot } from './messages/scaling.ts';
+export type { HotSpot, ScalingOutlook } from './messages/scaling.ts';
 export { webFeatures } from './connection/negotiate.ts';
 export { lockContentType } from './messages/lock.ts';
 export { needsStrongKeyspace } from './messages/not-strong.ts';

@@ -74,6 +74,7 @@ function zoneOf(pods: Pods, size: ClusterSize): Zone {
   const running = all.filter((pod) => !left.includes(pod) && !withdrawable.includes(pod));
   const starting = running.filter((pod) => !own.has(pod) && !stuck.includes(pod)).length;
   const alive = countAlive(own);
+  const leaving = [...own.values()].filter(({ state, change }) => state === 'alive' && change === 'leaving').length;
   const counts = { needed: highest + 1, useful: Math.max(highest, ...running) + 1, starting };
   // More pods behind a stuck one would probably get stuck too, and pile up.
   const blocked = stuck.includes(replicas - 1) && { failedAt: Number.MAX_VALUE, isPaused: true };
@@ -84,7 +85,7 @@ function zoneOf(pods: Pods, size: ClusterSize): Zone {
     ...blocked,
     last,
     dataCentre: last?.dataCentre,
-    live: alive + starting,
+    live: alive - leaving + starting,
     down: own.size - alive,
   };
 }

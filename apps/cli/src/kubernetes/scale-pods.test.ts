@@ -122,6 +122,21 @@ describe('the pods of a cluster', () => {
     });
   }
 
+  it('marks its leave as automatic, and keeps the pod if the cluster cancels the leave', async () => {
+    [members, replicas] = [new Set([0, 1, 2, 3]), 4];
+    const scaling = { members: 4, wanted: 3, automaticLeaves: [], decision: { acts: true, because: 'it is night' } };
+    const whileLeaving = {
+      members: [...members].map((pod) => ({ ...memberOf(pod), ...(pod === 3 && { change: 'leaving' }) })),
+      scaling: { ...scaling, members: 3, automaticLeaves: ['kv-3'] },
+    };
+    status = { scaling };
+    const wait = () => undefined;
+    const cancel = () => (status = { scaling: { ...scaling, wanted: 4 } });
+    const said = await follow(() => (status = whileLeaving), wait, cancel, wait, wait);
+    expect(done).toEqual(['kv-3?automatic=true leaves']);
+    expect(said.slice(1)).toEqual(['kv-3 stays, because its leave was cancelled']);
+  });
+
   /** Each of these happens before the next look. @returns what was said */
   async function follow(...events: (() => unknown)[]): Promise<string[]> {
     const stop = new AbortController();

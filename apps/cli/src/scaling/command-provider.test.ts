@@ -93,6 +93,13 @@ function isRunning(pid: string): boolean {
   }
 }
 
+it('starts a server in the rack of one that leaves', async () => {
+  members = members.map((member) => (member.rack === 'c' ? { ...member, change: 'leaving' } : member));
+  open(starts);
+  await poll();
+  expect(servers.all).toMatchObject([{ rack: 'c' }]);
+});
+
 it('starts and removes servers only in the data centres that the cluster names', async () => {
   members = members.map((member, index) => ({ ...member, dataCentre: index === 0 ? 'berlin' : 'paris' }));
   open(starts);

@@ -245,8 +245,9 @@ export class CommandProvider implements Provider, AsyncDisposable {
   }
 
   #racks(): Rack[] {
-    const all = [...this.#members, ...this.#pending().map((server) => ({ ...server, state: 'alive' }))];
-    return [...new Map(all.map((each) => [keyOf(each), each])).values()].map((location) => {
+    const staying = this.#members.filter(({ change }) => change !== 'leaving');
+    const all = [...staying, ...this.#pending().map((server) => ({ ...server, state: 'alive' }))];
+    return [...new Map([...this.#members, ...all].map((each) => [keyOf(each), each])).values()].map((location) => {
       const there = all.filter((each) => keyOf(each) === keyOf(location));
       const live = there.filter(({ state }) => state === 'alive').length;
       const alive = this.#members.filter((each) => there.includes(each) && each.state === 'alive').length;

@@ -9,6 +9,7 @@ export interface Member {
   readonly name: string;
   readonly address: string;
   readonly state: string;
+  readonly change?: 'joining' | 'leaving' | undefined;
   readonly rack?: string | undefined;
   readonly dataCentre?: string | undefined;
 }
@@ -26,6 +27,8 @@ export interface ClusterSize {
     /** Does not count members that are leaving. */
     readonly members: number;
     readonly wanted: number;
+    /** The members whose leave the cluster may cancel. Absent before 0.9.0. */
+    readonly automaticLeaves?: readonly string[];
     readonly decision?: { readonly acts: boolean; readonly because: string; readonly dataCentres?: readonly string[] };
   };
 }
@@ -33,7 +36,8 @@ export interface ClusterSize {
 export interface Provider {
   /**
    * Takes the steps that are due. An error is reported, and the next poll calls it again.
-   * @param leave makes the member with this name give its data to the others and leave
+   * @param leave makes the member with this name give its data to the others and leave. The cluster may cancel that,
+   *   so its server must run as long as it is a member
    */
   follow(size: ClusterSize, leave: (member: string) => Promise<void>): Promise<void>;
 }
@@ -56,6 +60,7 @@ export async function followCluster(
   let failure = '';
   // The nodes of the endpoint may all be replaced in time, so the members of the last poll come first.
   let known: readonly string[] = [];
+  let leavers: readonly string[] = [];
   for (; !stopped.aborted; await wait()) {
     try {
       const found = endpoint();
@@ -63,8 +68,13 @@ export async function followCluster(
       known = [address, ...size.members.flatMap((member) => (member.state === 'alive' ? [member.address] : []))];
       if (size.scaling.decision?.acts === false)
         warnOnce('the nodes run without --autoscale, so the cluster keeps its size');
+      const stays = size.members.filter(({ name, change }) => leavers.includes(name) && change !== 'leaving');
+      for (const { name } of stays) say(`${name} stays, because its leave was cancelled`);
+      leavers = size.scaling.automaticLeaves ?? [];
       await provider.follow(size, async (member) => {
-        await askMember(found, address, { method: 'DELETE', path: `/v1/cluster/members/${member}` });
+        // Earlier releases refuse the parameter.
+        const query = size.scaling.automaticLeaves === undefined ? '' : '?automatic=true';
+        await askMember(found, address, { method: 'DELETE', path: `/v1/cluster/members/${member}${query}` });
         say(`${member} gives its data to the others, and then leaves: ${reasonOf(size)}`);
       });
       if (size.scaling.decision?.acts !== false) failure = '';

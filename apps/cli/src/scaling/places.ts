@@ -2,6 +2,7 @@
 
 /** A rack or a zone, with the members that it has or is about to get. */
 export interface Place {
+  /** Without those that leave. */
   readonly live: number;
   readonly down: number;
   /** When a new server last failed to start there, from {@link FailedPlaces}. */

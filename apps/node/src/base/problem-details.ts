@@ -52,6 +52,7 @@ export const problemTypes = {
   TOO_FEW_MEMBERS: { status: 409, title: 'Too few nodes would be left' },
   MEMBER_DOWN: { status: 409, title: 'This cannot be while a node is down' },
   MEMBER_LEFT: { status: 409, title: 'This node has left the cluster' },
+  NOT_WANTED: { status: 409, title: 'The cluster does not want fewer nodes' },
   NOTHING_MOVES: { status: 409, title: 'No replica moves at the moment' },
   RANGES_MOVING: { status: 409, title: 'Replicas are moving' },
   MEMBER_ALIVE: { status: 409, title: 'The node answers' },

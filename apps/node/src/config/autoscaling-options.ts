@@ -19,10 +19,24 @@ const time = z
 /** Members measure their load once a second, and a decision needs at least ten measurements. */
 const longTime = time.refine((ms) => !(ms < 10_000), { error: 'must be at least 10s' });
 
+const percentForm = 'must be a percentage from 1 to 99, such as 60';
+const percent = z
+  .union([z.number(), z.string().regex(/^\d+ ?%?$/, percentForm)], { error: percentForm })
+  .transform((given) => Number.parseFloat(String(given)))
+  .pipe(z.int(percentForm).min(1, percentForm).max(99, percentForm));
+
 export const autoscalingOptions = {
   autoscale: bounds.optional().meta({
     value: 'FROM..TO',
     description: 'the fewest and the most nodes; the cluster decides by its load how many it wants',
+  }),
+  autoscaleCpu: percent.optional().meta({
+    value: 'PERCENT',
+    description: 'add nodes when their event loops are busy for more of the time than this: `60` if not given',
+  }),
+  autoscaleDisk: percent.optional().meta({
+    value: 'PERCENT',
+    description: 'add nodes when the data takes more of their disk space than this: `70` if not given',
   }),
   autoscaleOperations: z.coerce
     .number({ error: 'must be a number of operations' })
@@ -35,10 +49,11 @@ export const autoscalingOptions = {
   }),
   autoscaleOutAfter: longTime.optional().meta({
     value: 'TIME',
-    description: 'add nodes after too much load for this time: `60s` if not given',
+    description: 'add nodes after too much load for this time; if not given: `60s`, or longer with big data',
   }),
   autoscaleInAfter: longTime.optional().meta({
     value: 'TIME',
-    description: 'remove a node after fewer were enough for this time: `5m` if not given',
+    description:
+      'remove a node after fewer were enough for this time, and keep no floor; if not given: `5m`, or longer with big data',
   }),
 };

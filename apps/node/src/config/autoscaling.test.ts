@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { autoscalingOptions } from './autoscaling-options.ts';
 import { scalingPorts } from './autoscaling.ts';
 import type { Config } from './config.ts';
 
@@ -10,4 +11,22 @@ it('wants another member if reads take longer than --autoscale-latency', () => {
     policy.decide({ nowMs: second * 1000, loads, copies: 1, waitingFor: undefined }),
   );
   expect(decisions.at(-1)).toMatchObject({ members: 2, rule: 'latencyMs' });
+});
+
+it.each([
+  ['loop', { autoscaleCpu: 40 }],
+  ['disk', { autoscaleDisk: 40 }],
+])('wants another member if %s is above the target of %o', (rule, target) => {
+  const { policy } = scalingPorts({ autoscale: { least: 1, most: 3 }, autoscaleOutAfter: 10_000, ...target } as Config);
+  const loads = [{ operations: 0, loop: 0.5, disk: 0.5, latencyMs: 0 }];
+  const decisions = Array.from({ length: 15 }, (_, second) =>
+    policy.decide({ nowMs: second * 1000, loads, copies: 1, waitingFor: undefined }),
+  );
+  expect(decisions.at(-1)).toMatchObject({ members: 2, rule });
+});
+
+it('reads a target as a whole percentage, and refuses a fraction', () => {
+  const read = (given: unknown) => autoscalingOptions.autoscaleCpu.safeParse(given).data;
+  expect([80, '80', '80%', '80 %'].map(read)).toEqual([80, 80, 80, 80]);
+  expect([0.8, '0.8', '0', '100', 'most'].map(read)).toEqual(Array(5).fill(undefined));
 });

@@ -8,20 +8,28 @@ const anyNumber = { least: 1, most: 1024 };
 
 export function scalingPorts({
   autoscale,
+  autoscaleCpu: cpuPercent,
+  autoscaleDisk: diskPercent,
   autoscaleOperations: operations,
   autoscaleLatency: latencyMs,
-  autoscaleOutAfter,
-  autoscaleInAfter,
+  autoscaleOutAfter: outAfterMs,
+  autoscaleInAfter: inAfterMs,
 }: Config): ScalingPorts {
-  // Scaling in must be slower than scaling out, also if only one of the two times is given.
-  const outAfterMs = autoscaleOutAfter ?? Math.min(60_000, autoscaleInAfter ?? Number.POSITIVE_INFINITY);
-  const inAfterMs = autoscaleInAfter ?? Math.max(300_000, outAfterMs);
-  const targets = { ...(operations !== undefined && { operations }), ...(latencyMs !== undefined && { latencyMs }) };
+  const given = {
+    ...(cpuPercent !== undefined && { loop: cpuPercent / 100 }),
+    ...(diskPercent !== undefined && { disk: diskPercent / 100 }),
+    ...(operations !== undefined && { operations }),
+    ...(latencyMs !== undefined && { latencyMs }),
+    ...(outAfterMs !== undefined && { outAfterMs }),
+    ...(inAfterMs !== undefined && { inAfterMs }),
+  };
   const { least: minMembers, most: maxMembers } = autoscale ?? anyNumber;
   let last = performance.eventLoopUtilization();
   return {
-    policy: new Autoscaler({ minMembers, maxMembers, ...targets, outAfterMs, inAfterMs }),
+    policy: new Autoscaler({ minMembers, maxMembers, ...given }),
     acts: autoscale !== undefined,
+    bounds: autoscale && { min: minMembers, max: maxMembers },
+    decidesDuringMoves: true,
     loop: () => {
       const before = last;
       last = performance.eventLoopUtilization();

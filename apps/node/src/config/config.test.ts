@@ -298,6 +298,8 @@ describe('the configuration', () => {
       'address',
       'allowAddress',
       'autoscale',
+      'autoscaleCpu',
+      'autoscaleDisk',
       'autoscaleInAfter',
       'autoscaleLatency',
       'autoscaleOperations',

@@ -68,6 +68,7 @@ export type RequestErrorCode =
   | 'MEMBER_DOWN'
   | 'MEMBER_LEFT'
   | 'NOTHING_MOVES'
+  | 'NOT_WANTED'
   | 'RANGES_MOVING'
   | 'INVALID_PARTITIONS'
   | 'MEMBER_ALIVE'

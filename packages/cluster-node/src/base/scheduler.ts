@@ -28,6 +28,8 @@ interface SchedulerParts {
 
 export class Scheduler {
   readonly copies: CopyLimit;
+  /** The requests so far that were no background work, and the steps of recovery. */
+  readonly counts: { requests: number; recoverySteps: number } = { requests: 0, recoverySteps: 0 };
   readonly #parts: SchedulerParts;
   /** The steps that are in progress, or wait for a slice. */
   #steps = 0;
@@ -63,6 +65,7 @@ export class Scheduler {
     };
     this.#count(1);
     this.#queued[priority] += 1;
+    if (priority === 'recovery') this.counts.recoverySteps += 1;
     try {
       return await slices.do(start, true);
     } finally {
@@ -72,6 +75,7 @@ export class Scheduler {
 
   /** Call it for each request of a client or another member that is not background work. */
   requestArrived(): void {
+    this.counts.requests += 1;
     this.#parts.slices.backgroundShare.requestArrived();
   }
 

@@ -43,6 +43,7 @@ import type { MemberChange } from '../services/rebalance/member-change.ts';
 import type { MovePlans } from '../services/rebalance/move-plans.ts';
 import { proposeMembers } from '../services/rebalance/propose-members.ts';
 import type { Room } from '../services/room/room.ts';
+import type { Scaling } from '../services/scaling/scaling.ts';
 import type { Scrubber } from '../services/scrub/scrubber.ts';
 import type { Availability } from './availability.ts';
 import { Admission } from './clients/admission.ts';
@@ -76,6 +77,7 @@ export class ClusterNode {
   readonly availability: Availability;
   readonly plans: MovePlans;
   readonly healing: Pick<LostMembers, 'status' | 'announceMaintenance'>;
+  readonly autoscaler: Pick<Scaling, 'status' | 'change'>;
   readonly repairs: RequestedRepairs;
   readonly scrubs: Pick<Scrubber, 'request' | 'progress'>;
   readonly room: Pick<Room, 'ofMembers'>;
@@ -105,6 +107,7 @@ export class ClusterNode {
     this.copies = parts.backupBarrier;
     this.plans = parts.plans;
     this.healing = parts.lostMembers;
+    this.autoscaler = parts.scaling;
     this.repairs = new RequestedRepairs(parts);
     this.scrubs = parts.scrubber;
     this.room = parts.room;

@@ -229,11 +229,14 @@ export class LocalCluster implements AsyncDisposable {
     this.follow();
   }
 
-  /** Makes a node leave, as `leave` does, but does not wait for its end. Another terminal may have started it. */
-  async dismiss(number: number): Promise<void> {
+  /**
+   * Makes a node leave, as `leave` does, but does not wait for its end. Another terminal may have started it.
+   * @param options `automatic` lets the autoscaler cancel the leave
+   */
+  async dismiss(number: number, options: { readonly automatic?: boolean } = {}): Promise<void> {
     const node = this.node(number);
     const other = this.nodes.find((each) => each !== node && each.running) ?? node;
-    await askToLeave(other.address, node.name).catch(asLocalClusterError);
+    await askToLeave(other.address, node.name, undefined, options).catch(asLocalClusterError);
   }
 
   /**

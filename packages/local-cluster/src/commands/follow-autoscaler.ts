@@ -7,6 +7,8 @@ import type { Terminal } from './terminal.ts';
 interface Scaling {
   readonly members: number;
   readonly wanted: number;
+  /** Absent if the nodes run a release before 0.9.0, which cancels no leave. */
+  readonly automaticLeaves?: readonly string[];
   readonly decision?: { readonly because: string };
 }
 
@@ -17,9 +19,17 @@ const retryAfterMs = 10_000;
 /** Runs until the signal aborts. */
 export async function followAutoscaler(cluster: LocalCluster, terminal: Terminal, signal: AbortSignal): Promise<void> {
   let reported = 0;
+  let leavers: readonly string[] = [];
   while (!signal.aborted) {
     let pauseMs = lookEveryMs;
-    const { members, wanted, decision } = (await fetchScaling(cluster)) ?? { members: reported, wanted: reported };
+    const scaling = await fetchScaling(cluster);
+    const { members, wanted, decision, automaticLeaves } = scaling ?? { members: reported, wanted: reported };
+    if (automaticLeaves !== undefined) {
+      // A node that has left is no member, but is among the nodes until its process has ended.
+      const stays = members < cluster.nodes.length ? [] : leavers.filter((name) => isAmong(name, cluster));
+      for (const name of stays) terminal.line(`${name} stays, because its leave was cancelled`);
+      leavers = automaticLeaves;
+    }
     if (wanted !== members && wanted !== reported) {
       const why = decision === undefined ? '' : `: ${decision.because}`;
       terminal.line(`the cluster wants ${wanted} nodes, and has ${members}${why}`);
@@ -29,7 +39,7 @@ export async function followAutoscaler(cluster: LocalCluster, terminal: Terminal
       if (wanted > members) await cluster.join();
       // One at a time: as long as one leaves, there are more nodes than members that stay.
       else if (wanted < members && cluster.nodes.length <= members) {
-        await cluster.dismiss(cluster.nodes.at(-1)?.number ?? 0);
+        await cluster.dismiss(cluster.nodes.at(-1)?.number ?? 0, { automatic: automaticLeaves !== undefined });
       }
     } catch (error) {
       // A full disk, for example: the nodes that run are to go on.
@@ -38,6 +48,10 @@ export async function followAutoscaler(cluster: LocalCluster, terminal: Terminal
     }
     await delay(pauseMs, undefined, { signal }).catch(() => undefined);
   }
+}
+
+function isAmong(name: string, { nodes }: LocalCluster): boolean {
+  return nodes.some((node) => node.name === name);
 }
 
 /** Returns the answer of the first node that answers. */

@@ -3,7 +3,7 @@
  * decision.
  */
 import { shortBytes, text } from '../layout/byte-strings.ts';
-import { list, mapped, type MessageLayouts, struct, trailing } from '../layout/composites.ts';
+import { list, mapped, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
 import { boolean, quantity, u16, u32 } from '../layout/scalars.ts';
 import { maxSampledKeyBytes } from './activity.ts';
 
@@ -34,6 +34,20 @@ export interface LoadTold {
   /** The fraction of its requests that it refused as `BUSY`. */
   readonly refused?: number;
   readonly hotSpot?: HotSpot;
+  /** The size of its data. Needs the feature `release9`. */
+  readonly bytes?: number;
+}
+
+/** What a decision says beyond the size. */
+export interface ScalingOutlook {
+  /** How many members the load needs, if there may only be fewer. */
+  readonly needed?: number;
+  /** The size below which earlier peaks keep the cluster from shrinking. */
+  readonly floor?: number;
+  /** Why the size stays: in one word of at most 64 bytes, in a sentence of at most 1024, and for how long. */
+  readonly hold?: { readonly by: string; readonly because: string; readonly forMs?: number };
+  /** A larger size, and how long the moves to it would take. */
+  readonly growth?: { readonly members: number; readonly ms: number };
 }
 
 /** Answers `load-told`. */
@@ -51,6 +65,8 @@ export interface ScalingTold {
   readonly hotSpot?: HotSpot;
   /** Where members are added, or the data centres that can spare one. Needs the feature `release8`. */
   readonly dataCentres?: readonly string[];
+  /** Needs the feature `release9`. With it, `dataCentres` must not be empty. */
+  readonly outlook?: ScalingOutlook;
 }
 
 export type ScalingMessage = LoadTold | ScalingTold;
@@ -73,30 +89,45 @@ function isNoHotSpot({ keyspaceId, partition, key, isTag, share }: HotSpot): boo
   return keyspaceId === 0 && partition === 0 && key.length === 0 && !isTag && Object.is(share, 0);
 }
 
+const loadTold = mapped<LoadTold, Omit<LoadTold, 'type'>>(
+  struct<Omit<LoadTold, 'type'>>({
+    ...{ operations: quantity, loop: quantity, disk: quantity, latencyMs: quantity },
+    ...{ diskLoad: trailing(quantity), refused: trailing(quantity), hotSpot, bytes: trailing(quantity) },
+  }),
+  (told) => (told.bytes === undefined ? told : { diskLoad: 0, refused: 0, hotSpot: noHotSpot, ...told }),
+  ({ hotSpot: spot, ...told }) => {
+    const isAbsent = spot === undefined || (told.bytes !== undefined && isNoHotSpot(spot));
+    return { type: 'load-told', ...told, ...(!isAbsent && { hotSpot: spot }) };
+  },
+);
+
+const outlook = struct<ScalingOutlook>({
+  needed: optional(quantity),
+  floor: optional(quantity),
+  hold: optional(
+    struct<NonNullable<ScalingOutlook['hold']>>({ by: text(64), because: text(1024), forMs: optional(quantity) }),
+  ),
+  growth: optional(struct({ members: quantity, ms: quantity })),
+});
+
 const scalingTold = mapped<ScalingTold, Omit<ScalingTold, 'type'>>(
   struct<Omit<ScalingTold, 'type'>>({
     ...{ acts: boolean, members: u16, rule: text(64), because: text(1024), hotSpot },
     dataCentres: trailing(list(text(64), 1024)),
+    outlook: trailing(outlook),
   }),
-  (told) => (told.dataCentres === undefined ? told : { ...told, hotSpot: told.hotSpot ?? noHotSpot }),
-  ({ hotSpot: spot, ...told }) => {
-    const isAbsent = spot === undefined || (told.dataCentres !== undefined && isNoHotSpot(spot));
-    return { type: 'scaling-told', ...told, ...(!isAbsent && { hotSpot: spot }) };
+  (told) => {
+    const dataCentres = told.dataCentres ?? (told.outlook && []);
+    return dataCentres === undefined ? told : { ...told, hotSpot: told.hotSpot ?? noHotSpot, dataCentres };
+  },
+  ({ hotSpot: spot, dataCentres, ...told }) => {
+    const isAbsent = spot === undefined || (dataCentres !== undefined && isNoHotSpot(spot));
+    const isAnywhere = dataCentres === undefined || (told.outlook !== undefined && dataCentres.length === 0);
+    return { type: 'scaling-told', ...told, ...(!isAbsent && { hotSpot: spot }), ...(!isAnywhere && { dataCentres }) };
   },
 );
 
 export const scalingMessages: MessageLayouts<ScalingMessage> = {
-  'load-told': [
-    100,
-    {
-      operations: quantity,
-      loop: quantity,
-      disk: quantity,
-      latencyMs: quantity,
-      diskLoad: trailing(quantity),
-      refused: trailing(quantity),
-      hotSpot,
-    },
-  ],
+  'load-told': [100, loadTold],
   'scaling-told': [101, scalingTold],
 };

@@ -26,10 +26,27 @@ const scalingTold = {
   because: fc.string({ maxLength: 256 }),
 };
 
+const outlook = record(
+  {},
+  {
+    needed: quantity,
+    floor: quantity,
+    hold: record({ by: fc.string({ maxLength: 16 }), because: fc.string({ maxLength: 256 }) }, { forMs: quantity }),
+    growth: record({ members: quantity, ms: quantity }),
+  },
+);
+
 export const scalingMessages = {
-  'load-told': fc.oneof(record(loadTold), record({ ...loadTold, diskLoad: quantity, refused: quantity }, { hotSpot })),
+  'load-told': fc.oneof(
+    record(loadTold),
+    record({ ...loadTold, diskLoad: quantity, refused: quantity }, { hotSpot, bytes: quantity }),
+  ),
   'scaling-told': fc.oneof(
     record(scalingTold, { hotSpot }),
     record({ ...scalingTold, dataCentres: fc.array(fc.string({ maxLength: 16 }), { maxLength: 3 }) }),
+    record(
+      { ...scalingTold, outlook },
+      { hotSpot, dataCentres: fc.array(fc.string({ maxLength: 16 }), { minLength: 1, maxLength: 3 }) },
+    ),
   ),
 };

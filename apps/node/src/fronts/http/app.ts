@@ -24,7 +24,7 @@ import { addPlanRoutes, type PlanRoutesDependencies } from './cluster/plan-route
 import { addRemovalRoute } from './cluster/removal-route.ts';
 import { addRepairRoutes, type RepairRoutesDependencies } from './cluster/repair-routes.ts';
 import { addSplitRoute, type SplitRouteDependencies } from './cluster/split-route.ts';
-import { addScalingRoute } from './cluster/scaling-route.ts';
+import { addScalingRoute, type ScalingRouteDependencies } from './cluster/scaling-route.ts';
 import { serveDashboard } from './dashboard/serve-dashboard.ts';
 import { allowCrossOrigin, refuseForeignPages, refuseReboundPages } from './foreign-pages.ts';
 import { addKeyRoutes, keyHandlers, type KeyRoutesDependencies } from './keys/key-routes.ts';
@@ -57,6 +57,7 @@ export interface HttpAppDependencies extends ClusterRoutesDependencies, MetricsD
     ReturnType<MaintenanceRoutesDependencies['member']> &
     ReturnType<MemberRoutesDependencies['member']> &
     ReturnType<PlanRoutesDependencies['member']> &
+    ReturnType<ScalingRouteDependencies['member']> &
     ReturnType<SplitRouteDependencies['member']>;
   /** Is called for each request that the member refused. */
   readonly refused?: () => void;

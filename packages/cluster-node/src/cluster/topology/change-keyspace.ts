@@ -108,7 +108,7 @@ function withKeyspaces(before: TopologyState, keyspaces: readonly TopologyKeyspa
   const next = dropped.reduce((state, { id }) => withJournal(state, id, 0), before);
   const { elastic } = next;
   if (elastic === undefined) return { ...next, keyspaces };
-  const spread = elastic.spread.filter(({ keyspaceId }) => keyspaces.some(({ id }) => id === keyspaceId));
+  const spread = elastic.spread.filter(({ keyspaceId }) => !dropped.some(({ id }) => id === keyspaceId));
   return { ...next, keyspaces, elastic: { ...elastic, spread } };
 }
 

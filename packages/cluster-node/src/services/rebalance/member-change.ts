@@ -18,6 +18,7 @@ import { copiesWanted, countSharing, isLeaving, stayingOwners } from '../../clus
 import { awaitedUntilMs, withRemoved, withSuccessor } from '../../cluster/topology/removed-members.ts';
 import { type MemberConfig, nextName } from '../../cluster/topology/topology-config.ts';
 import { mostPartitions } from '../split/split.ts';
+import { checkFewerWanted, withLeaveMarked } from './automatic-leaves.ts';
 import { withoutCentres } from './centre-removal.ts';
 import { type CentreNaming, hasCentre, readyFor, usualCentre, withCentreNamed } from './centre-changes.ts';
 import { addressTaken, checkCanJoin } from './join-checks.ts';
@@ -57,7 +58,15 @@ export type MemberChange =
       /** False while a member runs a release before 0.8.0: the ring then goes on placing plain numbers of copies. */
       readonly mayDivide?: boolean;
     })
-  | (RoomOptions & { readonly kind: 'leave'; readonly name: string })
+  | (RoomOptions & {
+      readonly kind: 'leave';
+      readonly name: string;
+      /**
+       * True if the caller follows the autoscaler, which may then cancel the leave. It is refused with NOT_WANTED unless
+       * fewer members are wanted. A later leave without it makes the leave final.
+       */
+      readonly automatic?: boolean | undefined;
+    })
   /** Changes a member's share of the data. `weight` is its capacity relative to the other members. */
   | (RoomOptions & { readonly kind: 'weigh'; readonly name: string; readonly weight: number })
   /** Gives members a data centre, or another name for it. No copy moves. */
@@ -79,7 +88,7 @@ export type MemberChange =
 /**
  * @returns the same state if the member has already joined, is already leaving, or already has that weight
  * @throws RequestError MEMBER_LEFT, TOO_MANY_MEMBERS, NAME_TAKEN, ADDRESS_TAKEN, UNKNOWN_MEMBER, TOO_FEW_MEMBERS,
- *   MEMBER_DOWN, MEMBER_ALIVE, DATA_LOSS; NOT_SUPPORTED if too many ranges would move at once
+ *   MEMBER_DOWN, MEMBER_ALIVE, DATA_LOSS, NOT_WANTED; NOT_SUPPORTED if too many ranges would move at once
  */
 export function changeMembers(...given: Parameters<typeof changeMembersInSteps>): TopologyState {
   return atOnce(changeMembersInSteps(...given));
@@ -118,7 +127,7 @@ function* changedBy(state: TopologyState, change: MemberChange, stateOf: StateOf
     case 'join':
       return yield* joined(...asFormerMember(state, change), stateOf);
     case 'leave':
-      return leaving(state, memberNamed(state, change.name), stateOf);
+      return leaving(state, memberNamed(state, change.name), change.automatic === true, stateOf);
     case 'weigh':
       return yield* weighed(state, memberNamed(state, change.name), change.weight, stateOf);
     case 'name-data-centre':
@@ -263,16 +272,21 @@ function checkEnoughRemain(
   throw new RequestError('TOO_FEW_MEMBERS', `without ${name} there are ${found}: add a server first, or ${remedy}`);
 }
 
-function leaving(state: TopologyState, leaver: TopologyMember, stateOf: StateOf): TopologyState {
+function leaving(state: TopologyState, leaver: TopologyMember, isAutomatic: boolean, stateOf: StateOf): TopologyState {
   const { members, epoch, elastic = emptyElastic } = state;
   const index = members.indexOf(leaver);
   const gone = `If it is gone for good, run kv remove ${leaver.name}, or kv invite --replace ${leaver.name} for a new server`;
   checkUp(state, [leaver], stateOf, `it cannot give its data to the others before it is back. ${gone}`);
-  if (elastic.leaving.includes(index)) return state;
+  if (elastic.leaving.includes(index)) {
+    const final = isAutomatic ? state : withLeaveMarked(state, leaver, false);
+    return final === state ? state : { ...final, epoch: epoch + 1 };
+  }
+  if (isAutomatic) checkFewerWanted(state);
   checkEnoughRemain(state, leaver, stayingOwners(state), 'lower the number of replicas');
   const others = members.filter((member) => member !== leaver);
   checkUp(state, others, stateOf, 'nobody leaves before it is back, or replicas would be too few');
-  return { ...state, epoch: epoch + 1, elastic: { ...elastic, leaving: [...elastic.leaving, index] } };
+  const next = { ...state, epoch: epoch + 1, elastic: { ...elastic, leaving: [...elastic.leaving, index] } };
+  return withLeaveMarked(next, leaver, isAutomatic);
 }
 
 /** Returns the same state if the member already has this weight and the matching share of the ring. */

@@ -11,6 +11,7 @@ import { checkMoveCount } from '../../cluster/topology/move-checks.ts';
 import { emptyElastic, growRing, withRing } from '../../cluster/topology/next-ring.ts';
 import { copiesWanted, hasWholeCopy } from '../../cluster/topology/places.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
+import { withScalingSettings } from '../../cluster/topology/scaling-settings.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { RoomCheck } from '../room/room.ts';
 import { partitionsForBalance, withSplit } from '../split/split.ts';
@@ -256,7 +257,7 @@ function calledOff(state: TopologyState, elastic: Elastic): TopologyState {
   const members = { ...state, elastic: { ...elastic, leaving: newcomers, paused: false } };
   const next = withRing(members, { owners: ringBefore });
   checkMoveCount(next.elastic.moving.length, 'repair');
-  return next;
+  return withScalingSettings(next, { automaticLeaves: [] });
 }
 
 /**

@@ -1,5 +1,5 @@
 /** Proposes a change of the members to the voters, once its ring is computed and the disks have room for it. */
-import type { TopologyState } from '@kv/wire';
+import { features, type TopologyState } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
@@ -93,6 +93,14 @@ export function topologyAfter(
   return slices.run(changedInSteps(parts, addresses.applyTo(state), change));
 }
 
+/** Leaves out what the release of some member would misread. */
+function forOldestRelease(change: MemberChange, state: TopologyState, handshake: Handshake): MemberChange {
+  if (change.kind === 'join') return { ...change, mayDivide: handshake.mayDivideCopies(state) };
+  // An operator's leave at such a member would not make the leave final.
+  const isMixed = change.kind === 'leave' && handshake.isAnyKnownWithout(state.members, features.release9);
+  return isMixed ? { ...change, automatic: false } : change;
+}
+
 /** Like `changeMembersInSteps`, but a refusal DATA_LOSS also says how far the data centres that answer are complete. */
 function* changedInSteps(
   { dataCentres, handshake, stateOf }: ProposeMembersParts,
@@ -100,8 +108,7 @@ function* changedInSteps(
   change: MemberChange,
 ): Steps<TopologyState> {
   try {
-    const asked = change.kind === 'join' ? { ...change, mayDivide: handshake.mayDivideCopies(state) } : change;
-    return yield* changeMembersInSteps(state, asked, stateOf);
+    return yield* changeMembersInSteps(state, forOldestRelease(change, state, handshake), stateOf);
   } catch (error) {
     const down = state.members.flatMap(({ id }) => (answers(stateOf(id)) ? [] : [id]));
     throw withMoment(error, dataCentres.completeWithout(down));

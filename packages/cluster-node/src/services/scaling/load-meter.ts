@@ -7,6 +7,7 @@ import type { Load } from '../../base/lag-monitor.ts';
 import type { MemberLoad } from '../../base/scaling-ports.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { TrafficMeter } from '../activity/traffic-meter.ts';
+import { type Effects, UsualLoad } from './usual-load.ts';
 
 export interface LoadMeterParts
   extends Uses<
@@ -27,6 +28,9 @@ interface Reading {
   readonly storage: StorageStats;
   /** See `Scheduler.activeMs`. */
   readonly activeMs: number;
+  /** See `Scheduler.counts`. */
+  readonly requests: number;
+  readonly recoverySteps: number;
 }
 
 type DiskCounts = Pick<StorageStats, 'diskReads' | 'diskReadMs' | 'syncs' | 'syncMs' | 'stalledMs' | 'stops'>;
@@ -41,13 +45,16 @@ const overloadedSyncMs = 50;
 
 /**
  * Background work takes the CPU time that requests leave, which is no reason to add a node. Requests run beside its
- * steps, so this share of their time counts as background work. A node that lags gives requests most of the time, and
- * still reports 0.75 if it is saturated.
+ * steps, so this share of their time counts as background work, unless {@link UsualLoad} knows better. A node that lags
+ * gives requests most of the time, and still reports 0.75 if it is saturated.
  */
 const backgroundShares: Readonly<Record<Load, number>> = { calm: 0.5, busy: 0.25, starved: 0.25 };
+/** Routine repairs of replicas that agree take fewer steps in a second. */
+const manySteps = 5;
 
 export class LoadMeter {
   readonly #parts: LoadMeterParts;
+  readonly #usual = new UsualLoad();
   #last: Reading;
 
   constructor(parts: LoadMeterParts) {
@@ -57,7 +64,7 @@ export class LoadMeter {
 
   /** Returns the load since the last call. @param utilisation of the event loop in that time, from 0 to 1 */
   measure(utilisation: number): MemberLoad {
-    const { self, disk, diskSpace, handBack, lag, latencies, options, topology, traffic } = this.#parts;
+    const { self, disk, diskSpace, handBack, latencies, options, topology, traffic } = this.#parts;
     const [before, now] = [this.#last, this.#read()];
     this.#last = now;
     const ms = Math.max(1, now.at - before.at);
@@ -68,17 +75,40 @@ export class LoadMeter {
     const known = others.flatMap(({ id }) => latencies.peakMs(id) ?? []).sort((a, b) => a - b);
     const readsInFlight = options.storage.readsInFlight ?? defaultReadsInFlight;
     const hotSpot = traffic.hotSpot();
+    const { memtableBytes, runBytes, valueBytes, garbageBytes } = now.storage;
     const freeBytes = diskSpace && diskSpace().free + handBack.deletableBytes;
-    const background = (backgroundShares[lag.load] * (now.activeMs - before.activeMs)) / ms;
-    return {
-      loop: Math.max(0, utilisation - background),
-      operations: (answered * 1000) / ms,
-      disk: freeBytes === undefined ? 0 : diskShareOf(now.storage, freeBytes, options.storage.garbageRatio),
+    const measured = {
+      loop: utilisation,
       // The median over the other members: one slow member is no sign of overload.
       latencyMs: answered === 0 ? 0 : (known[Math.floor(known.length / 2)] ?? 0),
       diskLoad: diskLoadBetween(before.storage, now.storage, ms, readsInFlight, disk.processorWaitMs),
+    };
+    return {
+      ...this.#withoutBackground(measured, before, now),
+      operations: (answered * 1000) / ms,
+      disk: freeBytes === undefined ? 0 : diskShareOf(now.storage, freeBytes, options.storage.garbageRatio),
       refused: refused / Math.max(1, answered + refused),
       ...(hotSpot !== undefined && { hotSpot }),
+      bytes: Math.max(0, memtableBytes + runBytes + valueBytes - garbageBytes),
+    };
+  }
+
+  #withoutBackground(measured: Effects, before: Reading, now: Reading): Effects {
+    const { lag, topology } = this.#parts;
+    const ms = Math.max(1, now.at - before.at);
+    const rate = ((now.requests - before.requests) * 1000) / ms;
+    const background = (backgroundShares[lag.load] * (now.activeMs - before.activeMs)) / ms;
+    const rough = { ...measured, loop: Math.max(0, measured.loop - background) };
+    // A move that waits for a slow disk takes few steps.
+    const isMoving = topology().state.elastic?.moving.some(({ step }) => step !== undefined) === true;
+    const isQuiet = !isMoving && now.recoverySteps - before.recoverySteps < manySteps;
+    if (isQuiet) this.#usual.record(rate, rough);
+    const usual = isQuiet ? undefined : this.#usual.at(rate);
+    if (usual === undefined) return rough;
+    return {
+      loop: Math.min(usual.loop, usual.isClose ? measured.loop : rough.loop),
+      latencyMs: Math.min(usual.latencyMs, measured.latencyMs),
+      diskLoad: Math.min(usual.diskLoad, measured.diskLoad),
     };
   }
 
@@ -88,7 +118,7 @@ export class LoadMeter {
     const answered = (Object.keys(durations) as RequestCounter[]).reduce((sum, name) => sum + counters[name], 0);
     // Other refusals come from overload, which is a measure of its own, or from a crowded key, which no further server relieves.
     const refused = counters.memoryRefusals + storage.droppedReads;
-    return { at: clock.monotonicMs(), answered, refused, storage, activeMs: scheduler.activeMs() };
+    return { at: clock.monotonicMs(), answered, refused, storage, activeMs: scheduler.activeMs(), ...scheduler.counts };
   }
 }
 

@@ -48,7 +48,7 @@ describe('the wanted number of members', () => {
     const operations = policy.asked.flatMap(({ situation }) => situation.loads.map((load) => load.operations));
     expect(Math.max(...operations)).toBeGreaterThan(5);
     const decision = { acts: false, members: 3, rule: 'load', because: 'the test wants it' };
-    const told = { members: 3, wanted: 3, decidedBy: 'node-1', decision };
+    const told = { members: 3, wanted: 3, decidedBy: 'node-1', decision, paused: false, automaticLeaves: [] };
     expect(scalingOf(cluster)).toEqual([told, told, told]);
     await cluster.close();
   });

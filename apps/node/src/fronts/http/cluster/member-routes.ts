@@ -112,6 +112,14 @@ const describeLeave: DescribeRouteOptions = {
   tags: ['cluster'],
   parameters: [
     { name: 'name', in: 'path', required: true, schema: { type: 'string' }, description: 'The name of the node.' },
+    {
+      name: 'automatic',
+      in: 'query',
+      schema: { type: 'boolean' },
+      description:
+        'For a program that follows the autoscaler: the cluster cancels the leave if it needs the node again. ' +
+        'The answer is `NOT_WANTED` unless the cluster wants fewer nodes. A later leave without it is final.',
+    },
     ignoreRoomParameter,
     timeoutParameter,
     dryParameter,
@@ -181,11 +189,12 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
   /** Changes a present member. A dry run changes nothing. @returns the plan of a dry run, else undefined */
   const change = async (
     incoming: IncomingMessage,
-    read: () => Promise<Extract<MemberChange, { kind: 'leave' | 'weigh' }>>,
+    read: (parameters: Parameters<typeof booleanOf>[0]) => Promise<Extract<MemberChange, { kind: 'leave' | 'weigh' }>>,
+    more: readonly 'automatic'[] = [],
   ): Promise<ReturnType<typeof viewPlan> | undefined> => {
-    const { timeoutMs, parameters } = readParameters(incoming, ['timeout', 'dry', 'ignore-room']);
+    const { timeoutMs, parameters } = readParameters(incoming, ['timeout', 'dry', 'ignore-room', ...more]);
     const isDry = booleanOf(parameters, 'dry');
-    const asked = { ...(await read()), ignoreRoom: booleanOf(parameters, 'ignore-room') };
+    const asked = { ...(await read(parameters)), ignoreRoom: booleanOf(parameters, 'ignore-room') };
     const here = member();
     if (isDry) return viewPlan(await here.plans.preview(asked), here.topology);
     const result = await new Promise<TopologyChangeResult>((done) => here.changeMembers(asked, timeoutMs, done));
@@ -195,7 +204,11 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
 
   const leave: Handler<{ Bindings: HttpBindings }, '/:name'> = async (context) => {
     const name = context.req.param('name');
-    const plan = await change(context.env.incoming, async () => ({ kind: 'leave', name }));
+    const plan = await change(
+      context.env.incoming,
+      async (parameters) => ({ kind: 'leave', name, automatic: booleanOf(parameters, 'automatic') }),
+      ['automatic'],
+    );
     return plan === undefined ? context.body(null, 202) : context.json(plan);
   };
   app.delete('/v1/cluster/members/:name', describeRoute(describeLeave), leave);

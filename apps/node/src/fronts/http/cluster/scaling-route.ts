@@ -1,6 +1,7 @@
-/** `GET /v1/cluster/autoscaler`: how many members the cluster wants, and why. */
+/** `GET /v1/cluster/autoscaler`: how many members the cluster wants, and why. `PATCH`: its bounds, and a pause. */
+import type { IncomingMessage } from 'node:http';
 import type { HttpBindings } from '@hono/node-server';
-import type { NodeStatus } from '@kv/cluster-node';
+import type { ClusterNode, NodeStatus, TopologyChangeResult } from '@kv/cluster-node';
 import { hashTag } from '@kv/hash-ring';
 import { maxSampledKeyBytes } from '@kv/wire';
 import type { Hono } from 'hono';
@@ -9,8 +10,10 @@ import { z } from 'zod';
 import { Problem } from '../../../base/problem-details.ts';
 import type { ActivityRouteDependencies } from '../activity/activity-route.ts';
 import { shownKey } from '../activity/view-samples.ts';
-import { jsonAnswer, problemResponses } from '../openapi/openapi-parts.ts';
+import { jsonAnswer, problemResponses, timeoutParameter } from '../openapi/openapi-parts.ts';
+import { readJsonAs } from '../request/body.ts';
 import { readParameters } from '../request/parameters.ts';
+import { requireDecided } from './topology-answers.ts';
 
 const count = z.number().int().nonnegative();
 
@@ -36,9 +39,29 @@ export const scalingSchema = z
           description:
             'Where to add servers, or each data centre that can spare one, the idlest first. Absent: anywhere.',
         }),
+        needed: z.number().optional().meta({ description: 'How many the load needs, if there may only be fewer.' }),
+        floor: z.number().optional().meta({ description: 'The size that the peaks of the last days needed.' }),
+        hold: z
+          .object({ by: z.string(), because: z.string(), forMs: z.number().optional() })
+          .optional()
+          .meta({ description: 'Why the size stays, and for how long if the load stays.' }),
+        growth: z
+          .object({ members: z.number(), ms: z.number() })
+          .optional()
+          .meta({ description: 'The wanted or the next larger size, and how long the moves to it would take.' }),
       })
       .optional()
       .meta({ description: 'The latest one; absent: the answering node has not heard of any.' }),
+    bounds: z
+      .object({ min: count, max: count, setBy: z.enum(['options', 'operator']) })
+      .optional()
+      .meta({ description: 'The fewest and the most nodes. Absent if nobody has given any.' }),
+    paused: z.boolean().optional().meta({ description: 'True while an operator has paused the autoscaler.' }),
+    automaticLeaves: z
+      .array(z.string())
+      .readonly()
+      .optional()
+      .meta({ description: 'The nodes whose leave the cluster may cancel. Absent before release 0.9.0.' }),
   })
   .meta({ description: 'How many nodes the cluster wants.' });
 
@@ -62,7 +85,20 @@ const autoscalerSchema = scalingSchema.extend({
 
 export type AutoscalerView = z.input<typeof autoscalerSchema>;
 
-interface ScalingRouteDependencies extends ActivityRouteDependencies {
+const nodes = z.int().min(1).max(1024);
+const changeSchema = z.strictObject({
+  bounds: z
+    .strictObject({ min: nodes, max: nodes })
+    .refine(({ min, max }) => min <= max, { error: 'min must not be above max' })
+    .nullable()
+    .optional()
+    .meta({ description: 'They override the option `--autoscale` of all nodes. `null` returns to the option.' }),
+  paused: z.boolean().optional().meta({ description: 'While it is true, the cluster wants the size that it has.' }),
+});
+
+export interface ScalingRouteDependencies extends ActivityRouteDependencies {
+  /** @throws RequestError NOT_READY while there is no member */
+  readonly member: () => ReturnType<ActivityRouteDependencies['member']> & Pick<ClusterNode, 'autoscaler' | 'topology'>;
   readonly status: () => NodeStatus | undefined;
 }
 
@@ -87,6 +123,15 @@ export function addScalingRoute(
   app: Hono<{ Bindings: HttpBindings }>,
   { status, member, callerOf }: ScalingRouteDependencies,
 ): void {
+  const viewFor = (incoming: IncomingMessage): AutoscalerView => {
+    const current = status();
+    if (current === undefined) throw new Problem('NOT_READY', 'this node is starting');
+    const caller = callerOf(incoming);
+    const mayList = (keyspace: string, key: Uint8Array): boolean =>
+      caller === undefined || member().access.allows(caller, { verbs: ['scan'], keyspace, key });
+    return viewAutoscaler(current, mayList);
+  };
+
   app.get(
     '/v1/cluster/autoscaler',
     describeRoute({
@@ -97,12 +142,34 @@ export function addScalingRoute(
     }),
     (context) => {
       readParameters(context.env.incoming, []);
-      const current = status();
-      if (current === undefined) throw new Problem('NOT_READY', 'this node is starting');
-      const caller = callerOf(context.env.incoming);
-      const mayList = (keyspace: string, key: Uint8Array): boolean =>
-        caller === undefined || member().access.allows(caller, { verbs: ['scan'], keyspace, key });
-      return context.json(viewAutoscaler(current, mayList));
+      return context.json(viewFor(context.env.incoming));
+    },
+  );
+
+  app.patch(
+    '/v1/cluster/autoscaler',
+    describeRoute({
+      summary: 'Sets the bounds of the autoscaler, or pauses it',
+      description: 'A setting that is left out stays. The next decision follows within a second.',
+      operationId: 'changeAutoscaler',
+      tags: ['cluster'],
+      parameters: [timeoutParameter],
+      requestBody: {
+        content: { 'application/json': { schema: z.toJSONSchema(changeSchema, { io: 'input' }) as object } },
+      },
+      responses: {
+        200: jsonAnswer('The settings from now on.', autoscalerSchema),
+        ...problemResponses([400, 409, 413, 503, 504]),
+      },
+    }),
+    async (context) => {
+      const { incoming } = context.env;
+      const { timeoutMs } = readParameters(incoming, ['timeout']);
+      const change = await readJsonAs(incoming, changeSchema);
+      const { autoscaler, topology } = member();
+      const result = await new Promise<TopologyChangeResult>((done) => autoscaler.change(change, timeoutMs, done));
+      requireDecided(result, topology, 'ask again');
+      return context.json(viewFor(incoming));
     },
   );
 }

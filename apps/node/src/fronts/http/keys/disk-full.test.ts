@@ -57,6 +57,7 @@ function askFor(method: string, write: DataMember['delete']): Promise<Response> 
     scrubs: {} as ClusterNode['scrubs'],
     room: {} as ClusterNode['room'],
     healing: {} as ClusterNode['healing'],
+    autoscaler: {} as ClusterNode['autoscaler'],
     plans: {} as ClusterNode['plans'],
     activity: {} as ClusterNode['activity'],
     history: {} as ClusterNode['history'],

@@ -2,6 +2,7 @@
 import { countedBy, type Durations, type KeyspaceTotals, type NodeStatus } from '@kv/cluster-node';
 import type { Waits } from '@kv/cluster-node/internal';
 import { collectDefaultMetrics, Counter, Gauge, Registry } from 'prom-client';
+import { addAutoscalerMetrics } from './autoscaler-metrics.ts';
 import {
   addBackupMetric,
   addGateMetrics,
@@ -111,6 +112,7 @@ export class NodeMetrics {
   readonly #recordClockOffsets = addClockOffsetMetric(this.#registry);
   readonly #recordHints = addHintMetrics(this.#registry);
   readonly #recordDataCentres = addDataCentreMetrics(this.#registry);
+  readonly #recordAutoscaler = addAutoscalerMetrics(this.#registry);
   readonly #connections: Gauge;
   readonly #ready: Gauge;
   readonly #members: Gauge<'state'>;
@@ -257,6 +259,7 @@ export class NodeMetrics {
     for (const state of ['alive', 'suspect', 'down'] as const) {
       this.#members.set({ state }, members.filter((member) => member.state === state).length);
     }
+    this.#recordAutoscaler(status);
     this.#membersWanted.reset();
     const { decision } = status.scaling;
     if (decision !== undefined) this.#membersWanted.set({ rule: decision.rule }, decision.members);

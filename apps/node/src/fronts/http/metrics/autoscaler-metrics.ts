@@ -1,0 +1,22 @@
+/** The metrics of the autoscaler. */
+import type { NodeStatus } from '@kv/cluster-node';
+import { Gauge, type Registry } from 'prom-client';
+
+/** Returns the function that sets the metrics. */
+export function addAutoscalerMetrics(registry: Registry): (status: Pick<NodeStatus, 'scaling'>) => void {
+  const registers = [registry];
+  const nodes = new Gauge({
+    name: 'kv_autoscaler_nodes',
+    help: 'Sizes of the cluster: present, wanted, needed by the load, its floor, and its bounds min and max.',
+    labelNames: ['kind'],
+    registers,
+  });
+  const isPaused = new Gauge({ name: 'kv_autoscaler_paused', help: '1 while the autoscaler is paused.', registers });
+  return ({ scaling: { members, wanted, decision, bounds, paused = false } }) => {
+    const needed = decision?.needed ?? decision?.members;
+    const sizes = { present: members, wanted, needed, floor: decision?.floor, min: bounds?.min, max: bounds?.max };
+    nodes.reset();
+    for (const [kind, size] of Object.entries(sizes)) if (size !== undefined) nodes.set({ kind }, size);
+    isPaused.set(Number(paused));
+  };
+}

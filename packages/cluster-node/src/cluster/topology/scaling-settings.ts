@@ -1,0 +1,83 @@
+/**
+ * The autoscaler's settings that the voters agree on. Releases before 0.9.0 refuse a topology with a new part, and so
+ * could neither run beside this one nor be rolled back to. The settings are therefore entries of `elastic.spread` for a
+ * keyspace that cannot exist, which these releases ignore. See docs/formats/topology.md.
+ */
+import { crc32, type DataCentreCopies, type TopologyState } from '@kv/wire';
+import { RequestError } from '../../base/errors.ts';
+import type { FloorStep, ScalingBounds } from '../../base/scaling-ports.ts';
+import { dataCentreOf } from './failure-domains.ts';
+import { emptyElastic } from './next-ring.ts';
+import { isLeaving } from './places.ts';
+
+export interface ScalingSettings {
+  /** An operator's bounds, which override those of the nodes' options. */
+  readonly bounds: ScalingBounds | undefined;
+  readonly paused: boolean;
+  /** The ids of the leaving members whose leave the autoscaler may cancel. */
+  readonly automaticLeaves: readonly string[];
+  readonly floor: readonly FloorStep[];
+}
+
+const noKeyspace = 0;
+const maxEntries = 1024;
+const prefix = 'autoscaler:';
+
+function isScalingSetting({ keyspaceId }: DataCentreCopies): boolean {
+  return keyspaceId === noKeyspace;
+}
+
+export function scalingSettingsOf(state: TopologyState): ScalingSettings {
+  const texts = (state.elastic?.spread ?? []).filter(isScalingSetting).map(({ dataCentre }) => dataCentre);
+  const valuesOf = (name: string): string[] =>
+    texts.flatMap((text) => (text.startsWith(`${prefix}${name}=`) ? [text.slice(text.indexOf('=') + 1)] : []));
+  const [min, max] = valuesOf('bounds')[0]?.split('..').map(Number) ?? [];
+  return {
+    bounds: min === undefined || max === undefined ? undefined : { min, max },
+    paused: valuesOf('paused').length > 0,
+    automaticLeaves: valuesOf('leave').filter((id) => isLeaving(id, state)),
+    floor: valuesOf('floor').flatMap((text) => readStep(text, state) ?? []),
+  };
+}
+
+/** The name of a data centre may fill a whole entry, so a step has its checksum. */
+function tagOf(dataCentre: string | undefined): string {
+  return dataCentre === undefined ? '' : String(crc32(new TextEncoder().encode(dataCentre)));
+}
+
+/** Returns undefined if the data centre is gone. */
+function readStep(text: string, state: TopologyState): FloorStep | undefined {
+  const [members, untilMs, tag] = text.split(',');
+  const step = { members: Number(members), untilMs: Number(untilMs) };
+  if (tag === '') return step;
+  const dataCentre = [...new Set(state.members.map(dataCentreOf))].find((name) => tagOf(name) === tag);
+  return dataCentre === undefined ? undefined : { dataCentre, ...step };
+}
+
+/**
+ * Returns the same state if it has these settings. The epoch stays. It also drops the marks of leaves that have ended, and
+ * the steps of the floor for which there is no room.
+ * @throws RequestError NOT_SUPPORTED
+ */
+export function withScalingSettings(state: TopologyState, changed: Partial<ScalingSettings>): TopologyState {
+  const { elastic = emptyElastic } = state;
+  const { bounds, paused, automaticLeaves, floor } = { ...scalingSettingsOf(state), ...changed };
+  const others = elastic.spread.filter((entry) => !isScalingSetting(entry));
+  const room = maxEntries - others.length;
+  const required = [
+    ...(bounds === undefined ? [] : [`bounds=${bounds.min}..${bounds.max}`]),
+    ...(paused ? ['paused=true'] : []),
+    ...automaticLeaves.map((id) => `leave=${id}`),
+  ];
+  if (required.length > room) {
+    const found = 'the keyspaces name so many data centres that the topology has no room for this setting';
+    throw new RequestError('NOT_SUPPORTED', `${found}: drop a keyspace`);
+  }
+  const steps = floor.map((step) => `floor=${step.members},${Math.ceil(step.untilMs)},${tagOf(step.dataCentre)}`);
+  const entries = [...required, ...steps]
+    .slice(0, room)
+    .map((text) => ({ keyspaceId: noKeyspace, dataCentre: prefix + text, copies: 0 }));
+  const textOf = (list: readonly DataCentreCopies[]): string => list.map(({ dataCentre }) => dataCentre).join();
+  if (textOf(entries) === textOf(elastic.spread.filter(isScalingSetting))) return state;
+  return { ...state, elastic: { ...elastic, spread: [...others, ...entries] } };
+}
