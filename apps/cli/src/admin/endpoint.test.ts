@@ -15,7 +15,7 @@ let here: string;
 beforeEach(() => {
   here = mkdtempSync(join(tmpdir(), 'kv-endpoint-'));
   vi.spyOn(process, 'cwd').mockReturnValue(here);
-  for (const name of ['KV_URL', 'KV_TOKEN', 'KV_TOKEN_FILE']) vi.stubEnv(name, '');
+  for (const name of ['KV_URL', 'KV_TOKEN', 'KV_TOKEN_FILE', 'KV_CLIENT_CERTIFICATE']) vi.stubEnv(name, '');
 });
 afterEach(() => {
   vi.restoreAllMocks();
@@ -59,6 +59,25 @@ it('the administrator asks where the variables that kv init printed name his clu
   vi.stubEnv('KV_URL', url);
   rmSync(join(here, 'kv-cluster/cluster.json'));
   expect(findEndpoint(undefined)).toMatchObject({ addresses: ['10.0.0.1:7400', '10.0.0.2:7400'], token });
+});
+
+it('says once that it ignores the token or the certificate of the environment', async () => {
+  await init(['10.0.0.1']);
+  const written = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  const ignoredWith = (name: string, value: string, folder?: string): string[] => {
+    written.mockClear();
+    vi.stubEnv(name, value);
+    for (let time = 0; time < 2; time += 1) findEndpoint(folder);
+    vi.stubEnv(name, '');
+    return written.mock.calls.map(([line]) => String(line).split(':')[0] ?? '');
+  };
+  expect(ignoredWith('KV_CLIENT_CERTIFICATE', 'kv-cluster/admin.pem')).toEqual([]);
+  expect(ignoredWith('KV_CLIENT_CERTIFICATE', 'ada.pem')).toEqual(['KV_CLIENT_CERTIFICATE is ignored']);
+  expect(ignoredWith('KV_TOKEN_FILE', 'web.token', 'kv-cluster')).toEqual(['KV_TOKEN_FILE is ignored']);
+  vi.stubEnv('KV_URL', 'kvs://10.0.0.2:7400');
+  expect(ignoredWith('KV_TOKEN', 'kv_abcdefgh_x')).toEqual([]);
+  vi.stubEnv('KV_URL', 'kvs://10.0.0.1:7400');
+  expect(ignoredWith('KV_TOKEN', 'kv_abcdefgh_x')).toEqual(['KV_TOKEN is ignored']);
 });
 
 it('a token is not sent where nothing is encrypted', () => {

@@ -12,6 +12,7 @@ import { readFolderHolder } from '@kv/member-host/internal';
 import { decodeSavedAscii } from '@kv/node/system';
 import { currentMembers, defaultFolder, readClusterIn } from '../certificates/cluster-description.ts';
 import { CommandError } from '../terminal/command-error.ts';
+import { warn } from '../terminal/say.ts';
 
 export interface Endpoint {
   readonly addresses: readonly string[];
@@ -20,6 +21,8 @@ export interface Endpoint {
   /** Undefined: the nodes do not speak TLS. */
   readonly tls?: TlsOptions | undefined;
   readonly token?: string | undefined;
+  /** The path of the certificate, if it comes from a folder and not from the environment. */
+  readonly certificateFile?: string;
   /** Keeps the connections of the admin API for later requests. Default: each request makes its own. */
   readonly agent?: Agent | undefined;
   /** The environment variables that point other programs to this cluster. */
@@ -36,6 +39,28 @@ export const nameAnother = 'to name another cluster, write --ca DIR, or set KV_U
  * @throws CommandError
  */
 export function findEndpoint(folder: string | undefined): Endpoint {
+  const endpoint = chooseEndpoint(folder);
+  if (endpoint.certificateFile !== undefined) warnOfIgnoredIdentity(endpoint.certificateFile);
+  return endpoint;
+}
+
+/** Commands that run for long look for the endpoint again and again. */
+const warnings = new Set<string>();
+
+/** Without this warning, a revoked token or an expired certificate would seem to work. */
+function warnOfIgnoredIdentity(certificateFile: string): void {
+  const ignored = ['KV_TOKEN', 'KV_TOKEN_FILE', 'KV_CLIENT_CERTIFICATE'].find((name) => {
+    const value = process.env[name];
+    return value && resolve(value) !== certificateFile;
+  });
+  if (ignored === undefined) return;
+  const used = `${ignored} is ignored: the command uses the certificate ${certificateFile}, which allows everything`;
+  const warning = `${used}. To use ${ignored}, run it in another directory, with KV_URL and without --ca`;
+  if (!warnings.has(warning)) warn(warning);
+  warnings.add(warning);
+}
+
+function chooseEndpoint(folder: string | undefined): Endpoint {
   try {
     if (folder !== undefined) return administratorEndpoint(folder);
     const isHere = existsSync(resolve(defaultFolder, 'cluster.json'));
@@ -111,7 +136,12 @@ function endpointAs(name: string, folder: string, members: readonly MemberConfig
   );
   const addresses = members.map(({ address }) => address);
   const tls = { ca: readFileSync(ca), certificate: readFileSync(certificate), key: readFileSync(key) };
-  return { addresses, tls, variables: { KV_URL: `kvs://${addresses.join(',')}`, KV_CA: ca } };
+  return {
+    addresses,
+    tls,
+    certificateFile: certificate,
+    variables: { KV_URL: `kvs://${addresses.join(',')}`, KV_CA: ca },
+  };
 }
 
 /** Returns undefined for nodes without TLS: they need no token, and others could read it in transit. */
