@@ -3,6 +3,7 @@ import { invalid } from '../base/arguments.ts';
 import { QuorumError } from '../base/errors.ts';
 import { parseVersion, type Version } from '../versions/version.ts';
 import { clock } from './platform.ts';
+import { WriteQueue, type Writer } from './write-queue.ts';
 
 /** The record that a store holds for a key. It survives JSON if the value does. */
 export interface StoredRecord<Value> {
@@ -37,8 +38,10 @@ export interface Fetched<Value> {
   readonly value: StoredRecord<Value>;
 }
 
-/** The last write of each key that is under way. Drivers that share a store share its queues. */
-const lastWrites = new WeakMap<object, Map<string, Promise<unknown>>>();
+type SettingStore<Value> = Extract<ReplicaStore<Value>, { set: unknown }>;
+
+/** The queue of each key with a write in progress. Drivers that share a store share its queues. */
+const queues = new WeakMap<object, Map<string, unknown>>();
 
 /** Fails if the store does, or if it returns something that is no record. */
 export async function fetchRecord<Value>(store: ReplicaStore<Value>, key: string): Promise<Fetched<Value> | undefined> {
@@ -50,30 +53,20 @@ export async function fetchRecord<Value>(store: ReplicaStore<Value>, key: string
   return { version: seen(record.version), value: record };
 }
 
-/**
- * Resolves to the version that the store holds afterwards: that of the record, or a newer one.
- * @param onWrite called before the store is asked to write. An earlier failure has changed nothing
- */
+/** Resolves to the version that the store holds afterwards: that of the record, or a newer one. */
 export async function storeRecord<Value>(
   store: ReplicaStore<Value>,
   key: string,
   record: StoredRecord<Value>,
-  onWrite?: () => void,
+  writer: Writer,
 ): Promise<Version> {
   if ('setIfNewer' in store) {
-    onWrite?.();
+    writer.onWrite?.();
     const held = await store.setIfNewer(key, record);
     if (typeof held === 'string' && held >= record.version) return seen(held);
     throw invalid('INVALID_ARGUMENT', 'setIfNewer must return the version of the record, or a greater one', held);
   }
-  return inTurn(store, key, async () => {
-    const held = await fetchRecord(store, key);
-    if (held !== undefined && held.value.version >= record.version) return held.version;
-    onWrite?.();
-    // Keyv, for one, reports a failure in this way.
-    if ((await store.set(key, record)) === false) throw new Error('set returned false');
-    return parseVersion(record.version);
-  });
+  return parseVersion(await queueOf(store, key).add(record, writer));
 }
 
 /** The year 6429. A version near the end of the range would leave the clock no higher one, for any key. */
@@ -87,15 +80,17 @@ function seen(text: string): Version {
   return version;
 }
 
-/** A write waits even for one that has timed out, because that one could still overwrite it. */
-async function inTurn<Result>(store: object, key: string, write: () => Promise<Result>): Promise<Result> {
-  const writes = lastWrites.get(store) ?? new Map<string, Promise<unknown>>();
-  lastWrites.set(store, writes);
-  const own = (writes.get(key) ?? Promise.resolve()).then(write, write);
-  writes.set(key, own);
-  try {
-    return await own;
-  } finally {
-    if (writes.get(key) === own) writes.delete(key);
-  }
+function queueOf<Value>(store: SettingStore<Value>, key: string): WriteQueue<StoredRecord<Value>> {
+  const byKey = queues.get(store) ?? new Map<string, unknown>();
+  queues.set(store, byKey);
+  const storeNewest = async (record: StoredRecord<Value>, onWrite: () => void): Promise<string> => {
+    const before = (await fetchRecord(store, key))?.value.version ?? '';
+    if (before >= record.version) return before;
+    onWrite();
+    // Keyv, for one, reports a failure in this way.
+    if ((await store.set(key, record)) === false) throw new Error('set returned false');
+    return before;
+  };
+  if (!byKey.has(key)) byKey.set(key, new WriteQueue(storeNewest, () => byKey.delete(key)));
+  return byKey.get(key) as WriteQueue<StoredRecord<Value>>;
 }

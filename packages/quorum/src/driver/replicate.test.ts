@@ -155,6 +155,71 @@ it.each(['set', 'setIfNewer'])(
   },
 );
 
+describe('writes of one key', () => {
+  /** Takes that long for each call, and lists the values that it was given. */
+  function slowStore(delayMs: number) {
+    const written: StoredRecord<number>[] = [];
+    const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, delayMs));
+    const store = {
+      isDown: false,
+      values: () => written.map(({ value }) => value),
+      get: () => (store.isDown ? Promise.reject(new Error('no connection')) : pause().then(() => written.at(-1))),
+      set: (_key: string, record: StoredRecord<number>) => pause().then(() => written.push(record)),
+    };
+    return store;
+  }
+
+  async function inVirtualTime<Result>(run: () => Promise<Result>): Promise<Result> {
+    vi.useFakeTimers();
+    const [result] = await Promise.all([run(), vi.runAllTimersAsync()]);
+    return result;
+  }
+
+  it('are all applied in a burst, and each store makes only the first and the last', async () => {
+    const stores = { a: slowStore(5), b: slowStore(5), c: slowStore(5) };
+    const keys = replicate({ stores });
+    const results = await inVirtualTime(() => Promise.all(Array.from({ length: 1000 }, (_, n) => keys.set('key', n))));
+    expect(new Set(results.map(({ outcome }) => outcome))).toEqual(new Set(['applied']));
+    for (const store of Object.values(stores)) expect(store.values()).toEqual([0, 999]);
+  });
+
+  it('leave a slow store so little behind that it can take over from a fast one', async () => {
+    const stores = { a: slowStore(1), b: slowStore(1), far: slowStore(30) };
+    const keys = replicate({ stores, timeoutMs: 200 });
+    const read = await inVirtualTime(async () => {
+      for (let step = 1; step <= 100; step++) await keys.set('key', step);
+      stores.a.isDown = true;
+      await keys.set('key', 101);
+      return keys.get('key');
+    });
+    expect(read).toBe(101);
+  });
+
+  it('are superseded only by what the store held, if they were merged', async () => {
+    const only = slowStore(5);
+    const keys = replicate({ stores: { only } });
+    const results = await inVirtualTime(async () => {
+      const { version } = await keys.set('key', 0);
+      await only.set('key', { version: formatVersion({ ...version, ms: version.ms + 1000 }), value: -1 });
+      const early = [keys.set('key', 1), keys.set('key', 2)];
+      vi.setSystemTime(version.ms + 2000);
+      return Promise.all([...early, keys.set('key', 3)]);
+    });
+    expect(results.map(({ outcome }) => outcome)).toEqual(['superseded', 'superseded', 'applied']);
+    expect(only.values()).toEqual([0, -1, 3]);
+  });
+
+  it.each([
+    ['reads', 'WRITE_REJECTED'],
+    ['writes', 'WRITE_UNKNOWN'],
+  ] as const)('that were merged all fail if the %s of the store fail', async (calls, code) => {
+    const only = Object.assign(new Store(), { [calls]: 'fails' });
+    const keys = replicate({ stores: { only } });
+    const results = await Promise.allSettled(['a', 'b', 'c'].map((value) => keys.set('key', value)));
+    expect(results).toMatchObject(Array(3).fill({ reason: { code } }));
+  });
+});
+
 it('a key is kept by the n stores that ownersOf names', async () => {
   const { keys, a, b, c } = threeStores({ n: 2, r: 1, w: 2, ownersOf: (key) => key.split('') });
   await Promise.all([keys.set('ab', 'first'), keys.set('cb', 'second')]);

@@ -31,7 +31,7 @@ export function replicate<Value = unknown>(options: ReplicateOptions<Value>): Re
   };
 }
 
-/** Sends the record to all N stores. Those that have not answered when W have still get it. */
+/** Sends the record to all N stores. Those that have not answered when W have still get it, or a newer one. */
 async function write<Value>(
   { storesOf, w, timeoutMs }: Settings<Value>,
   key: string,
@@ -46,12 +46,10 @@ async function write<Value>(
   async function send(to: string): Promise<WriteEffect[]> {
     let failure: 'refused' | 'unreachable' = 'refused';
     try {
-      const held = await storeRecord(
-        stores.get(to) as ReplicaStore<Value>,
-        key,
-        record,
-        () => (failure = 'unreachable'),
-      );
+      const held = await storeRecord(stores.get(to) as ReplicaStore<Value>, key, record, {
+        onWrite: () => (failure = 'unreachable'),
+        isAnswered: () => operation.answered,
+      });
       return operation.acknowledge(to, held, monotonicMs());
     } catch (error) {
       errors.push(error);
@@ -96,7 +94,8 @@ async function read<Value>({ storesOf, r, timeoutMs }: Settings<Value>, key: str
   async function repair(to: string, record: StoredRecord<Value>): Promise<Effect[]> {
     known.set(to, record);
     try {
-      return operation.repaired(to, await storeRecord(storeOf(to), key, record));
+      const held = await storeRecord(storeOf(to), key, record, { isAnswered: () => operation.answered });
+      return operation.repaired(to, held);
     } catch (error) {
       errors.push(error);
       return operation.repairFailed(to);
