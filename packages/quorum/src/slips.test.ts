@@ -56,15 +56,15 @@ describe('a read gives the true answer', () => {
     expect(read({}, (held) => ({ ...held, ms: String(held.ms), counter: '0' }))).toBe('new');
   });
 
-  it.each([[null], [''], [0], [new Uint8Array(0)]])('if a codec decodes the value of a missing key as %o', (value) => {
+  it.each([[null], [''], [0], [new Uint8Array(0)], ['default'], [{}]])('if a missing key has the value %o', (value) => {
     const operation = new ReadOperation<unknown>({ ...plan, needed: 1 }, 0);
     operation.start();
     expect(operation.receive('a', { version: undefined, value }, 0)).toMatchObject([{ result: { outcome: 'absent' } }]);
   });
 });
 
-it('a tally that needs no answer is met', () => {
-  expect(new quorum.Tally(['a'], 0).outcome).toBe('met');
+it.each([0, -1])('a tally that needs %d answers is met', (needed) => {
+  expect(new quorum.Tally(['a'], needed).outcome).toBe('met');
 });
 
 it.each([
@@ -118,7 +118,6 @@ it.each<[string, string, () => unknown]>([
   ['the majority of NaN', 'INVALID_QUORUM', () => quorum.majority(NaN)],
   ['all of no replicas', 'INVALID_QUORUM', () => quorum.answersNeeded({ name: 'w', level: 'all' }, 0)],
   ['voters without a list', 'INVALID_QUORUM', () => new Voters(slip('a'), slip('b'))],
-  ['a value without a version', 'INVALID_VERSION', () => read({}, () => undefined)],
   ['a version beyond 48 bits', 'INVALID_VERSION', () => formatVersion(version(2 ** 48))],
   ['a floor as text', 'INVALID_VERSION', () => new HybridLogicalClock(text)],
   ['merging text', 'INVALID_VERSION', () => new HybridLogicalClock().merge(text)],
@@ -160,7 +159,15 @@ it.each<[string, string, () => unknown]>([
   expect(call).toThrow(refusal(code));
 });
 
-it('a negative number may stand for a ballot or a version before all others', () => {
-  expect(quorum.compareBallots({ counter: -1, proposer: 'p' }, ballot)).toBeLessThan(0);
-  expect(read({}, (held) => (held.ms === 1 ? { ...held, ms: -1 } : held))).toBe('new');
+it.each([-1, -Infinity])('%d may stand for a ballot, a version or a stamp before all others', (lowest) => {
+  expect(quorum.compareBallots({ counter: lowest, proposer: 'p' }, ballot)).toBeLessThan(0);
+  expect(read({}, (held) => (held.ms === 1 ? { ...held, ms: lowest } : held))).toBe('new');
+  expect(quorum.compareVersions(version(lowest), version(lowest))).toBe(0);
+  expect(new HybridLogicalClock({ ms: lowest, counter: 0 }).issue(5)).toEqual({ ms: 5, counter: 0 });
+});
+
+it('versions with equal milliseconds as BigInt, as a database returns them, are ordered by their counters', () => {
+  const counted = (counter: bigint): never => slip({ ...version(1), ms: 1n, counter });
+  expect(quorum.newerOf(counted(1n), counted(2n))).toEqual(counted(2n));
+  expect(quorum.newerOf(counted(2n), counted(1n))).toEqual(counted(2n));
 });

@@ -14,8 +14,8 @@ export class Tally {
 
   /** @param candidates the distinct servers whose answers count; a quorum needs `needed` of them. */
   constructor(candidates: Iterable<string>, needed: number) {
-    // A tally of the other servers needs none of them if the caller's own answer is the quorum.
-    if (needed !== 0) checkAtLeast('needed', needed, 1, 'INVALID_QUORUM');
+    // A tally of the other servers needs none of them if the caller's own answers are the quorum, or more.
+    if (!(typeof needed === 'number' && needed < 1)) checkAtLeast('needed', needed, 1, 'INVALID_QUORUM');
     if (typeof candidates !== 'object')
       throw invalid('INVALID_QUORUM', 'candidates must be a list of names', candidates);
     this.#candidates = new Set(candidates);

@@ -24,7 +24,7 @@ export interface HeldVersion extends Version {
   readonly deadline?: number | undefined;
 }
 
-/** A replica's state: nothing (no version), a version, or a version with its value. */
+/** A replica's state: nothing (no version, whatever the value is), a version, or a version with its value. */
 export interface Held<Value> {
   readonly version: HeldVersion | undefined;
   readonly value?: Value;
@@ -162,12 +162,10 @@ export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, 
   }
 }
 
-/** A value without a version would count as nothing. An empty one may, because codecs decode a missing field so. */
 function checkedHeld<Value>(held: Held<Value>): Held<Value> {
   checkReply(held);
-  const { version, value } = held;
-  if (version !== undefined || (value && (value as { length?: unknown }).length !== 0))
-    checkVersion(version as Version);
+  const { version } = held;
+  if (version !== undefined) checkVersion(version);
   if (version?.deadline !== undefined) checkNumber('deadline', version.deadline);
   return held;
 }

@@ -20,7 +20,7 @@ export function compareBallots(a: Ballot, b: Ballot): number {
 
 /** Anything else would compare as equal to every ballot, and so pass every promise. */
 export function checkBallot(ballot: Ballot): void {
-  if (ballot && ballot.counter > -Infinity && ballot.proposer !== undefined) return;
+  if (ballot && ballot.counter >= -Infinity && ballot.proposer !== undefined) return;
   throw invalid('INVALID_VERSION', 'a ballot is { counter, proposer }', ballot);
 }
 

@@ -21,12 +21,17 @@ export const zeroStamp: Stamp = { ms: 0, counter: 0 };
 export function compareStamps(a: Stamp, b: Stamp): number {
   // `a?.ms` would allocate a number for each comparison.
   if (a && b) {
-    const byMs = a.ms - b.ms;
-    const order = byMs === 0 ? a.counter - b.counter : byMs;
+    const byMs = difference(a.ms, b.ms);
+    const order = byMs === 0 ? difference(a.counter, b.counter) : byMs;
     // NaN would make what is no stamp neither newer nor older than any other.
     if (!Number.isNaN(order)) return order;
   }
   throw notAStamp(hasNumbers(a) ? b : a);
+}
+
+/** Equal infinities, which may stand for a stamp before or after all others, differ by 0. */
+function difference(a: number, b: number): number {
+  return a === b && a !== undefined ? 0 : a - b;
 }
 
 /** For a stamp that will be counted on from: the text of a number would be joined, not added to. */
@@ -35,7 +40,11 @@ export function checkStamp(stamp: Stamp): void {
 }
 
 function hasNumbers(stamp: Stamp): boolean {
-  return Boolean(stamp) && Number.isFinite(stamp.ms) && Number.isFinite(stamp.counter);
+  return Boolean(stamp) && canRise(stamp.ms) && canRise(stamp.counter);
+}
+
+function canRise(part: number): boolean {
+  return typeof part === 'number' && part < Infinity;
 }
 
 function notAStamp(given: unknown): Error {

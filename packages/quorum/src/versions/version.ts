@@ -26,7 +26,7 @@ export function compareVersions(a: Version, b: Version): number {
 
 /** Refuses what cannot be ordered among versions. It is much cheaper than `isVersion`, which also checks the actor's form. */
 export function checkVersion(version: Version): void {
-  if (!(version && version.ms > -Infinity && version.counter > -Infinity && hasActor(version)))
+  if (!(version && version.ms >= -Infinity && version.counter >= -Infinity && hasActor(version)))
     throw notAVersion(version);
 }
 
