@@ -39,22 +39,9 @@ export function hashedRing(options: HashedRingOptions): Ring {
     const advice = 'ask for fewer, or make the weights relative with vnodesPerServer: 100';
     throw new RingError('INVALID_PARTITIONS', `a ring has at most ${maxVnodes} virtual nodes, got ${total}: ${advice}`);
   }
-  return placeVnodes(servers, hash, (server, hashed) => hashed < (vnodes[server] ?? 0));
-}
-
-/**
- * @param servers ordered by id
- * @param needsMore gets the index of a server, how many of its virtual nodes were hashed, and how many of them got a token
- */
-export function placeVnodes(
-  servers: readonly Server[],
-  hash: HashFunction,
-  needsMore: (server: number, hashed: number, placed: number) => boolean,
-): Ring {
   const ownerByToken = new Map<number, number>();
   servers.forEach(({ id }, index) => {
-    const before = ownerByToken.size;
-    for (let vnode = 0; needsMore(index, vnode, ownerByToken.size - before); vnode++) {
+    for (let vnode = 0; vnode < (vnodes[index] ?? 0); vnode++) {
       const token = vnodeToken(hash, id, vnode);
       if (!ownerByToken.has(token)) ownerByToken.set(token, index);
     }

@@ -22,6 +22,10 @@ describe.each([
   ['a hashed ring', hashedRing({ servers })],
   ['a hashed ring whose size is a power of two', hashedRing({ servers, vnodesPerWeight: 128 })],
   [
+    'a hashed ring whose ids are long and not ASCII',
+    hashedRing({ servers: ['€'.repeat(50), '🦀', '\ud800', 'z'].map((id) => ({ id, weight: 1 })) }),
+  ],
+  [
     'a hashed ring of relative weights',
     hashedRing({ servers: numbered(3, (i) => ({ weight: 2 ** (30 + i) })), vnodesPerServer: 50 }),
   ],
@@ -47,6 +51,13 @@ it('a hashed ring in which two virtual nodes have one token comes back from its 
   const ring = hashedRing({ servers, vnodesPerWeight: 40_000 });
   expect(ring.partitions).toBeLessThan(160_000);
   expect(JSON.stringify(ringOf(ring.servers, ring.owners())) === JSON.stringify(ring)).toBe(true);
+});
+
+it('a table that differs from that of a hashed ring only in its last owners gives equal partitions', () => {
+  const owners = hashedRing({ servers, vnodesPerWeight: 64 }).owners();
+  const other = owners.findLastIndex((owner) => owner !== owners.at(-1));
+  owners.subarray(other).reverse();
+  expect(ringOf(servers, owners).equal).toBe(true);
 });
 
 it('a table that is short enough to match a hashed ring by chance gives equal partitions', () => {

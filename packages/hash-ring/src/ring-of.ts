@@ -1,8 +1,9 @@
 /** Restores a stored ring. */
-import { placeVnodes, vnodeToken } from './hashed-ring.ts';
+import { vnodeToken } from './hashed-ring.ts';
+import { hashedTokensOf } from './hashed-tokens.ts';
 import { wrongType } from './ring/arguments.ts';
 import { RingError } from './ring/errors.ts';
-import { type HashFunction, murmur3 } from './ring/hash.ts';
+import type { HashFunction } from './ring/hash.ts';
 import { checkPartitions, Ring, type StoredRing } from './ring/ring.ts';
 import { orderedServers, type Server } from './ring/server.ts';
 
@@ -23,7 +24,8 @@ export function ringOf(first: StoredRing | readonly Server[], second?: HashFunct
     return restore(first as StoredRing, second as HashFunction | undefined);
   }
   const { servers, owners } = orderedTable(first as readonly Server[], second as ArrayLike<number>);
-  return hashedRingWith(servers, owners) ?? equalRing(servers, owners);
+  const tokens = hashedTokensOf(servers, owners);
+  return tokens === undefined ? equalRing(servers, owners) : new Ring(servers, owners, tokens);
 }
 
 function restore(stored: StoredRing, hash: HashFunction | undefined): Ring {
@@ -63,18 +65,26 @@ function orderedTable(
   if (typeof length !== 'number') throw wrongType('owners must be an array', table, 'INVALID_OWNERS');
   if (length === 0) checkPartitions(length);
   const ordered = orderedServers(servers);
-  const indexById = new Map(ordered.map((server, index) => [server.id, index]));
-  const owners = Uint16Array.from({ length }, (_, partition) => {
-    const index = indexById.get(servers[table[partition] ?? -1]?.id ?? '');
+  const indexes = indexesIn(ordered, servers);
+  const owners = new Uint16Array(length);
+  for (let partition = 0; partition < length; partition++) {
+    const index = indexes[table[partition] ?? -1];
     if (index === undefined) {
       throw new RingError(
         'INVALID_OWNERS',
         `owner of partition ${partition} must be 0 to ${servers.length - 1}, got ${String(table[partition])}`,
       );
     }
-    return index;
-  });
+    owners[partition] = index;
+  }
   return { servers: ordered, owners };
+}
+
+/** For each server its index in `ordered`. The servers of a stored ring are usually in order already. */
+function indexesIn(ordered: readonly Server[], servers: readonly Server[]): (number | undefined)[] {
+  if (servers.every(({ id }, index) => id === ordered[index]?.id)) return [...servers.keys()];
+  const indexById = new Map(ordered.map(({ id }, index) => [id, index]));
+  return servers.map(({ id }) => indexById.get(id));
 }
 
 function checkedTokens(given: ArrayLike<number> | undefined, partitions: number): Uint32Array {
@@ -83,22 +93,4 @@ function checkedTokens(given: ArrayLike<number> | undefined, partitions: number)
     token === given?.[index] && token > (tokens[index - 1] ?? -1);
   if (given?.length === partitions && tokens.every(isInPlace)) return tokens;
   throw new RingError('INVALID_PARTITIONS', `a hashed ring of ${partitions} partitions needs as many ascending tokens`);
-}
-
-/** A table counts as that of a hashed ring only if the chance of an accidental match is below 2 to the minus this. */
-const minEvidenceBits = 40;
-
-/** Returns the hashed ring that has exactly this owner table, if there is one. */
-function hashedRingWith(servers: readonly Server[], owners: Uint16Array): Ring | undefined {
-  const counts = new Uint32Array(servers.length);
-  // The logarithm of the number of orders that these owners can have.
-  let bits = 0;
-  owners.forEach((owner, partition) => {
-    const count = (counts[owner] ?? 0) + 1;
-    counts[owner] = count;
-    bits += Math.log2((partition + 1) / count);
-  });
-  if (bits < minEvidenceBits) return undefined;
-  const ring = placeVnodes(servers, murmur3, (server, _, placed) => placed < (counts[server] ?? 0));
-  return ring.owners().every((owner, partition) => owner === owners[partition]) ? ring : undefined;
 }

@@ -17,16 +17,26 @@ export function murmur3(bytes: Uint8Array): number {
 
 /** Hashes the bytes from `start` up to `end`. */
 export function murmur3Between(bytes: Uint8Array, start: number, end: number): number {
-  let hash = 0;
-  const length = end - start;
-  const whole = start + (length & ~3);
-  for (let i = start; i < whole; i += 4) {
+  const whole = start + ((end - start) & ~3);
+  return finishHash(mixBlocks(0, bytes, start, whole), bytes, whole, end, end - start);
+}
+
+/** Continues a hash, which begins as 0, over blocks of four bytes. Texts with a common prefix can share this step. */
+export function mixBlocks(before: number, bytes: Uint8Array, start: number, end: number): number {
+  let hash = before;
+  for (let i = start; i < end; i += 4) {
     hash ^= scramble(
       byteAt(bytes, i) | (byteAt(bytes, i + 1) << 8) | (byteAt(bytes, i + 2) << 16) | (byteAt(bytes, i + 3) << 24),
     );
     hash = (hash << 13) | (hash >>> 19);
     hash = (Math.imul(hash, 5) + 0xe6546b64) | 0;
   }
+  return hash;
+}
+
+/** Ends a hash with the up to three bytes after the `whole` blocks. @param length of all that was hashed */
+export function finishHash(mixed: number, bytes: Uint8Array, whole: number, end: number, length: number): number {
+  let hash = mixed;
   let rest = 0;
   for (let i = end - 1; i >= whole; i--) rest = (rest << 8) | byteAt(bytes, i);
   if (end !== whole) hash ^= scramble(rest);

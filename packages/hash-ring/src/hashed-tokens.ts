@@ -1,0 +1,95 @@
+/**
+ * Finds the tokens of a hashed ring from its owner table. Every table that `ringOf` gets is tried, also those of
+ * `allocate`, so this computes `vnodeToken` without a string for each virtual node, and does not sort.
+ */
+import { finishHash, mixBlocks } from './ring/hash.ts';
+import type { Server } from './ring/server.ts';
+import { tokenCount } from './ring/token.ts';
+
+/** A table counts as that of a hashed ring only if the chance of an accidental match is below 2 to the minus this. */
+const minEvidenceBits = 40;
+
+const utf8 = new TextEncoder();
+const [numberSign, zero] = [0x23, 0x30];
+/** The `#` and the digits of a virtual node. */
+const maxSuffixBytes = 11;
+
+/**
+ * Returns the tokens of the ring with the default hash that has exactly this owner table, if there is one.
+ * @param servers ordered by id
+ */
+export function hashedTokensOf(servers: readonly Server[], owners: Uint16Array): Uint32Array | undefined {
+  const counts = new Uint32Array(servers.length);
+  // The logarithm of the number of orders that these owners can have.
+  let bits = 0;
+  for (let partition = 0; partition < owners.length; partition++) {
+    const owner = owners[partition] ?? 0;
+    const count = (counts[owner] ?? 0) + 1;
+    counts[owner] = count;
+    if (bits < minEvidenceBits) bits += Math.log2((partition + 1) / count);
+  }
+  if (bits < minEvidenceBits) return undefined;
+
+  const placed = new OrderedTokens(owners.length);
+  const name = new Uint8Array(3 * servers.reduce((most, { id }) => Math.max(most, id.length), 0) + maxSuffixBytes);
+  servers.forEach(({ id }, server) => {
+    const { written } = utf8.encodeInto(id, name);
+    name[written] = numberSign;
+    const shared = written & ~3;
+    const prefix = mixBlocks(0, name, 0, shared);
+    // A virtual node whose token is taken is not in the table.
+    for (let vnode = 0, missing = counts[server] ?? 0; missing > 0; vnode++) {
+      const end = writeDigits(name, written + 1, vnode);
+      const whole = end & ~3;
+      if (placed.add(finishHash(mixBlocks(prefix, name, shared, whole), name, whole, end, end), server)) missing--;
+    }
+  });
+  return placed.tokensIfOwnedBy(owners);
+}
+
+/** Returns the index after the last digit. */
+function writeDigits(bytes: Uint8Array, start: number, number: number): number {
+  let end = start + 1;
+  for (let limit = 10; limit <= number; limit *= 10) end++;
+  for (let at = end - 1, rest = number; at >= start; at--, rest = (rest / 10) | 0) bytes[at] = zero + (rest % 10);
+  return end;
+}
+
+/** A hash table with linear probing that keeps evenly spread tokens in ascending order (Amble and Knuth 1974). */
+class OrderedTokens {
+  readonly #slotsPerToken: number;
+  readonly #tokens: Uint32Array;
+  /** The index of the server plus one; 0 in an empty slot. */
+  readonly #servers: Uint16Array;
+
+  constructor(capacity: number) {
+    this.#slotsPerToken = (2 * capacity) / tokenCount;
+    // The last third takes what overflows, so that a search never wraps around.
+    this.#tokens = new Uint32Array(3 * capacity);
+    this.#servers = new Uint16Array(3 * capacity);
+  }
+
+  /** Returns false if the token is taken. */
+  add(token: number, server: number): boolean {
+    const tokens = this.#tokens;
+    const servers = this.#servers;
+    let slot = Math.floor(token * this.#slotsPerToken);
+    while (servers[slot] !== 0 && (tokens[slot] ?? 0) < token) slot++;
+    if (servers[slot] !== 0 && tokens[slot] === token) return false;
+    let free = slot;
+    while (servers[free] !== 0) free++;
+    for (; free > slot; free--) {
+      tokens[free] = tokens[free - 1] ?? 0;
+      servers[free] = servers[free - 1] ?? 0;
+    }
+    tokens[slot] = token;
+    servers[slot] = server + 1;
+    return true;
+  }
+
+  tokensIfOwnedBy(owners: Uint16Array): Uint32Array | undefined {
+    let partition = 0;
+    const fits = this.#servers.every((server) => server === 0 || server - 1 === owners[partition++]);
+    return fits ? this.#tokens.filter((_, slot) => this.#servers[slot] !== 0) : undefined;
+  }
+}
