@@ -1,6 +1,6 @@
 import type { NetworkInterfaceInfo } from 'node:os';
 import { describe, expect, it, vi } from 'vitest';
-import { obstacleBetween, onlyOuterAddress, parseEndpoint } from './addresses.ts';
+import { isMachineName, obstacleBetween, onlyOuterAddress, parseEndpoint, reachableAddress } from './addresses.ts';
 import { SeedAddresses } from './seed-addresses.ts';
 
 describe('parseEndpoint', () => {
@@ -36,15 +36,42 @@ describe('a member that listens on all interfaces', () => {
     expect([4, 6].map((family) => onlyOuterAddress(interfaces, family))).toEqual(['10.0.0.5', 'fd00::5']);
   });
 
+  it.each([
+    [['127.0.1.1'], ['10.0.0.5'], '10.0.0.5'],
+    [['127.0.1.1', '10.0.0.5'], ['172.17.0.1', '10.0.0.5'], '10.0.0.5'],
+    [['192.0.2.1'], ['10.0.0.5'], '192.0.2.1'],
+    [['127.0.1.1'], ['172.17.0.1', '10.0.0.5'], '127.0.1.1'],
+    [['127.0.1.1'], [], '127.0.1.1'],
+  ])('with a name for %j and the interfaces %j announces %s', (found, outer, announced) => {
+    expect(reachableAddress(found, '0.0.0.0', () => machine(...outer))).toBe(announced);
+  });
+
+  it('does not take itself for a seed whose name resolves to loopback', async () => {
+    const lookUp = () => Promise.resolve(['127.0.1.1']);
+    const parts = { ownIp: '0.0.0.0', ownPort: 1, lookUp, onChange: vi.fn(), onFailure: vi.fn() };
+    const seeds = new SeedAddresses([parseEndpoint('web:1')!, parseEndpoint('web:2')!], parts);
+    await seeds.refresh();
+    expect(seeds.all).toEqual(['127.0.1.1:2']);
+    expect(parts.onFailure).not.toHaveBeenCalled();
+  });
+
   it('does not guess', () => {
     expect(() => onlyOuterAddress(machine('10.0.0.5', '172.17.0.1'), 4)).toThrow(/advertise.*10.0.0.5, 172.17.0.1/);
     expect(() => onlyOuterAddress(machine(), 4)).toThrow('no outer IPv4 address');
   });
 });
 
+it('a member that listens on an outer address announces it in place of the loopback address of its name', () => {
+  expect(reachableAddress(['127.0.1.1'], '10.0.0.5', () => ({}))).toBe('10.0.0.5');
+});
+
+it('localhost and IP addresses are announced as they are', () => {
+  expect(['web1', 'localhost', 'a.localhost', '127.0.1.1', '::1'].filter(isMachineName)).toEqual(['web1']);
+});
+
 it('the name of a seed stands for its latest addresses, and keeps them while lookups fail', async () => {
   const lookUp = vi.fn<() => Promise<string[]>>();
-  const parts = { ownIp: '127.0.0.1', lookUp, onChange: vi.fn(), onFailure: vi.fn() };
+  const parts = { ownIp: '127.0.0.1', ownPort: 1, lookUp, onChange: vi.fn(), onFailure: vi.fn() };
   const seeds = new SeedAddresses([parseEndpoint('web:1')!, parseEndpoint('127.0.0.9:2')!], parts);
   const after = async (answer: Promise<string[]>) => {
     lookUp.mockReturnValueOnce(answer);

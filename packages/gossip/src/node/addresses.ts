@@ -4,6 +4,8 @@ import { isIP } from 'node:net';
 import type { NetworkInterfaceInfo } from 'node:os';
 import { GossipError } from '../api/errors.ts';
 
+type Interfaces = NodeJS.Dict<NetworkInterfaceInfo[]>;
+
 export interface Endpoint {
   /** A name or an IP address, without brackets. */
   readonly host: string;
@@ -46,17 +48,40 @@ export function obstacleBetween(own: string, other: string): string | undefined 
   return undefined;
 }
 
+function outerAddresses(interfaces: Interfaces, family: number): string[] {
+  const outer = Object.values(interfaces)
+    .flatMap((infos = []) => infos)
+    .filter(({ address, internal }) => !internal && isIP(address) === family && !/^(fe80:|169\.254\.)/i.test(address));
+  return [...new Set(outer.map(({ address }) => address))];
+}
+
+/** True unless the host is an IP address or `localhost`, whose user knows whether it is a loopback address. */
+export function isMachineName(host: string): boolean {
+  return isIP(host) === 0 && !/(^|\.)(ip6-)?localhost\.?$/i.test(host);
+}
+
+/**
+ * The address to announce for the name of this machine. Debian's `/etc/hosts` maps that name to 127.0.1.1, while the
+ * other machines know its outer address. So a loopback address is the last choice.
+ * @param found the addresses of the name, at least one
+ * @param ownIp the address that the socket listens on
+ */
+export function reachableAddress(found: readonly string[], ownIp: string, interfaces: () => Interfaces): string {
+  const [first = ownIp] = found;
+  const named = found.find((ip) => !isLoopback(ip));
+  if (named !== undefined) return named;
+  if (!isUnspecified(ownIp)) return isLoopback(ownIp) ? first : ownIp;
+  const [only = first, ...more] = outerAddresses(interfaces(), isIP(ownIp));
+  return more.length === 0 ? only : first;
+}
+
 /**
  * The address to announce for a socket that listens on all interfaces. A wrong guess among several would make a member
  * that sends but is never reached.
  * @throws GossipError `INVALID_OPTION` unless the machine has exactly one outer address
  */
-export function onlyOuterAddress(interfaces: NodeJS.Dict<NetworkInterfaceInfo[]>, family: number): string {
-  const outer = Object.values(interfaces)
-    .flatMap((infos = []) => infos)
-    .filter(({ address, internal }) => !internal && isIP(address) === family && !/^(fe80:|169\.254\.)/i.test(address))
-    .map(({ address }) => address);
-  const [only, ...more] = new Set(outer);
+export function onlyOuterAddress(interfaces: Interfaces, family: number): string {
+  const [only, ...more] = outerAddresses(interfaces, family);
   if (only !== undefined && more.length === 0) return only;
   const found = only === undefined ? `no outer IPv${family} address` : `the addresses ${[only, ...more].join(', ')}`;
   throw new GossipError(

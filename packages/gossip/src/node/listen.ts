@@ -4,13 +4,29 @@ import { once } from 'node:events';
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { GossipError } from '../api/errors.ts';
-import { addressesOf, formatEndpoint, isUnspecified, obstacleBetween, onlyOuterAddress } from './addresses.ts';
+import {
+  addressesOf,
+  formatEndpoint,
+  isLoopback,
+  isMachineName,
+  isUnspecified,
+  obstacleBetween,
+  onlyOuterAddress,
+  reachableAddress,
+} from './addresses.ts';
 import type { MemberSettings } from './member-options.ts';
 
+export interface Listening {
+  readonly socket: Socket;
+  readonly address: string;
+  /** Set if a name has led to a loopback address. That works on one machine, so it is no error. */
+  readonly loopbackWarning: string | undefined;
+}
+
 /** @throws GossipError `INVALID_OPTION`, `LISTEN_FAILED` */
-export async function listen(settings: MemberSettings): Promise<{ socket: Socket; address: string }> {
+export async function listen(settings: MemberSettings): Promise<Listening> {
   const { host, port, advertise, seeds } = settings;
-  const ip = await addressOf('host', host, 0);
+  const [ip] = await addressesFor('host', host, 0);
   const family = isIP(ip);
   for (const seed of seeds) {
     const obstacle = isIP(seed.host) === 0 ? undefined : obstacleBetween(ip, seed.host);
@@ -18,8 +34,17 @@ export async function listen(settings: MemberSettings): Promise<{ socket: Socket
     throw new GossipError('INVALID_OPTION', `the seed ${formatEndpoint(seed)} cannot be reached: ${obstacle}`);
   }
   let announced = isUnspecified(ip) ? undefined : ip;
-  if (advertise !== undefined) announced = await addressOf('advertise', advertise.host, family);
+  if (advertise !== undefined) {
+    const found = await addressesFor('advertise', advertise.host, family);
+    announced = isMachineName(advertise.host) ? reachableAddress(found, ip, networkInterfaces) : found[0];
+  }
   announced ??= onlyOuterAddress(networkInterfaces(), family);
+  const name = advertise?.host ?? host;
+  const options = isLoopback(ip) ? 'the options host and advertise' : 'the option advertise';
+  const loopbackWarning =
+    isLoopback(announced) && isMachineName(name)
+      ? `the name ${name} resolves to ${announced}, which other machines cannot reach: put this machine's IP address into ${options}`
+      : undefined;
 
   const socket = createSocket(family === 6 ? { type: 'udp6', ipv6Only: true } : { type: 'udp4' });
   try {
@@ -33,15 +58,17 @@ export async function listen(settings: MemberSettings): Promise<{ socket: Socket
       cause,
     });
   }
-  return { socket, address: formatEndpoint({ host: announced, port: advertise?.port || socket.address().port }) };
+  const address = formatEndpoint({ host: announced, port: advertise?.port || socket.address().port });
+  return { socket, address, loopbackWarning };
 }
 
 /** Prefers IPv4, so that a name gives the same family on every machine. @param family 4, 6, or 0 for either */
-async function addressOf(option: string, host: string, family: number): Promise<string> {
+async function addressesFor(option: string, host: string, family: number): Promise<[string, ...string[]]> {
   const addresses = await addressesOf(host, family).catch((cause: Error) => {
     throw new GossipError('LISTEN_FAILED', `cannot look up the option ${option}: ${cause.message}`, { cause });
   });
-  const address = addresses.find((each) => isIP(each) === (family || 4)) ?? (family === 0 ? addresses[0] : undefined);
-  if (address !== undefined) return address;
+  const preferred = addresses.filter((each) => isIP(each) === (family || 4));
+  const [first, ...more] = preferred.length === 0 && family === 0 ? addresses : preferred;
+  if (first !== undefined) return [first, ...more];
   throw new GossipError('INVALID_OPTION', `option ${option} needs an IPv${family} address like host, got "${host}"`);
 }

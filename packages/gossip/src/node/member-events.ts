@@ -17,6 +17,7 @@ export interface MemberWarning {
     | RefusalReason
     | 'unauthenticated'
     | 'replayed'
+    | 'loopback-address'
     | 'seed-unusable'
     | 'seeds-silent'
     | 'network-error'

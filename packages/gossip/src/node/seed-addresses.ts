@@ -1,9 +1,10 @@
 import { isIP } from 'node:net';
-import { type Endpoint, formatEndpoint, obstacleBetween } from './addresses.ts';
+import { type Endpoint, formatEndpoint, isLoopback, isUnspecified, obstacleBetween } from './addresses.ts';
 
 interface SeedAddressesParts {
   /** The IP address that the member listens on. */
   readonly ownIp: string;
+  readonly ownPort: number;
   readonly lookUp: (host: string, family: number) => Promise<string[]>;
   readonly onChange: () => void;
   readonly onFailure: (message: string) => void;
@@ -31,7 +32,7 @@ export class SeedAddresses {
   }
 
   async #lookUp(seed: Endpoint): Promise<void> {
-    const { ownIp, lookUp, onChange, onFailure } = this.#parts;
+    const { ownIp, ownPort, lookUp, onChange, onFailure } = this.#parts;
     this.#pending.add(seed);
     const found = await lookUp(seed.host, isIP(ownIp)).catch((error: Error) => error);
     this.#pending.delete(seed);
@@ -40,9 +41,11 @@ export class SeedAddresses {
       const reason = Array.isArray(found) ? found[0] && obstacleBetween(ownIp, found[0]) : found.message;
       return onFailure(`the seed ${formatEndpoint(seed)} cannot be reached: ${reason ?? 'it has no address'}`);
     }
+    // A machine's own name may resolve to a loopback address, which is not the one that this member announces.
+    const isOwn = (ip: string): boolean => seed.port === ownPort && isUnspecified(ownIp) && isLoopback(ip);
     this.#addresses.set(
       seed,
-      usable.map((host) => formatEndpoint({ host, port: seed.port })),
+      usable.filter((ip) => !isOwn(ip)).map((host) => formatEndpoint({ host, port: seed.port })),
     );
     onChange();
   }

@@ -151,6 +151,14 @@ describe('a member over UDP', () => {
     await pair({ advertise: 'localhost' });
   });
 
+  // The resolver reads 127.1 as 127.0.0.1 without asking DNS.
+  it.each(['host', 'advertise'])('warns if the name in %s leads to a loopback address', async (option) => {
+    const member = await startMember({ [option]: '127.1' });
+    const warning = await new Promise((resolve) => member.once('warning', resolve)).finally(() => member.close());
+    const message = expect.stringMatching(/127.1 resolves to 127.0.0.1.*advertise/) as string;
+    expect(warning).toEqual({ code: 'loopback-address', message });
+  });
+
   it('is one of 30 with the largest metadata, and sends no datagram above 1,400 bytes', {
     tags: 'thorough',
   }, async () => {

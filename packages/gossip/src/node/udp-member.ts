@@ -40,9 +40,9 @@ export async function startMember<Metadata = unknown>(
   options: UdpMemberOptions<Metadata> = {},
 ): Promise<UdpMember<Metadata>> {
   const settings = resolveMemberOptions(options);
-  const { socket, address } = await listen(settings);
+  const { socket, address, loopbackWarning } = await listen(settings);
   try {
-    return new UdpMember(settings, socket, address);
+    return new UdpMember(settings, socket, address, loopbackWarning);
   } catch (error) {
     await new Promise<void>((resolve) => socket.close(resolve));
     throw error;
@@ -70,7 +70,7 @@ export class UdpMember<Metadata = unknown> extends EventEmitter<UdpMemberEvents<
   #isClosed = false;
 
   /** Use {@link startMember}. */
-  constructor(settings: MemberSettings, socket: Socket, address: string) {
+  constructor(settings: MemberSettings, socket: Socket, address: string, loopbackWarning?: string) {
     super();
     this.id = settings.id ?? address;
     this.address = address;
@@ -79,6 +79,7 @@ export class UdpMember<Metadata = unknown> extends EventEmitter<UdpMemberEvents<
     this.#datagrams = new Datagrams(this.id, settings.secret);
     this.#seeds = new SeedAddresses(settings.seeds, {
       ownIp: socket.address().address,
+      ownPort: socket.address().port,
       lookUp: addressesOf,
       onChange: () => this.#gossiper.setSeeds(this.#otherSeeds),
       onFailure: (message) => this.#warn('seed-unusable', message),
@@ -90,6 +91,8 @@ export class UdpMember<Metadata = unknown> extends EventEmitter<UdpMemberEvents<
     socket.on('error', ({ message }) => this.#warn('network-error', message));
     this.#timer = setInterval(() => this.#tick(), settings.heartbeatIntervalMs / ticksPerRound);
     void this.#seeds.refresh();
+    // The caller has no listener yet.
+    if (loopbackWarning !== undefined) setImmediate(() => this.#warn('loopback-address', loopbackWarning));
   }
 
   /** The members that are up, this one included, sorted by id. None after this member has stopped. */
