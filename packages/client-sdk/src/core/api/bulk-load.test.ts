@@ -1,4 +1,5 @@
-import { beforeEach, expect, it } from 'vitest';
+import { Readable } from 'node:stream';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { refuse, writeReply } from '../../testing/fake-answers.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
 import { concurrency } from '../operations/batch.ts';
@@ -75,6 +76,80 @@ it('bulkLoad throws the error of its source once the writes in flight have ended
   await expect(cluster.settle(bulkLoad(values, failing()))).rejects.toBe(broken);
   expect(puts()).toHaveLength(10);
 });
+
+/** Gives these keys, and then stays open without an item. */
+function quietStream(...keys: string[]): Readable {
+  const stream = new Readable({ objectMode: true, read: () => undefined });
+  for (const key of keys) stream.push([key, 1]);
+  return stream;
+}
+
+it('bulkLoad reports a failed write while its stream is quiet, and destroys the stream', async () => {
+  const stream = quietStream('good', 'bad');
+  expect(await cluster.failure(bulkLoad(values, stream))).toMatchObject({ code: 'SOME_FAILED', key: 'bad' });
+  expect(stream.destroyed).toBe(true);
+});
+
+it('bulkLoad ends at an abort while its generator is quiet, and closes it without writing its next pair', async () => {
+  const controller = new AbortController();
+  let resume = (): void => undefined;
+  let isClosed = false;
+  async function* quiet(): AsyncIterable<[string, number]> {
+    try {
+      yield* pairs(2);
+      await new Promise<void>((resolve) => (resume = resolve));
+      yield ['late', 1];
+    } finally {
+      isClosed = true;
+    }
+  }
+  const load = bulkLoad(values, quiet(), { signal: controller.signal });
+  await cluster.time.pass(1000);
+  controller.abort();
+  const error = await cluster.failure(load);
+  expect(error).toMatchObject({ code: 'SOME_FAILED', key: undefined, retryable: false, cause: { code: 'ABORTED' } });
+  expect(error.message).toContain('after 2 pairs');
+  resume();
+  await expect.poll(() => isClosed).toBe(true);
+  expect(puts()).toHaveLength(2);
+});
+
+it('bulkLoad with an aborted signal is rejected, and waits for no pair', async () => {
+  const load = bulkLoad(values, quietStream(), { signal: AbortSignal.abort() });
+  expect(await cluster.failure(load)).toMatchObject({ outcome: 'rejected', cause: { code: 'ABORTED' } });
+});
+
+describe.each([
+  ['bulkLoad', (entries: AsyncIterable<[string, number]>) => bulkLoad(values, entries)],
+  ['setMany', (entries: AsyncIterable<[string, number]>) => values.setMany(entries)],
+  ['deleteMany', (entries: AsyncIterable<[string, number]>) => values.deleteMany(keysOf(entries))],
+])('if a write of %s fails and its source throws', (_name, load: (entries: never) => Promise<unknown>) => {
+  const thrownAfter = (thrown: unknown): Promise<unknown> => {
+    async function* failing(): AsyncIterable<[string, number]> {
+      yield* later(pairs(3, (number) => (number === 1 ? 'bad' : 'good')));
+      throw thrown;
+    }
+    return cluster.settle(load(failing() as never).catch((error: unknown) => error));
+  };
+  const writeError = { code: 'SOME_FAILED', key: 'bad' };
+
+  it('the error of the source has the failure of the write', async () => {
+    const broken = new Error('the file ends too early');
+    expect(await thrownAfter(broken)).toBe(broken);
+    expect(broken).toMatchObject({ writeError });
+  });
+
+  it.each(['text', Object.freeze(new Error('frozen'))])(
+    '%s becomes the cause of an error that has it',
+    async (cause) => {
+      expect(await thrownAfter(cause)).toMatchObject({ cause, writeError });
+    },
+  );
+});
+
+async function* keysOf(entries: AsyncIterable<[string, number]>): AsyncIterable<string> {
+  for await (const [key] of entries) yield key;
+}
 
 it('bulkLoad refuses arguments of a wrong type', async () => {
   const calls = [bulkLoad(new Map() as never, []), bulkLoad(values, {} as never), bulkLoad(values, ['ab'] as never)];

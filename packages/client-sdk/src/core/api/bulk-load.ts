@@ -1,8 +1,11 @@
 /** Loads any number of pairs. It is a function and not a method, so that a bundler can leave it out. */
 import { checkedPair, concurrency, type Many } from '../operations/batch.ts';
+import { untilAborted, withWriteError } from '../operations/write-source.ts';
+import { abortError } from '../routing/call-context.ts';
+import { onAbort } from '../routing/signals.ts';
 import { asKvError, KvError } from '../values/errors.ts';
 import { type Key, keyText, ownKey } from '../values/key.ts';
-import { wrongType } from '../values/option-names.ts';
+import { checkSignal, wrongType } from '../values/option-names.ts';
 import type { SetOptions } from '../values/options.ts';
 import type { Keyspace } from './keyspace.ts';
 
@@ -15,11 +18,11 @@ interface Failure {
 
 /**
  * Like `keyspace.setMany`, but in constant memory: it reads a pair only when it can start its write, and keeps no
- * results. It reads no further once a write has failed. If `entries` throws, the call throws the same error. In both
- * cases the writes in flight end first, and earlier values stay written.
+ * results. It stops once a write has failed or the signal has aborted, even while `entries` is quiet. If `entries` throws,
+ * the call throws the same error, with a `writeError` if writes failed too. In all cases the writes in flight end first.
  * @returns the number of pairs
  * @throws KvError `SOME_FAILED`, with the first `key` that failed and the `outcomes` of only the failed writes. All
- * pairs before that key are stored
+ * pairs before that key are stored. After an abort between writes there is no `key`, and all pairs that were read are stored
  */
 export async function bulkLoad<Value, Input>(
   keyspace: Keyspace<Value, Input>,
@@ -30,7 +33,10 @@ export async function bulkLoad<Value, Input>(
   if (!(Symbol.iterator in Object(entries) || Symbol.asyncIterator in Object(entries))) {
     throw wrongType('the entries must be iterable', entries, 'INVALID_KEYS');
   }
+  const signal = options?.signal;
+  if (signal !== undefined) checkSignal(signal);
   const failures: Failure[] = [];
+  const stop = new AbortController();
   let [count, inFlight] = [0, 0];
   let wake: (() => void) | undefined;
   const nextEnd = (): Promise<void> => new Promise((resolve) => (wake = resolve));
@@ -40,28 +46,47 @@ export async function bulkLoad<Value, Input>(
       await keyspace.set(key, value, options);
     } catch (error) {
       failures.push({ index, key, error: asKvError(error) });
+      stop.abort();
     }
     inFlight -= 1;
     wake?.();
   };
+  const source = Symbol.asyncIterator in entries ? untilAborted(entries, stop.signal) : entries;
+  if (signal?.aborted === true) stop.abort();
+  const forget = onAbort(signal, () => stop.abort());
+  let wasStopped: boolean;
   try {
-    for await (const entry of entries) {
+    for await (const entry of source) {
       const [key, value] = checkedPair(entry);
       void write(count++, ownKey(key), value);
       if (inFlight === concurrency) await nextEnd();
       if (failures.length > 0) break;
     }
-  } finally {
+    wasStopped = source !== entries && stop.signal.aborted;
+  } catch (error) {
     while (inFlight > 0) await nextEnd();
+    throw withWriteError(error, failureOf(failures, count));
+  } finally {
+    forget();
   }
-  const [first] = failures.sort((a, b) => a.index - b.index);
-  if (first === undefined) return count;
-  const { index, key, error: cause } = first;
-  const isNothingDone = failures.length === count && failures.every(({ error }) => error.outcome === 'rejected');
-  throw new KvError('SOME_FAILED', `the load failed after ${index} pairs, at key ${keyText(key)}: ${cause.message}`, {
+  while (inFlight > 0) await nextEnd();
+  const failure = failureOf(failures, count, wasStopped ? abortError({ signal }) : undefined);
+  if (failure !== undefined) throw failure;
+  return count;
+}
+
+/** @param aborted the cause if no write has failed */
+function failureOf(failures: Failure[], count: number, aborted?: KvError): KvError | undefined {
+  const errors = failures.sort((a, b) => a.index - b.index).map(({ error }) => error);
+  const [first] = failures;
+  const cause = first?.error ?? aborted;
+  if (cause === undefined) return undefined;
+  const place = first === undefined ? `${count} pairs` : `${first.index} pairs, at key ${keyText(first.key)}`;
+  const isNothingDone = errors.length === count && errors.every(({ outcome }) => outcome === 'rejected');
+  return new KvError('SOME_FAILED', `the load failed after ${place}: ${cause.message}`, {
     outcome: isNothingDone ? 'rejected' : 'unknown',
-    outcomes: failures.map(({ error }) => ({ ok: false, error })),
-    key,
+    outcomes: (first === undefined ? [cause] : errors).map((error) => ({ ok: false, error })),
+    key: first?.key,
     cause,
   });
 }

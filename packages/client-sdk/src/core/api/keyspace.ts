@@ -206,8 +206,8 @@ export class Keyspace<Value = unknown, Input = Value> {
 
   /**
    * Stores many values, from `[key, value]` pairs or a Map. The writes are independent, not a transaction. An async
-   * iterable is read only as fast as its values are written. If it throws, the call throws the same error, and earlier
-   * values stay written. It keeps a result for each pair, so use `bulkLoad` for millions.
+   * iterable is read only as fast as its values are written. If it throws, the call throws the same error, with a
+   * `writeError` if writes failed too. It keeps a result for each pair, so use `bulkLoad` for millions.
    * @throws KvError `SOME_FAILED` once all writes have ended, with their `outcomes`; it is safe to retry them all
    */
   async setMany(entries: Many<readonly [Key, Input]>, options: SetOptions = {}): Promise<WriteResult[]> {

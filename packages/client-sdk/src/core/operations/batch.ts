@@ -9,6 +9,7 @@ import { checkArray, wrongType } from '../values/option-names.ts';
 import type { DeleteOptions, ReadOptions, SetOptions } from '../values/options.ts';
 import type { WriteResult } from '../values/receipt.ts';
 import type { Entry } from './entry-reader.ts';
+import { withWriteError } from './write-source.ts';
 
 /** One operation of a batch. Its options override those of the batch. */
 export type BatchOperation<Input> =
@@ -78,7 +79,7 @@ export async function writeAll<Item>(items: Many<Item>, copy: (item: Item) => Co
     return take;
   };
   const outcomes = isAsync(items)
-    ? await settleStream(items, noted)
+    ? await settleStream(items, noted, keys)
     : await settleAll(copied(items, noted), (take) => take());
   return resultsOf(outcomes, keys, true);
 }
@@ -99,10 +100,12 @@ function copied<Item, Copy>(items: Iterable<Item>, copy: (item: Item) => Copy): 
 /**
  * Like {@link settleAll}, but reads an item only when it can start it. If `items` throws, the operations in flight
  * finish first.
+ * @param keys those that `copy` has noted so far
  */
 async function settleStream<Item, Result>(
   items: AsyncIterable<Item>,
   copy: (item: Item) => () => () => Promise<Result>,
+  keys: readonly Key[],
 ): Promise<Outcome<Result>[]> {
   const all: Promise<Outcome<Result>>[] = [];
   let inFlight = 0;
@@ -118,8 +121,7 @@ async function settleStream<Item, Result>(
       if (inFlight === concurrency) await new Promise<void>((resolve) => (hasRoom = resolve));
     }
   } catch (error) {
-    await Promise.all(all);
-    throw error;
+    throw withWriteError(error, failureOf(await Promise.all(all), keys, true));
   }
   return withCallersStack(await Promise.all(all));
 }
@@ -174,14 +176,24 @@ export function resultsOf<Result>(
   keys: readonly Key[],
   ofWrites: boolean,
 ): Result[] {
+  const failure = failureOf(outcomes, keys, ofWrites);
+  if (failure !== undefined) throw failure;
+  return outcomes.flatMap((outcome) => (outcome.ok ? [outcome.result] : []));
+}
+
+function failureOf(
+  outcomes: readonly Outcome<unknown>[],
+  keys: readonly Key[],
+  ofWrites: boolean,
+): KvError | undefined {
   const failures = outcomes.flatMap((outcome, index) => (outcome.ok ? [] : [{ error: outcome.error, index }]));
   const [first] = failures;
-  if (first === undefined) return outcomes.flatMap((outcome) => (outcome.ok ? [outcome.result] : []));
+  if (first === undefined) return undefined;
   const key = keys[first.index];
   const message = `${failures.length} of ${outcomes.length} failed, the first for key ${key === undefined ? '?' : keyText(key)}`;
   const isNothingDone =
     failures.length === outcomes.length && failures.every(({ error }) => error.outcome === 'rejected');
-  throw new KvError('SOME_FAILED', `${message}: ${first.error.message}`, {
+  return new KvError('SOME_FAILED', `${message}: ${first.error.message}`, {
     outcome: ofWrites ? (isNothingDone ? 'rejected' : 'unknown') : undefined,
     outcomes,
     key,

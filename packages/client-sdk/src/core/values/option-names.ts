@@ -108,7 +108,7 @@ function kindOf(given: unknown): string {
   return given === null ? 'null' : typeof given;
 }
 
-function checkSignal(given: unknown): void {
+export function checkSignal(given: unknown): void {
   const { aborted, signal } = Object(given) as { readonly aborted?: unknown; readonly signal?: unknown };
   if (typeof aborted === 'boolean') return;
   const found =
