@@ -4,13 +4,12 @@
  */
 
 import { availableParallelism } from 'node:os';
-import { pathToFileURL } from 'node:url';
 import type { ResourceLimits, WorkerOptions } from 'node:worker_threads';
 import { StorageError } from '../core/base/errors.ts';
 import type { Job, JobResult } from '../core/ports/job.ts';
 import type { JobRequest } from './job-messages.ts';
 import { JobThread } from './job-thread.ts';
-import { requireOf } from './package-files.ts';
+import { loaderOptions } from './loader-options.ts';
 import { clearTimeout, setTimeout } from './system/timers.ts';
 
 /**
@@ -128,17 +127,4 @@ export class JobPool {
 
 function nowhere(): Promise<never> {
   return Promise.reject(new StorageError('IO_ERROR', 'no worker thread can be started'));
-}
-
-const SOURCE = '.ts';
-
-/**
- * A thread that starts from TypeScript source needs its own loader, whatever its parent uses. Built code needs none.
- */
-export function loaderOptions(entry: URL): WorkerOptions {
-  if (!entry.pathname.endsWith(SOURCE)) return {};
-  // Not `import.meta.resolve`, which bundlers would follow.
-  const api = new URL('esm/api/index.mjs', pathToFileURL(requireOf(entry).resolve('tsx')));
-  const loader = `import { register } from '${api.href}'; register();`;
-  return { execArgv: ['--import', `data:text/javascript,${encodeURIComponent(loader)}`] };
 }

@@ -8,7 +8,7 @@ import { describe, expect, it, vi } from 'vitest';
 import Database from 'better-sqlite3';
 import type { CompactionProgress } from '../core/index.ts';
 import { bytes, codeOf, contentsOf, text } from '../testing/store.ts';
-import { loaderOptions } from './job-pool.ts';
+import { loaderOptions } from './loader-options.ts';
 import { openStorage } from './open-storage.ts';
 import { repairStorage } from './repair-storage.ts';
 import { runScript } from './testing/child-process.ts';

@@ -8,7 +8,7 @@ import { pathToFileURL } from 'node:url';
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads';
 import { StorageError } from '../core/base/errors.ts';
 import type { Manifest, ManifestEdit, ManifestState, Opening, RunPage } from '../core/index.ts';
-import { loaderOptions } from './job-pool.ts';
+import { loaderOptions } from './loader-options.ts';
 import type { ManifestCall, ManifestMethod, ManifestReply, OpenManifest } from './manifest-messages.ts';
 import { workerEntry } from './package-files.ts';
 import { openManifestFile } from './sqlite/manifest-file.ts';

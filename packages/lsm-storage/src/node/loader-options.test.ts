@@ -1,0 +1,22 @@
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { Worker, type WorkerOptions } from 'node:worker_threads';
+import { afterEach, expect, it, vi } from 'vitest';
+import { loaderOptions } from './loader-options.ts';
+import { temporaryDirectory } from './testing/temporary-directory.ts';
+
+afterEach(() => void vi.unstubAllEnvs());
+
+it('a storage thread loads no module that its process preloads, and resolves links as its process does', async () => {
+  await using directory = await temporaryDirectory();
+  const [agent, entry] = [join(directory.path, 'agent.cjs'), pathToFileURL(join(directory.path, 'entry.cjs'))];
+  writeFileSync(agent, 'globalThis.hasAgent = true;');
+  writeFileSync(entry, "require('worker_threads').parentPort.postMessage([globalThis.hasAgent, process.execArgv]);");
+  vi.stubEnv('NODE_OPTIONS', `--preserve-symlinks --require ${JSON.stringify(agent)}`);
+  const seenWith = async (options: WorkerOptions): Promise<unknown> =>
+    (await once(new Worker(entry, { env: { ...process.env }, ...options }), 'message'))[0];
+  expect(await seenWith({ execArgv: [] })).toEqual([true, []]);
+  expect(await seenWith(loaderOptions(entry))).toEqual([undefined, ['--preserve-symlinks']]);
+});
