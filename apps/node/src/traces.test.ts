@@ -3,7 +3,7 @@
 import { createRequire } from 'node:module';
 import { connect, type KvClient, type Tracer } from '@kv/client-sdk';
 import type { SpanContext } from '@kv/wire';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { withStoppedClock } from './testing/stopped-clock.ts';
 import { eventually, TestCluster } from './testing/test-cluster.ts';
 
@@ -169,6 +169,15 @@ describe('a trace', () => {
       'server.port': port,
     });
     expect(JSON.stringify(spans)).not.toContain('secret');
+  });
+
+  it('reaches an SDK that came with an older version of the API', async () => {
+    const registry = Symbol.for('opentelemetry.js.api.1');
+    vi.stubGlobal(registry, { ...(Reflect.get(globalThis, registry) as object), version: '1.0.0' });
+    onTestFinished(() => void vi.unstubAllGlobals());
+    const traceparent = '00-1af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
+    await fetch(`http://127.0.0.1:${cluster.ports[0]}/v1/keyspaces/default/keys/b?r=3`, { headers: { traceparent } });
+    expect(spansOf(traceparent.slice(3, 35)).map(({ name }) => name)).toContain('GET');
   });
 
   it('says what went wrong', async () => {

@@ -24,6 +24,7 @@ import { runFirstExample } from './first-example.ts';
 import { type LocalRegistry, startRegistry, verdaccio } from './local-registry.ts';
 import { Maintainer } from './maintainer.ts';
 import { PackedPackages, pnpm } from './packed-packages.ts';
+import { expectTraces } from './traces.ts';
 
 const run = promisify(execFile);
 
@@ -389,6 +390,10 @@ it('the installed kv starts a cluster and has the client', { timeout: 900_000 },
   }
   expect(cluster.exitCode).toBe(0);
 });
+
+it('the installed kv sends traces if it is set up as the manual says', { timeout: 900_000 }, () =>
+  expectTraces(installedKv, packed.environment),
+);
 
 it('the installed kv starts a test cluster, restarts a killed node and cleans up', { timeout: 900_000 }, async () => {
   const home = installedKv;

@@ -6,11 +6,14 @@ import { createRequire } from 'node:module';
 import type { Tracer } from '@kv/cluster-node';
 import { decodeTraceparent, encodeTraceparent, type SpanContext, splitTrace } from '@kv/wire';
 
+interface TracerProvider {
+  getTracer(name: string): { startSpan(name: string, options: object, context: object): OpenSpan };
+}
+
 /** The functions of `@opentelemetry/api` that the node calls. */
 interface OpenTelemetry {
   readonly ROOT_CONTEXT: object;
-  readonly trace: {
-    getTracer(name: string): { startSpan(name: string, options: object, context: object): OpenSpan };
+  readonly trace: TracerProvider & {
     setSpanContext(context: object, span: SpanContext & { readonly isRemote: boolean }): object;
   };
   /** Since version 1.1. */
@@ -27,6 +30,18 @@ interface OpenSpan {
 /** `SpanKind.SERVER` and `SpanStatusCode.ERROR`. */
 const server = 1;
 const failed = 2;
+
+/** The global that all copies of version 1 of the API share. */
+const registry = Symbol.for('opentelemetry.js.api.1');
+
+/**
+ * The provider that an SDK has registered. The node's copy of the API would ignore it if the SDK's copy is older, because
+ * a newer API may call functions that the provider lacks. The node calls only those of version 1.0.
+ */
+function registeredProvider(): TracerProvider | undefined {
+  const registered = Reflect.get(globalThis, registry) as { readonly trace?: TracerProvider } | undefined;
+  return registered?.trace;
+}
 
 /** Returns undefined if OpenTelemetry is not installed. */
 export function openTracer(): Tracer | undefined {
@@ -45,7 +60,9 @@ export function openTracer(): Tracer | undefined {
       const traceState = tracestate === undefined ? undefined : createTraceState?.(tracestate);
       const context = trace.setSpanContext(ROOT_CONTEXT, { ...parent, traceState, isRemote: true });
       // Its SDK may be set up later than this node.
-      const span = trace.getTracer('kv').startSpan(name, { kind: server, attributes }, context);
+      const span = (registeredProvider() ?? trace)
+        .getTracer('kv')
+        .startSpan(name, { kind: server, attributes }, context);
       return {
         traceparent: encodeTraceparent(span.spanContext()),
         end(failure, more) {
