@@ -93,9 +93,12 @@ export async function startNode(config: Config, events: NodeEvents): Promise<Run
   makeFolder(config.data);
   const log = createLog({ level: config.logLevel, file: config.logFile, fields: { node: self.name } });
   events.logging?.(log);
-  for (const { host, port, isLoopback } of redisAddress === undefined ? [address] : [address, redisAddress]) {
+  for (const { host, port, isLoopback, loopbackName } of redisAddress === undefined
+    ? [address]
+    : [address, redisAddress]) {
     const isOpen = config.insecure === true || (!isLoopback && credentials === undefined);
     if (isOpen) log.warn('listening-without-authentication', { host, port });
+    if (loopbackName !== undefined) log.warn('name-resolves-to-loopback', { name: loopbackName, host, port });
   }
   for (const advice of origin.advice ?? []) log.warn('data-centre-advice', { advice });
   checkMemoryBudget(config, log);

@@ -3,7 +3,12 @@ import { checkedListenAddress, splitAddress } from './listen-address.ts';
 
 describe('where a node may listen', () => {
   it.each(['127.0.0.1:7400', '127.8.9.1:1', '[::1]:7400', 'localhost:7400'])('allows %s', async (address) => {
-    expect(await checkedListenAddress(address, [])).toMatchObject({ isLoopback: true });
+    expect(await checkedListenAddress(address, [])).toMatchObject({ isLoopback: true, loopbackName: undefined });
+  });
+
+  // The resolver reads 127.1 as 127.0.0.1 without asking DNS.
+  it('notes another name that resolves to loopback', async () => {
+    expect(await checkedListenAddress('127.1:7400', [])).toMatchObject({ host: '127.0.0.1', loopbackName: '127.1' });
   });
 
   it.each(['0.0.0.0:7400', '10.0.0.1:7400', '[::]:7400', '192.168.1.1:80', '[::ffff:10.0.0.1]:80', '[fe80::1]:7400'])(

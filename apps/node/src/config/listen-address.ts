@@ -13,6 +13,8 @@ export interface ListenAddress {
   readonly host: string;
   readonly port: number;
   readonly isLoopback: boolean;
+  /** The host name, if it is not `localhost` and yet resolves to loopback, as a machine's own name does on Debian. */
+  readonly loopbackName?: string | undefined;
 }
 
 /**
@@ -38,7 +40,8 @@ export async function checkedListenAddress(
         '--allow-address',
     );
   }
-  return { host, port, isLoopback: isLocal };
+  const isSurprise = isLocal && name !== host && !/(^|\.)localhost\.?$/i.test(name);
+  return { host, port, isLoopback: isLocal, loopbackName: isSurprise ? name : undefined };
 }
 
 /** @throws ConfigError when the text is not `host:port` */
