@@ -24,7 +24,8 @@ export async function shell(
   { input = '', isTerminal }: Streams = {},
 ): Promise<Ended> {
   const source = typeof input === 'string' || input instanceof Uint8Array ? [Buffer.from(input)] : input;
-  const stdin = vi.spyOn(process, 'stdin', 'get').mockReturnValue(Readable.from(source) as typeof process.stdin);
+  const stream = source instanceof Readable ? source : Readable.from(source);
+  const stdin = vi.spyOn(process, 'stdin', 'get').mockReturnValue(stream as typeof process.stdin);
   const [out, err] = [capture(process.stdout, isTerminal), capture(process.stderr, false)];
   try {
     const code = await main(typeof line === 'string' ? line.split(' ') : line, 'kv');

@@ -50,12 +50,18 @@ export class Importer {
   #lastLine = 0;
   /** The failed write with the lowest line. */
   #failure: { readonly line: number; readonly error: unknown } | undefined;
+  readonly #failed = new AbortController();
   readonly #inFlight = new InFlight();
   readonly #target: ImportTarget;
   readonly #seen = new SeenKeys();
 
   constructor(target: ImportTarget) {
     this.#target = target;
+  }
+
+  /** Aborts when a write has failed. The input must then end, or a quiet pipe would hold the report back. */
+  get failed(): AbortSignal {
+    return this.#failed.signal;
   }
 
   /** Stops at the first failure. It returns when all its writes have ended. Call it for each file, until one fails. */
@@ -133,6 +139,7 @@ export class Importer {
       if (isBegun || (error instanceof KvError && error.outcome === 'unknown')) this.#unknown += 1;
       if (this.#failure === undefined || line < this.#failure.line)
         this.#failure = { line, error: atLine(line, error) };
+      this.#failed.abort();
     }
   }
 }

@@ -99,7 +99,10 @@ function eachInput(
     withProgress(async (show) => {
       async function* chunksOf(stream: Readable): AsyncGenerator<Uint8Array> {
         try {
-          for await (const chunk of addAbortSignal(stopped, stream) as AsyncIterable<Buffer>) {
+          for await (const chunk of addAbortSignal(
+            importer.failed,
+            addAbortSignal(stopped, stream),
+          ) as AsyncIterable<Buffer>) {
             show({ text: counted(importer.written, 'record'), fraction: total > 0 ? read / total : undefined });
             read += chunk.length;
             yield chunk;

@@ -3,6 +3,7 @@
 import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { PassThrough } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
@@ -172,6 +173,17 @@ it('reads only as fast as it writes, and says what is certain after a write has 
   expect(code).toBe(4);
   expect(err).toMatch(/^line 1001: no answer\nimported 1,\d+ records .*all before line 1001; 1 more may be stored/);
   expect(mostAhead).toBeLessThan(2 * maxWritesInFlight);
+});
+
+it('reports a failed write while its input is quiet', async () => {
+  vi.spyOn(Keyspace.prototype, 'set').mockRejectedValue(
+    new KvError('WRITE_UNKNOWN', 'no answer', { outcome: 'unknown' }),
+  );
+  const input = new PassThrough();
+  input.write('{"id":1}\n{"id":2}\n');
+  const { code, err } = await shell('import - --key id', { input });
+  expect(code).toBe(4);
+  expect(err).toMatch(/^line 1: no answer\n/);
 });
 
 it('a token reads and writes only what it may', async () => {
