@@ -9,7 +9,7 @@ import { tokenCount } from './ring/token.ts';
 /** A table counts as that of a hashed ring only if the chance of an accidental match is below 2 to the minus this. */
 const minEvidenceBits = 40;
 
-const utf8 = new TextEncoder();
+const utf8 = /* @__PURE__ */ new TextEncoder();
 const [numberSign, zero] = [0x23, 0x30];
 /** The `#` and the digits of a virtual node. */
 const maxSuffixBytes = 11;
@@ -33,7 +33,7 @@ export function hashedTokensOf(servers: readonly Server[], owners: Uint16Array):
   const placed = new OrderedTokens(owners.length);
   const name = new Uint8Array(3 * servers.reduce((most, { id }) => Math.max(most, id.length), 0) + maxSuffixBytes);
   servers.forEach(({ id }, server) => {
-    const { written } = utf8.encodeInto(id, name);
+    const written = writeText(name, id);
     name[written] = numberSign;
     const shared = written & ~3;
     const prefix = mixBlocks(0, name, 0, shared);
@@ -45,6 +45,16 @@ export function hashedTokensOf(servers: readonly Server[], owners: Uint16Array):
     }
   });
   return placed.tokensIfOwnedBy(owners);
+}
+
+/** Returns the length in UTF-8. A call of the encoder costs more than the loop over a usual id. */
+function writeText(bytes: Uint8Array, text: string): number {
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at);
+    if (code > 0x7f) return utf8.encodeInto(text, bytes).written;
+    bytes[at] = code;
+  }
+  return text.length;
 }
 
 /** Returns the index after the last digit. */
