@@ -25,7 +25,7 @@ export interface HashedRingOptions {
   readonly hash?: HashFunction;
 }
 
-const utf8 = new TextEncoder();
+const utf8 = /* @__PURE__ */ new TextEncoder();
 /** The maximum size of a `Map`. */
 const maxVnodes = 2 ** 24;
 

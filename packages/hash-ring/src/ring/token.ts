@@ -41,7 +41,7 @@ export function rangeContains(range: TokenRange, token: Token): boolean {
   return (checkedToken(token) - range.first) >>> 0 < width;
 }
 
-const utf8 = new TextEncoder();
+const utf8 = /* @__PURE__ */ new TextEncoder();
 
 /** The token of a key: the hash of its hash tag, or of the whole key. Text is hashed as UTF-8. */
 export function tokenOf(key: Uint8Array | string, hash: HashFunction = murmur3): Token {

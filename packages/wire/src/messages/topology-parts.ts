@@ -54,7 +54,7 @@ const parts = Object.entries<readonly [number, unknown]>(layouts)
   .sort((a, b) => a.tag - b.tag);
 
 /** A separate writer, because the length of a part precedes its bytes. */
-const partWriter = new ByteWriter();
+const partWriter = /* @__PURE__ */ new ByteWriter();
 /**
  * Caches the bytes of each part that was written or read. The same part goes to every member and to the disk, and may
  * list thousands of moving ranges.
