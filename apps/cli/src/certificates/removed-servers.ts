@@ -4,7 +4,7 @@ import { warn } from '../terminal/say.ts';
 export function warnOfValidCertificate(server: string, kv: string): void {
   warn(
     [
-      `the certificate of ${server} stays valid until it expires, and allows everything: erase the disk and the invitation once the node is gone`,
+      `the certificate of ${server} stays valid until it expires, and allows everything: let nobody else get its disk or its invitation`,
       `if the server was stolen, renew the authority as the manual says under "Renew certificates": begin with ${kv} init --topology kv-cluster/cluster.json --out kv-cluster-2`,
     ].join('\n'),
   );
