@@ -330,6 +330,12 @@ describe('a start that is refused leaves nothing running', () => {
     expect(readdirSync(data).sort()).toEqual(['package.json', 'src']);
   });
 
+  it('when the folder has a topology of somebody else, which stays', async () => {
+    writeFileSync(join(data, 'topology.json'), '{"members":[]}');
+    await expect(start()).rejects.toMatchObject({ code: 'DATA_FOREIGN' });
+    expect([readdirSync(data), readJson('topology.json')]).toEqual([['topology.json'], { members: [] }]);
+  });
+
   it('when the folder has no name', async () => {
     await expect(start({ data: '' })).rejects.toMatchObject({
       code: 'INVALID_OPTION',

@@ -128,6 +128,7 @@ export class LocalCluster implements AsyncDisposable {
 
   static async #startClaimed(folder: DataFolder, program: string, options: LocalClusterOptions): Promise<LocalCluster> {
     const remembered = folder.readCluster();
+    if (remembered === undefined) folder.refuseForeignTopology();
     const founders = foundersOf(options);
     const settled = remembered ?? inventCluster(founders.nodes, founders.dataCentres);
     if (options.dataCentres !== undefined) requireSameCentres(folder, settled.members, options.dataCentres);
