@@ -44,7 +44,7 @@ export class Autoscaler {
     const cancelLeaves = leavesToCancel(decided, situation);
     if (cancelLeaves.length > 0) decision.cancelLeaves = cancelLeaves;
     if (!knowsData) return decision;
-    if (needed !== undefined) decision.needed = needed;
+    if (needed !== undefined) decision.needed = needed + down;
     if (hold !== undefined) decision.hold = hold;
     if (growth !== undefined) decision.growth = { members: growth.members + down, ms: growth.ms };
     if (!this.#options.isInGiven) decision.floor = this.#floor.steps;

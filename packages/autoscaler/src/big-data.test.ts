@@ -45,7 +45,10 @@ describe('placement', () => {
   it('keeps six nodes in three racks if a leave would fill one disk', () => {
     expect(watch(quick)(5 * minute, nodesIn('abcabc', { gb: 870 }))).toMatchObject({
       members: 6,
-      hold: { by: 'load', because: '5 nodes would have the disk of the busiest node 87 % full, and the target is 70 %' },
+      hold: {
+        by: 'load',
+        because: '5 nodes would have the disk of the busiest node 87 % full, and the target is 70 %',
+      },
     });
     expect(watch(quick)(5 * minute, nodesIn('abcabc', { gb: 550 })).members).toBe(5);
   });
@@ -123,7 +126,7 @@ describe('during a move', () => {
   it('cancels an automatic leave when the load returns, and wants a server beside a manual one', () => {
     const during = (leaving: MemberLoad['leaving'], load: number) =>
       watch()(70, withLast(nodesIn('abcabc', { load }), { leaving }), moving);
-    expect(during('automatic', 0.5)).toMatchObject({ members: 5, hold: { by: 'change' } });
+    expect(during('automatic', 0.5)).toMatchObject({ members: 5, rule: 'waits', because: 'node-6 leaves' });
     expect(during('automatic', 2)).toMatchObject({ members: 6, cancelLeaves: ['node-6'] });
     expect(during('manual', 5.5)).toSatisfy(({ members, cancelLeaves }: Decision) => members > 6 && !cancelLeaves);
   });

@@ -3,7 +3,7 @@
  * cluster would hide a busy one, and a new member elsewhere would not relieve it.
  */
 import type { Floor } from './floor.ts';
-import { boundsOf, plannedMembers, withinVacancies } from './group.ts';
+import { boundsOf, describeChange, plannedMembers, withinVacancies } from './group.ts';
 import { GroupPolicy } from './group-policy.ts';
 import { sumOf } from './history.ts';
 import { delaysOf } from './move-cost.ts';
@@ -80,7 +80,7 @@ export class DataCentresPolicy {
 
   /** @param wishes the busiest data centre first */
   #choose(wishes: readonly Wish[], situation: Situation): Decision {
-    const { nowMs, loads, down = 0, starting = 0, isMoving = false } = situation;
+    const { nowMs, down = 0, starting = 0 } = situation;
     const { minMembers: min, maxMembers: max } = boundsOf(this.#options, situation);
     const members = plannedMembers(situation);
     const [busiest] = wishes;
@@ -94,15 +94,17 @@ export class DataCentresPolicy {
     if (isMissing && wanted < min) return { ...bounded, members: min, dataCentres: [busiest.name] };
     if (wanted > members) return { ...told(busiest), members: wanted, dataCentres: [busiest.name] };
     if (starting > 0 && members > max) return { ...bounded, members: Math.max(max, members - starting) };
-    const mayShrink = down === 0 && starting === 0 && !isMoving && members === loads.length;
+    const change = describeChange(situation);
+    const mayShrink = down === 0 && change === undefined;
     const large = idlestFirst.filter(({ surplus }) => surplus > 0);
     if (mayShrink && members > max && large.length > 0)
       return { ...bounded, members: members - 1, dataCentres: namesOf(large) };
     // At the maximum this also makes room for a busy data centre.
-    const spare = mayShrink && members > min ? idlestFirst.filter(({ change }) => change < 0) : [];
+    const spare = mayShrink && members > min ? idlestFirst.filter((wish) => wish.change < 0) : [];
     if (spare[0] !== undefined) return { ...told(spare[0]), members: members - 1, dataCentres: namesOf(spare) };
     if (busiest.change > 0)
       return { members, rule: 'bounds', because: `${told(busiest).because}, but ${max} nodes are the most` };
+    if (change !== undefined) return { members, rule: 'waits', because: change };
     const hold = holdOf(wishes, members <= min ? min : undefined);
     if (busiest.change < 0)
       return { members, rule: 'steady', because: 'every data centre is well within its targets', hold };
@@ -120,7 +122,7 @@ function holdOf(wishes: readonly Wish[], minimum: number | undefined): Hold {
   const [first] = holds.sort((a, b) => (a.forMs ?? Number.MAX_VALUE) - (b.forMs ?? Number.MAX_VALUE));
   if (first !== undefined) return first;
   if (minimum !== undefined) return { by: 'minimum', because: `the minimum is ${minimum} nodes` };
-  if (wishes.some(({ change }) => change < 0)) return { by: 'change', because: 'a node joins, leaves or is down' };
+  if (wishes.some(({ change }) => change < 0)) return { by: 'down', because: 'a node is down' };
   return { by: 'minimum', because: 'each data centre needs its nodes for its replicas' };
 }
 

@@ -1,7 +1,7 @@
 /** Sizes a group of members that share their load: it measures them, and applies the bounds and the rules to grow and shrink. */
 import { Demand } from './demand.ts';
 import type { Floor } from './floor.ts';
-import { boundsOf, describeAverage, type Group, plannedMembers, withinVacancies } from './group.ts';
+import { boundsOf, describeAverage, describeChange, type Group, plannedMembers, withinVacancies } from './group.ts';
 import { GrowRule } from './grow-rule.ts';
 import { History, slotsToAdd } from './history.ts';
 import { delaysOf, growthMs } from './move-cost.ts';
@@ -95,9 +95,9 @@ export class GroupPolicy {
     const { members, options, situation, placement, delays } = group;
     const { nowMs, loads, down = 0 } = situation;
     const { minMembers, maxMembers } = boundsOf(options, situation);
-    const isChanging = !group.isSettled || placement.members < loads.length;
+    const change = describeChange(situation);
     // A change ends before the next member leaves.
-    const most = isChanging ? Math.max(maxMembers, placement.members) : maxMembers;
+    const most = change === undefined ? maxMembers : Math.max(maxMembers, placement.members);
     const allowed = Math.min(most, Math.max(minMembers, members));
     const because = `there are to be ${minMembers} to ${maxMembers} nodes, not ${members}`;
     const bounded = { members: allowed, rule: 'bounds', because } as const;
@@ -110,10 +110,9 @@ export class GroupPolicy {
     if (added !== undefined) return added;
     if (allowed > members)
       return stay(group, { by: 'delay', because: 'a node that is down may return', forMs: missingInMs });
-    if (members <= minMembers && !isChanging)
-      return stay(group, { by: 'minimum', because: `the minimum is ${minMembers} nodes` });
-    if (isChanging || down > 0)
-      return stay(group, { by: 'change', because: isChanging ? 'nodes join or leave' : 'a node is down' });
+    if (change !== undefined) return { members, rule: 'waits', because: change };
+    if (members <= minMembers) return stay(group, { by: 'minimum', because: `the minimum is ${minMembers} nodes` });
+    if (down > 0) return stay(group, { by: 'down', because: 'a node is down' });
     if (loads.some(({ overloaded }) => overloaded))
       return stay(group, { by: 'load', because: 'a node is short of CPU time' });
     const removed = this.#shrink.decide(group);

@@ -30,6 +30,15 @@ export function plannedMembers({ loads, starting = 0 }: Situation): number {
   return sumOf(loads, ({ leaving }) => (leaving === undefined ? 1 : 0)) + starting;
 }
 
+/** Describes the change that is in progress, if there is one. */
+export function describeChange({ loads, starting = 0, isMoving = false }: Situation): string | undefined {
+  if (starting > 0)
+    return starting === 1 ? '1 wanted server has not joined yet' : `${starting} wanted servers have not joined yet`;
+  const leaver = loads.find(({ leaving }) => leaving !== undefined);
+  if (leaver !== undefined) return `${leaver.name ?? 'a node'} leaves`;
+  return isMoving ? 'replicas move' : undefined;
+}
+
 export function boundsOf(options: Bounds, { bounds = options, copies = 1 }: Situation): Bounds {
   const minMembers = Math.max(bounds.minMembers, copies);
   return { minMembers, maxMembers: Math.max(bounds.maxMembers, minMembers) };

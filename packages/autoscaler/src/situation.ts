@@ -107,9 +107,9 @@ export interface Situation {
 export interface Hold {
   /**
    * `minimum`: the bounds or the copies. `load`: fewer members would have too much load or data. `floor`: an earlier peak.
-   * `delay`: the reason for a change has not lasted long enough. `change`: members join or leave, or one is down.
+   * `delay`: the reason for a change has not lasted long enough. `down`: a member is down.
    */
-  readonly by: 'minimum' | 'load' | 'floor' | 'delay' | 'change';
+  readonly by: 'minimum' | 'load' | 'floor' | 'delay' | 'down';
   /** The reason in words, without the time that is left. */
   readonly because: string;
   /** How long it still holds if the load stays as it is. Absent if it has no end. */
@@ -121,7 +121,8 @@ export interface Decision {
   readonly members: number;
   /**
    * The reason: the name of a measure that stayed above its target; `spare` if fewer members would do; `bounds` if
-   * `minMembers`, `maxMembers`, `copies` or `vacancies` decide; `steady` if all is well; `waits` if `waitingFor` is set.
+   * `minMembers`, `maxMembers`, `copies` or `vacancies` decide; `steady` if all is well; `waits` if `waitingFor` is set,
+   * or if the change that is in progress will do.
    * More members would not help if it is `hot` (the hot spot causes the load) or `uneven` (the last new member did not).
    */
   readonly rule: Measure | 'spare' | 'bounds' | 'steady' | 'waits' | 'hot' | 'uneven';
@@ -131,7 +132,7 @@ export interface Decision {
   readonly dataCentres?: readonly string[];
   /** The names of the members whose automatic leave is to be cancelled. `members` counts them. */
   readonly cancelLeaves?: readonly string[];
-  /** How many members the load needs, if `maxMembers` or `vacancies` allow only fewer. This field and the next ones need `bytes`. */
+  /** The `members` that the load needs, if `maxMembers` or `vacancies` allow only fewer. This field and the next ones need `bytes`. */
   readonly needed?: number;
   /** Present if the rule is `steady`. */
   readonly hold?: Hold;
