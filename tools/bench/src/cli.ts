@@ -1,4 +1,5 @@
 /** `npm run bench -- SUITE [options]`. */
+import { autoscaleSuite } from './autoscale/autoscale-suite.ts';
 import { backupSuite } from './backup/backup-suite.ts';
 import { clusterSuite } from './cluster/cluster-suite.ts';
 import { collectionsSuite } from './collections/collections-suite.ts';
@@ -26,6 +27,7 @@ const suites: readonly AnySuite[] = [
   keysSuite,
   sustainedSuite,
   scaleSuite,
+  autoscaleSuite,
   elasticSuite,
   ...eventSuites,
   scrubSuite,

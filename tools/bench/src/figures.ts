@@ -1,6 +1,7 @@
 /** Writes the figures of a report into the manual: `node tools/bench/dist/figures.js REPORT.json`. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { type AutoscaleReport, plotWeek } from './autoscale/autoscale-report.ts';
 import type { ClusterReport } from './cluster/report/cluster-report.ts';
 import { makeClusterTable } from './cluster/report/figures-table.ts';
 import { findWorkload } from './cluster/workloads/all-workloads.ts';
@@ -27,6 +28,7 @@ function writeTable(file: string, table: string, name = 'benchmark'): void {
 const [, , file] = process.argv;
 if (file === undefined) throw new Error('name the report: figures.js REPORT.json');
 const report = JSON.parse(readFileSync(file, 'utf8')) as
+  | AutoscaleReport
   | ClusterReport
   | ElasticReport
   | LatencyReport
@@ -34,7 +36,9 @@ const report = JSON.parse(readFileSync(file, 'utf8')) as
   | ScaleReport
   | StorageReport;
 if (report.quick) throw new Error('the figures of a quick run say nothing about speed');
-if (report.suite === 'cluster') {
+if (report.suite === 'autoscale') {
+  writeFileSync(join(root, 'docs/operations/autoscaling.svg'), plotWeek(report.week));
+} else if (report.suite === 'cluster') {
   for (const [name, isCold] of Object.entries({ cold: true, benchmark: false })) {
     const rows = report.rows.filter(({ workload }) => (findWorkload(workload).cold === true) === isCold);
     if (rows.length > 0) writeTable('tools/bench/README.md', makeClusterTable({ ...report, rows }, isCold), name);
@@ -61,5 +65,5 @@ if (report.suite === 'cluster') {
   writeTable('packages/lsm-storage/docs/speed.md', makeStorageTable(report));
   writeFileSync(join(root, 'packages/lsm-storage/docs/benchmark.svg'), plotRatios(report.ratios));
 } else {
-  throw new Error(`${file} is no report of the bench cluster, elastic, latency, overload, scale or storage`);
+  throw new Error(`${file} is no report of the bench autoscale, cluster, elastic, latency, overload, scale or storage`);
 }
