@@ -121,6 +121,39 @@ tests:
         exp_samples:
           - { labels: '{alertname="KvMoveHangs"}', value: 1 }
 
+  - name: one cluster is at its maximum, one gets no servers, one grows in waves, and one has a node down
+    interval: 1m
+    input_series:
+      - { series: 'up{job="kv", instance="a"}', values: '1+0x60' }
+      - { series: 'kv_autoscaler_nodes{job="full", instance="a", kind="present"}', values: '6+0x60' }
+      - { series: 'kv_autoscaler_nodes{job="full", instance="a", kind="wanted"}', values: '6+0x60' }
+      - { series: 'kv_autoscaler_nodes{job="full", instance="a", kind="needed"}', values: '9+0x60' }
+      - { series: 'kv_autoscaler_nodes{job="full", instance="a", kind="max"}', values: '6+0x60' }
+      - { series: 'kv_autoscaler_nodes{job="stuck", instance="a", kind="present"}', values: '3+0x39 6+0x20' }
+      - { series: 'kv_autoscaler_nodes{job="stuck", instance="a", kind="wanted"}', values: '6+0x14 3 6+0x14 3 6+0x28' }
+      - { series: 'kv_autoscaler_nodes{job="waves", instance="a", kind="present"}', values: '3+0x7 6+0x7 9+0x7 12+0x36' }
+      - { series: 'kv_autoscaler_nodes{job="waves", instance="a", kind="wanted"}', values: '6+0x7 9+0x7 12+0x44' }
+      - { series: 'kv_autoscaler_nodes{job="down", instance="a", kind="present"}', values: '7+0x60' }
+      - { series: 'kv_autoscaler_nodes{job="down", instance="a", kind="wanted"}', values: '7+0x60' }
+      - { series: 'kv_autoscaler_nodes{job="down", instance="a", kind="needed"}', values: '7+0x60' }
+      - { series: 'kv_autoscaler_nodes{job="down", instance="a", kind="max"}', values: '6+0x60' }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: []
+      - expr: count by (alertname, job) (min_over_time(ALERTS{alertstate="firing"}[25m]))
+        eval_time: 35m
+        exp_samples:
+          - { labels: '{alertname="KvAutoscalerAtMaximum", job="full"}', value: 1 }
+          - { labels: '{alertname="KvServersDoNotCome", job="stuck"}', value: 1 }
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing", job="stuck"})
+        eval_time: 31m
+        exp_samples:
+          - { labels: '{alertname="KvServersDoNotCome", job="stuck"}', value: 1 }
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing", job="stuck"})
+        eval_time: 41m
+        exp_samples: []
+
   - name: a busy node restarts once, and its neighbour was away for ten minutes
     interval: 1m
     input_series:

@@ -70,6 +70,26 @@ groups:
         annotations:
           summary: 'the cluster has been waiting for a day: GET /v1/cluster/autoscaler says for what, and kv status says how many replicas still move'
           runbook: docs/operations/add-server.md#add-a-server
+      # The wanted size is above the maximum too while a node is down, or while the cluster shrinks to a new maximum.
+      - alert: KvAutoscalerAtMaximum
+        expr: >-
+          max by (job) (kv_autoscaler_nodes{kind="needed"} > ignoring (kind) kv_autoscaler_nodes{kind="max"}
+          > ignoring (kind) kv_autoscaler_nodes{kind="wanted"})
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: 'the cluster needs {{ $value }} nodes, which is more than its maximum'
+          runbook: docs/operations/autoscaling.md#see-why-the-size-stays
+      # The cluster withdraws the wanted size for a moment every 15 minutes, so this counts the minutes.
+      - alert: KvServersDoNotCome
+        expr: >-
+          sum_over_time(max by (job) (kv_autoscaler_nodes{kind="wanted"}
+          > bool ignoring (kind) kv_autoscaler_nodes{kind="present"})[15m:1m]) > 10
+          unless on (job) kv_autoscaler_nodes{kind="present"} > min_over_time(kv_autoscaler_nodes{kind="present"}[15m])
+        labels: { severity: warning }
+        annotations:
+          summary: 'the cluster has wanted more servers for ten minutes, and none has joined'
+          runbook: docs/operations/autoscaling.md#see-why-the-size-stays
 
       - alert: KvReadsFail
         expr: >-

@@ -33,7 +33,12 @@ beforeAll(async () => {
     dataCentres: [{ name: 'paris', reachable: true, behind: true, waitingWrites: 1, completeUntil: 1 }],
     repairDebt: { ...range, peer: id },
     purgeDebt: { ...range, member: id, reason: 'MEMBER_AWAY' },
-    scaling: { members: 1, wanted: 1, decision: { acts: true, members: 1, rule: 'waits', because: '' } },
+    scaling: {
+      members: 1,
+      wanted: 1,
+      bounds: { min: 1, max: 1, setBy: 'options' as const },
+      decision: { acts: true, members: 1, rule: 'waits', because: '' },
+    },
     clockOffsets: [{ member: id, offsetMs: 1, errorMs: 1, ageMs: 1 }],
   };
   exported = await new NodeMetrics(gate, gate.refusals, { ageMs: 1 }).render(
