@@ -28,4 +28,5 @@ export { type DataCentreStatus, describeDataCentre, fetchDataCentres } from './d
 export { findProblems, type HealthStatus } from './health.ts';
 export { describeOutlook, describePlan, fetchOutlook } from './outlook.ts';
 export { type JsonAnswer, type JsonRequest, requestJson, requestText } from './request-json.ts';
+export { describeScaling } from './scaling.ts';
 export { describeBytes, describeSeconds } from './units.ts';

@@ -1,4 +1,5 @@
 /** `kv autoscaler`: shows how many members the cluster wants, and why. */
+import { describeScaling } from '@kv/admin-client';
 import type { AutoscalerView } from '@kv/node/formats';
 import { askAny } from '../admin/ask.ts';
 import { findEndpoint } from '../admin/endpoint.ts';
@@ -14,9 +15,15 @@ export async function run({ options }: Invocation<{ readonly ca?: string }>): Pr
       ? 'there is no decision yet'
       : `${decidedBy} ${decision.acts ? 'chooses' : 'would choose'} ${decision.members}: ${decision.because}`,
     ...(hotSpot === undefined ? [] : [describeHotSpot(hotSpot)]),
+    ...describeScaling(scaling, describeTime),
     ...(decision?.acts === false ? ['the nodes run without --autoscale, so the cluster only gives advice'] : []),
   ];
   return { text: lines.map((line) => printable(line)).join('\n'), json: scaling };
+}
+
+function describeTime(inMs: number): string {
+  const time = new Date(Math.round((Date.now() + inMs) / 60_000) * 60_000);
+  return `${time.toISOString().slice(0, 16).replace('T', ' ')} UTC`;
 }
 
 function describeHotSpot({ type, key, encoding, truncated }: NonNullable<AutoscalerView['hotSpot']>): string {

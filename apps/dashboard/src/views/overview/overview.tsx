@@ -1,13 +1,13 @@
 import type { VNode } from 'preact';
-import type { Status } from '../../api/types.ts';
-import { asSentence, formatBytes, formatCount, formatDuration, plural } from '../../base/format.ts';
+import { formatBytes, formatCount, formatDuration } from '../../base/format.ts';
 import { type Member, sumOf } from '../../cluster/members.ts';
 import type { ClusterViewProps } from '../../cluster/view-props.ts';
 import { Charts } from '../../parts/charts.tsx';
 import { DataCentres } from '../../parts/data-centres.tsx';
 import { HealthBanner } from '../../parts/health-banner.tsx';
-import { Badge, Card, Facts } from '../../parts/layout.tsx';
+import { Card, Facts } from '../../parts/layout.tsx';
 import { Rebalance } from '../../parts/rebalance.tsx';
+import { Autoscaler } from './autoscaler.tsx';
 import { KeyspaceTable } from './keyspace-table.tsx';
 import { MemberTable } from './member-table.tsx';
 
@@ -48,29 +48,6 @@ function Repair({ members }: { readonly members: readonly Member[] }): VNode {
           {hints === 0 ? 'No write waits for its owner.' : `${formatBytes(hintBytes)} of writes wait for their owners.`}{' '}
           {debt !== undefined && 'Nodes compare their replicas in the background, and repair any difference.'}
         </p>
-      </div>
-    </Card>
-  );
-}
-
-function Autoscaler({ scaling: { members, decision, decidedBy } }: Pick<Status, 'scaling'>): VNode {
-  const mode = decision && (decision.acts ? <Badge tone="good">On</Badge> : <Badge>Advice only</Badge>);
-  return (
-    <Card title="Autoscaler" aside={mode}>
-      <div class="body stack">
-        {decision === undefined ? (
-          <p class="muted">No decision yet. The nodes first measure their load.</p>
-        ) : (
-          <>
-            <p class="figure">
-              {decision.members === members ? 'Keep' : decision.members > members ? 'Grow to' : 'Shrink to'}{' '}
-              {plural(decision.members, 'node')}
-            </p>
-            <p class="muted">
-              {asSentence(decision.because)} {decidedBy !== undefined && `Decided by ${decidedBy}.`}
-            </p>
-          </>
-        )}
       </div>
     </Card>
   );

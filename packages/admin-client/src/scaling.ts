@@ -1,0 +1,47 @@
+/** Puts the state of the autoscaler into words, for `kv autoscaler` and the dashboard. */
+import { describeSeconds } from './units.ts';
+
+/** The part of `scaling` in a node's status that explains the decision. Nodes before 0.9.0 send none of these fields. */
+export interface ScalingDetails {
+  readonly decision?:
+    | {
+        readonly members: number;
+        readonly needed?: number | undefined;
+        readonly hold?: { readonly because: string; readonly forMs?: number | undefined } | undefined;
+        readonly growth?: { readonly members: number; readonly ms: number } | undefined;
+      }
+    | undefined;
+  readonly bounds?: { readonly min: number; readonly max: number; readonly setBy: string } | undefined;
+  readonly automaticLeaves?: readonly string[] | undefined;
+}
+
+/**
+ * Returns sentences without capitals and full stops, the most urgent first.
+ * @param describeTime names the moment that is so many milliseconds ahead
+ */
+export function describeScaling(
+  { decision, bounds, automaticLeaves = [] }: ScalingDetails,
+  describeTime: (inMs: number) => string,
+): string[] {
+  const { needed, hold, growth } = decision ?? {};
+  const lines = automaticLeaves.map((name) => `${name} is leaving, and stays if the load returns`);
+  if (needed !== undefined) lines.unshift(`the cluster needs ${needed} nodes, but may not have so many`);
+  if (hold !== undefined) {
+    const until = hold.forMs === undefined ? '' : ` for ${about(hold.forMs)}, until ${describeTime(hold.forMs)}`;
+    lines.push(`the size stays${until}: ${hold.because}`);
+  }
+  if (growth !== undefined) {
+    const verb = growth.members === decision?.members ? 'takes' : 'would take';
+    lines.push(`growing to ${growth.members} nodes ${verb} ${about(growth.ms)} once the servers run`);
+  }
+  if (bounds !== undefined) {
+    const origin = bounds.setBy === 'operator' ? 'kv autoscaler bounds' : '--autoscale';
+    lines.push(`the bounds are ${bounds.min} to ${bounds.max} nodes, from ${origin}`);
+  }
+  return lines;
+}
+
+function about(ms: number): string {
+  const seconds = Math.max(1, Math.round(ms / 1000));
+  return `about ${seconds < 2 * 3600 ? describeSeconds(seconds) : `${Math.round(seconds / 3600)} hours`}`;
+}
