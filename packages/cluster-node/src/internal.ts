@@ -18,6 +18,7 @@ export type { Waits } from './services/activity/traffic-meter.ts';
 export { tagOf } from './services/watch/brief-places.ts';
 export type { RemovedFolder } from './base/ports.ts';
 export { uncoveredKeyspaces } from './services/backup/coverage.ts';
+export { areSameKeyspaces, type KeyspaceChanges } from './services/backup/keyspace-history.ts';
 export {
   type BucketReader,
   openBucketReader,

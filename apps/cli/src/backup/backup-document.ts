@@ -76,8 +76,8 @@ export interface DamagedDocument {
   readonly name: string;
   /** A sentence for the user. */
   readonly message: string;
-  /** The remaining text, which may still name files. */
-  readonly text: string;
+  /** The remaining text, which may still name files. Undefined if it cannot be read: it may be intact, as in an archive. */
+  readonly text: string | undefined;
 }
 
 export interface FoundBackups {

@@ -124,10 +124,10 @@ it('is kept by the members for one backup at a time, and no longer than it is wa
   const second = await follow('second');
   await expect(fetchNow(first)).rejects.toMatchObject({ code: 'BACKUP_REPLACED' });
   await fetchNow(second);
-  await second.end(findEndpoint(undefined));
-  await expect(fetchNow(second)).rejects.toMatchObject({ code: 'UNKNOWN_BACKUP' });
   rmSync(join(folder, 'second.json'));
   await expect(fetchNow(second)).rejects.toThrow('backup second is not in');
+  await second.end(findEndpoint(undefined));
+  await expect(fetchNow(second)).rejects.toThrow('this node keeps no log');
   expect(readdirSync(join(source.cluster.folder, 'node-1/checkpoints'))).toEqual([]);
 });
 

@@ -6,6 +6,7 @@ import { readLog, type StorageEngine, StorageError } from '@kv/lsm-storage';
 import type { BackedUpMember, Backup } from './backup-document.ts';
 import { digestOfFile } from './digest.ts';
 import type { PrivateKeys } from './encryption.ts';
+import { inParallel } from './in-parallel.ts';
 import { countIntactMarks, folderOfLog, type LogIndex, type LogMark, pathOfIndex, readIndex } from './log-index.ts';
 import type { Target } from './target.ts';
 
@@ -51,9 +52,13 @@ export class IncompleteLog extends StorageError {
   /** How many marks, from the oldest on, it still serves. */
   readonly intactMarks: number;
 
-  constructor(marks: readonly LogMark[], intactMarks: number) {
+  /** @param cause the error of a segment that could not be fetched */
+  constructor(marks: readonly LogMark[], intactMarks: number, cause?: Error) {
     const after = marks[intactMarks - 1]?.until ?? 'the backup was made';
-    super('CORRUPTION', `segments of its log are missing or corrupted after ${after}`);
+    super(
+      'CORRUPTION',
+      `segments of its log are missing or corrupted after ${after}${cause ? `: ${cause.message}` : ''}`,
+    );
     this.intactMarks = intactMarks;
   }
 }
@@ -68,13 +73,18 @@ export async function replayLog(
   await mkdir(folder);
   const all = await listSegments(target, name, id);
   const segments = all.filter((segment) => marks === undefined || segment <= (marks.at(-1)?.ends[id]?.segment ?? ''));
-  for (const segment of segments) {
+  let unreadable: StorageError | undefined;
+  await inParallel(segments, async (segment) => {
     stopped.throwIfAborted();
-    await target.fetch(`${folderOfLog(name, id)}/${segment}`, join(folder, segment));
-  }
+    await target.fetch(`${folderOfLog(name, id)}/${segment}`, join(folder, segment)).catch((error: unknown) => {
+      // The marks tell how much of the log is still of use.
+      if (marks === undefined || !(error instanceof StorageError)) throw error;
+      unreadable ??= error;
+    });
+  });
   if (marks !== undefined) {
     const intact = await countIntactMarks(marks, id, segments, (each) => digestOfFile(join(folder, each), stopped));
-    if (intact < marks.length) throw new IncompleteLog(marks, intact);
+    if (intact < marks.length) throw new IncompleteLog(marks, intact, unreadable);
   }
   for (const segment of segments) await keys?.decrypt(join(folder, segment), stopped);
   for await (const operations of readLog(folder, { after: sequence })) {
@@ -93,9 +103,9 @@ export async function removeLog(
   await target.remove(pathOfIndex(name));
   for (const { id } of members) {
     const folder = folderOfLog(name, id);
-    for (const segment of await target.list(folder)) {
+    await inParallel(await target.list(folder), async (segment) => {
       stopped?.throwIfAborted();
       await target.remove(`${folder}/${segment}`);
-    }
+    });
   }
 }

@@ -1,6 +1,6 @@
 /** JSON files in a target that carry a checksum, so that a changed digit is found too. */
 import { createHash } from 'node:crypto';
-import { writeFile } from 'node:fs/promises';
+import { rm, writeFile } from 'node:fs/promises';
 import { StorageError } from '@kv/lsm-storage';
 import type { z } from 'zod';
 import type { Target } from './target.ts';
@@ -13,7 +13,7 @@ export interface JsonFormat<Value> {
 
 export type JsonFile<Value> =
   | { readonly state: 'intact'; readonly value: Value }
-  | { readonly state: 'damaged'; readonly damage: string; readonly text: string }
+  | { readonly state: 'damaged'; readonly damage: string; readonly text: string | undefined }
   | { readonly state: 'missing' };
 
 export async function writeJson<Value extends object>(
@@ -23,7 +23,12 @@ export async function writeJson<Value extends object>(
   value: Value,
 ): Promise<void> {
   const file = await target.newFile();
-  await writeFile(file, `${JSON.stringify({ ...value, checksum: checksumOf(value, checked) }, undefined, 2)}\n`);
+  await writeFile(file, `${JSON.stringify({ ...value, checksum: checksumOf(value, checked) }, undefined, 2)}\n`).catch(
+    async (error: unknown) => {
+      await rm(file, { force: true });
+      throw error;
+    },
+  );
   await target.keep(file, name);
 }
 
@@ -33,7 +38,7 @@ export async function readJson<Value>(
   name: string,
   { schema, checked }: JsonFormat<Value>,
 ): Promise<JsonFile<Value>> {
-  let text = '';
+  let text: string | undefined;
   const damaged = (damage: string): JsonFile<Value> => ({ state: 'damaged', damage, text });
   try {
     text = await target.read(name);

@@ -1,8 +1,10 @@
 /** Chooses the backup and the moment that `kv restore` restores. */
 import { CommandError } from '../terminal/command-error.ts';
-import { type Backup, findBackups, originOf } from './backup-document.ts';
+import { type Backup, type BackupDocument, centresIn, findBackups, originOf } from './backup-document.ts';
 import { type BackupSpan, readSpan } from './backup-log.ts';
-import type { LogMark } from './log-index.ts';
+import { keyspacesAt } from './keyspace-timeline.ts';
+import type { Departure, LogMark } from './log-index.ts';
+import { areTooFewLeft } from './members.ts';
 import type { RestoreSource } from './restore-state.ts';
 import type { Target } from './target.ts';
 
@@ -10,6 +12,8 @@ import type { Target } from './target.ts';
 export interface ChosenBackup extends Backup {
   /** Undefined if the chosen moment is that of the backup itself. */
   readonly log?: { readonly until: Date; readonly marks: readonly LogMark[] | undefined } | undefined;
+  /** Sentences about the keyspaces and writes of that moment that the log may lack. */
+  readonly doubts?: readonly string[];
 }
 
 export interface Choice {
@@ -79,9 +83,23 @@ export async function chooseBackup(target: Target, name: string | undefined, at:
 
 function asOf({ name, document, created, index }: BackupSpan, until: Date): ChosenBackup {
   if (index === undefined || until <= created) return { name, document };
-  const { keyspaces } = index.found.findLast(({ at }) => new Date(at) <= until) ?? document;
+  const { keyspaces, doubt } = keyspacesAt(document, index, until);
   const marks = index.marks?.slice(0, index.marks.findIndex((mark) => new Date(mark.until) >= until) + 1);
-  return { name, document: { ...document, keyspaces }, log: { until, marks } };
+  const then = { ...document, keyspaces };
+  const departure = index.departures?.find(({ after, at }) => new Date(after) < until && until < new Date(at));
+  const doubts = [doubt, departure && doubtAbout(departure, then, marks?.at(-1))].filter((each) => each !== undefined);
+  return { name, document: then, log: { until, marks }, doubts };
+}
+
+/** A member that leaves hands over only the newest version of each key. So the logs of the others may lack the versions before it. */
+function doubtAbout({ after, at, members }: Departure, document: BackupDocument, mark?: LogMark): string | undefined {
+  const lacking = { damaged: members, absent: document.absent + (mark?.absent ?? 0) };
+  const names = document.keyspaces
+    .filter((each) => areTooFewLeft(each, lacking, centresIn(document)))
+    .map(({ name }) => name);
+  if (names.length === 0) return undefined;
+  const cause = `nodes left between ${after} and ${at}, before their last writes were copied`;
+  return `${cause}: keys of ${names.join(', ')} may get older values. With --at ${after} or --at ${at} all are exact`;
 }
 
 function timesIn(spans: readonly BackupSpan[]): string {

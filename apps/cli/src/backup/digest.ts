@@ -8,13 +8,13 @@ export async function digestOf(pieces: AsyncIterable<Uint8Array>): Promise<strin
   return hash.digest('hex');
 }
 
-/** Returns undefined if the file is missing, or the disk cannot read it. */
+/** Returns undefined if the file is missing, or cannot be read. */
 export async function digestOfFile(path: string, stopped?: AbortSignal): Promise<string | undefined> {
   try {
     return await digestOf(createReadStream(path, { highWaterMark: 1024 * 1024, signal: stopped }));
   } catch (error) {
     stopped?.throwIfAborted();
-    if (['ENOENT', 'EIO'].includes((error as NodeJS.ErrnoException).code ?? '')) return undefined;
+    if (['ENOENT', 'EIO', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '')) return undefined;
     throw error;
   }
 }

@@ -3,6 +3,7 @@
  */
 import { createHash } from 'node:crypto';
 import { createWriteStream } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { type IncomingMessage, request as requestPlain } from 'node:http';
 import { request as requestTls } from 'node:https';
 import { pipeline } from 'node:stream/promises';
@@ -33,10 +34,19 @@ export interface FetchedFile {
   readonly sha256: string;
 }
 
-/** @throws CommandError */
+/** A failure leaves no local file. @throws CommandError */
 export async function fetchFile(endpoint: Endpoint, file: MemberFile, target: Target): Promise<FetchedFile> {
-  const { member, name, bytes, stopped, encryption } = file;
   const local = await target.newFile();
+  try {
+    return await fetchTo(local, endpoint, file);
+  } catch (error) {
+    await rm(local, { force: true });
+    throw error;
+  }
+}
+
+async function fetchTo(local: string, endpoint: Endpoint, file: MemberFile): Promise<FetchedFile> {
+  const { member, name, bytes, stopped, encryption } = file;
   const response = await getFrom(endpoint, file);
   const hash = createHash('sha256');
   const rest: Buffer[] = [];

@@ -47,9 +47,15 @@ export class FolderTarget implements Target {
 
   async keep(file: string, name: string): Promise<void> {
     const path = join(this.#path, name);
-    const made = await mkdir(dirname(path), onlyForOwner);
-    await syncFile(file);
-    await rename(file, path);
+    let made: string | undefined;
+    try {
+      made = await mkdir(dirname(path), onlyForOwner);
+      await syncFile(file);
+      await rename(file, path);
+    } catch (error) {
+      await rm(file, { force: true });
+      throw error;
+    }
     // A new folder survives a loss of power only if the folder above it is synced too.
     for (let entry = path; entry.length >= (made ?? path).length; entry = dirname(entry)) {
       await syncFolder(dirname(entry));

@@ -5,6 +5,7 @@ import type { CommandError } from '../terminal/command-error.ts';
 import { say, warn } from '../terminal/say.ts';
 import { removeLog } from './backup-log.ts';
 import { checkCovered, describeBackup, nameOf, warnWaiting } from './backup-report.ts';
+import type { Copies } from './copy-at-once.ts';
 import { type CopiedCluster, copyCluster } from './copy-cluster.ts';
 import type { Encryption } from './encryption.ts';
 import { follow, type FollowSteps } from './follow.ts';
@@ -22,6 +23,8 @@ interface FollowOptions {
   readonly skipVerifiedMs?: number;
   readonly encryption?: Encryption | undefined;
 }
+
+const dayMs = 86_400_000;
 
 export async function followUntilStopped(
   endpoint: () => Endpoint,
@@ -51,12 +54,18 @@ export function stepsToFollow(
 ): FollowSteps<LogFollower> & { close(): Promise<void> } {
   const { stopped } = options;
   let endRemoval = async (): Promise<void> => undefined;
+  let newest: LogFollower | undefined;
   return {
     stopped,
     async begin(last) {
       // The removal of old backups could delete files that the new backup needs.
       await endRemoval();
-      const { copied, log } = await beginFollowed(endpoint(), target, last, options);
+      // No later write can be restored until this backup is complete, and to verify all files again may take hours.
+      const isUrgent = newest !== undefined && last === undefined;
+      const skipVerifiedMs = Math.max(options.skipVerifiedMs ?? 0, isUrgent ? dayMs : 0);
+      const asked = newest?.reach(endpoint()) ?? endpoint();
+      const { copied, log } = await beginFollowed(asked, target, last, { ...options, skipVerifiedMs });
+      newest = log;
       if (last !== undefined) await endFollowed(endpoint(), last, log);
       say(`${describeBackup(target, copied)}\nwhat is written from now on is copied too, until you stop this command`);
       endRemoval = removeInBackground(target, copied, keep);
@@ -100,9 +109,13 @@ async function beginFollowed(
 ): Promise<{ readonly copied: CopiedCluster; readonly log: LogFollower }> {
   const name = nameOf(new Date());
   let log: LogFollower | undefined;
-  const meanwhile = (copies: Pick<CopiedCluster, 'path' | 'present' | 'centre'>): Promise<unknown> => {
+  const meanwhile = (copies: Copies): Promise<unknown> => {
     log ??= new LogFollower(target, name, copies, options.encryption);
     return Promise.allSettled([log.fetchEarly(endpoint), last?.fetch(endpoint)]);
+  };
+  const discardLog = async (): Promise<void> => {
+    if (log !== undefined) await removeLog(target, name, log.members);
+    log = undefined;
   };
   try {
     const beside = last?.path.split('/').at(-1);
@@ -112,11 +125,12 @@ async function beginFollowed(
       follows: true,
       beside,
       meanwhile,
+      restarting: discardLog,
       waiting: warnWaiting,
     });
     return { copied, log: log ?? new LogFollower(target, name, copied, options.encryption) };
   } catch (error) {
-    if (log !== undefined) await removeLog(target, name, log.members).catch(() => undefined);
+    await discardLog().catch(() => undefined);
     throw error;
   }
 }
@@ -127,7 +141,7 @@ async function endFollowed(endpoint: Endpoint, last: LogFollower, next: LogFollo
     await last.fetch(endpoint);
   } catch (error) {
     // Members that have only the log of the new backup say that another one took the place of the last.
-    if (!['UNKNOWN_BACKUP', 'BACKUP_REPLACED'].includes((error as CommandError).code)) {
+    if (!['UNKNOWN_BACKUP', 'NODE_JOINED', 'BACKUP_REPLACED'].includes((error as CommandError).code)) {
       await next.end(endpoint);
       throw error;
     }

@@ -46,6 +46,12 @@ it('begins another backup at once if there is no log any more, and ever more sel
   ]);
 });
 
+it('begins another backup at once for each node that joins', async () => {
+  expect(await does(ok, 'NODE_JOINED', ok, 'NODE_JOINED', ok)).toEqual([
+    ...['begin 1', '10', 'fetch 1', '0', 'begin 2', '10', 'fetch 2', '0', 'begin 3', 'fetch 3', 'end 3'],
+  ]);
+});
+
 it('begins another backup each day, or an hour later if that fails', async () => {
   const [day, hour] = [Array.from({ length: 8640 }, () => ok), Array.from({ length: 360 }, () => ok)];
   const done = await does(ok, ...day, 'BUSY', ...hour, ok, ok);

@@ -6,7 +6,7 @@ export interface FollowSteps<Backup> {
    * @param last the backup that was followed until now, if it still has a log. Then there is no gap between the two.
    */
   begin(last?: Backup): Promise<Backup>;
-  /** @throws CommandError UNKNOWN_BACKUP if there is no log for it any more, BACKUP_REPLACED if another command has begun to follow */
+  /** @throws CommandError UNKNOWN_BACKUP if there is no log for it any more, NODE_JOINED if it lacks a member, BACKUP_REPLACED if another command has begun to follow */
   fetch(backup: Backup): Promise<unknown>;
   end(backup: Backup): Promise<void>;
   warn(message: string): void;
@@ -49,7 +49,9 @@ export async function follow<Backup>(steps: FollowSteps<Backup>): Promise<void> 
     } catch (error) {
       const { message, code } = error as CommandError;
       if (code === 'BACKUP_REPLACED') throw error;
-      if (code === 'UNKNOWN_BACKUP') backup = undefined;
+      if (code === 'UNKNOWN_BACKUP' || code === 'NODE_JOINED') backup = undefined;
+      // A cluster that grows node by node needs several backups in a row, and each of them helps.
+      if (code === 'NODE_JOINED') begun = 0;
       const next =
         backup === undefined ? 'another backup begins' : 'the nodes keep what is written until this works again';
       if (message !== said && !stopped.aborted) steps.warn(`${message}: ${next}`);

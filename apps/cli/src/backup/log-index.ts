@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { keyspaceSchema } from '@kv/node/formats';
 import { z } from 'zod';
 import { type JsonFile, type JsonFormat, readJson, writeJson } from './checked-json.ts';
+import { inParallel } from './in-parallel.ts';
 import type { Target } from './target.ts';
 
 const markSchema = z.object({
@@ -14,16 +15,24 @@ const markSchema = z.object({
   ends: z.record(z.string(), z.object({ segment: z.string(), chain: z.string() })),
 });
 
+/** Between these two marks, so many members left, and took the ends of their logs along. */
+const departureSchema = z.object({ after: z.iso.datetime(), at: z.iso.datetime(), members: z.number().int() });
+
 const indexSchema = z.object({
   /** The time of the last mark. */
   until: z.iso.datetime(),
-  /** The keyspaces as they were found, and again whenever they had changed: the newest last. */
-  found: z.array(z.object({ at: z.iso.datetime(), keyspaces: z.array(keyspaceSchema) })),
+  /** The keyspaces after each change, the newest last. The change was made between `after` and `at`. */
+  found: z.array(
+    z.object({ at: z.iso.datetime(), after: z.iso.datetime().optional(), keyspaces: z.array(keyspaceSchema) }),
+  ),
   /** The oldest first. Release 0.2.0 wrote none. */
   marks: z.array(markSchema).optional(),
+  /** The checksum leaves it out, so that earlier releases accept the index. */
+  departures: z.array(departureSchema).optional(),
 });
 
 export type LogIndex = z.output<typeof indexSchema>;
+export type Departure = z.output<typeof departureSchema>;
 export type LogMark = z.output<typeof markSchema>;
 
 const format: JsonFormat<LogIndex> = { schema: indexSchema, checked: ['until', 'found', 'marks'] };
@@ -79,9 +88,8 @@ export async function countIntactMarks(
   let last = '';
   for (const [index, { ends }] of marks.entries()) {
     const end = ends[id] ?? { segment: '', chain: '' };
-    for (const segment of segments.filter((each) => each > last && each <= end.segment)) {
-      chain = extendChain(chain, (await digest(segment)) ?? '');
-    }
+    const added = segments.filter((each) => each > last && each <= end.segment);
+    for (const sha256 of await inParallel(added, digest)) chain = extendChain(chain, sha256 ?? '');
     if (chain !== end.chain) return index;
     last = end.segment;
   }

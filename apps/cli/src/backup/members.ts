@@ -8,7 +8,7 @@ import { askAny } from '../admin/ask.ts';
 import type { Endpoint } from '../admin/endpoint.ts';
 import { CommandError, usageError } from '../terminal/command-error.ts';
 
-export type Member = Pick<StatusView['members'][number], 'id' | 'name' | 'address' | 'state' | 'dataCentre'>;
+export type Member = Pick<StatusView['members'][number], 'id' | 'name' | 'address' | 'state' | 'change' | 'dataCentre'>;
 
 export interface Members extends Pick<StatusView, 'clusterId' | 'founding' | 'epoch' | 'keyspaces'> {
   readonly present: readonly Member[];
@@ -40,6 +40,29 @@ export type Status = Omit<StatusView, 'founding'> & Partial<Pick<StatusView, 'fo
 
 export async function readStatus(endpoint: Endpoint): Promise<Status> {
   return (await askAny(endpoint, 'GET', '/v1/cluster/status')) as Status;
+}
+
+/** Asks the members first that are there to stay: the nodes that the user has named may leave while a backup runs. */
+export function throughMembers(endpoint: Endpoint, members: readonly Member[]): Endpoint {
+  const steady = members.filter(({ state, change }) => state === 'alive' && !change).map(({ address }) => address);
+  const named = endpoint.addresses.filter((address) => steady.includes(address));
+  return { ...endpoint, addresses: [...new Set([...named, ...steady, ...endpoint.addresses])] };
+}
+
+/**
+ * Returns those of the members that have left the cluster, or are leaving it: the node that answers may hear of the last step a
+ * moment after the member has stopped. It returns none if no node answers.
+ */
+export async function findLeavers(
+  endpoint: Endpoint,
+  members: readonly Member[],
+): Promise<{ readonly id: string; readonly hasLeft: boolean }[]> {
+  const status = await readStatus(throughMembers(endpoint, members)).catch(() => undefined);
+  if (status === undefined) return [];
+  return members.flatMap(({ id }) => {
+    const member = status.members.find((each) => each.id === id);
+    return member === undefined || member.change === 'leaving' ? [{ id, hasLeft: member === undefined }] : [];
+  });
 }
 
 /**

@@ -9,6 +9,7 @@ import { IncompleteLog, replayLog } from './backup-log.ts';
 import type { ChosenBackup } from './choose-backup.ts';
 import { digestOfFile } from './digest.ts';
 import type { PrivateKeys } from './encryption.ts';
+import { inParallel } from './in-parallel.ts';
 import { areTooFewLeft } from './members.ts';
 import { openWithRemoteValues, type ReadRange } from './remote-values.ts';
 import { splitStoredName } from './stored-files.ts';
@@ -171,21 +172,21 @@ async function openCopy(
   const remote = new Map<string, ReadRange>();
   let store: StorageEngine | undefined;
   const damage = await damageIn(async () => {
-    for (const [name, stored] of Object.entries(member.files)) {
+    await inParallel(Object.entries(member.files), async ([name, stored]) => {
       stopped.throwIfAborted();
       const path = `${folderOf(member)}/${stored}`;
       if (keys === undefined && target.readRange !== undefined && name.endsWith('.values')) {
         remote.set(name, target.readRange.bind(target, path));
-        continue;
+        return;
       }
       await target.fetch(path, join(folder, name));
       // Plain runs and value files have a checksum for each block, so that their intact parts can be used. The other files must be exact.
-      if (keys === undefined && /\.(run|values)$/.test(name)) continue;
+      if (keys === undefined && /\.(run|values)$/.test(name)) return;
       if ((await digestOfFile(join(folder, name), stopped)) !== splitStoredName(stored).sha256) {
         throw new StorageError('CORRUPTION', `${path} is missing, or does not match its checksum`);
       }
       await keys?.decrypt(join(folder, name), stopped);
-    }
+    });
     store =
       remote.size === 0
         ? await openStorage(folder, { readOnly: true, memoryBudget })

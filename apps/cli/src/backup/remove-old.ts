@@ -77,6 +77,17 @@ export async function removeOld(
   return [...lines, ...old.map(({ name }) => `backup ${name} is removed`)];
 }
 
+/** Removes the files of these members, unless a backup may have them. `--keep` finds files only through descriptions. */
+export async function removeFilesOf(target: Target, ids: readonly string[]): Promise<void> {
+  if (ids.length === 0) return;
+  const { backups, damaged } = await readDocuments(target, await listDocuments(target));
+  const named = new Set(backups.flatMap(({ document }) => document.members.map(({ id }) => id)));
+  for (const id of ids) {
+    if (damaged.length > 0 || named.has(id)) continue;
+    for (const file of await target.list(folderOf({ id }))) await target.remove(`${folderOf({ id })}/${file}`);
+  }
+}
+
 /** Reads the files that `--skip-verified` left out. Nothing may be deleted before this has succeeded. */
 async function verifyFully(
   target: Target,
@@ -124,7 +135,7 @@ async function chooseOld(
 
 /**
  * A file is needless if no remaining backup names it, which includes the files of interrupted backups. But a damaged description may have
- * named any file: beside one, only files of the old backups go, and none that its remains name.
+ * named any file: beside one, only files of the old backups go, and none that its remains name. Beside one that cannot be read, no file goes.
  */
 function needlessFiles(
   { backups, damaged }: FoundBackups,
@@ -134,5 +145,5 @@ function needlessFiles(
   const [used, freed] = [filesIn(backups.filter((backup) => !old.includes(backup))), filesIn(old)];
   return (folder, file) =>
     !used.has(`${folder}/${file}`) &&
-    damaged.every(({ text }) => freed.has(`${folder}/${file}`) && !text.includes(file));
+    damaged.every(({ text }) => freed.has(`${folder}/${file}`) && text?.includes(file) === false);
 }

@@ -1,6 +1,6 @@
 /** Calls of several requests, with a failure in their middle. A handler in this process plays the storage: nothing is sent. */
 import { randomBytes } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { digestOf } from './digest.ts';
@@ -14,8 +14,8 @@ interface Request {
 
 type Answer = readonly [status: number, body: Buffer | string];
 
-/** `busy` and `denied` refuse a request. With `lost` and `cut` the storage has carried it out. */
-type Fault = 'busy' | 'denied' | 'lost' | 'cut';
+/** `busy`, `denied` and `archived` refuse a request. With `lost` and `cut` the storage has carried it out. */
+type Fault = 'busy' | 'denied' | 'archived' | 'lost' | 'cut';
 
 const passing = ['busy', 'lost', 'cut'] as const;
 const names = Array.from({ length: 25 }, (_, n) => `file-${n}`);
@@ -68,8 +68,13 @@ async function openWith(faultOf: (request: number) => Fault | false): Promise<S3
   let count = 0;
   const handle = async (request: Request) => {
     const fault = faultOf((count += 1));
-    const refused = { busy: refusal(503, 'SlowDown'), denied: refusal(403, 'AccessDenied') };
-    const [statusCode, body] = fault === 'busy' || fault === 'denied' ? refused[fault] : bucket.answer(request);
+    const refused = {
+      busy: refusal(503, 'SlowDown'),
+      denied: refusal(403, 'AccessDenied'),
+      archived: refusal(403, 'InvalidObjectState'),
+    };
+    const [statusCode, body] =
+      fault === 'busy' || fault === 'denied' || fault === 'archived' ? refused[fault] : bucket.answer(request);
     const reset = Object.assign(new Error('aborted'), { code: 'ECONNRESET' });
     if (fault === 'lost') throw reset;
     const pieces = function* () {
@@ -139,4 +144,28 @@ it('an upload that the storage has dropped fails, although an older object has i
     return false;
   });
   await expect(keep(target)).rejects.toMatchObject({ name: 'NoSuchUpload' });
+});
+
+it('a refused upload leaves no local file', async () => {
+  const target = await openWith(() => 'denied');
+  const file = await target.newFile();
+  writeFileSync(file, 'text');
+  await expect(target.keep(file, 'file')).rejects.toMatchObject({ name: 'AccessDenied' });
+  expect(existsSync(file)).toBe(false);
+});
+
+it.each<[string, (Fault | false)[], object]>([
+  [
+    'an archived object is unreadable',
+    ['archived'],
+    { code: 'IO_ERROR', message: expect.stringMatching(/^second in .*InvalidObjectState/) },
+  ],
+  ['an object that alone is denied is unreadable', ['denied', false, 'denied'], { code: 'IO_ERROR' }],
+  ['an object that alone keeps failing is unreadable', ['busy', 'busy', false, 'busy'], { code: 'IO_ERROR' }],
+  ['a bucket that refuses everything is no corruption', ['denied', 'denied'], { name: 'AccessDenied' }],
+])('%s', async (_, faults, expected) => {
+  bucket.object = Buffer.from('text');
+  const target = await openWith((request) => faults[request - 2] ?? false);
+  await target.read('first');
+  await expect(target.read('second')).rejects.toMatchObject(expected);
 });

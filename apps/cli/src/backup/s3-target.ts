@@ -59,6 +59,10 @@ export class S3Target implements Target {
   readonly #prefix: string;
   readonly #scratch: TemporaryFolder;
   readonly #pausesMs: readonly number[];
+  /** The last file that was downloaded. */
+  #readable: string | undefined;
+  /** The files of which a part could not be read. A restore would otherwise ask again for each value. */
+  readonly #unreadable = new Map<string, StorageError>();
 
   private constructor(
     name: string,
@@ -119,13 +123,14 @@ export class S3Target implements Target {
   }
 
   async keep(file: string, name: string): Promise<void> {
-    const { size } = await stat(file);
-    if (size > partBytes) await this.#keepInParts(file, size, name);
-    else {
+    try {
+      const { size } = await stat(file);
+      if (size > partBytes) return await this.#keepInParts(file, size, name);
       const put = { ...this.#object(name), ...bodyOf(await readFile(file)) };
       await this.#withRetries(() => this.#client.send(new this.#library.PutObjectCommand(put)));
+    } finally {
+      await rm(file, { force: true });
     }
-    await rm(file);
   }
 
   read(name: string): Promise<string> {
@@ -143,9 +148,12 @@ export class S3Target implements Target {
       // HTTP allows a server to ignore the range.
       return { bytes: bytes.subarray(position, position + length), fileBytes: bytes.length };
     };
+    const known = this.#unreadable.get(name);
+    if (known !== undefined) throw known;
     try {
       return await this.#download(name, read, undefined, `bytes=${position}-${position + length - 1}`);
     } catch (cause) {
+      if (cause instanceof StorageError && cause.code === 'IO_ERROR') this.#unreadable.set(name, cause);
       if ((cause as Partial<S3.S3ServiceException>).$metadata?.httpStatusCode !== 416) throw cause;
       throw new StorageError('CORRUPTION', `${name} has no byte at offset ${position}`, { cause });
     }
@@ -187,7 +195,7 @@ export class S3Target implements Target {
     return request();
   }
 
-  /** Begins again if the body is cut off. @throws StorageError NOT_FOUND */
+  /** Begins again if the body is cut off. @throws StorageError NOT_FOUND, or IO_ERROR if the bucket refuses only this file */
   async #download<Result>(
     name: string,
     use: (body: Readable, contentRange: string | undefined) => Promise<Result>,
@@ -197,14 +205,34 @@ export class S3Target implements Target {
     const { GetObjectCommand, NoSuchKey } = this.#library;
     const get = async (): Promise<Result> => {
       const response = await this.#client.send(new GetObjectCommand({ ...this.#object(name), Range: range }));
-      return use(response.Body as Readable, response.ContentRange);
+      const result = await use(response.Body as Readable, response.ContentRange);
+      this.#readable = name;
+      return result;
     };
     try {
-      return await this.#withRetries(get, stopped);
+      return await this.#withRetries(get, stopped).catch(async (error: Error) => {
+        if (isArchived(error) || !isRefusal(error) || !(await this.#servesAnother(name))) throw error;
+        // An outage may have ended just now.
+        return get().catch((again: Error) => Promise.reject(isRefusal(again) ? this.#cannotRead(name, again) : again));
+      });
     } catch (cause) {
       if (cause instanceof NoSuchKey) throw new StorageError('NOT_FOUND', `${name} is not in ${this.name}`, { cause });
-      throw cause;
+      throw isArchived(cause as Error) ? this.#cannotRead(name, cause as Error) : cause;
     }
+  }
+
+  /** Tells a fault of one object from one of the bucket or the credentials, which must not count as corruption. */
+  async #servesAnother(name: string): Promise<boolean> {
+    if (this.#readable === undefined || this.#readable === name) return false;
+    const request = new this.#library.GetObjectCommand({ ...this.#object(this.#readable), Range: 'bytes=0-0' });
+    const response = await this.#client.send(request).catch(() => undefined);
+    (response?.Body as Readable | undefined)?.destroy();
+    return response !== undefined;
+  }
+
+  #cannotRead(name: string, cause: Error): StorageError {
+    const message = `${name} in ${this.name} cannot be read (${cause.name}: ${cause.message})`;
+    return new StorageError('IO_ERROR', message, { cause });
   }
 
   /** Uploads a large file in parts. The object exists only after the last request. */
@@ -255,6 +283,17 @@ function isFinal({ name = '', $metadata }: Partial<S3.S3ServiceException>): bool
   const status = $metadata?.httpStatusCode ?? 0;
   const mayPass = [408, 429].includes(status) || ['RequestTimeout', 'BadDigest', 'OperationAborted'].includes(name);
   return status >= 300 && status < 500 && !mayPass;
+}
+
+/** True if the storage has answered with an error, other than that the object or the range does not exist. */
+function isRefusal({ $metadata }: Partial<S3.S3ServiceException>): boolean {
+  const status = $metadata?.httpStatusCode ?? 0;
+  return status >= 400 && status !== 404 && status !== 416;
+}
+
+/** A lifecycle rule has moved the object to a storage class that cannot be read at once. */
+function isArchived({ name }: Error): boolean {
+  return name === 'InvalidObjectState';
 }
 
 const form = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,62})(?:\/([\w.-]+(?:\/[\w.-]+)*))?\/?$/;

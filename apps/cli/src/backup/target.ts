@@ -16,18 +16,18 @@ export interface Target {
   newFile(): Promise<string>;
   /** Names of the files in this folder of the target; the target itself is the folder ''. */
   list(folder: string): Promise<readonly string[]>;
-  /** Keeps the file under this name, as a whole or not at all. It is gone from its path afterwards. */
+  /** Keeps the file under this name, as a whole or not at all. It is gone from its path afterwards, also after a failure. */
   keep(file: string, name: string): Promise<void>;
-  /** Returns a file as text. @throws StorageError NOT_FOUND, or IO_ERROR if the disk cannot read it */
+  /** Returns a file as text. @throws StorageError NOT_FOUND, or IO_ERROR if only this file cannot be read */
   read(name: string): Promise<string>;
-  /** Reads a file, and returns its SHA-256 in hexadecimal digits; undefined if it is missing, or the disk cannot read it. */
+  /** Reads a file, and returns its SHA-256 in hexadecimal digits; undefined if it is missing, or only this file cannot be read. */
   digest(name: string, stopped?: AbortSignal): Promise<string | undefined>;
   /**
    * Makes a stored file readable at `path`. It may use a link, which dangles if the file is missing. @throws
-   * StorageError NOT_FOUND
+   * StorageError NOT_FOUND, IO_ERROR
    */
   fetch(name: string, path: string): Promise<void>;
-  /** Reads a part of a file. Only targets whose `fetch` must download have it. @throws StorageError NOT_FOUND */
+  /** Reads a part of a file. Only targets whose `fetch` must download have it. @throws StorageError NOT_FOUND, IO_ERROR */
   readRange?(name: string, position: number, length: number): Promise<FileRange>;
   remove(name: string): Promise<void>;
   close(): Promise<void>;

@@ -51,6 +51,8 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Repo
     const requested = { name: options.name, at: at?.toISOString() };
     const { backup, source, warnings } = await chooseSource(target, requested, saved?.source);
     const resumed = saved !== undefined && isSameSource(saved.source, source) ? saved : undefined;
+    const { doubts = [] } = backup;
+    for (const doubt of doubts) warn(doubt);
     const keys = await keysToOpen(target, backup, options['key-file']);
     const keyspaces = chooseKeyspaces(backup, options.keyspace);
     if (options.keyspace.length === 0) await checkEmpty(to, endpoint, keyspaces, resumed);
@@ -85,7 +87,7 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Repo
       until,
       dryRun: isDry,
       keyspaces: results,
-      warnings: [...warnings, ...scope, ...damages],
+      warnings: [...warnings, ...doubts, ...scope, ...damages],
     };
     return { text: lines.join('\n'), json };
   } finally {

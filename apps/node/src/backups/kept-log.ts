@@ -5,6 +5,7 @@
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ClusterNode } from '@kv/cluster-node';
+import type { KeyspaceChanges } from '@kv/cluster-node/internal';
 import { StorageError } from '@kv/lsm-storage';
 import { Problem } from '../base/problem-details.ts';
 import { type FileRead, isBackupId, readWithDigest } from './storage-copy.ts';
@@ -19,14 +20,18 @@ export interface KeptSegments {
   readonly nowMs: number;
   /** The oldest first. */
   readonly segments: readonly LogSegment[];
+  /** Absent unless they were asked for, and this node knows them all. */
+  readonly keyspaces?: KeyspaceChanges | undefined;
 }
+
+type Member = Pick<ClusterNode, 'copies' | 'access' | 'keyspaceHistory'>;
 
 export class KeptLog {
   readonly #folder: string;
-  readonly #member: () => Pick<ClusterNode, 'copies' | 'access'>;
+  readonly #member: () => Member;
 
   /** @param data the folder of the storage @param member throws a RequestError while there is no member */
-  constructor(data: string, member: () => Pick<ClusterNode, 'copies' | 'access'>) {
+  constructor(data: string, member: () => Member) {
     this.#folder = join(data, 'kept');
     this.#member = member;
   }
@@ -42,12 +47,17 @@ export class KeptLog {
     for (const id of await this.#othersThan('')) await this.end(id);
   }
 
-  /** Lists all segments until now, except dropped ones. @throws Problem UNKNOWN_BACKUP, BACKUP_REPLACED */
-  async segments(id: string): Promise<KeptSegments> {
-    const { access, copies } = this.#member();
+  /**
+   * Lists all segments until now, except dropped ones.
+   * @param keyspacesAfter an epoch: also lists the later changes of keyspaces
+   * @throws Problem UNKNOWN_BACKUP, BACKUP_REPLACED
+   */
+  async segments(id: string, keyspacesAfter?: number): Promise<KeptSegments> {
+    const { access, copies, keyspaceHistory } = this.#member();
     // A step of an atomic change that follows a write beyond these segments must not fall within their time.
     const nowMs = copies.closeAt(Math.max(access.nowMs, copies.stampedMs));
-    return { nowMs, segments: (await this.#known(id, copies.log.segments(id))).segments };
+    const keyspaces = keyspacesAfter === undefined ? undefined : keyspaceHistory.after(keyspacesAfter);
+    return { nowMs, segments: (await this.#known(id, copies.log.segments(id))).segments, keyspaces };
   }
 
   /**

@@ -38,6 +38,7 @@ import type { TrafficMeter } from '../services/activity/traffic-meter.ts';
 import type { RepairDebt } from '../services/anti-entropy/repairer.ts';
 import { RequestedRepairs } from '../services/anti-entropy/requested-repairs.ts';
 import type { BackupBarrier } from '../services/backup/backup-barrier.ts';
+import type { KeyspaceHistory } from '../services/backup/keyspace-history.ts';
 import type { LostMembers } from '../services/lost-members/lost-members.ts';
 import type { MemberChange } from '../services/rebalance/member-change.ts';
 import type { MovePlans } from '../services/rebalance/move-plans.ts';
@@ -82,6 +83,7 @@ export class ClusterNode {
   readonly scrubs: Pick<Scrubber, 'request' | 'progress'>;
   readonly room: Pick<Room, 'ofMembers'>;
   readonly copies: BackupBarrier;
+  readonly keyspaceHistory: Pick<KeyspaceHistory, 'after'>;
   readonly redisAddresses: Pick<RedisAddresses, 'of'>;
   /** See `Membership.refused`. */
   readonly refused = (code: string, epoch: number): void => this.#parts.membership.refused(code, epoch);
@@ -105,6 +107,7 @@ export class ClusterNode {
     this.sizes = parts.sizes;
     this.access = parts.access;
     this.copies = parts.backupBarrier;
+    this.keyspaceHistory = parts.keyspaceHistory;
     this.plans = parts.plans;
     this.healing = parts.lostMembers;
     this.autoscaler = parts.scaling;

@@ -81,6 +81,7 @@ import { RemoteRepair } from '../services/anti-entropy/remote-repair.ts';
 import { Repairer } from '../services/anti-entropy/repairer.ts';
 import { antiEntropyService } from '../services/anti-entropy/service.ts';
 import { BackupBarrier } from '../services/backup/backup-barrier.ts';
+import { KeyspaceHistory } from '../services/backup/keyspace-history.ts';
 import { HandBack } from '../services/hand-back/hand-back.ts';
 import { HintReplayer } from '../services/handoff/hint-replayer.ts';
 import type { HintStore } from '../services/handoff/hint-store.ts';
@@ -245,6 +246,7 @@ export class Parts extends PartsBase implements Basics {
   readonly activity: ActivityReports = new ActivityReports(this, this.inputs.ports);
   readonly history: HistoryReports = new HistoryReports(this);
   readonly plans: MovePlans = new MovePlans(this);
+  readonly keyspaceHistory: KeyspaceHistory = new KeyspaceHistory(this);
   readonly splitter: Splitter = new Splitter(this);
   readonly lostMembers: LostMembers = new LostMembers(this);
   readonly ownRecords = (): BatchOperation[] => this.services.flatMap((service) => service.ownRecords?.() ?? []);
@@ -285,6 +287,7 @@ export class Parts extends PartsBase implements Basics {
     this.traffic,
     this.activity,
     this.history,
+    this.keyspaceHistory,
     // Last: it releases the writes that waited for an epoch, and these must find the hash tree of their range.
     { onTopology: () => this.follower.releaseHeld() },
   ];

@@ -215,7 +215,9 @@ export function addBackupRoutes(
   app.post(`${path}/stored`, describeRoute(describeStored), async (context) => {
     idOf(context.req.param('id'));
     const { parameters } = readParameters(context.env.incoming, ['momentMs']);
-    await lastBackup.record(momentOf(parameters.get('momentMs') ?? ''));
+    await lastBackup.record(
+      wholeNumberOf(parameters.get('momentMs') ?? '', 'momentMs is a number of milliseconds since 1970'),
+    );
     return context.body(null, 204);
   });
 
@@ -229,13 +231,10 @@ export function addBackupRoutes(
   });
 }
 
-/** @throws Problem INVALID_PARAMETER */
-function momentOf(text: string): number {
+/** @param meaning begins the error message @throws Problem INVALID_PARAMETER */
+export function wholeNumberOf(text: string, meaning: string): number {
   if (/^\d+$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
-  throw new Problem(
-    'INVALID_PARAMETER',
-    `momentMs is a number of milliseconds since 1970, got ${JSON.stringify(text)}`,
-  );
+  throw new Problem('INVALID_PARAMETER', `${meaning}, got ${JSON.stringify(text)}`);
 }
 
 /** @throws Problem INVALID_PARAMETER */

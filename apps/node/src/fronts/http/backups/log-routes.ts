@@ -4,7 +4,8 @@ import type { Hono } from 'hono';
 import { describeRoute, resolver } from 'hono-openapi';
 import { z } from 'zod';
 import type { KeptLog } from '../../../backups/kept-log.ts';
-import { answerFile, describeBackup, fileAnswer, fileParameter, idOf } from './backup-routes.ts';
+import { keyspaceSchema } from '../cluster/status-schema.ts';
+import { answerFile, describeBackup, fileAnswer, fileParameter, idOf, wholeNumberOf } from './backup-routes.ts';
 
 const segmentsSchema = z.object({
   nowMs: z
@@ -12,7 +13,23 @@ const segmentsSchema = z.object({
     .int()
     .meta({ description: 'The segments have every write that was acknowledged before this time.' }),
   segments: z.array(z.object({ name: z.string(), bytes: z.number().int() })),
+  keyspaces: z
+    .object({
+      epoch: z.number().int(),
+      changes: z.array(
+        z.object({ epoch: z.number().int(), atMs: z.number().int(), keyspaces: z.array(keyspaceSchema) }),
+      ),
+    })
+    .optional()
+    .meta({ description: 'The changes after the epoch `keyspacesAfter`. Absent if this node does not know them all.' }),
 });
+
+const epochParameter = {
+  name: 'keyspacesAfter',
+  in: 'query',
+  schema: { type: 'integer', minimum: 0, maximum: Number.MAX_SAFE_INTEGER },
+  description: 'An epoch. The answer also lists the later changes of keyspaces.',
+} as const;
 
 export function addLogRoutes(app: Hono<{ Bindings: HttpBindings }>, log: KeptLog): void {
   const path = '/v1/backups/:id/log';
@@ -31,12 +48,19 @@ export function addLogRoutes(app: Hono<{ Bindings: HttpBindings }>, log: KeptLog
     return context.body(null, 204);
   });
 
-  const describeSegments = describeBackup('listLog', 'Lists the segments of the log', {
-    200: { description: 'The oldest first.', content: { 'application/json': { schema: resolver(segmentsSchema) } } },
-  });
-  app.get(path, describeRoute(describeSegments), async (context) =>
-    context.json({ ...(await log.segments(idOf(context.req.param('id')))) }),
+  const describeSegments = describeBackup(
+    'listLog',
+    'Lists the segments of the log',
+    {
+      200: { description: 'The oldest first.', content: { 'application/json': { schema: resolver(segmentsSchema) } } },
+    },
+    [epochParameter],
   );
+  app.get(path, describeRoute(describeSegments), async (context) => {
+    const after = context.req.query('keyspacesAfter');
+    const epoch = after === undefined ? undefined : wholeNumberOf(after, 'keyspacesAfter is an epoch');
+    return context.json({ ...(await log.segments(idOf(context.req.param('id')), epoch)) });
+  });
 
   const describeSegment = describeBackup('getLogSegment', 'A segment of the log', fileAnswer, [fileParameter]);
   app.get(`${path}/:file`, describeRoute(describeSegment), async (context) =>

@@ -1,0 +1,27 @@
+import { setImmediate as turn } from 'node:timers/promises';
+import { expect, it } from 'vitest';
+import { inParallel } from './in-parallel.ts';
+
+const numbers = Array.from({ length: 100 }, (_, n) => n);
+
+it('16 requests run at once, and the results keep their order', async () => {
+  let [running, most] = [0, 0];
+  const results = await inParallel(numbers, async (n) => {
+    most = Math.max(most, (running += 1));
+    for (let turns = n % 3; turns >= 0; turns -= 1) await turn();
+    running -= 1;
+    return n;
+  });
+  expect([most, results]).toEqual([16, numbers]);
+});
+
+it('after a failure no request begins, and the running ones end first', async () => {
+  let ended = 0;
+  const work = async (n: number): Promise<void> => {
+    if (n === 15) throw new Error('refused');
+    await turn();
+    ended += 1;
+  };
+  await expect(inParallel(numbers, work)).rejects.toThrow('refused');
+  expect(ended).toBe(15);
+});
