@@ -178,6 +178,7 @@ it.each([
   [{ tracer: null }, 'tracer must be'],
   [{ data: '' }, "data must be the path of a directory, got ''"],
   [{ data: null }, 'got null'],
+  [{ data: 's3://bucket/data' }, 'data takes a path on this machine, but got a URL (s3://…)'],
   [{ data: ':memory:' }, 'leave out the option data'],
   [{ data: './data', nodes: 3 }, 'a store in a directory has one node'],
 ])('refuses the options %j', async (options, message) => {

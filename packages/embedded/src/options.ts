@@ -1,6 +1,7 @@
 /** The options of `openKv`, and their checks. */
 import { inspect } from 'node:util';
 import type { ConnectOptions } from '@kv/client-sdk';
+import { findUrlAsPath } from '@kv/member-host/internal';
 import { EmbeddedError } from './errors.ts';
 
 export interface OpenKvOptions {
@@ -44,8 +45,13 @@ export function checkOptions(options: OpenKvOptions): void {
 
 /** @throws EmbeddedError INVALID_OPTION */
 export function checkedFolder(name: string, path: unknown): string {
-  if (typeof path === 'string' && path !== '') return path;
-  throw invalid(`${name} must be the path of a directory, got ${inspect(path)}`);
+  if (typeof path !== 'string' || path === '')
+    throw invalid(`${name} must be the path of a directory, got ${inspect(path)}`);
+  const url = findUrlAsPath(path);
+  if (url === undefined) return path;
+  if (url.existing === undefined) throw invalid(`${name} ${url.message}`);
+  process.emitWarning(`${name} ${url.message}`, { code: 'KV_URL_AS_PATH' });
+  return path;
 }
 
 /** @param options of `serve` @throws EmbeddedError INVALID_OPTION */

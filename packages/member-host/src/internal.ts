@@ -5,3 +5,4 @@
 export { embeddedLockFile, type FolderHolder, readFolderHolder, writeServedAddress } from './folder-holder.ts';
 export { syncFile, syncFolder, syncFolderNow } from './sync.ts';
 export { centresIn, withVotersInTurn } from './first-voters.ts';
+export { findUrlAsPath, type UrlAsPath } from './url-as-path.ts';

@@ -7,8 +7,10 @@ export interface Option {
   readonly multiple?: boolean;
   readonly short?: string;
   readonly default?: string | boolean | string[];
-  /** The name of the option's value in the help. Shells complete `DIR` and `FILE`. */
+  /** The name of the option's value in the help. Shells complete `DIR` and `FILE`, and the parser refuses a URL for them. */
   readonly value?: string;
+  /** The URLs that the parser leaves to the command. */
+  readonly urls?: RegExp;
   /** The only values that the parser accepts. */
   readonly choices?: readonly string[];
   readonly help: string;
@@ -58,6 +60,8 @@ export interface Command<Config extends OptionsConfig = OptionsConfig, Options =
   readonly options: Config;
   /** The number of positional arguments. */
   readonly args: readonly [min: number, max: number];
+  /** Present if the positional arguments are paths. The parser refuses a URL among them, except for `urls`. */
+  readonly argPaths?: Pick<Option, 'urls'>;
   /** Words that shells offer for the positional arguments. */
   readonly argChoices?: readonly string[];
   /** The words after the name, and their effect. A test parses them. */

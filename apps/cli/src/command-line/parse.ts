@@ -1,4 +1,5 @@
 import { parseArgs } from 'node:util';
+import { findUrlAsPath } from '@kv/member-host/internal';
 import { usageError } from '../terminal/command-error.ts';
 import { warn } from '../terminal/say.ts';
 import type { Command, Invocation, Option } from './command.ts';
@@ -50,8 +51,22 @@ export function parseCommandLine(
   const [min, max] = command.args;
   if (args.length < min) throw refuse('something is missing');
   if (args.length > max) throw refuse(`cannot tell what ${args[max]} means here`);
+  for (const [name, option] of Object.entries(options)) {
+    if (option.value === 'DIR' || option.value === 'FILE') checkPaths(`--${name}`, [values[name]].flat(), option);
+  }
+  if (command.argPaths !== undefined) checkPaths(`the argument of ${command.name}`, args, command.argPaths);
   warnOfOverridden(given, options);
   return { options: values, args, json: values['json'] === true };
+}
+
+/** @throws CommandError for a URL, unless an earlier release has made a local path of it */
+function checkPaths(name: string, paths: readonly unknown[], { urls }: Pick<Option, 'urls'>): void {
+  for (const path of paths) {
+    const url = typeof path === 'string' && !urls?.test(path) ? findUrlAsPath(path) : undefined;
+    if (url === undefined) continue;
+    if (url.existing === undefined) throw usageError(`${name} ${url.message}`);
+    warn(`${name} ${url.message}`);
+  }
 }
 
 /** Only a warning, because a script may override the options of its own wrapper on purpose. */

@@ -15,6 +15,7 @@ import { CommandError, usageError } from '../terminal/command-error.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { warn } from '../terminal/say.ts';
+import { readTime } from '../terminal/times.ts';
 import { untilStopped } from '../terminal/until-stopped.ts';
 
 interface Options extends TargetOptions {
@@ -37,7 +38,7 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Repo
   const { as, 'dry-run': isDry, 'ignore-room': ignoresRoom } = options;
   if (as !== undefined) checkNewName(as, options.keyspace);
   if (!options.from) throw usageError(`say where the backup is: write ${usage}`);
-  const at = options.at === undefined ? undefined : readTime(options.at);
+  const at = options.at === undefined ? undefined : readTime('at', options.at);
   const endpoint = findEndpoint(options.ca);
   const target = await openTarget(options.from, options);
   const connection = { nodes: endpoint.addresses, tls: endpoint.tls, token: endpoint.token };
@@ -51,6 +52,7 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Repo
     const requested = { name: options.name, at: at?.toISOString() };
     const { backup, source, warnings } = await chooseSource(target, requested, saved?.source);
     const resumed = saved !== undefined && isSameSource(saved.source, source) ? saved : undefined;
+    if (at !== undefined) warn(`the moment to restore is ${source.until} (UTC)`);
     const { doubts = [] } = backup;
     for (const doubt of doubts) warn(doubt);
     const keys = await keysToOpen(target, backup, options['key-file']);
@@ -113,13 +115,6 @@ function checkNewName(name: string, keyspaces: readonly string[]): void {
   if (keyspaces.length !== 1) throw usageError('--as renames one keyspace: name it with --keyspace');
   if (keyspaceNameForm.test(name) && !isRestoring({ name })) return;
   throw usageError(`--as takes up to 64 lowercase letters, digits, dots, - and _, got ${JSON.stringify(name)}`);
-}
-
-/** @throws CommandError */
-function readTime(text: string): Date {
-  const time = new Date(text);
-  if (!Number.isNaN(time.getTime())) return time;
-  throw usageError(`--at takes a time such as 2026-12-31T23:59:00Z, got ${text}`);
 }
 
 /** Returns the named keyspaces, or all if there are no names. @throws CommandError */

@@ -1,7 +1,9 @@
 import { define, type Section } from '../command-line/command.ts';
 import { ca, flag, list, text, yes } from '../command-line/options.ts';
 
-const from = text('DIR', 'where the backups are: a directory, or s3://BUCKET/FOLDER');
+/** `openTarget` judges all URLs, because it knows the way to each provider. */
+const target = (help: string) => ({ ...text('DIR', `${help}: a directory, or s3://BUCKET/FOLDER`), urls: /:/ });
+const from = target('where the backups are');
 const aws = {
   'aws-credentials': flag('for S3: let the AWS client find and renew credentials, as of a profile or a role'),
 };
@@ -16,7 +18,7 @@ export const backups: Section = {
       about: ['A later backup to the same place copies only the files that are new.'],
       forms: ['--to DIR'],
       options: {
-        to: text('DIR', 'where to keep the backups: a directory, or s3://BUCKET/FOLDER'),
+        to: target('where to keep the backups'),
         name: text('NAME', 'the name of the backup (default: the time)'),
         'data-centre': text('NAME', 'back up this data centre; the exit code is 1 if the backup lacks a keyspace'),
         keep: text('NUMBER', 'remove older backups, and keep this many; with --follow, this many days'),
@@ -77,7 +79,7 @@ export const backups: Section = {
       options: {
         from,
         name: text('NAME', 'the backup to restore (default: the newest)'),
-        at: text('TIME', 'restore what there was at this time; needs kv backup --follow'),
+        at: text('TIME', 'restore what there was at this time, which should have a zone; needs kv backup --follow'),
         keyspace: { ...list('NAME', 'restore only this keyspace, and replace what it holds now'), short: 'k' },
         as: text('NAME', 'with one --keyspace: restore it under this name, beside the present one'),
         'dry-run': flag('read the backup and say what it would restore, but change nothing'),

@@ -251,6 +251,7 @@ export const data: Section = {
         'With a URL it copies the strings and hashes of one database of a running Redis, with their expiry. It names every other key, goes on, and ends with 1. The password is in the URL or in REDISCLI_AUTH.',
       ],
       forms: ['FILE…|- [--key FIELD]', 'redis://HOST[:PORT][/DATABASE]'],
+      argPaths: { urls: /^rediss?:\/\//i },
       options: {
         key: list('FIELD', 'the column or member that is the key, or a part of it; user.id names a member of a member'),
         'key-separator': textOr(':', 'TEXT', 'put this between the parts of a key'),
@@ -312,6 +313,7 @@ export const data: Section = {
         'Run it on the server, with the directory that kv status names. If no hand-back of the directory has ended, it prints all its values. The output may include keys that were deleted, and values that were replaced, so read it before you import it.',
       ],
       forms: ['DIR'],
+      argPaths: {},
       options: { keyspace, json: flag('print errors as JSON too') },
       args: [1, 1],
       examples: [['.data/store/removed-ID --keyspace users > users.jsonl', 'write those of a keyspace to a file']],

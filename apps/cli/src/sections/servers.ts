@@ -42,6 +42,7 @@ export const servers: Section = {
         'kv init and kv invite print the invitation, and save it in a file. With - it comes from standard input.',
       ],
       forms: ['FILE|-'],
+      argPaths: {},
       options: {
         data: textOr('.data', 'DIR', 'the directory for the configuration and the data of the node'),
         'only-write': flag('write the directory, but do not start the node'),

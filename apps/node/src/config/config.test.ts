@@ -96,6 +96,10 @@ describe('the configuration', () => {
     expect(readConfig([...needed, flag], {})).toMatchObject(expected);
   });
 
+  it.each(['--data', '--topology', '--tls-key', '--log-file', '--config'])('refuses a URL for %s', (flag) => {
+    expect(faultsOf([...needed, flag, 's3://bucket/a'])).toEqual([expect.stringMatching(`^${flag} .*got a URL`)]);
+  });
+
   it('collects a list from repeated flags', () => {
     const args = [...needed, '--allow-address', '10.1.0.1', '--allow-address', '10.1.0.2'];
     expect(readConfig(args, {})).toMatchObject({ allowAddress: ['10.1.0.1', '10.1.0.2'] });

@@ -5,6 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { defaultOptions } from '@kv/cluster-node';
+import { findUrlAsPath } from '@kv/member-host/internal';
 import { parse as parseYaml } from 'yaml';
 import { z } from 'zod';
 import { addressForm, addressRangeForm, isAddress, isAddressRange } from '../base/address-forms.ts';
@@ -303,6 +304,8 @@ export function readConfig(args: readonly string[], environment: NodeJS.ProcessE
   const faults = [...flags.faults];
   const path = flags.config ?? environment['KV_CONFIG'];
   const overrides = { ...readEnvironment(environment), ...flags.options };
+  const pathFault = describeUrlFault('--config (KV_CONFIG)', path, warn);
+  if (pathFault !== undefined) throw new ConfigError([...faults, `--config (KV_CONFIG) ${pathFault}`]);
   const given = { ...readFile(path, faults), ...overrides };
   const nameOf = (key: string): string =>
     Object.hasOwn(given, key) && !Object.hasOwn(overrides, key)
@@ -310,7 +313,9 @@ export function readConfig(args: readonly string[], environment: NodeJS.ProcessE
       : `${flagOf(key)} (${variableOf(key)})`;
   const ofWrongKind = new Set<string>();
   for (const [key, schema] of Object.entries(configSchema.shape)) {
-    const fault = describeKindFault(schema, given[key]);
+    const isPath = ['DIR', 'FILE'].includes(String(schema.meta()?.['value']));
+    const fault =
+      describeKindFault(schema, given[key]) ?? (isPath ? describeUrlFault(nameOf(key), given[key], warn) : undefined);
     if (fault === undefined) continue;
     faults.push(`${nameOf(key)} ${fault}`);
     ofWrongKind.add(key);
@@ -326,6 +331,14 @@ export function readConfig(args: readonly string[], environment: NodeJS.ProcessE
   if (faults.length > 0 || checked.data === undefined) throw new ConfigError(faults, { cause: checked.error });
   const { nodesOnMachine, memoryBudget = defaultMemoryBudget(nodesOnMachine) } = checked.data;
   return { ...checked.data, memoryBudget };
+}
+
+/** Only warns if the path exists: the node may have its data there. */
+function describeUrlFault(name: string, path: unknown, warn: Warn | undefined): string | undefined {
+  const url = typeof path === 'string' ? findUrlAsPath(path) : undefined;
+  if (url?.existing === undefined) return url?.message;
+  warn?.(`${name} ${url.message}`);
+  return undefined;
 }
 
 function optionFor(flag: string): FlagOption | undefined {

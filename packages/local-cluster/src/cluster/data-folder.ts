@@ -21,7 +21,7 @@ import {
   writeCluster,
   writeFileAtomically,
 } from '@kv/member-host';
-import { readFolderHolder } from '@kv/member-host/internal';
+import { findUrlAsPath, readFolderHolder } from '@kv/member-host/internal';
 import { type Asked, CommandLines } from './command-lines.ts';
 import { LocalClusterError } from './errors.ts';
 
@@ -38,6 +38,9 @@ export class DataFolder {
   constructor(path: string, asked: Asked = {}) {
     this.path = resolve(path);
     this.commands = new CommandLines(this.path, asked);
+    const url = findUrlAsPath(path);
+    if (url !== undefined && url.existing === undefined)
+      throw new LocalClusterError('INVALID_OPTION', `the option data ${url.message}`);
     if (path !== '') return;
     throw new LocalClusterError(
       'INVALID_OPTION',

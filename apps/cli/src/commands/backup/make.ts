@@ -43,7 +43,7 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Outc
     throw usageError('--verify reads all files: leave out --skip-verified');
   const skipVerifiedMs = readDuration('skip-verified', options['skip-verified'] ?? '0');
   const encryption = options['encrypt-to'].length === 0 ? undefined : new Encryption(options['encrypt-to']);
-  const target = await openTarget(to, options);
+  const target = await openTarget(to, options, verify ? 'read' : 'write');
   const keep = Number(options.keep ?? Infinity);
   try {
     return await untilStopped<Outcome>(

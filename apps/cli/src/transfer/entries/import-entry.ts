@@ -1,5 +1,6 @@
 /** A key and its values, as every format yields them. */
 import type { Key } from '@kv/client-sdk';
+import { parseTime } from '../../terminal/times.ts';
 import { BadLine, type Place, quoted } from './bad-line.ts';
 import type { Notes } from './notes.ts';
 
@@ -58,18 +59,16 @@ export function readExpiry(place: Place, expiry: unknown): number | undefined {
   if (expiry === undefined || expiry === null || expiry === '') return undefined;
   const text = typeof expiry === 'string' || typeof expiry === 'number' ? String(expiry) : '';
   if (/^\d+(\.\d+)?$/.test(text) && Number(text) < maxSeconds) return Math.round(Number(text) * 1000) || undefined;
-  const time = parseTime(text);
+  const time = parseZonedTime(text);
   if (time !== undefined) return time;
   const forms = 'seconds since 1970, or a time with its zone, such as 2030-12-31T23:59:00Z';
   throw new BadLine(place, `a deadline is ${forms}${text && `, got ${quoted(text)}`}`);
 }
 
-/** Reads RFC 3339, also with the space and the short zone that psql and cqlsh write. A time without a zone has no certain meaning. */
-export function parseTime(text: string): number | undefined {
-  const form = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d(?:\.\d+)?)(?:Z|([+-]\d\d)(?::?(\d\d))?)$/;
-  const [, day, time, hours = '+00', minutes = '00'] = form.exec(text) ?? [];
-  const parsed = day === undefined ? Number.NaN : Date.parse(`${day}T${time}${hours}:${minutes}`);
-  return Number.isNaN(parsed) ? undefined : parsed;
+/** Returns milliseconds since 1970. A file may come from any machine, so a time without a zone has no certain meaning. */
+export function parseZonedTime(text: string): number | undefined {
+  const time = parseTime(text);
+  return time?.hasZone ? time.ms : undefined;
 }
 
 export function orBadLine(read: () => ImportEntry): ImportEntry | BadLine {

@@ -2,7 +2,7 @@
 import { eachItem, quoteValuesAt, readKeyForm, readValueForm } from '@kv/node/system';
 import { maxContentTypeBytes } from '@kv/wire';
 import { BadLine } from '../entries/bad-line.ts';
-import { type ImportEntry, type ImportValue, parseTime } from '../entries/import-entry.ts';
+import { type ImportEntry, type ImportValue, parseZonedTime } from '../entries/import-entry.ts';
 import type { TextRecord } from '../text/lines.ts';
 import { hasOnly, isObject, type JsonObject, namesIn, parseRecord } from './parse-record.ts';
 
@@ -47,7 +47,7 @@ function valueIn({ value, deadline, contentType: named }: JsonObject): ImportVal
     throw new Error(`a content type has 1 to ${maxContentTypeBytes} printable ASCII characters`);
   }
   if (deadline === undefined) return { bytes, contentType };
-  const expiresAt = typeof deadline === 'string' ? parseTime(deadline) : undefined;
+  const expiresAt = typeof deadline === 'string' ? parseZonedTime(deadline) : undefined;
   if (expiresAt === undefined) throw new Error('a deadline is a time with its zone, such as 2030-12-31T23:59:00Z');
   return { bytes, contentType, expiresAt };
 }

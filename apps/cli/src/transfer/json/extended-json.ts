@@ -1,5 +1,5 @@
 /** Reads the Extended JSON of `mongoexport`, which wraps a value of a type that JSON lacks in an object such as `{"$oid": "…"}`. */
-import { parseTime } from '../entries/import-entry.ts';
+import { parseZonedTime } from '../entries/import-entry.ts';
 import { hasOnly, isObject } from './parse-record.ts';
 
 /** These wrappers hold their value as text. */
@@ -33,7 +33,7 @@ function dateText(content: unknown): string | undefined {
   const ms = isObject(content)
     ? Number(content['$numberLong'])
     : typeof content === 'string'
-      ? parseTime(content)
+      ? parseZonedTime(content)
       : content;
   const date = new Date(typeof ms === 'number' ? ms : Number.NaN);
   return Number.isNaN(date.getTime()) ? undefined : date.toISOString();

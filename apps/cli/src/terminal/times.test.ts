@@ -1,0 +1,37 @@
+import { afterEach, expect, it, vi } from 'vitest';
+import { parseTime, readTime } from './times.ts';
+
+afterEach(() => vi.restoreAllMocks());
+
+it.each([
+  ...['2027-01-03T12:00:00Z', '2027-01-03T12:00Z', '2027-01-03t12:00:00.000z', '2027-01-03T13:00:00+01:00'],
+  ...['2027-01-03T13:00:00+01', '2027-01-03 13:00:00.0+0100', '2027-01-03 12:00 UTC', '2027/01/03 07:00 -0500'],
+  ...['Sun, 03 Jan 2027 12:00:00 GMT', 'Sun Jan  3 12:00:00 UTC 2027', 'January 3, 2027 7:00 AM EST'],
+  'Sun Jan 03 2027 13:00:00 GMT+0100 (Central European Standard Time)',
+])('%s is a time with its zone', (text) => {
+  expect(parseTime(text)).toEqual({ ms: Date.UTC(2027, 0, 3, 12), hasZone: true });
+});
+
+it.each([
+  ...['2027-01-03', '2027-01', '2027-01-03T12:00:00', '2027-1-3 12:00', '3 Jan 2027', '03-Jan-2027 12:00'],
+  ...['12/31/2026 11:59 PM', '01.01.2027', '2027-01-03 12:00 (UTC)'],
+])('%s keeps the meaning that Date gives it, and has no zone', (text) => {
+  expect(parseTime(text)).toEqual({ ms: Date.parse(text), hasZone: false });
+});
+
+it.each([
+  ...['03.01.2027', '1/3/2027 12:00 UTC', '03-01-2027', '31.12.2026', '27-01-03', '1/3/27', 'Jan 3 12:00', '3 Jan 27'],
+  ...['1', '0', '2027', '1798977600', 'yesterday 1', 'Okt 3 2026', '12:00', 'noon', ''],
+  ...['2027-02-30', '2027-02-29T12:00:00Z', '31 Apr 2027'],
+])('%j is refused', (text) => {
+  expect(() => readTime('at', text)).toThrow('--at takes a time such as');
+});
+
+it('only a time without a zone causes a warning, which has the moment in UTC', () => {
+  const said = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  readTime('at', '2027-01-03T12:00Z');
+  readTime('at', '2027-01-03');
+  expect(said.mock.calls.map(([line]) => line)).toEqual([
+    expect.stringContaining('has no time zone, and here means 2027-01-03T00:00:00.000Z'),
+  ]);
+});

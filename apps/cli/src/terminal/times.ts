@@ -1,0 +1,69 @@
+/** Moments, as people and programs write them. */
+import { usageError } from './command-error.ts';
+import { warn } from './say.ts';
+
+export interface Time {
+  /** Milliseconds since 1970. */
+  readonly ms: number;
+  /** If false, the time is one of this machine's zone, or of UTC for a date such as 2026-12-31. */
+  readonly hasZone: boolean;
+}
+
+/** RFC 3339, also with the space and the short zone that psql and cqlsh write. */
+const exactForm = /^((\d{4})-(\d\d)-(\d\d))[T ](\d\d:\d\d:\d\d(?:\.\d+)?)(?:Z|([+-]\d\d)(?::?(\d\d))?)$/;
+const clockForm = /\d+:\d+(?::\d+(?:\.\d+)?)?(?:\s*[ap]m)?(\s*[+-]\d+(?::\d+)?)?/i;
+const zoneForm = /(?<![a-z])(?:z|utc?|gmt|[ecmp][sd]t)(?![a-z])(?:\s*[+-]\d+(?::\d+)?)?/i;
+const months = ['jan', 'feb', 'mar', 'apr', 'may', 'jun', 'jul', 'aug', 'sep', 'oct', 'nov', 'dec'];
+
+/**
+ * Reads what `Date` reads, but not where that would guess: the order of day and month, a missing year or century, or the day
+ * after the end of a month. Returns undefined for such text.
+ */
+export function parseTime(text: string): Time | undefined {
+  const [, date, year, month, day, clock, hours = '+00', minutes = '00'] = exactForm.exec(text) ?? [];
+  if (date !== undefined) {
+    const ms = Date.parse(`${date}T${clock}${hours}:${minutes}`);
+    return Number.isNaN(ms) || !isDay(Number(year), Number(month), Number(day)) ? undefined : { ms, hasZone: true };
+  }
+  const ms = Date.parse(text);
+  // `Date` ignores what is in brackets.
+  const plain = text.replaceAll(/\(.*?\)/g, ' ');
+  const withoutZone = plain.replace(zoneForm, ' ');
+  if (Number.isNaN(ms) || !isClearDate(withoutZone.replace(clockForm, ' '))) return undefined;
+  return { ms, hasZone: withoutZone !== plain || clockForm.exec(plain)?.[1] !== undefined };
+}
+
+/** @param text has no clock and no zone */
+function isClearDate(text: string): boolean {
+  const numbers: string[] = text.match(/\d+/g) ?? [];
+  const yearAt = numbers.findIndex(({ length }) => length === 4);
+  if (yearAt < 0) return false;
+  const year = Number(numbers[yearAt]);
+  const others = numbers.toSpliced(yearAt, 1).map(Number);
+  const [first = 1, second = 1] = others;
+  const words: string[] = text.toLowerCase().match(/[a-z]{3,}/g) ?? [];
+  const month = months.findIndex((name) => words.some((word) => word.startsWith(name))) + 1;
+  if (month > 0) return others.length <= 1 && isDay(year, month, first);
+  if (others.length === 0 || others.length > 2 || !isDay(year, first, second)) return false;
+  // Countries differ in the order of day and month, unless the year comes first.
+  return yearAt === 0 || (yearAt === 2 && (first === second || second > 12));
+}
+
+function isDay(year: number, month: number, day: number): boolean {
+  return new Date(Date.UTC(year, month - 1, day)).getUTCMonth() === month - 1;
+}
+
+/** Reads the value of an option, and warns if it has no zone. @throws CommandError */
+export function readTime(option: string, text: string): Date {
+  const parsed = parseTime(text);
+  if (parsed === undefined) {
+    const fault = Number.isNaN(Date.parse(text)) ? '' : ', which is ambiguous';
+    throw usageError(`--${option} takes a time such as 2026-12-31T23:59:00Z, got ${text}${fault}`);
+  }
+  const time = new Date(parsed.ms);
+  if (!parsed.hasZone)
+    warn(
+      `--${option} ${text} has no time zone, and here means ${time.toISOString()}: add Z for UTC, or an offset such as +01:00`,
+    );
+  return time;
+}
