@@ -169,5 +169,6 @@ it('each restore equals the model, or says what it lacks', { timeout: runs === u
   // A sequence takes seconds, which is too long to shrink it.
   const more = runs === undefined ? {} : { numRuns: Number(runs), seed: Date.now() };
   const property = fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 24 }), check);
-  await fc.assert(property, { numRuns: 1, unbiased: true, endOnFailure: true, ...more });
+  // This seed has both kinds of restart, and each kind of change during an outage.
+  await fc.assert(property, { seed: 5, numRuns: 1, unbiased: true, endOnFailure: true, ...more });
 });

@@ -158,7 +158,7 @@ it.each<[string, (Fault | false)[], object]>([
   [
     'an archived object is unreadable',
     ['archived'],
-    { code: 'IO_ERROR', message: expect.stringMatching(/^second in .*InvalidObjectState/) },
+    { code: 'IO_ERROR', message: expect.stringMatching(/^second in .*InvalidObjectState/) as string },
   ],
   ['an object that alone is denied is unreadable', ['denied', false, 'denied'], { code: 'IO_ERROR' }],
   ['an object that alone keeps failing is unreadable', ['busy', 'busy', false, 'busy'], { code: 'IO_ERROR' }],
