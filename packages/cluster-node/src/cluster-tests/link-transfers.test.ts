@@ -1,7 +1,8 @@
 /** Tests the messages of hints, repair and moves between two data centres, also if an owner fails. The simulator counts their bytes. */
 // @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
-import { decodeFrame, features, type Message } from '@kv/wire';
+import { zeroStamp } from '@kv/quorum';
+import { decodeFrame, encodeFrame, features, type Message, type ReplicaWrite, versionBytesOfMeta } from '@kv/wire';
 import { afterEach, expect, it } from 'vitest';
 import { TestCluster, type TestClusterSettings } from '../testing/test-cluster.ts';
 import type { TestMember } from '../testing/test-member.ts';
@@ -87,6 +88,67 @@ it('a hint stays until its own owner has the write, which then comes from a neig
   await cluster.elapseUntil(hasNoHints);
   expect(crossed).toBe(keys.length);
   await expectAllKeysInParis();
+});
+
+it('writes that wait for the link take bounded memory: further ones become hints at once', async () => {
+  await start({ ...noRepair, peerQueueBytes: 30 * value.length });
+  isLost = () => true;
+  const put = {
+    keyspace: 'default',
+    value: Buffer.from(value),
+    contentType: 'text/plain',
+    level: 'local-quorum',
+  } as const;
+  for (let n = 0; n < 100; n += 1)
+    berlin[0]!.node!.put({ ...put, key: Uint8Array.of(n) }, () => undefined, expect.unreachable as never);
+  await cluster.elapse(400);
+  // 30 wait, and at most as many are in flight.
+  expect(hintsFor(paris[0])).toBeGreaterThanOrEqual(40);
+  expect(hintsFor(paris[0])).toBeLessThan(70);
+});
+
+it('an aged hint stays until every live remote owner has its write', async () => {
+  await start({ ...noRepair, hintMaxAgeMs: 1000 });
+  const [dead, , deaf] = paris;
+  await cluster.kill(dead);
+  await cluster.elapse(12_000);
+  isLost = (message, to) => to === deaf && 'key' in message;
+  await cluster.put(berlin[0]!, 'a', value, { level: 'local-quorum' });
+  await cluster.elapse(20_000);
+  expect(hintsFor(dead)).toBe(1);
+
+  isLost = () => false;
+  await cluster.elapseUntil(() => hintsFor(dead) === 0);
+  expect(await keysAt(deaf)).toEqual(['a']);
+});
+
+it('a copy from a neighbour revives no value whose deletion was purged while it was on its way', async () => {
+  await start({ purgeAfterMs: 20_000, purgeIntervalMs: 2000, repairIntervalMs: 2000 });
+  const [owner] = paris;
+  const writes: ReplicaWrite[] = [];
+  cluster.tap((message) => message.type === 'replica-write' && writes.push(message));
+  await cluster.put(berlin[0]!, 'a', value, { level: 'all' });
+  await cluster.delete(berlin[0]!, 'a', { level: 'all' });
+  await cluster.elapseUntil(() => cluster.members.every(({ node }) => node!.counters.deletionsPurged === 1));
+
+  const { partition, key, meta, value: bytes } = writes[0]!;
+  const readBefore = { type: 'replica-read-reply', found: 'value', meta, value: bytes } as const;
+  owner.intercept = (frame, from) => {
+    const { header, message } = decodeFrame(frame);
+    owner.node!.receive(from, message.type === 'replica-read-reply' ? encodeFrame(header, readBefore) : frame);
+  };
+  const offer = {
+    type: 'record-offer',
+    partition,
+    key,
+    version: versionBytesOfMeta(meta),
+    watermark: zeroStamp,
+  } as const;
+  const header = { operationId: 7, epoch: owner.node!.topology.epoch, keyspaceId: 1, deadlineMs: 0, stamp: zeroStamp };
+  owner.node!.receive(berlin[0]!.id, encodeFrame(header, offer));
+  await cluster.elapse(500);
+  expect(await keysAt(owner)).toEqual([]);
+  expect(owner.node!.counters.writesBelowWatermark).toBeGreaterThan(0);
 });
 
 it('an owner of 0.7.0 gets its hints as before, and the others share theirs', async () => {
