@@ -34,7 +34,7 @@ type Signals<Names extends keyof OwnerSignals> = Pick<OwnerSignals, Names>;
 const distrustMs = 10_000;
 /** The usual time rises to a slower answer's at once, and falls by this share of the gap to a faster one's. */
 const fallRate = 0.2;
-const never = Number.NEGATIVE_INFINITY;
+const longAgo = Number.NEGATIVE_INFINITY;
 
 /** True if the owner is alive, has a quick disk, and reports no problem. */
 export function isHealthy({ health, membership }: Signals<'health' | 'membership'>, owner: string): boolean {
@@ -118,14 +118,14 @@ export function takesChanges(
 export class OwnerRecord {
   readonly id: string;
   /** When the link to it was last lost. */
-  lostAt: number = never;
+  lostAt: number = longAgo;
   /** When this node last gave up waiting for it, unless it has answered since. */
-  silentAt: number = never;
+  silentAt: number = longAgo;
   /** When it last settled a forwarded change, refused one as busy, or said that one still waits there. */
-  progressAt: number = never;
+  progressAt: number = longAgo;
   /** How long it usually takes to settle a forwarded change. */
   usualMs = 0;
-  #reassuredAt = never;
+  #reassuredAt = longAgo;
 
   constructor(id: string) {
     this.id = id;
@@ -135,7 +135,7 @@ export class OwnerRecord {
   reassured(now: number): void {
     this.#reassuredAt = now;
     this.progressAt = now;
-    this.silentAt = never;
+    this.silentAt = longAgo;
   }
 
   /**
@@ -143,7 +143,7 @@ export class OwnerRecord {
    * @param failure why it did not settle the change
    */
   answered(failure: string | undefined, sentAt: number, now: number): void {
-    this.silentAt = never;
+    this.silentAt = longAgo;
     // An owner that reaches too few others answers too, but makes no changes.
     if (failure === undefined || failure === 'busy') this.progressAt = now;
     const mayHaveWaitedForKey = this.#reassuredAt >= sentAt;

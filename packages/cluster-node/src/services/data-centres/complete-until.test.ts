@@ -1,12 +1,12 @@
 import { beforeEach, expect, it } from 'vitest';
-import { CompleteUntil, never } from './complete-until.ts';
+import { CompleteUntil, longAgo } from './complete-until.ts';
 
 /** Each is the only member of its data centre. */
 const members = [{ id: 'b' }, { id: 'p' }];
 
 let moments: CompleteUntil;
 beforeEach(() => {
-  moments = new CompleteUntil(1, never);
+  moments = new CompleteUntil(1, longAgo);
 });
 
 /** These members report that they have just compared all their ranges, and keep no hints. Both clocks show `now`. */
@@ -21,7 +21,7 @@ const both = (): number[] => members.map(({ id }) => moments.of([id]));
 
 it('needs a comparison that began after all earlier hints were delivered', () => {
   compare(10, 1);
-  expect(both()).toEqual([never, never]);
+  expect(both()).toEqual([longAgo, longAgo]);
   compare(20, 1);
   expect(both()).toEqual([10, 10]);
   compare(30, 1, ['p']);

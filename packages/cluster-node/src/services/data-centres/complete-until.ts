@@ -8,7 +8,7 @@
  * 3. A range that changes owners may escape the comparisons. It keeps the moment that the whole cluster had before,
  *    until all members have compared their ranges in the new epoch.
  *
- * Moments are milliseconds since 1970, and other times are monotonic milliseconds. `never` stands for an unknown one.
+ * Moments are milliseconds since 1970, and other times are monotonic milliseconds. `longAgo` stands for an unknown one.
  */
 import type { CentreReport } from '@kv/wire/internal';
 
@@ -30,8 +30,8 @@ interface Cap {
   readonly moment: number;
 }
 
-export const never: number = Number.NEGATIVE_INFINITY;
-const noProof: Proof = { comparedAt: never, comparedEpoch: never, hintsFrom: never };
+export const longAgo: number = Number.NEGATIVE_INFINITY;
+const noProof: Proof = { comparedAt: longAgo, comparedEpoch: longAgo, hintsFrom: longAgo };
 /** Checkpoints pile up while comparisons stall. Beyond this number every second one is dropped. */
 const maxCheckpoints = 256;
 
@@ -39,7 +39,7 @@ export class CompleteUntil {
   readonly #proofs = new Map<string, Proof>();
   /** The oldest first. */
   #checkpoints: Checkpoint[] = [];
-  #checkedHintsFrom = never;
+  #checkedHintsFrom = longAgo;
   /** These two hold for the ranges without a cap. The first is by member, because data centres may change their names. */
   readonly #ofMembers = new Map<string, number>();
   #ofCluster: number;
@@ -56,7 +56,7 @@ export class CompleteUntil {
 
   /** @param members all members of one data centre */
   of(members: readonly string[]): number {
-    const own = Math.min(...members.map((id) => this.#ofMembers.get(id) ?? never));
+    const own = Math.min(...members.map((id) => this.#ofMembers.get(id) ?? longAgo));
     return Math.min(Math.max(own, this.#ofCluster), this.#lowestCap);
   }
 
@@ -74,7 +74,7 @@ export class CompleteUntil {
     const known = this.#proofs.get(member) ?? noProof;
     this.#proofs.set(member, {
       comparedAt: Math.max(known.comparedAt, askedAt - (compared?.ageMs ?? Infinity)),
-      comparedEpoch: Math.max(known.comparedEpoch, compared?.epoch ?? never),
+      comparedEpoch: Math.max(known.comparedEpoch, compared?.epoch ?? longAgo),
       hintsFrom: Math.max(known.hintsFrom, askedAt - (hintsAgeMs ?? Infinity)),
     });
   }
@@ -112,12 +112,12 @@ export class CompleteUntil {
     this.#addCheckpoint(least('hintsFrom'), now, nowMs);
   }
 
-  #proven(comparedAt: number, known = never): number {
+  #proven(comparedAt: number, known = longAgo): number {
     return this.#checkpoints.reduce((max, { at, moment }) => (at <= comparedAt ? Math.max(max, moment) : max), known);
   }
 
   #liftCaps(comparedEpoch: number): void {
-    if ((this.#capOfAll?.epoch ?? never) <= comparedEpoch) this.#capOfAll = undefined;
+    if ((this.#capOfAll?.epoch ?? longAgo) <= comparedEpoch) this.#capOfAll = undefined;
     this.#lowestCap = this.#capOfAll?.moment ?? Infinity;
     for (const [range, { epoch, moment }] of this.#caps) {
       if (epoch <= comparedEpoch) this.#caps.delete(range);
@@ -126,7 +126,7 @@ export class CompleteUntil {
   }
 
   #addCheckpoint(hintsFrom: number, now: number, nowMs: number): void {
-    if (hintsFrom <= this.#checkedHintsFrom || nowMs === never) return;
+    if (hintsFrom <= this.#checkedHintsFrom || nowMs === longAgo) return;
     this.#checkedHintsFrom = hintsFrom;
     if (this.#checkpoints.length >= maxCheckpoints)
       this.#checkpoints = this.#checkpoints.filter((_, at) => at % 2 === 0);

@@ -14,7 +14,7 @@ import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { Service } from '../../cluster/service.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { type Centre, centresIn } from './centres-in.ts';
-import { CompleteUntil, never } from './complete-until.ts';
+import { CompleteUntil, longAgo } from './complete-until.ts';
 import { leads, stageOf, type States, writesMissedBy } from './leading-centre.ts';
 import { Outages, type OutagesParts } from './outages.ts';
 import { OwnProgress, type OwnProgressParts } from './own-progress.ts';
@@ -98,7 +98,7 @@ export class DataCentres implements Service {
     this.#parts = parts;
     this.#own = new OwnProgress(parts);
     this.#outages = new Outages(parts, this.#own);
-    this.#storedMoment = (stored && decodeWholeNumber(stored)) ?? never;
+    this.#storedMoment = (stored && decodeWholeNumber(stored)) ?? longAgo;
     this.#moments = new CompleteUntil(parts.topology().epoch, this.#storedMoment);
     this.#partitions = parts.topology().state.partitions;
   }
@@ -131,7 +131,7 @@ export class DataCentres implements Service {
   }
 
   ownRecords(): BatchOperation[] {
-    if (this.#storedMoment === never) return [];
+    if (this.#storedMoment === longAgo) return [];
     return [{ type: 'put', key: momentKey, value: encodeWholeNumber(this.#storedMoment) }];
   }
 
@@ -208,7 +208,7 @@ export class DataCentres implements Service {
     const isCatchingUp = stageOf(centre, states) !== 'done' && writesMissedBy(centre, states) > 0;
     const isOverdue = backlogs.some((each) => each.isOverdue);
     const isFilling = centre.unfilled.length > 0;
-    const completeUntil = isFilling || centre.keyspaces.length === 0 ? never : this.#moments.of(centre.members);
+    const completeUntil = isFilling || centre.keyspaces.length === 0 ? longAgo : this.#moments.of(centre.members);
     const missingKeyspaces = topology().state.keyspaces.flatMap((each) =>
       centre.replicasOf(each) > 0 ? [] : each.name,
     );
@@ -217,7 +217,7 @@ export class DataCentres implements Service {
       reachable,
       waitingWrites: backlogs.reduce((sum, { writes }) => sum + writes, 0),
       ...(backlogs.length > 0 && { oldestWaitingMs: Math.max(...backlogs.map(({ oldestAgeMs }) => oldestAgeMs)) }),
-      ...(completeUntil !== never && { completeUntil }),
+      ...(completeUntil !== longAgo && { completeUntil }),
       behind: !reachable || isOverdue || isCatchingUp || isFilling,
       ...(centre.isWitness ? { witness: true } : missingKeyspaces.length > 0 && { missingKeyspaces }),
     };
