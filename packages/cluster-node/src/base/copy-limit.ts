@@ -64,6 +64,19 @@ export class CopyLimit {
     }
   }
 
+  /**
+   * Resolves when a copy with another data centre may start. It has a place until the next turn of the event loop, about as long as a
+   * copy with a neighbour, and none while it waits for the link or crosses it.
+   */
+  turn(kind: CopyKind): Promise<void> {
+    return new Promise((start) => {
+      void this.run(kind, () => {
+        start();
+        return new Promise<void>((leave) => this.#timers.set(0, leave));
+      });
+    });
+  }
+
   /** Call it for each request that this node begins to coordinate. */
   requestStarted(keys: number, load: Load): void {
     if (this.#waiting.length === 0) return;
@@ -73,6 +86,7 @@ export class CopyLimit {
   }
 
   stop(): void {
+    this.#waiting.length = 0;
     this.#onlyPaid?.cancel();
   }
 

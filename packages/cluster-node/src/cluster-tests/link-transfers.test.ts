@@ -151,6 +151,21 @@ it('a copy from a neighbour revives no value whose deletion was purged while it 
   expect(owner.node!.counters.writesBelowWatermark).toBeGreaterThan(0);
 });
 
+it('an unresponsive owner gets no hints while its neighbour gets its own', async () => {
+  await start(noRepair);
+  const [, failing, silent] = paris;
+  const offered = new Set<TestMember>();
+  berlin[0]!.intercept = (frame, from) => void (from === silent.id || berlin[0]!.node!.receive(from, frame));
+  isLost = (message, to) => {
+    if (message.type === 'record-offer') offered.add(to);
+    return to === failing && 'key' in message;
+  };
+  await cluster.put(berlin[0]!, 'a', value, { level: 'local-quorum' });
+  await cluster.elapse(20_000);
+  expect([hintsFor(failing), hintsFor(silent)]).toEqual([1, 1]);
+  expect([offered.has(failing), offered.has(silent)]).toEqual([true, false]);
+});
+
 it('an owner of 0.7.0 gets its hints as before, and the others share theirs', async () => {
   await start(noRepair);
   await writeInCut();

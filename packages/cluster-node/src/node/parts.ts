@@ -24,7 +24,6 @@ import { TimeSlices } from '../base/time-slices.ts';
 import { Handshake } from '../cluster/calls/handshake.ts';
 import { PeerRequests } from '../cluster/calls/peer-requests.ts';
 import { CentreLinks } from '../cluster/calls/centre-links.ts';
-import { RemoteWrites } from '../cluster/calls/remote-writes.ts';
 import { RemoteTransfers } from '../cluster/calls/remote-transfers.ts';
 import type { Responsiveness } from '../cluster/calls/responsiveness.ts';
 import { BallotCeiling } from '../cluster/clocks/ballot-ceiling.ts';
@@ -183,7 +182,6 @@ export class Parts extends PartsBase implements Basics {
   readonly leader = (): string | undefined => this.topology().state.voters.find((id) => this.stateOf(id) === 'alive');
   readonly links: CentreLinks = new CentreLinks(this);
   readonly responsiveness: Responsiveness = this.strategies.responsiveness(this.lag, this.links);
-  readonly remoteWrites: RemoteWrites = new RemoteWrites(this);
   readonly work: WorkQueue = this.strategies.workQueue(this);
   readonly peers: PeerRequests = new PeerRequests(this);
   readonly ownership: RangeOwnership = this.strategies.ownership(this.engine, this.self, this.topology);
@@ -261,7 +259,7 @@ export class Parts extends PartsBase implements Basics {
     clusterService(this),
     replicaService(this),
     coordinatorService(this),
-    this.remoteWrites,
+    this.links,
     new IntentSweeper(this),
     antiEntropyService(this),
     this.transfers,

@@ -1,10 +1,10 @@
 /**
  * Measures the link to each other data centre, so that a far member does not count as a failed one. All members of a data centre
  * share its link, so the first reply of any of them sets the round trip for all. Within a data centre the round trip counts as 0.
- * All times are monotonic milliseconds.
+ * Each link has one gate for the traffic that can wait. All times are monotonic milliseconds.
  */
-import type { Uses } from '../../base/basics.ts';
 import type { Topology } from '../topology/topology.ts';
+import { LinkGate, type LinkGateParts } from './link-gate.ts';
 
 /** The round trip is the median of this many samples, so that one paused member does not change it. */
 const recentSamples = 5;
@@ -13,7 +13,7 @@ const keptSamples = 64;
 /** A longer time is a queue or a pause, and not a distance. Without a limit, a link that has failed would be awaited for too long. */
 const maxRoundTripMs = 1500;
 
-interface CentreLinksParts extends Uses<'self'> {
+interface CentreLinksParts extends LinkGateParts {
   readonly topology: () => Topology;
 }
 
@@ -23,7 +23,12 @@ class Link {
   shortestMs = 0;
   /** When the latest request that was answered over this link was sent. */
   carriedUpTo: number = Number.NEGATIVE_INFINITY;
+  readonly gate: LinkGate;
   readonly #samples: number[] = [];
+
+  constructor(parts: LinkGateParts) {
+    this.gate = new LinkGate(parts, this);
+  }
 
   measured(ms: number): void {
     if (this.#samples.push(Math.min(maxRoundTripMs, ms)) > keptSamples) this.#samples.shift();
@@ -38,9 +43,24 @@ export class CentreLinks {
   #topology: Topology | undefined;
   /** It has only the members of other data centres. */
   #byMember: ReadonlyMap<string, Link> = new Map();
+  /** For all other members. A data centre that is being filled sends writes to its own owners in the background. */
+  readonly #near: Link;
 
   constructor(parts: CentreLinksParts) {
     this.#parts = parts;
+    this.#near = new Link(parts);
+  }
+
+  gateTo(member: string): LinkGate {
+    return (this.#links().get(member) ?? this.#near).gate;
+  }
+
+  tick(): void {
+    for (const { gate } of new Set([this.#near, ...this.#byMember.values()])) gate.tick();
+  }
+
+  stop(): void {
+    for (const { gate } of [this.#near, ...this.#byMember.values()]) gate.stop();
   }
 
   /** Records the round trip of a request that the member answers without its disk. */
@@ -61,11 +81,6 @@ export class CentreLinks {
 
   roundTripMs(member: string): number {
     return this.#links().get(member)?.roundTripMs ?? 0;
-  }
-
-  /** Like {@link roundTripMs}, while the link has no queue. */
-  shortestRoundTripMs(member: string): number {
-    return this.#links().get(member)?.shortestMs ?? 0;
   }
 
   /** The round trip to the nearest `count` of these members. Default: to all of them. */
@@ -95,7 +110,7 @@ export class CentreLinks {
       const known = this.#byMember.get(id);
       if (known !== undefined && !byCentre.has(dataCentre)) byCentre.set(dataCentre, known);
     }
-    for (const { dataCentre } of far) if (!byCentre.has(dataCentre)) byCentre.set(dataCentre, new Link());
+    for (const { dataCentre } of far) if (!byCentre.has(dataCentre)) byCentre.set(dataCentre, new Link(this.#parts));
     this.#topology = topology;
     this.#byMember = new Map(far.map(({ id, dataCentre }) => [id, byCentre.get(dataCentre) as Link]));
   }

@@ -51,7 +51,7 @@ describe('PeerRequests', () => {
       },
       lag,
       timers: time,
-      links: new CentreLinks({ self, topology: () => oneCentre }),
+      links: new CentreLinks({ self, topology: () => oneCentre } as never),
       responsiveness: new Responsiveness(lag),
       random: { next: () => 0.999_999_999_9 },
       clocks: { outgoingStamp: () => ({ ms: 5, counter: 6 }) },

@@ -1,25 +1,23 @@
 /**
- * Paces the records that hints, repair and moves send over the link to another data centre. They share one window for each data centre,
- * which follows the queueing delay of the link, as in LEDBAT (RFC 6817). So gossip and clients' requests meet only a short queue,
- * however narrow the link is. A request does not time out while it is only queued, because its record would cross the link twice.
+ * Sends the requests of hints, repair and moves to another data centre, and reports their times to the link's gate. A request does not
+ * time out while it is only queued, because its record would cross the link twice.
  */
 import { type AnswerTo, features, type Message, type Question, type Refusal, type ReplicaWrite } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
-import { lagsPerIteration } from '../../base/lag-monitor.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import { maxTimeoutMs } from '../../base/options.ts';
 import { deadlinePassed, refusal } from '../../base/refusals.ts';
 import type { Topology } from '../topology/topology.ts';
+import type { CentreLinks } from './centre-links.ts';
 import { bytesIn } from './handler.ts';
 import type { Handshake } from './handshake.ts';
-import { LinkWindow } from './link-window.ts';
+import type { LinkGate } from './link-gate.ts';
 import type { PeerFailure, PeerRequest, PeerRequests } from './peer-requests.ts';
-import type { Responsiveness } from './responsiveness.ts';
 
 interface RemoteTransfersParts extends Uses<'clock' | 'options' | 'self'> {
   readonly handshake: Handshake;
+  readonly links: CentreLinks;
   readonly peers: PeerRequests;
-  readonly responsiveness: Responsiveness;
   readonly stateOf: StateOf;
   readonly topology: () => Topology;
 }
@@ -37,7 +35,6 @@ interface Pending {
 
 export class RemoteTransfers {
   readonly #parts: RemoteTransfersParts;
-  readonly #windows = new Map<string | undefined, LinkWindow>();
   readonly #pending = new Set<Pending>();
 
   constructor(parts: RemoteTransfersParts) {
@@ -51,12 +48,9 @@ export class RemoteTransfers {
     return member !== undefined && member.dataCentre !== topology().member(self)?.dataCentre;
   }
 
-  /** The window of the member's data centre. Every request that may carry a record must run in it. */
-  windowTo(member: string): LinkWindow {
-    const centre = this.#parts.topology().member(member)?.dataCentre;
-    const window = this.#windows.get(centre) ?? new LinkWindow(this.#parts.clock);
-    this.#windows.set(centre, window);
-    return window;
+  /** Every request that may carry a record must pass this gate. */
+  gateTo(member: string): LinkGate {
+    return this.#parts.links.gateTo(member);
   }
 
   /** Like `PeerRequests.ask`, but the time in the link's queues does not count towards the timeout. */
@@ -114,7 +108,7 @@ export class RemoteTransfers {
   }
 
   #track<Asking extends Question>(request: Transfer<Asking>, via: string): PeerRequest<Asking> {
-    const { clock, options, responsiveness } = this.#parts;
+    const { clock, options } = this.#parts;
     const sentAt = clock.monotonicMs();
     const failed = (failure: PeerFailure, reason: string): void => {
       if (this.#pending.delete(pending)) request.failed(failure, reason);
@@ -122,8 +116,7 @@ export class RemoteTransfers {
     const answered = (answer: AnswerTo<Asking>): void => {
       if (!this.#pending.delete(pending)) return;
       const bytes = bytesIn(request.message) + bytesIn(answer);
-      const lagMs = lagsPerIteration * responsiveness.lagOf(via);
-      if (request.to === via) this.windowTo(via).measured(bytes, clock.monotonicMs() - sentAt, lagMs);
+      if (request.to === via) this.gateTo(via).measured(via, bytes, clock.monotonicMs() - sentAt);
       request.answered(answer);
     };
     const giveUp = (): void => failed('unreachable', deadlinePassed);

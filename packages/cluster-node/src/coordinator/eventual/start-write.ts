@@ -62,7 +62,7 @@ function writeInBackground(
   context: RequestContext<RequestPlan>,
   write: WrittenRecord,
 ): void {
-  const { clock, options, remoteWrites, self } = dependencies;
+  const { clock, links, options, self } = dependencies;
   const { plan } = context;
   const start = (planned: RequestPlan, done: (result: PutResult) => void): void => {
     // The client's deadline may be shorter than the round trip, and the write would then cross the link again as a hint.
@@ -72,7 +72,7 @@ function writeInBackground(
   };
   const to = plan.replicas.find((owner) => plan.down?.includes(owner) !== true);
   if (to === undefined) return start(plan, () => undefined);
-  remoteWrites.add({
+  links.gateTo(to).write({
     to,
     bytes: plan.recordKey.key.length + write.record.value.length,
     send: (ended) => start(plan, ({ outcome, receipt }) => ended(outcome !== 'unknown' && receipt.mode === 'strict')),

@@ -4,7 +4,6 @@ import type { Factory, Uses } from '../../base/basics.ts';
 import type { CentreLinks } from '../../cluster/calls/centre-links.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
-import type { RemoteWrites } from '../../cluster/calls/remote-writes.ts';
 import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { StampSource } from '../../cluster/clocks/stamp-source.ts';
@@ -24,7 +23,6 @@ export interface CoordinatorDependencies
   readonly clocks: MemberClocks;
   readonly handshake: Handshake;
   readonly health: Health;
-  readonly remoteWrites: RemoteWrites;
   readonly replica: Replica;
   readonly responsiveness: Responsiveness;
   readonly stamps: StampSource;

@@ -162,7 +162,7 @@ class SetWrite extends PlainWrite {
 
   /** If the link has no room for the set, anti-entropy brings it later. */
   #sendInBackground(owners: readonly string[]): void {
-    const { clock, options, peers, remoteWrites } = this.dependencies;
+    const { clock, links, options, peers } = this.dependencies;
     const { message, plan, requestContext } = this;
     const { keyspaceId, origin } = requestContext;
     const [first] = owners;
@@ -183,7 +183,8 @@ class SetWrite extends PlainWrite {
         false,
       );
     };
-    remoteWrites.add({ to: first, bytes: message.key.length + message.value.length, send, skip: () => undefined });
+    const bytes = message.key.length + message.value.length;
+    links.gateTo(first).write({ to: first, bytes, send, skip: () => undefined });
   }
 
   /** An owner answers when it has merged this set into its own: then it holds this write, or a write that replaced it. */

@@ -78,7 +78,8 @@ export class RecordCopy {
    */
   copyOverLink(recordKey: PlannedKey, from: string, to: string, readUnder: Stamp, deadline: number): Promise<boolean> {
     const { clock, self, transfers } = this.#parts;
-    return transfers.windowTo(from === self ? to : from).run(
+    return transfers.gateTo(from === self ? to : from).run(
+      'repair',
       () => this.#recentBytes ?? this.#expectedBytes,
       async () => clock.monotonicMs() < deadline && this.copyNow(recordKey, from, to, readUnder),
     );

@@ -23,7 +23,7 @@ import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { HintTraffic } from './hint-traffic.ts';
 import type { RecordCopy } from './record-copy.ts';
 
-interface RemoteRepairParts extends Uses<'clock' | 'failures' | 'options' | 'scheduler' | 'self' | 'timers'> {
+interface RemoteRepairParts extends Uses<'clock' | 'failures' | 'options' | 'scheduler' | 'self'> {
   readonly handshake: Handshake;
   readonly hintTraffic: HintTraffic;
   readonly peers: PeerRequests;
@@ -48,11 +48,6 @@ interface Wanted {
 
 /** An offer takes several requests, and its copy may wait for the link. */
 const timeoutsPerOffer = 3;
-/**
- * A repair gives up its place among the scheduler's copies after this long. It then only waits for the link, whose window may be full of
- * hints that wait for a place.
- */
-const maxInPlaceMs = 500;
 
 export class RemoteRepair {
   readonly #parts: RemoteRepairParts;
@@ -97,21 +92,10 @@ export class RemoteRepair {
     return reply(false);
   }
 
-  #inBackground(peer: string, repair: (deadline: number) => Promise<boolean>): Promise<boolean> {
-    const { clock, options, scheduler, stateOf, timers } = this.#parts;
-    const begin = async (): Promise<boolean> =>
-      stateOf(peer) === 'alive' && repair(clock.monotonicMs() + timeoutsPerOffer * options.requestTimeoutMs);
-    return new Promise((resolve) => {
-      const inPlace = (leave: () => void): void => {
-        const timer = timers.set(maxInPlaceMs, leave);
-        const repaired = begin().finally(() => {
-          timer.cancel();
-          leave();
-        });
-        resolve(repaired);
-      };
-      void scheduler.copies.run('repair', () => new Promise<void>(inPlace));
-    });
+  async #inBackground(peer: string, repair: (deadline: number) => Promise<boolean>): Promise<boolean> {
+    const { clock, options, scheduler, stateOf } = this.#parts;
+    await scheduler.copies.turn('repair');
+    return stateOf(peer) === 'alive' && repair(clock.monotonicMs() + timeoutsPerOffer * options.requestTimeoutMs);
   }
 
   /** Returns true if this member then has the version, or one that replaces it. */

@@ -20,7 +20,7 @@ import type { BackupBarrier } from '../backup/backup-barrier.ts';
 import type { HintMeta, HintsOfRange } from './hint-store.ts';
 import { deliverRemotely, type RemoteHintsParts } from './remote-hints.ts';
 
-export interface AgedHintsParts extends RemoteHintsParts, Uses<'corrected' | 'ready'> {
+export interface AgedHintsParts extends RemoteHintsParts, Uses<'corrected' | 'ready' | 'scheduler'> {
   readonly backupBarrier: BackupBarrier;
   readonly membership: Membership;
   readonly peers: PeerRequests;

@@ -8,19 +8,15 @@ import { partitioningOf } from '../../base/partitioning.ts';
 import { type Range, rangeNamed } from '../../base/range.ts';
 import { type Outcome, SendWindow } from '../../base/send-window.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
-import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import { takesHints } from '../../cluster/calls/usable-owners.ts';
-import type { Membership } from '../../cluster/membership/membership.ts';
 import { servesNow } from '../../cluster/topology/ranges.ts';
 import type { BackupBarrier } from '../backup/backup-barrier.ts';
 import type { Hint } from './hint-store.ts';
 import { RemoteReplay, type RemoteReplayParts } from './remote-replay.ts';
 
-interface HintReplayerParts extends RemoteReplayParts, Uses<'counters' | 'options' | 'timers'> {
+interface HintReplayerParts extends RemoteReplayParts, Uses<'counters' | 'timers'> {
   readonly backupBarrier: BackupBarrier;
-  readonly membership: Membership;
   readonly peers: PeerRequests;
-  readonly responsiveness: Responsiveness;
 }
 
 /** The limits of one read. The values stay in memory until they are delivered. */

@@ -4,13 +4,12 @@
  */
 import { zeroStamp } from '@kv/quorum';
 import { compareMetas, features, type Message, versionBytesOfMeta } from '@kv/wire';
-import type { Uses } from '../../base/basics.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { RemoteTransfers } from '../../cluster/calls/remote-transfers.ts';
 import { belowWatermark } from '../../replica/ranges/watermarks.ts';
 import { bytesOf, type HintMeta, type HintStore } from './hint-store.ts';
 
-export interface RemoteHintsParts extends Uses<'scheduler'> {
+export interface RemoteHintsParts {
   readonly handshake: Handshake;
   readonly hints: HintStore;
   readonly transfers: RemoteTransfers;
@@ -52,15 +51,16 @@ export async function deliverRemotely(
 }
 
 async function offer(
-  { scheduler, transfers }: RemoteHintsParts,
+  { transfers }: RemoteHintsParts,
   { keyspaceId, partition, key, meta }: HintMeta,
   to: string,
 ): Promise<Delivery | 'lacking'> {
   const version = versionBytesOfMeta(meta);
   const message = { type: 'record-offer', partition, key, version, watermark: zeroStamp } as const;
-  const answer = await transfers.windowTo(to).run(
+  const answer = await transfers.gateTo(to).run(
+    'hint',
     () => key.length,
-    () => scheduler.copies.run('hint', () => transfers.call({ to, keyspaceId, message })),
+    () => transfers.call({ to, keyspaceId, message }),
   );
   if (answer.type === 'error') return 'failed';
   return answer.isHeld ? 'held' : 'lacking';
@@ -68,7 +68,7 @@ async function offer(
 
 /** The value is read only when the link has room for it, so the window also bounds the memory. Resolves to no answers if it is gone. */
 function relay(
-  { hints, scheduler, transfers }: RemoteHintsParts,
+  { hints, transfers }: RemoteHintsParts,
   hint: HintMeta,
   owners: readonly string[],
 ): Promise<readonly Message[]> {
@@ -78,10 +78,7 @@ function relay(
     if (record === undefined || compareMetas(record.meta, meta) < 0) return [];
     return transfers.relay(owners, keyspaceId, { type: 'replica-write', partition, key, ...record, background: true });
   };
-  return transfers.windowTo(owners[0] as string).run(
-    () => bytesOf(key, meta),
-    () => scheduler.copies.run('hint', send),
-  );
+  return transfers.gateTo(owners[0] as string).run('hint', () => bytesOf(key, meta), send);
 }
 
 function deliveryOf(answer: Message | undefined): Delivery {

@@ -7,14 +7,19 @@ import type { Uses } from '../../base/basics.ts';
 import { toBinaryString } from '../../base/binary-string.ts';
 import { partitioningOf } from '../../base/partitioning.ts';
 import { nameOfRange, type Range, rangeNamed } from '../../base/range.ts';
-import type { StateOf } from '../../base/member-state.ts';
+import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
+import { takesHints } from '../../cluster/calls/usable-owners.ts';
+import type { Membership } from '../../cluster/membership/membership.ts';
 import { ownersIn, servesNow } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { HintMeta } from './hint-store.ts';
 import { deliverRemotely, type RemoteHintsParts } from './remote-hints.ts';
 
-export interface RemoteReplayParts extends RemoteHintsParts, Uses<'clock' | 'random' | 'ready'> {
-  readonly stateOf: StateOf;
+export interface RemoteReplayParts
+  extends RemoteHintsParts,
+    Uses<'clock' | 'options' | 'random' | 'ready' | 'scheduler'> {
+  readonly membership: Membership;
+  readonly responsiveness: Responsiveness;
   readonly topology: () => PlacedTopology;
 }
 
@@ -82,7 +87,7 @@ export class RemoteReplay {
         Promise.all(open.map((intendedOwner) => hints.reader.metas({ ...bucket, intendedOwner }, after, pageHints)));
       const { writes, through } = joinPages(await scheduler.run('recovery', readPages));
       for (const write of writes) {
-        await transfers.windowTo(write[0].intendedOwner).hasRoom();
+        await transfers.gateTo(write[0].intendedOwner).hasRoom('hint');
         const [hint, ...others] = write.filter(isTaken);
         if (hint !== undefined) yield [hint, ...others];
       }
@@ -91,9 +96,9 @@ export class RemoteReplay {
   }
 
   #takes(owner: string, bucket: Range, range: Range): boolean {
-    const { clock, stateOf, topology } = this.#parts;
+    const { clock, options, topology } = this.#parts;
     const isPaused = clock.monotonicMs() < (this.#pausedUntil.get(nameOfPause(owner, bucket)) ?? 0);
-    return !isPaused && stateOf(owner) === 'alive' && servesNow(topology(), owner, range);
+    return !isPaused && takesHints(this.#parts, owner, options.hintAfterMs) && servesNow(topology(), owner, range);
   }
 
   async #deliver(write: SameWrite): Promise<void> {

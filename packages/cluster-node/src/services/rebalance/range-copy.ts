@@ -25,7 +25,7 @@ import { type Partitioning, partitioningOf } from '../../base/partitioning.ts';
 import type { Scheduler } from '../../base/scheduler.ts';
 import type { SendWindow } from '../../base/send-window.ts';
 import { maxDeadlineMs } from '../../base/time-to-live.ts';
-import type { LinkWindow } from '../../cluster/calls/link-window.ts';
+import type { LinkGate } from '../../cluster/calls/link-gate.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { RemoteTransfers } from '../../cluster/calls/remote-transfers.ts';
 import type { BallotCeiling } from '../../cluster/clocks/ballot-ceiling.ts';
@@ -81,6 +81,8 @@ const windowShare = 0.25;
 const maxKeys = 1024;
 /** How long to wait if the hash tree cannot be built now. */
 const pauseMs = 50;
+/** Pages from another data centre pass the link's gate instead. The throttle would count the distance as slowness. */
+const unthrottled: Pick<SendWindow, 'reserve'> = { reserve: () => Promise.resolve(() => undefined) };
 const noBytes = new Uint8Array(0);
 
 /** The copy cannot continue now. The next attempt continues from what is on the disk. The message is for operators. */
@@ -114,7 +116,8 @@ export class RangeCopy {
 
   /** Copies all pages, starting after the last key that is already here. */
   async copyPages(from: string, isFirstAttempt: boolean): Promise<void> {
-    const { counters, throttle, room } = this.#dependencies;
+    const { counters, room, transfers } = this.#dependencies;
+    const throttle = transfers?.isRemote(from) === true ? unthrottled : this.#dependencies.throttle;
     let after = this.#copiedThrough ?? (await this.#lastKey());
     /** Settles when the previous page is stored. That happens while the next page is on its way. */
     let written: Promise<void> = Promise.resolve();
@@ -341,11 +344,11 @@ export class RangeCopy {
     let maxBytes = pageBytes;
     const ask = (): Promise<CopiedRange> =>
       this.#ask(from, { type: 'copy-range', partition: range.partition, since, maxBytes, ...wanted });
-    const askIn = (window: LinkWindow): Promise<CopiedRange> => {
-      const fitPage = (): number => (maxBytes = Math.min(pageBytes, Math.ceil(windowShare * window.bytes)));
-      return window.run(fitPage, ask, !mayRunInBackground(topology(), range));
+    const askIn = (gate: LinkGate): Promise<CopiedRange> => {
+      const fitPage = (): number => (maxBytes = Math.min(pageBytes, Math.ceil(windowShare * gate.windowBytes)));
+      return gate.run(mayRunInBackground(topology(), range) ? 'move' : 'handover', fitPage, ask);
     };
-    const page = await (transfers?.isRemote(from) === true ? askIn(transfers.windowTo(from)) : ask());
+    const page = await (transfers?.isRemote(from) === true ? askIn(transfers.gateTo(from)) : ask());
     for (const { key, value } of page.entries) counters.copiedBytes += key.length + (value?.length ?? 0);
     if (!records.areRegisters || handshake?.isUpgraded() === true) return page;
     // The sender may have upgraded its formats before this node, which stores the metas as they arrive.
