@@ -6,6 +6,7 @@
 import { ByteWriter } from '../base/byte-writer.ts';
 import { checksumOfParts, crc32 } from '../base/checksum.ts';
 import type { ManifestPosition, RunDescription, RunPage, ValueFileDescription } from '../ports/manifest.ts';
+import type { RowChecksums } from './row-checksums.ts';
 
 /** Covers the whole description of a run, including its references to value files. */
 export function checksumOfDescription(run: RunDescription): number {
@@ -48,20 +49,14 @@ export function checksumOfValueFile({ number, bytes, values, footerChecksum }: V
   return crc32(writer.view());
 }
 
-/** Takes the checksums of all live runs and of all value files, each by ascending number. */
-export function checksumOfState(
-  position: ManifestPosition,
-  runs: readonly number[],
-  valueFiles: readonly number[],
-): number {
+/** Takes the checksums of all live runs and of all value files. */
+export function checksumOfState(position: ManifestPosition, runs: RowChecksums, valueFiles: RowChecksums): number {
   const writer = new ByteWriter();
   writer.u64(position.flushedSequence);
   writer.u64(position.oldestSegment);
   writer.u64(position.nextFileNumber);
-  writer.u32(runs.length);
-  for (const checksum of runs) writer.u32(checksum);
-  for (const checksum of valueFiles) writer.u32(checksum);
-  return crc32(writer.view());
+  writer.u32(runs.count);
+  return crc32(valueFiles.encoded, crc32(runs.encoded, crc32(writer.view())));
 }
 
 /** Includes the run and page numbers, so that a misplaced page is detected. */

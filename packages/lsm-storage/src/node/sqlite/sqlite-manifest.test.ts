@@ -1,6 +1,6 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import Database from 'better-sqlite3';
 import { CrashableFileSystem, manifestContract, seededRandom } from '../../contract/index.ts';
 import type { AddedRun, ManifestEdit } from '../../core/index.ts';
@@ -10,7 +10,7 @@ import { temporaryDirectory } from '../testing/temporary-directory.ts';
 import { makeDurable, openManifestFile } from './manifest-file.ts';
 import { openManifestImage } from './manifest-image.ts';
 import { MANIFEST_VERSION } from './manifest-schema.ts';
-import { type SqliteDatabase, SqliteManifest } from './sqlite-manifest.ts';
+import { type SqliteDatabase, SqliteManifest, type SqliteStatement } from './sqlite-manifest.ts';
 
 manifestContract({ describe, it, expect }, async () => {
   const directory = await temporaryDirectory();
@@ -123,6 +123,30 @@ describe('sqlite manifest', () => {
     expect(manifest.pageKeys(1)).toEqual([new Uint8Array(0)]);
     database.exec(sql);
     expect(await codeOf(() => manifest.pageKeys(1))).toBe('CORRUPTION');
+    await manifest.close();
+  });
+
+  it('reads no row for an edit, and still has the right checksum after one that failed halfway', async () => {
+    const { database, manifest } = await filled();
+    const numbered = (number: number): AddedRun => {
+      const valueFile = { number: number + 1, bytes: 90, values: 1, footerChecksum: number };
+      return { ...RUN, run: { ...RUN.run, number }, valueFile };
+    };
+    const selects = vi.spyOn(Object.getPrototypeOf(database.prepare('SELECT 1')) as SqliteStatement, 'all');
+    try {
+      for (let i = 1; i < 40; i++) {
+        const addedRuns = [numbered(10 + 2 * ((17 * i) % 40))];
+        await manifest.commit(edit({ addedRuns, removedRuns: [2 * i], removedValueFiles: [3 * i] }));
+      }
+      expect(selects).not.toHaveBeenCalled();
+    } finally {
+      selects.mockRestore();
+    }
+    const before = await manifest.load();
+    const twice = edit({ addedRuns: [numbered(500), numbered(500)], removedRuns: [1] });
+    expect(await codeOf(() => manifest.commit(twice))).toBe('IO_ERROR');
+    await manifest.commit(edit({ addedRuns: [] }));
+    expect(await manifest.load()).toEqual(before);
     await manifest.close();
   });
 

@@ -6,6 +6,7 @@
 import { isShortage, StorageError } from '../../core/base/errors.ts';
 import { MANIFEST_FILE } from '../../core/io/file-names.ts';
 import { checksumOfPage, checksumOfState } from '../../core/manifest/manifest-checksum.ts';
+import { RowChecksums } from '../../core/manifest/row-checksums.ts';
 import {
   type AddedRun,
   emptyManifestState,
@@ -15,6 +16,7 @@ import {
   type ManifestState,
   type Opening,
   type RunPage,
+  type ValueFileDescription,
 } from '../../core/ports/manifest.ts';
 import { errnoOf } from '../system/file-errors.ts';
 import {
@@ -72,12 +74,19 @@ export interface SqliteManifestOptions {
   readonly openCopy: (path: string) => Promise<SqliteManifest>;
 }
 
+interface Checksums {
+  readonly runs: RowChecksums;
+  readonly valueFiles: RowChecksums;
+}
+
 export class SqliteManifest implements Manifest {
   /** The database, or the function that opens it at its first use. */
   #source: SqliteDatabase | (() => SqliteDatabase);
   readonly #options: SqliteManifestOptions;
   readonly #statements: Map<string, SqliteStatement> = new Map();
   #selectPage: SqliteStatement | undefined;
+  /** Follows the edits, so that a commit reads no row. `undefined` after a failed edit: the next one reads them again. */
+  #checksums: Checksums | undefined;
   #swept = false;
   /** Never rejects. */
   #copying: Promise<void> = Promise.resolve();
@@ -119,13 +128,16 @@ export class SqliteManifest implements Manifest {
   /** Waits for a copy in progress, so that the copy is consistent. */
   async commit(edit: ManifestEdit): Promise<void> {
     await this.#copying;
-    guarded(() => this.#database.transaction(() => this.#write(edit)).immediate());
+    const checksums = this.#checksums ?? guarded(() => checksumsOf(this.#runRows(), this.#valueFileRows()));
+    this.#checksums = undefined;
+    guarded(() => this.#database.transaction(() => this.#write(edit, checksums)).immediate());
     try {
       await this.#options.afterCommit?.(this.#database);
     } catch (error) {
       if (isShortage(error)) await this.#rollBack();
       throw error;
     }
+    this.#checksums = checksums;
     this.#swept = true;
   }
 
@@ -200,6 +212,7 @@ export class SqliteManifest implements Manifest {
     const states = this.#all<StateRow>('SELECT * FROM state');
     const runRows = this.#runRows();
     const valueFileRows = this.#valueFileRows();
+    const { runs: ofRuns, valueFiles: ofValueFiles } = (this.#checksums = checksumsOf(runRows, valueFileRows));
     const [state] = states;
     if (state === undefined && runRows.length === 0 && valueFileRows.length === 0) return emptyManifestState;
     if (state === undefined || states.length > 1) throw corrupt(`one row of state was expected, got ${states.length}`);
@@ -208,7 +221,7 @@ export class SqliteManifest implements Manifest {
       oldestSegment: state.oldest_segment,
       nextFileNumber: state.next_file_number,
     };
-    if (checksumOfState(position, checksumsOf(runRows), checksumsOf(valueFileRows)) !== state.checksum) {
+    if (checksumOfState(position, ofRuns, ofValueFiles) !== state.checksum) {
       throw corrupt('the state does not match its checksum');
     }
     const references = this.#references();
@@ -241,17 +254,21 @@ export class SqliteManifest implements Manifest {
     return references;
   }
 
-  #write(edit: ManifestEdit): void {
+  #write(edit: ManifestEdit, checksums: Checksums): void {
     this.#sweepPages();
     for (const run of edit.removedRuns) {
       this.#run('DELETE FROM run WHERE number = ?', run);
       this.#run('DELETE FROM run_reference WHERE run = ?', run);
+      checksums.runs.remove(run);
     }
     for (const run of edit.forgottenRuns) this.#run('DELETE FROM page WHERE run = ?', run);
-    for (const file of edit.removedValueFiles) this.#run('DELETE FROM value_file WHERE number = ?', file);
-    for (const added of edit.addedRuns) this.#insertRun(added);
-    for (const file of edit.addedValueFiles ?? []) this.#insert('value_file', rowOfValueFile(file));
-    const checksum = checksumOfState(edit, checksumsOf(this.#runRows()), checksumsOf(this.#valueFileRows()));
+    for (const file of edit.removedValueFiles) {
+      this.#run('DELETE FROM value_file WHERE number = ?', file);
+      checksums.valueFiles.remove(file);
+    }
+    for (const added of edit.addedRuns) this.#insertRun(added, checksums);
+    for (const file of edit.addedValueFiles ?? []) this.#insertValueFile(file, checksums);
+    const checksum = checksumOfState(edit, checksums.runs, checksums.valueFiles);
     const { flushedSequence, oldestSegment, nextFileNumber } = edit;
     const sql = 'INSERT OR REPLACE INTO state VALUES (1, ?, ?, ?, ?, ?)';
     this.#run(sql, flushedSequence, oldestSegment, nextFileNumber, checksum, openingsInRow(edit.openings ?? []));
@@ -263,18 +280,28 @@ export class SqliteManifest implements Manifest {
     this.#run('DELETE FROM page WHERE run NOT IN (SELECT number FROM run)');
   }
 
-  #insertRun(added: AddedRun): void {
+  #insertRun(added: AddedRun, checksums: Checksums): void {
     const { number, references } = added.run;
-    this.#insert('run', rowOfRun(added));
-    for (const { file, values, bytes } of references) {
-      this.#insert('run_reference', { run: number, file, value_count: values, value_bytes: bytes });
-    }
-    if (added.valueFile !== undefined) this.#insert('value_file', rowOfValueFile(added.valueFile));
+    const row = rowOfRun(added);
+    this.#insert('run', row);
+    checksums.runs.add(number, row.checksum);
+    // A run may point to every value file.
+    const insert = this.#statement(
+      'INSERT INTO run_reference (run, file, value_count, value_bytes) VALUES (?, ?, ?, ?)',
+    );
+    for (const { file, values, bytes } of references) insert.run(number, file, values, bytes);
+    if (added.valueFile !== undefined) this.#insertValueFile(added.valueFile, checksums);
     for (const [page, content] of added.pages.entries()) {
       const { firstKey: first_key, index: block_index, filter } = content;
       const checksum = checksumOfPage(number, page, content);
       this.#insert('page', { run: number, page, first_key, checksum, block_index, filter });
     }
+  }
+
+  #insertValueFile(file: ValueFileDescription, checksums: Checksums): void {
+    const row = rowOfValueFile(file);
+    this.#insert('value_file', row);
+    checksums.valueFiles.add(row.number, row.checksum);
   }
 
   #insert(table: string, row: object): void {
@@ -299,8 +326,8 @@ export class SqliteManifest implements Manifest {
   }
 }
 
-function checksumsOf(rows: readonly { readonly checksum: number }[]): number[] {
-  return rows.map((row) => row.checksum);
+function checksumsOf(runs: readonly RunRow[], valueFiles: readonly ValueFileRow[]): Checksums {
+  return { runs: new RowChecksums(runs), valueFiles: new RowChecksums(valueFiles) };
 }
 
 /** Converts SQLite's errors to the engine's. */
