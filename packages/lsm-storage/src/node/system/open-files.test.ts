@@ -53,6 +53,19 @@ describe('open files', () => {
     expect(openIn(directory.path)).toBe(0);
   });
 
+  it('looks at no other file when one is removed', async () => {
+    await using directory = await temporaryDirectory();
+    const openFiles = new OpenFiles(2);
+    const path = join(directory.path, '0');
+    const files = await numberedFiles(directory.path, 2, openFiles);
+    const other = await openFiles.open(path, pooledCalls);
+    let looks = 0;
+    Object.defineProperty(other, 'path', { get: () => (looks++, path) });
+    await new NodeFileSystem(directory.path, { openFiles }).remove('1');
+    expect(looks).toBe(0);
+    for (const file of [...files, other]) await file.close();
+  });
+
   it('reads a file on that was removed or replaced while its descriptor was closed', async () => {
     await using directory = await temporaryDirectory();
     const openFiles = new OpenFiles(2);

@@ -54,8 +54,8 @@ export class OpenFiles {
   #limit: number | undefined;
   /** The files whose descriptors may be closed. A file moves to the end when it is opened or gets a second chance. */
   readonly #open: Set<ReadableFile> = new Set();
-  /** The files that the next read must open. */
-  readonly #closed: Set<ReadableFile> = new Set();
+  /** All files, with or without a descriptor. */
+  readonly #byPath: Map<string, Set<ReadableFile>> = new Map();
   /** Descriptors that are being opened. */
   #opening = 0;
   /** Reads that wait until others have ended. */
@@ -91,9 +91,7 @@ export class OpenFiles {
    * Pins the files at a path open. Call it before removing or renaming the path, because they could not be reopened.
    */
   async keep(path: string): Promise<void> {
-    for (const file of [...this.#open, ...this.#closed]) {
-      if (file.path === path) await file.during(async () => void this.#open.delete(file));
-    }
+    for (const file of this.#byPath.get(path) ?? []) await file.during(async () => void this.#open.delete(file));
   }
 
   /** Opens a file synchronously. Exceeds the limit if all other files are being read. */
@@ -128,13 +126,17 @@ export class OpenFiles {
 
   forget(file: ReadableFile): void {
     this.#open.delete(file);
-    this.#closed.delete(file);
+    const atPath = this.#byPath.get(file.path);
+    atPath?.delete(file);
+    if (atPath?.size === 0) this.#byPath.delete(file.path);
   }
 
   #opened(file: ReadableFile, descriptor: number): void {
     file.descriptor = descriptor;
-    this.#closed.delete(file);
     this.#open.add(file);
+    const atPath = this.#byPath.get(file.path);
+    if (atPath === undefined) this.#byPath.set(file.path, new Set([file]));
+    else atPath.add(file);
   }
 
   /** Closes files until there is room for one more. Returns false if too many are being read. */
@@ -169,7 +171,6 @@ export class OpenFiles {
     closeSync(file.descriptor);
     file.descriptor = NONE;
     this.#open.delete(file);
-    this.#closed.add(file);
   }
 }
 
