@@ -5,10 +5,10 @@ import type { BlockCache } from './cache/block-cache.ts';
 import type { CommitLog } from './commit-log/commit-log.ts';
 import type { GroupCommit } from './commit-log/group-commit.ts';
 import type { GroupLog } from './commit-log/group-log.ts';
-import { referencedBytes } from './compaction/compaction-plan.ts';
 import { tierShape, tiersOf } from './compaction/tiers.ts';
 import type { ReadQueue } from './io/read-queue.ts';
 import type { Maintenance } from './maintenance/maintenance.ts';
+import { filesOf, referencedBytes } from './manifest/run-outline.ts';
 import type { CompactionProgress } from './options/compaction-progress.ts';
 import type { RunDescription } from './ports/manifest.ts';
 import type { Store } from './store/store.ts';
@@ -118,8 +118,8 @@ export function statsOf(sources: StatsSources): StorageStats {
   const { flusher, compactor, pressure, reserve, budget } = sources.maintenance;
   const writtenBytes = log.bytesWritten + flusher.counts.flushedBytes + compactor.runner.counts.compactedBytes;
   const { memtables } = store.current;
-  const { runs, valueFiles } = store;
-  const valueBytes = sum(valueFiles.map((file) => file.bytes));
+  const { runs, values } = store;
+  const valueBytes = values.bytes;
   const { overwrittenBytes, rangeDeletedBytes } = compactor.estimates;
   const liveBytes = Math.max(0, sum(runs.map(referencedBytes)) - overwrittenBytes - rangeDeletedBytes);
   return {
@@ -129,11 +129,11 @@ export function statsOf(sources: StatsSources): StorageStats {
     memtableEntries: sum(memtables.map((memtable) => memtable.size)),
     memtableBytes: sum(memtables.map((memtable) => memtable.bytes)),
     runs: runs.length,
-    runFiles: store.current.runFiles.length,
+    runFiles: sum(runs.map((run) => filesOf(run).length)),
     runEntries: sum(runs.map((run) => run.entries)),
     runBytes: sum(runs.map((run) => run.bytes)),
     runsPerTier: runsPerTier(runs, sources.scaling),
-    valueFiles: valueFiles.length,
+    valueFiles: values.count,
     valueBytes,
     garbageBytes: Math.max(0, valueBytes - liveBytes),
     segments: log.segments,

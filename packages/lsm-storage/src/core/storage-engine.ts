@@ -96,6 +96,7 @@ export class StorageEngine extends StoreReads {
       waitingWrites: () => this.#writer.waiting(),
       flushThen: async (work) => {
         this.#assertWritable();
+        this.#maintenance.budget.forgetCheckpoints();
         return this.#maintenance.flushThen(work);
       },
       openForReading: (fileSystem, manifest) => {

@@ -3,7 +3,7 @@
  * and each overwrite, drop or expiry hits all files alike. That is the worst case, because no file becomes empty.
  */
 
-import { type CompactionPlan, type CompactionTerms, referencedBytes } from '../core/compaction/compaction-plan.ts';
+import type { CompactionPlan, CompactionTerms } from '../core/compaction/compaction-plan.ts';
 import { isWorthFinishing, pickCompaction } from '../core/compaction/pick-compaction.ts';
 import { MAX_RELOCATED_PER_FILE, type Step, stepsOf } from '../core/compaction/steps.ts';
 import { fragmentBytesOf, isSpaceShort, neededBytesOf, storeBytesOf } from '../core/compaction/working-space.ts';
@@ -12,10 +12,12 @@ import {
   filesOf,
   groupIntoRuns,
   outlineOf,
+  referencedBytes,
   referencesByFile,
   type RunOutline,
 } from '../core/manifest/run-outline.ts';
-import type { RunDescription, ValueFileDescription, ValueReference } from '../core/ports/manifest.ts';
+import { ValueUsage } from '../core/manifest/value-usage.ts';
+import type { RunDescription, ValueReference } from '../core/ports/manifest.ts';
 import { runOf } from './compacted-store.ts';
 
 export interface Shape {
@@ -47,7 +49,7 @@ const MAX_PLANS = 10_000;
 
 export class DatalessStore {
   runs: RunOutline[] = [];
-  valueFiles: ValueFileDescription[] = [];
+  readonly values: ValueUsage = new ValueUsage([], []);
   diskBytes: number = Infinity;
   /** The totals of flushes and compactions, and the most that one step wrote. */
   writtenBytes = 0;
@@ -119,14 +121,14 @@ export class DatalessStore {
   #settle(idle: boolean): void {
     for (let plans = 0; plans < MAX_PLANS; plans++) {
       const fragmentBytes = fragmentBytesOf(this, this.#shape.memtableBytes);
-      const plan = pickCompaction(this.runs, this.valueFiles, { ...this.#terms(), fragmentBytes, idle, quiet: idle });
+      const plan = pickCompaction(this.runs, this.values, { ...this.#terms(), fragmentBytes, idle, quiet: idle });
       if (plan === undefined) return;
-      const before = bytesOf(this.valueFiles);
+      const before = this.values.bytes;
       for (const step of stepsOf(plan, () => this.runs, fragmentBytes)) {
         this.#runStep(plan, step, fragmentBytes);
         if (this.diskBytes < Infinity && !isWorthFinishing(plan, this.runs, this.diskBytes - this.bytes)) break;
       }
-      this.#droppedBytes = Math.max(0, this.#droppedBytes - (before - bytesOf(this.valueFiles)));
+      this.#droppedBytes = Math.max(0, this.#droppedBytes - (before - this.values.bytes));
     }
     throw new Error('the plans do not end');
   }
@@ -219,7 +221,8 @@ export class DatalessStore {
     const own: ValueReference[] = [];
     if (valueBytes > 0) {
       const size = { values: valueBytes / this.#shape.valueBytes, bytes: valueBytes };
-      this.valueFiles.push({ number, footerChecksum: 0, ...size });
+      const addedFiles = [{ number, footerChecksum: 0, ...size }];
+      this.values.apply({ addedRuns: [], removedRuns: [], addedFiles, removedFiles: [] });
       own.push({ file: number, ...size });
     }
     this.writtenBytes += bytes + valueBytes;
@@ -243,7 +246,7 @@ export class DatalessStore {
     this.runs = this.runs.filter((run) => !changed.has(run.firstSequence));
     this.runs.push(...groups.map((group) => lazyOutlineOf(group.map(({ description }) => description))));
     this.runs.sort((left, right) => right.firstSequence - left.firstSequence);
-    if (unused.size > 0) this.valueFiles = this.valueFiles.filter(({ number }) => !unused.has(number));
+    this.values.apply({ addedRuns: added, removedRuns: removed, addedFiles: [], removedFiles: [...unused] });
   }
 
   /** Returns the value files to which no run file points any more. */

@@ -91,13 +91,13 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
     await engine.close();
   });
 
-  it('is of one moment: no edit comes while it is made', async () => {
+  it('is of one moment, and holds up no edit while it links its files', async () => {
     const { disk, contents } = await closedStore();
     let compacting: Promise<void> | undefined;
     const opened: StorageEngine[] = [];
     const link = async (from: string, to: string): Promise<void> => {
       compacting ??= opened[0]?.compact();
-      expect(await isSettled(compacting as Promise<void>)).toBe(false);
+      await compacting;
       await disk.link(from, to);
     };
     const engine = await openOn(disk, FILLED_OPTIONS, {
@@ -105,8 +105,8 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
     });
     opened.push(engine);
     expect(await engine.checkpoint('first')).toMatchObject({ runs: 4 });
-    await compacting;
-    expect(engine.stats().runs).toBe(1);
+    await engine.settled();
+    expect((await disk.list('')).filter((name) => name.endsWith('.run'))).toHaveLength(1);
     await engine.close();
     const copy = await openCheckpoint(disk, 'first');
     expect(contentsOf(copy)).toEqual(contents);

@@ -8,6 +8,7 @@
 
 import { checkCallback, checkName, checkOptions } from '../base/check-arguments.ts';
 import { CorruptionError, StorageError } from '../base/errors.ts';
+import { inBatches } from '../base/in-batches.ts';
 import { sealedSegment } from '../commit-log/segment-file.ts';
 import {
   CHECKPOINTS_DIRECTORY,
@@ -22,9 +23,12 @@ import {
 } from '../io/file-names.ts';
 import { createFile } from '../io/with-file.ts';
 import { nextOpening } from '../manifest/openings.ts';
+import { bytesOf } from '../manifest/run-outline.ts';
 import type { FileSystem } from '../ports/file-system.ts';
 import type { Manifest, ManifestPosition } from '../ports/manifest.ts';
 import type { VerifyOptions, VerifyReport } from '../repair/verify.ts';
+import { SortedRun } from '../sorted-run/sorted-run.ts';
+import type { StoreFile } from '../store/live-files.ts';
 import type { StoreVersion } from '../store/store-version.ts';
 import type { Store } from '../store/store.ts';
 import { subdirectory } from './subdirectory.ts';
@@ -68,6 +72,14 @@ export interface CheckpointsDependencies {
   readonly flushThen: <T>(work: () => Promise<T>) => Promise<T>;
   /** Takes ownership of the manifest. */
   readonly openForReading: (fileSystem: FileSystem, manifest: Manifest) => Promise<OpenedForReading>;
+}
+
+/** A checkpoint that has its manifest, and still needs the links to its files. */
+interface Begun {
+  readonly sequence: number;
+  readonly files: readonly StoreFile[];
+  /** It is retained, so that the files stay on disk until they are linked. */
+  readonly version: StoreVersion;
 }
 
 export class Checkpoints {
@@ -123,7 +135,7 @@ export class Checkpoints {
     // `create` reports its failure, after the flush.
     opened.catch(() => undefined);
     let hasBegun = false;
-    const create = async (version: StoreVersion, position: ManifestPosition): Promise<Checkpoint> => {
+    const create = async (position: ManifestPosition): Promise<Begun> => {
       await opened;
       if (!isUnfinished((await this.#filesOf(name)) ?? [])) {
         throw new StorageError('ALREADY_EXISTS', `${pathOf(name)} exists already`);
@@ -132,10 +144,10 @@ export class Checkpoints {
       await this.#clear(name);
       const home = await this.#makeDirectory(name);
       this.#assertNotStopped();
-      return this.#fill(home, name, version, position);
+      return this.#begin(home, name, position);
     };
     // The contents are fixed here, before anything waits for the disk or for a flush.
-    const filled = flushThen(() => store.frozen(create));
+    const filled = flushThen(() => store.frozen(create)).then((begun) => this.#link(name, begun));
     try {
       try {
         options.decided?.();
@@ -162,32 +174,35 @@ export class Checkpoints {
     return subdirectory(fileSystem, pathOf(name));
   }
 
-  async #fill(home: FileSystem, name: string, version: StoreVersion, position: ManifestPosition): Promise<Checkpoint> {
-    const { fileSystem, manifest, store } = this.#use;
+  /** No flush can end meanwhile, so this leaves the work for each file to `#link`. */
+  async #begin(home: FileSystem, name: string, position: ManifestPosition): Promise<Begun> {
+    const { manifest, store } = this.#use;
     const { flushedSequence, oldestSegment } = position;
-    const path = pathOf(name);
-    let bytes = 0;
-    const link = async (file: string, size: number): Promise<void> => {
-      await fileSystem.link(file, `${path}/${file}`);
-      bytes += size;
-    };
-    for (const { description } of version.runFiles) await link(runFileName(description.number), description.bytes);
-    for (const { description } of version.valueFiles.values()) {
-      await link(valueFileName(description.number), description.bytes);
-    }
     // The checkpoint gets its own identity, so that later segments of the store cannot be mistaken for its segments.
     const opening = nextOpening(store.openingsFrom(oldestSegment), oldestSegment, 0);
     const log = sealedSegment(oldestSegment, flushedSequence + 1, opening.identity);
     await createFile(home, segmentFileName(oldestSegment), log);
-    await manifest.copyTo(`${path}/${NEW_MANIFEST_FILE}`, [opening]);
-    await home.syncDirectory('');
-    return {
-      path,
-      sequence: flushedSequence,
-      runs: version.runFiles.length,
-      valueFiles: version.valueFiles.size,
-      bytes,
-    };
+    await manifest.copyTo(`${pathOf(name)}/${NEW_MANIFEST_FILE}`, [opening]);
+    store.current.retain();
+    return { sequence: flushedSequence, files: store.files.all(), version: store.current };
+  }
+
+  async #link(name: string, { sequence, files, version }: Begun): Promise<Checkpoint> {
+    const { fileSystem } = this.#use;
+    const path = pathOf(name);
+    try {
+      await inBatches(files, async (file) => {
+        this.#assertNotStopped();
+        const fileName = (file instanceof SortedRun ? runFileName : valueFileName)(file.description.number);
+        await fileSystem.link(fileName, `${path}/${fileName}`);
+      });
+    } finally {
+      version.release();
+    }
+    await fileSystem.syncDirectory(path);
+    const runs = files.filter((file) => file instanceof SortedRun).length;
+    const bytes = bytesOf(files.map((file) => file.description));
+    return { path, sequence, runs, valueFiles: files.length - runs, bytes };
   }
 
   /** Opens the new checkpoint as a reader would, and verifies all blocks if requested. */
@@ -209,7 +224,7 @@ export class Checkpoints {
   async #clear(name: string): Promise<void> {
     const { fileSystem } = this.#use;
     const files = await this.#filesOf(name);
-    for (const file of files ?? []) await fileSystem.remove(`${pathOf(name)}/${file}`);
+    await inBatches(files ?? [], (file) => fileSystem.remove(`${pathOf(name)}/${file}`));
     if (files !== undefined) await fileSystem.removeDirectory(pathOf(name));
     if (!(await fileSystem.exists(CHECKPOINTS_DIRECTORY))) return;
     if ((await fileSystem.list(CHECKPOINTS_DIRECTORY)).length > 0) return;

@@ -164,7 +164,7 @@ export class KeptSegments {
   async #read(): Promise<Map<string, Archive>> {
     const kept = new Map<string, Archive>();
     if (!(await this.#fileSystem.exists(KEPT_DIRECTORY))) return kept;
-    const inLog = await this.#fileSystem.list('');
+    const inLog = new Set(await this.#fileSystem.list(''));
     for (const name of (await this.#namesIn(KEPT_DIRECTORY)).filter(isName)) {
       const files = await this.#namesIn(pathOf(name));
       if (!files.includes(KEPT_FILE)) {
@@ -173,7 +173,7 @@ export class KeptSegments {
       }
       const numbers = segmentNumbers(files);
       // Later segments are linked again from the log. Without hard links, a crash may have left a partial copy.
-      const lastGone = numbers.findLastIndex((number) => !inLog.includes(segmentFileName(number)));
+      const lastGone = numbers.findLastIndex((number) => !inLog.has(segmentFileName(number)));
       const segments: Segment[] = [];
       for (const number of numbers.slice(0, lastGone + 1)) {
         segments.push({ number, bytes: await sizeOf(this.#fileSystem, `${pathOf(name)}/${segmentFileName(number)}`) });

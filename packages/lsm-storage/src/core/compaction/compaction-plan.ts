@@ -133,11 +133,6 @@ export function overlaps({ smallestKey, largestKey }: RunDescription, { from, to
   return beginsBefore && (largestKey === undefined || compareBytes(largestKey, from) >= 0);
 }
 
-/** The bytes of the values that a run points to. */
-export function referencedBytes({ references }: RunDescription): number {
-  return references.reduce((sum, reference) => sum + reference.bytes, 0);
-}
-
 /**
  * Plans to merge the runs from `start` to before `end`. It adds the newer runs that an interrupted merge has partly moved
  * into them, because a file must have all entries of its sequences and keys.

@@ -4,10 +4,10 @@
  */
 
 import type { DiskReader } from '../io/read-queue.ts';
+import { referencedBytes } from '../manifest/run-outline.ts';
 import type { RunDescription } from '../ports/manifest.ts';
 import { type ByteSample, weightOf } from '../sorted-run/byte-sample.ts';
 import type { Run } from '../sorted-run/run.ts';
-import { referencedBytes } from './compaction-plan.ts';
 import { MIN_RECLAIMED_BYTES } from './plan-reclaim.ts';
 
 /** A run is worth rewriting once this share has expired, of its own bytes or of those with its values. */

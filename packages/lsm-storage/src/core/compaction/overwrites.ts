@@ -12,10 +12,9 @@
 import { wholeBytes } from '../block-file/block.ts';
 import { hashKey } from '../entries/key-hash.ts';
 import type { DiskReader } from '../io/read-queue.ts';
-import { bytesOf } from '../manifest/run-outline.ts';
+import { bytesOf, referencedBytes } from '../manifest/run-outline.ts';
 import type { Weight } from '../sorted-run/byte-sample.ts';
 import type { Run } from '../sorted-run/run.ts';
-import { referencedBytes } from './compaction-plan.ts';
 import { MIN_HIDDEN_BYTES } from './plan-garbage.ts';
 import { MIN_RECLAIMED_BYTES } from './plan-reclaim.ts';
 

@@ -11,7 +11,8 @@
  */
 
 import type { KeyRange } from '../entries/versioned-entry.ts';
-import type { RunDescription, ValueFileDescription } from '../ports/manifest.ts';
+import type { ValueUsage } from '../manifest/value-usage.ts';
+import type { RunDescription } from '../ports/manifest.ts';
 import {
   type CompactionPlan,
   type CompactionTerms,
@@ -22,7 +23,7 @@ import {
   relocatedBytes,
   relocationOf,
 } from './compaction-plan.ts';
-import { garbageOf, planGarbage, planLeftGarbage, shareOf } from './plan-garbage.ts';
+import { filesAbove, planGarbage, planLeftGarbage } from './plan-garbage.ts';
 import { planReclaim } from './plan-reclaim.ts';
 import { planTombstones } from './plan-tombstones.ts';
 import { spaceNeeded } from './steps.ts';
@@ -36,18 +37,18 @@ const MAX_REMAINING_SHARE = 2 / 3;
 /** `runs` must be newest first. Returns `undefined` if there is nothing to do. */
 export function pickCompaction(
   runs: readonly RunDescription[],
-  valueFiles: readonly ValueFileDescription[],
+  values: ValueUsage,
   terms: CompactionTerms,
 ): CompactionPlan | undefined {
   const { idle = false, short = false, overdue = false } = terms;
   const fits = (plan: CompactionPlan | undefined): CompactionPlan | undefined => fitted(plan, runs, terms);
   return (
     fits(planTier(runs, terms.scaling)) ??
-    (short ? fits(planReclaim(runs, valueFiles, terms)) : undefined) ??
-    fits(planGarbage(runs, valueFiles, terms)) ??
+    (short ? fits(planReclaim(runs, values, terms)) : undefined) ??
+    fits(planGarbage(runs, values, terms)) ??
     planTombstones(runs, terms, fits) ??
-    (idle ? fits(planLeftGarbage(runs, valueFiles, terms)) : undefined) ??
-    (!short && (idle || overdue) ? fits(planReclaim(runs, valueFiles, terms)) : undefined)
+    (idle ? fits(planLeftGarbage(runs, values, terms)) : undefined) ??
+    (!short && (idle || overdue) ? fits(planReclaim(runs, values, terms)) : undefined)
   );
 }
 
@@ -88,12 +89,8 @@ export function isWorthFinishing(plan: CompactionPlan, runs: readonly RunDescrip
  * Plans to merge all runs and reclaim the known garbage of the value files. Returns `undefined` if that would change
  * nothing. The merge itself creates garbage, which a second call reclaims.
  */
-export function planFull(
-  runs: readonly RunDescription[],
-  valueFiles: readonly ValueFileDescription[],
-): CompactionPlan | undefined {
-  const worthMoving = garbageOf(runs, valueFiles).filter((file) => shareOf(file) > WORTH_MOVING);
-  const relocate = worthMoving.map(({ file }) => file);
+export function planFull(runs: readonly RunDescription[], values: ValueUsage): CompactionPlan | undefined {
+  const relocate = filesAbove(WORTH_MOVING, values).map(({ file }) => file);
   return planSpan(runs, 0, runs.length, relocate);
 }
 

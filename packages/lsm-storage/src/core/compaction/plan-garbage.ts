@@ -5,8 +5,10 @@
  * An overwritten value is hidden garbage while an older run still points to it. A merge of both runs reveals it.
  */
 
-import { bytesOf, filesOf, largestBytesOf, referencesByFile } from '../manifest/run-outline.ts';
-import type { RunDescription, ValueFileDescription, ValueReference } from '../ports/manifest.ts';
+import { firstIndexWhere } from '../base/search.ts';
+import { bytesOf, filesOf, largestFileBytesOf } from '../manifest/run-outline.ts';
+import { type FileGarbage, shareOf, type ValueUsage } from '../manifest/value-usage.ts';
+import type { RunDescription, ValueReference } from '../ports/manifest.ts';
 import { type CompactionPlan, type CompactionTerms, planOf } from './compaction-plan.ts';
 import { spaceNeeded } from './steps.ts';
 
@@ -35,28 +37,12 @@ const MAX_PASS_PER_RUN_BYTE = 16;
 /** Relocated values may fill this share of the free space. The rest is for the merged run, and for new writes. */
 const FREE_SHARE = 1 / 3;
 
-/** The bytes of a value file that no run refers to. */
-export interface FileGarbage {
-  readonly file: number;
-  readonly bytes: number;
-  readonly garbage: number;
-}
-
-/** Returns the garbage of each referenced file, emptiest first. Unreferenced files are simply removed. */
-export function garbageOf(runs: readonly RunDescription[], valueFiles: readonly ValueFileDescription[]): FileGarbage[] {
-  const counted = referencesByFile(runs);
-  const files = valueFiles.flatMap((file) => {
-    const used = counted.get(file.number);
-    if (used === undefined) return [];
-    // If all values are live, the remaining bytes are header and footer, which relocation would not reclaim.
-    const garbage = used.values >= file.values ? 0 : Math.max(0, file.bytes - used.bytes);
-    return [{ file: file.number, bytes: file.bytes, garbage }];
-  });
-  return files.sort((left, right) => shareOf(right) - shareOf(left) || left.file - right.file);
-}
-
-export function shareOf({ bytes, garbage }: FileGarbage): number {
-  return garbage / bytes;
+/** Returns the files with more than this share of garbage, emptiest first. */
+export function filesAbove(share: number, { emptiestFirst }: ValueUsage): readonly FileGarbage[] {
+  return emptiestFirst.slice(
+    0,
+    firstIndexWhere(emptiestFirst, (file) => shareOf(file) <= share),
+  );
 }
 
 /**
@@ -65,24 +51,23 @@ export function shareOf({ bytes, garbage }: FileGarbage): number {
  */
 export function planGarbage(
   runs: readonly RunDescription[],
-  valueFiles: readonly ValueFileDescription[],
+  values: ValueUsage,
   terms: CompactionTerms,
 ): CompactionPlan | undefined {
   const { garbageRatio, hiddenBytes = 0 } = terms;
-  const files = garbageOf(runs, valueFiles);
   const reveals = hiddenBytes >= Math.max(MIN_HIDDEN_BYTES, bytesOf(downToValues(runs)));
-  let { bytes, garbage } = totalOf(files);
+  let { bytes, garbageBytes: garbage } = values;
   if (reveals) garbage += hiddenBytes;
   if (garbage <= garbageRatio * bytes) return undefined;
   const goal = MARGIN * garbageRatio;
   const emptiest: FileGarbage[] = [];
-  for (const file of files) {
-    if (garbage <= goal * bytes || shareOf(file) <= goal) break;
+  for (const file of filesAbove(goal, values)) {
+    if (garbage <= goal * bytes) break;
     emptiest.push(file);
     garbage -= file.garbage;
     bytes -= file.garbage;
   }
-  const moved = upTo(passBytes(runs, files, terms), emptiest, runs, terms);
+  const moved = upTo(passBytes(runs, values, terms), emptiest, runs, terms);
   return (reveals ? planReveal(runs, moved, terms) : undefined) ?? planMove(runs, moved);
 }
 
@@ -92,31 +77,29 @@ export function planGarbage(
  */
 export function planLeftGarbage(
   runs: readonly RunDescription[],
-  valueFiles: readonly ValueFileDescription[],
+  values: ValueUsage,
   terms: CompactionTerms,
 ): CompactionPlan | undefined {
   const { quiet = false, hiddenBytes = 0, maxIdleBytes = Infinity } = terms;
-  const files = garbageOf(runs, valueFiles);
-  const worthMoving = files.filter((file) => shareOf(file) > WORTH_MOVING_IDLY);
-  const moved = upTo(Math.min(maxIdleBytes, passBytes(runs, files, terms)), worthMoving, runs, terms);
+  const worthMoving = filesAbove(WORTH_MOVING_IDLY, values);
+  const moved = upTo(Math.min(maxIdleBytes, passBytes(runs, values, terms)), worthMoving, runs, terms);
   const reveals =
     quiet &&
-    hiddenBytes >= Math.max(MIN_HIDDEN_BYTES, WORTH_REVEALING * totalOf(files).bytes) &&
+    hiddenBytes >= Math.max(MIN_HIDDEN_BYTES, WORTH_REVEALING * values.bytes) &&
     BYTES_PER_REVEALED * hiddenBytes >= bytesOf(downToValues(runs));
   const plan = (reveals ? planReveal(runs, moved, terms) : undefined) ?? planMove(runs, moved);
   return plan && { ...plan, unhurried: true };
 }
 
-/** Returns the live bytes that one pass may relocate. `files` are all value files. */
+/** Returns the live bytes that one pass may relocate. */
 export function passBytes(
   runs: readonly RunDescription[],
-  files: readonly FileGarbage[],
+  { bytes, garbageBytes }: ValueUsage,
   { maxBytes = Infinity, freeBytes = Infinity, fragmentBytes = Infinity }: Partial<CompactionTerms> = {},
 ): number {
-  const { bytes, garbage } = totalOf(files);
   const upperBound = Math.max(MAX_PASS_BYTES, MAX_PASS_PER_RUN_BYTE * bytesOf(runs));
-  const forRuns = Math.min(bytesOf(runs), fragmentBytes + largestBytesOf(runs.flatMap(filesOf)));
-  const wanted = Math.max(MIN_PASS_BYTES, bytesOf(runs), Math.min(upperBound, PASS_SHARE * (bytes - garbage)));
+  const forRuns = Math.min(bytesOf(runs), fragmentBytes + largestFileBytesOf(runs));
+  const wanted = Math.max(MIN_PASS_BYTES, bytesOf(runs), Math.min(upperBound, PASS_SHARE * (bytes - garbageBytes)));
   return Math.min(wanted, FREE_SHARE * freeBytes, maxBytes - forRuns);
 }
 
@@ -139,15 +122,11 @@ function downToValues(runs: readonly RunDescription[]): readonly RunDescription[
   return runs.slice(0, runs.findLastIndex((run) => run.references.length > 0) + 1);
 }
 
-export function totalOf(files: readonly FileGarbage[]): Omit<FileGarbage, 'file'> {
-  const sum = (name: keyof FileGarbage): number => files.reduce((total, file) => total + file[name], 0);
-  return { bytes: sum('bytes'), garbage: sum('garbage') };
-}
-
 function planMove(runs: readonly RunDescription[], files: readonly FileGarbage[]): CompactionPlan | undefined {
   if (files.length === 0) return undefined;
   const relocate = files.map(({ file }) => file);
-  const refers = (run: RunDescription): boolean => run.references.some(({ file }) => relocate.includes(file));
+  const moving = new Set(relocate);
+  const refers = (run: RunDescription): boolean => run.references.some(({ file }) => moving.has(file));
   return planOf(runs, runs.findIndex(refers), runs.findLastIndex(refers) + 1, 'garbage', relocate);
 }
 

@@ -4,10 +4,11 @@
  * no space for.
  */
 
-import { bytesOf, filesOf, largestBytesOf, type RunOutline } from '../manifest/run-outline.ts';
-import type { RunDescription, ValueFileDescription } from '../ports/manifest.ts';
+import { bytesOf, filesOf, largestBytesOf, largestFileBytesOf, type RunOutline } from '../manifest/run-outline.ts';
+import type { FileGarbage, ValueUsage } from '../manifest/value-usage.ts';
+import type { RunDescription } from '../ports/manifest.ts';
 import { type CompactionPlan, type CompactionTerms, planOf, relocationOf, rewriteOf } from './compaction-plan.ts';
-import { type FileGarbage, garbageOf, passBytes, totalOf, upTo } from './plan-garbage.ts';
+import { passBytes, upTo } from './plan-garbage.ts';
 
 /** The share of the live data that may stay as garbage of range deletions, and as any garbage on a full disk. */
 const AMPLE_SHARE = 0.05;
@@ -28,13 +29,12 @@ const OVERSIZED_FRAGMENTS = 4;
 /** `runs` must be newest first. */
 export function planReclaim(
   runs: readonly RunOutline[],
-  valueFiles: readonly ValueFileDescription[],
+  values: ValueUsage,
   terms: CompactionTerms,
 ): CompactionPlan | undefined {
-  const { short = false, droppedBytes = 0, hiddenBytes = 0, hiddenRunBytes = 0, deletedByFile } = terms;
-  const files = garbageOf(runs, valueFiles);
-  const { bytes: valueBytes, garbage } = totalOf(files);
-  const deleted = bytesOf([...(deletedByFile?.values() ?? [])]);
+  const { short = false, droppedBytes = 0, hiddenBytes = 0, hiddenRunBytes = 0, rangeDeleted = [] } = terms;
+  const { bytes: valueBytes, garbageBytes: garbage } = values;
+  const deleted = bytesOf(rangeDeleted.flatMap((part) => part ?? []));
   const overwritten = hiddenBytes + hiddenRunBytes;
   const live = bytesOf(runs) + valueBytes - garbage - deleted - overwritten;
   const limit = Math.max(MIN_RECLAIMED_BYTES, ((short ? SHORT_SHARE : AMPLE_SHARE) * live) / KINDS);
@@ -42,8 +42,8 @@ export function planReclaim(
   const minAllowed = Math.max(MIN_RECLAIMED_BYTES, ((KINDS - 1) / KINDS) * SHORT_SHARE * live);
   const plan =
     (deleted > limit ? planDeleted(runs, terms) : undefined) ??
-    (dropped > limit ? planRelocation(runs, files, dropped - MARGIN * limit, terms) : undefined) ??
-    (short ? planExcess(runs, files, { garbage, overwritten, minAllowed }, terms) : undefined) ??
+    (dropped > limit ? planRelocation(runs, values, dropped - MARGIN * limit, terms) : undefined) ??
+    (short ? planExcess(runs, values, { garbage, overwritten, minAllowed }, terms) : undefined) ??
     planSplit(runs, terms);
   return plan && { ...plan, optional: true, unhurried: !short };
 }
@@ -62,7 +62,7 @@ interface Garbage {
  */
 function planExcess(
   runs: readonly RunOutline[],
-  files: readonly FileGarbage[],
+  values: ValueUsage,
   { garbage, overwritten, minAllowed }: Garbage,
   terms: CompactionTerms,
 ): CompactionPlan | undefined {
@@ -73,7 +73,7 @@ function planExcess(
   const merge = reveals ? planOverwritten(runs, terms) : undefined;
   // If most garbage cannot be revealed, relocations would copy nearly full files again and again.
   if (merge !== undefined || garbage <= allowed / 2) return merge;
-  return planRelocation(runs, files, Math.min(total - OVERWRITES_MARGIN * allowed, garbage - allowed / 4), terms);
+  return planRelocation(runs, values, Math.min(total - OVERWRITES_MARGIN * allowed, garbage - allowed / 4), terms);
 }
 
 /** Rewrites the file of which range tombstones delete the most for its size. */
@@ -102,7 +102,7 @@ function planOverwritten(runs: readonly RunOutline[], terms: CompactionTerms): C
 /** Relocates the emptiest value files until they yield `wantedBytes`. */
 function planRelocation(
   runs: readonly RunOutline[],
-  files: readonly FileGarbage[],
+  values: ValueUsage,
   wantedBytes: number,
   terms: CompactionTerms,
 ): CompactionPlan | undefined {
@@ -113,13 +113,13 @@ function planRelocation(
   const space = usableBytes(terms) - largestBytesOf(referring.filter((file) => isRewritable(file, terms)));
   const emptiest: FileGarbage[] = [];
   let missing = wantedBytes;
-  for (const file of files) {
+  for (const file of values.emptiestFirst) {
     if (missing <= 0) break;
     // A file that must wait counts too, so that fuller files are not copied in its place.
     missing -= file.garbage;
     if (file.file > pinnedUpTo && !blocked.has(file.file) && file.bytes - file.garbage <= space) emptiest.push(file);
   }
-  const maxBytes = Math.min(space, passBytes(runs, files, terms), short ? Infinity : maxIdleBytes);
+  const maxBytes = Math.min(space, passBytes(runs, values, terms), short ? Infinity : maxIdleBytes);
   const moved = upTo(maxBytes, ofOneRun(runs, emptiest), runs, terms);
   const relocate = moved.map(({ file }) => file);
   return relocate.length === 0 ? undefined : relocationOf(runs, relocate);
@@ -138,8 +138,10 @@ function ofOneRun(runs: readonly RunOutline[], files: readonly FileGarbage[]): F
  */
 function planSplit(runs: readonly RunOutline[], terms: CompactionTerms): CompactionPlan | undefined {
   const { fragmentBytes = Infinity, indivisible, idle = false } = terms;
+  const minBytes = Math.max(MIN_RECLAIMED_BYTES, OVERSIZED_FRAGMENTS * fragmentBytes);
+  if (largestFileBytesOf(runs) < minBytes) return undefined;
   const oversized = runs.flatMap(filesOf).find((file) => {
-    if (file.bytes < Math.max(MIN_RECLAIMED_BYTES, OVERSIZED_FRAGMENTS * fragmentBytes)) return false;
+    if (file.bytes < minBytes) return false;
     const isDue = idle || usableBytes(terms) < 2 * file.bytes;
     return isDue && file.entries > 1 && indivisible?.has(file.number) !== true && isRewritable(file, terms);
   });

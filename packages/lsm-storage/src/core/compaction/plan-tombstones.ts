@@ -4,8 +4,9 @@
  * values in runs that no other merge touches.
  */
 
+import { referencedBytes } from '../manifest/run-outline.ts';
 import type { RunDescription } from '../ports/manifest.ts';
-import { type CompactionPlan, type CompactionTerms, planOf, referencedBytes } from './compaction-plan.ts';
+import { type CompactionPlan, type CompactionTerms, planOf } from './compaction-plan.ts';
 
 /** A merge may rewrite this many entries for each tombstone that it moves down. */
 const ENTRIES_PER_TOMBSTONE = 8;

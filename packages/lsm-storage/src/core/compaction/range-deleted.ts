@@ -14,7 +14,7 @@ import {
 } from '../entries/key-ranges.ts';
 import type { KeyRange, ValuePointer } from '../entries/versioned-entry.ts';
 import type { DiskReader } from '../io/read-queue.ts';
-import { bytesOf } from '../manifest/run-outline.ts';
+import { referencedBytes } from '../manifest/run-outline.ts';
 import type { RunDescription, ValueReference } from '../ports/manifest.ts';
 import type { Run } from '../sorted-run/run.ts';
 import type { SortedRun } from '../sorted-run/sorted-run.ts';
@@ -57,7 +57,7 @@ export class DeletedPart {
     if (isCovered(description, within)) {
       for (const reference of description.references) this.#references.set(reference.file, reference);
       this.#runBytes = description.bytes;
-      this.#valueBytes = bytesOf(description.references);
+      this.#valueBytes = referencedBytes(description);
       this.#measured = within;
       return;
     }

@@ -1,7 +1,7 @@
 /** Derives from the size of a store how large its fragments are, and how much disk space it needs to free more. */
 
-import { bytesOf, filesOf, largestBytesOf, type RunOutline } from '../manifest/run-outline.ts';
-import type { ValueFileDescription } from '../ports/manifest.ts';
+import { bytesOf, largestFileBytesOf, type RunOutline } from '../manifest/run-outline.ts';
+import type { ValueUsage } from '../manifest/value-usage.ts';
 import { maxStepBytes } from './steps.ts';
 
 /** Fragments grow with the store beyond this count, because each has its own references to the value files. */
@@ -24,11 +24,11 @@ const SHORT_MEMTABLES = 6;
 export interface StoreFiles {
   /** Newest first. */
   readonly runs: readonly RunOutline[];
-  readonly valueFiles: readonly ValueFileDescription[];
+  readonly values: Pick<ValueUsage, 'bytes' | 'largestBytes'>;
 }
 
-export function storeBytesOf({ runs, valueFiles }: StoreFiles): number {
-  return bytesOf(runs) + bytesOf(valueFiles);
+export function storeBytesOf({ runs, values }: StoreFiles): number {
+  return bytesOf(runs) + values.bytes;
 }
 
 /** The size at which a compaction ends a fragment. */
@@ -43,12 +43,12 @@ export function minWorkingBytesOf(store: StoreFiles, memtableBytes: number): num
 
 /** The disk space with which a store can run every kind of compaction. */
 export function workingBytesOf(store: StoreFiles, memtableBytes: number): number {
-  const { runs, valueFiles } = store;
-  const largest = largestBytesOf(runs.flatMap(filesOf));
+  const { runs, values } = store;
+  const largest = largestFileBytesOf(runs);
   // Two runs are the least that a merge takes. One file of the newer run has begun before the window.
   const stepBytes = maxStepBytes(1, fragmentBytesOf(store, memtableBytes), largest) + largest;
   const forRuns = Math.min(bytesOf(runs), stepBytes);
-  const forValues = Math.max(largestBytesOf(valueFiles), relocationBytesOf(store));
+  const forValues = Math.max(values.largestBytes, relocationBytesOf(store));
   return Math.ceil(Math.min(forRuns + forValues, MAX_WORKING_SHARE * storeBytesOf(store)));
 }
 
@@ -61,6 +61,6 @@ export function neededBytesOf(store: StoreFiles, memtableBytes: number): number 
   return 2 * memtableBytes + workingBytesOf(store, memtableBytes);
 }
 
-function relocationBytesOf({ runs, valueFiles }: StoreFiles): number {
-  return Math.min(RELOCATED_SHARE * bytesOf(valueFiles), RELOCATED_PER_RUN_BYTE * bytesOf(runs));
+function relocationBytesOf({ runs, values }: StoreFiles): number {
+  return Math.min(RELOCATED_SHARE * values.bytes, RELOCATED_PER_RUN_BYTE * bytesOf(runs));
 }

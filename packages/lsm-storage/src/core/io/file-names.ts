@@ -57,7 +57,7 @@ export function companionsOf(database: string, names: readonly string[]): string
 
 /** The highest number of any run or value file, including those set aside or marked; 0 if there is none. */
 export function highestFileNumber(names: readonly string[]): number {
-  return Math.max(0, ...numbers(names, /^(\d{10,})\.(?:run|values|obsolete)(?:\.\d+\.lost)?$/));
+  return numbers(names, /^(\d{10,})\.(?:run|values|obsolete)(?:\.\d+\.lost)?$/).at(-1) ?? 0;
 }
 
 /** Parses the number at the start of a file name. */

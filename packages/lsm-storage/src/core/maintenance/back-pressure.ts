@@ -9,7 +9,7 @@
 import { isDiskFull } from '../base/errors.ts';
 import type { CommitLog } from '../commit-log/commit-log.ts';
 import type { CompactionPlan } from '../compaction/compaction-plan.ts';
-import { garbageOf, MAX_PASS_BYTES, passBytes } from '../compaction/plan-garbage.ts';
+import { MAX_PASS_BYTES, passBytes } from '../compaction/plan-garbage.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { ResolvedOptions } from '../options/options.ts';
 import { monotonicMsOf } from '../ports/clock.ts';
@@ -87,7 +87,7 @@ export class BackPressure {
     const { plan, shareDone } = compactor.runner;
     if (plan?.reason !== 'garbage' || plan.unhurried === true) return 0;
     if (this.#collection?.plan !== plan) {
-      const fullPassBytes = passBytes(store.runs, garbageOf(store.runs, store.valueFiles));
+      const fullPassBytes = passBytes(store.runs, store.values);
       // The limit for one run file may make a pass of a large store much smaller than a full one.
       const maxBytes = Math.max(MAX_PASS_BYTES, compactor.runner.bytesTotal);
       const allowance = WRITES_PER_PASS * Math.min(fullPassBytes, maxBytes);

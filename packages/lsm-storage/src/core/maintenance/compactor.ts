@@ -12,7 +12,6 @@ import { Expiry } from '../compaction/expiry.ts';
 import { fitted, pickCompaction, planFull, planRange, planTier } from '../compaction/pick-compaction.ts';
 import { MIN_RECLAIMED_BYTES, SHORT_SHARE } from '../compaction/plan-reclaim.ts';
 import { isMostlyTombstones } from '../compaction/plan-tombstones.ts';
-import { whollyDeleted } from '../compaction/range-deleted.ts';
 import { MAX_RELOCATED_PER_FILE, spaceNeeded } from '../compaction/steps.ts';
 import { storeBytesOf } from '../compaction/working-space.ts';
 import type { KeyRange } from '../entries/versioned-entry.ts';
@@ -109,7 +108,7 @@ export class Compactor {
 
   /** Merges all runs into one, and relocates the live values of files with garbage. */
   async full(): Promise<void> {
-    const planned = (): CompactionPlan | undefined => planFull(this.#use.store.runs, this.#use.store.valueFiles);
+    const planned = (): CompactionPlan | undefined => planFull(this.#use.store.runs, this.#use.store.values);
     await this.#manual(planned);
     // Only the merge reveals which values were overwritten.
     await this.#manual(() => {
@@ -223,7 +222,7 @@ export class Compactor {
   }
 
   #hasDeletedFiles(): boolean {
-    return whollyDeleted(this.#use.store.current.runs).length > 0 || this.#deletedValueFiles().length > 0;
+    return this.estimates.deletedRunFiles.length > 0 || this.#deletedValueFiles().length > 0;
   }
 
   /** These files normally go when their runs are rewritten. That needs space, so they go first if it is short. */
@@ -238,7 +237,7 @@ export class Compactor {
     const { scaling, garbageRatio } = this.#options;
     const idle = activity !== 'busy';
     const overdue = monotonicMsOf(clock) - this.#reclaimedAt >= OVERDUE_MS;
-    const plan = pickCompaction(store.runs, store.valueFiles, {
+    const plan = pickCompaction(store.runs, store.values, {
       ...this.estimates.terms,
       ...this.#limits(),
       scaling,
@@ -326,7 +325,7 @@ export class Compactor {
   async #dropDeleted(): Promise<boolean> {
     if (!this.#hasDeletedFiles()) return true;
     try {
-      const runFiles = whollyDeleted(this.#use.store.current.runs).map((file) => file.description);
+      const runFiles = this.estimates.deletedRunFiles.map((file) => file.description);
       await this.runner.drop(runFiles, this.#deletedValueFiles());
       return true;
     } catch (error) {

@@ -1,7 +1,7 @@
 /** Tells compactions how much disk space they have, and how large their files may be. */
 
 import { fragmentBytesOf, isSpaceShort, neededBytesOf, workingBytesOf } from '../compaction/working-space.ts';
-import { CHECKPOINTS_DIRECTORY, highestFileNumber } from '../io/file-names.ts';
+import { CHECKPOINTS_DIRECTORY, highestFileNumber, MANIFEST_FILE } from '../io/file-names.ts';
 import type { StoragePorts } from '../ports/storage-ports.ts';
 import type { Store } from '../store/store.ts';
 import type { Reserve } from './reserve.ts';
@@ -25,6 +25,8 @@ const EFFICIENT_FRAGMENT_BYTES = 64 * 1024;
 
 export class DiskBudget {
   readonly #use: DiskBudgetDependencies;
+  /** The highest file number in each finished checkpoint, by its name. */
+  #checkpoints: Map<string, number> = new Map();
 
   constructor(dependencies: DiskBudgetDependencies) {
     this.#use = dependencies;
@@ -55,7 +57,8 @@ export class DiskBudget {
   /** `Infinity` while the store must stay readable for earlier releases. */
   get fragmentBytes(): number {
     const { store, mayWriteFragments, memtableBytes } = this.#use;
-    const isAllowed = mayWriteFragments?.() !== false || store.current.runFiles.some((file) => file.isFragment);
+    const isAllowed =
+      mayWriteFragments?.() !== false || store.current.runs.some(({ files }) => files.some((file) => file.isFragment));
     if (!isAllowed) return Infinity;
     const bytes = fragmentBytesOf(store, memtableBytes);
     const isBehind = bytes < EFFICIENT_FRAGMENT_BYTES && store.current.runs.length >= BEHIND_RUNS;
@@ -66,13 +69,23 @@ export class DiskBudget {
   async pinnedUpTo(): Promise<number> {
     const { fileSystem, store } = this.#use;
     if (store.heldBytes > MAX_HELD_SHARE * this.usableBytes) return Infinity;
+    const known = this.#checkpoints;
     let highest = 0;
     // The directory may not exist, and a checkpoint may be deleted at any time.
     const list = (path: string): Promise<readonly string[]> => fileSystem.list(path).catch(() => []);
     for (const name of await list(CHECKPOINTS_DIRECTORY)) {
-      highest = Math.max(highest, highestFileNumber(await list(`${CHECKPOINTS_DIRECTORY}/${name}`)));
+      const path = `${CHECKPOINTS_DIRECTORY}/${name}`;
+      const isFinished = await fileSystem.exists(`${path}/${MANIFEST_FILE}`).catch(() => false);
+      const number = (isFinished ? known.get(name) : undefined) ?? highestFileNumber(await list(path));
+      if (isFinished && number > 0) known.set(name, number);
+      highest = Math.max(highest, number);
     }
     return highest;
+  }
+
+  /** Call it when a checkpoint begins, because it may take the name of a deleted one. */
+  forgetCheckpoints(): void {
+    this.#checkpoints = new Map();
   }
 
   #freeBytes(): number {

@@ -4,25 +4,25 @@
  * opening that finds it counts all garbage.
  */
 
-import { garbageOf, totalOf } from '../compaction/plan-garbage.ts';
 import { MIN_RECLAIMED_BYTES, SHORT_SHARE } from '../compaction/plan-reclaim.ts';
-import { storeBytesOf, type StoreFiles } from '../compaction/working-space.ts';
+import { storeBytesOf } from '../compaction/working-space.ts';
 import { DROPPED_FILE } from '../io/file-names.ts';
 import { withFile } from '../io/with-file.ts';
 import type { FileSystem } from '../ports/file-system.ts';
+import type { Store } from '../store/store.ts';
 
 export class DroppedValues {
   readonly #fileSystem: FileSystem;
-  readonly #store: StoreFiles;
+  readonly #store: Store;
   #bytes: number;
   #isMarked: boolean;
 
   /** `isMarked` is true if the marker file exists. */
-  constructor(fileSystem: FileSystem, store: StoreFiles, isMarked: boolean) {
+  constructor(fileSystem: FileSystem, store: Store, isMarked: boolean) {
     this.#fileSystem = fileSystem;
     this.#store = store;
     this.#isMarked = isMarked;
-    this.#bytes = isMarked ? this.#garbageBytes() : 0;
+    this.#bytes = isMarked ? store.values.garbageBytes : 0;
   }
 
   get bytes(): number {
@@ -37,12 +37,8 @@ export class DroppedValues {
 
   /** Call it after a compaction, with the bytes by which the value files have shrunk. Never fails. */
   async subtract(freedBytes: number): Promise<void> {
-    if (this.#bytes > 0) this.#bytes = Math.min(this.#garbageBytes(), Math.max(0, this.#bytes - freedBytes));
+    if (this.#bytes > 0) this.#bytes = Math.min(this.#store.values.garbageBytes, Math.max(0, this.#bytes - freedBytes));
     await this.#updateMarker();
-  }
-
-  #garbageBytes(): number {
-    return totalOf(garbageOf(this.#store.runs, this.#store.valueFiles)).garbage;
   }
 
   async #updateMarker(): Promise<void> {

@@ -2,19 +2,41 @@
 
 import type { CompactionTerms } from '../compaction/compaction-plan.ts';
 import { Overwrites } from '../compaction/overwrites.ts';
-import { type DeletedPart, DeletedParts, filesUnderRanges } from '../compaction/range-deleted.ts';
+import { type DeletedPart, DeletedParts, filesUnderRanges, whollyDeleted } from '../compaction/range-deleted.ts';
 import type { DiskReader } from '../io/read-queue.ts';
 import { bytesOf, referencesByFile } from '../manifest/run-outline.ts';
 import type { Run } from '../sorted-run/run.ts';
+import type { SortedRun } from '../sorted-run/sorted-run.ts';
 import type { Store } from '../store/store.ts';
+
+/**
+ * The newest run that has range tombstones, and all older ones. Flushes and merges of newer runs change nothing of what
+ * these tombstones delete, so the results stay.
+ */
+interface UnderRanges {
+  readonly runs: readonly Run[];
+  isMeasured: boolean;
+  wholeFiles?: readonly SortedRun[];
+  /** `undefined` again when another file has been measured. */
+  sums?: DeletedSums | undefined;
+}
+
+interface DeletedSums {
+  /** By the number of the run file. */
+  readonly parts: ReadonlyMap<number, DeletedPart>;
+  /** All deleted bytes, for each run. */
+  readonly bytesByRun: readonly number[];
+  readonly valueBytes: number;
+  /** Only a full disk asks for them. */
+  wholeValueFiles?: readonly number[];
+}
 
 export class Estimates {
   readonly #store: Store;
   readonly #reader: DiskReader;
   readonly #overwrites: Overwrites;
   readonly #deleted: DeletedParts = new DeletedParts();
-  /** The last list of runs whose deleted parts were measured completely. */
-  #measuredRuns: readonly Run[] = [];
+  #known: UnderRanges = { runs: [], isMeasured: true };
 
   constructor(store: Store, reader: DiskReader, isSpaceShort: () => boolean) {
     this.#store = store;
@@ -24,20 +46,18 @@ export class Estimates {
 
   /** True if the current runs need an {@link update}. */
   get areStale(): boolean {
-    return this.#lacksRanges() || this.#overwrites.lacksSample(this.#store.current.runs);
+    return !this.#underRanges().isMeasured || this.#overwrites.lacksSample(this.#store.current.runs);
   }
 
   /** The estimates so far for the current runs. */
   get terms(): Required<Pick<CompactionTerms, 'rangeDeleted' | 'deletedByFile' | 'hiddenBytes' | 'hiddenRunBytes'>> {
-    const { runs, runFiles } = this.#store.current;
-    const since = runs.findIndex((run) => run.ranges.length > 0);
+    const { runs } = this.#store.current;
+    const { parts, bytesByRun } = this.#deletedSums();
+    const since = runs.length - bytesByRun.length;
     const overwritten = this.#overwrites.in(runs);
     return {
-      rangeDeleted: runs.map(({ files }, i) => {
-        if (since < 0 || i <= since) return undefined;
-        return { since, bytes: bytesOf(files.map((file) => this.#deleted.of(file))) };
-      }),
-      deletedByFile: new Map(runFiles.map((file) => [file.description.number, this.#deleted.of(file)])),
+      rangeDeleted: runs.map((_, i) => (i <= since ? undefined : { since, bytes: bytesByRun[i - since] as number })),
+      deletedByFile: parts,
       hiddenBytes: overwritten.valueBytes,
       hiddenRunBytes: overwritten.runBytes,
     };
@@ -50,41 +70,59 @@ export class Estimates {
 
   /** The same for values that a newer range tombstone has deleted. */
   get rangeDeletedBytes(): number {
-    return Math.round(this.#deletedParts().reduce((sum, part) => sum + part.bytes - part.runBytes, 0));
+    return this.#deletedSums().valueBytes;
+  }
+
+  /** The run files that newer range tombstones cover entirely. */
+  get deletedRunFiles(): readonly SortedRun[] {
+    const under = this.#underRanges();
+    return (under.wholeFiles ??= whollyDeleted(under.runs));
   }
 
   /** The value files to which only entries under a range tombstone point. No read can reach them. */
   get deletedValueFiles(): number[] {
-    const deleted = referencesByFile(this.#deletedParts());
-    if (deleted.size === 0) return [];
-    const used = referencesByFile(this.#store.runs);
-    return [...this.#store.current.valueFiles.keys()].filter(
-      (file) => deleted.get(file)?.values === used.get(file)?.values,
-    );
+    const sums = this.#deletedSums();
+    const { values: usage } = this.#store;
+    sums.wholeValueFiles ??= [...referencesByFile([...sums.parts.values()]).values()]
+      .filter(({ file, values }) => values === usage.usedValuesOf(file))
+      .map(({ file }) => file);
+    return sums.wholeValueFiles.filter((file) => usage.descriptionOf(file) !== undefined);
   }
 
   /** Never fails. A flush may change the runs meanwhile, and leave the estimates stale again. */
   async update(cancelled: () => boolean): Promise<void> {
     const version = this.#store.current;
-    await version.heldDuring(this.#update(version.runs, cancelled));
+    await version.heldDuring(this.#update(version.runs, this.#underRanges(), cancelled));
   }
 
-  async #update(runs: readonly Run[], cancelled: () => boolean): Promise<void> {
-    if (this.#lacksRanges()) {
-      for (const { file, ranges } of filesUnderRanges(runs)) {
+  async #update(runs: readonly Run[], under: UnderRanges, cancelled: () => boolean): Promise<void> {
+    if (!under.isMeasured) {
+      for (const { file, ranges } of filesUnderRanges(under.runs)) {
         await this.#deleted.of(file).measure(ranges, this.#reader, cancelled);
+        this.#known.sums = undefined;
       }
-      if (!cancelled()) this.#measuredRuns = runs;
+      under.isMeasured = !cancelled();
     }
     await this.#overwrites.sample(runs, this.#reader, cancelled);
   }
 
-  #deletedParts(): DeletedPart[] {
-    return this.#store.current.runFiles.map((file) => this.#deleted.of(file));
+  #underRanges(): UnderRanges {
+    const all = this.#store.current.runs;
+    const since = all.findIndex((run) => run.ranges.length > 0);
+    const runs = since < 0 ? [] : all.slice(since);
+    const known = this.#known.runs;
+    const isSame = runs.length === known.length && runs.every((run, i) => run === known[i]);
+    if (!isSame) this.#known = { runs, isMeasured: runs.length < 2 };
+    return this.#known;
   }
 
-  #lacksRanges(): boolean {
-    const { runs } = this.#store.current;
-    return this.#measuredRuns !== runs && runs.slice(0, -1).some((run) => run.ranges.length > 0);
+  #deletedSums(): DeletedSums {
+    const under = this.#underRanges();
+    if (under.sums !== undefined) return under.sums;
+    const files = under.runs.flatMap((run) => run.files);
+    const parts = new Map(files.map((file) => [file.description.number, this.#deleted.of(file)]));
+    const bytesByRun = under.runs.map((run) => bytesOf(run.files.map((file) => this.#deleted.of(file))));
+    const valueBytes = Math.round([...parts.values()].reduce((sum, part) => sum + part.bytes - part.runBytes, 0));
+    return (under.sums = { parts, bytesByRun, valueBytes });
   }
 }

@@ -58,13 +58,13 @@ export class JobRunner {
     const { inputs, window, firstSequence, lastSequence } = step;
     const first = this.#fileOf(inputs[0] as RunDescription);
     const referenced = referencesByFile(inputs);
-    const moving = new Set(plan.relocate.filter((file) => referenced.has(file)));
+    const moving = plan.relocate.filter((file) => referenced.has(file)).sort((left, right) => left - right);
     const newer = store.current.runs.filter((run) => run.description.firstSequence > lastSequence);
     const isFragment = fragmentBytes < Infinity;
     return {
       kind: 'compaction',
       inputs,
-      relocated: store.valueFiles.filter(({ number }) => moving.has(number)),
+      relocated: moving.flatMap((file) => store.values.descriptionOf(file) ?? []),
       deleted: mergeRanges(newer.map((run) => clipRanges(run.ranges, window))),
       plan: this.#planRun(firstSequence, lastSequence),
       disposal: this.#disposal(step.oldest),
@@ -102,7 +102,7 @@ export class JobRunner {
   }
 
   #fileOf({ number }: RunDescription): SortedRun {
-    return this.#use.store.current.runFiles.find((file) => file.description.number === number) as SortedRun;
+    return this.#use.store.files.get(number) as SortedRun;
   }
 
   /** Returns 0 for no limit. */

@@ -2,10 +2,10 @@
 
 import { StorageError } from '../base/errors.ts';
 import type { GroupCommit } from '../commit-log/group-commit.ts';
-import { type CompactionPlan, outputBytes, referencedBytes, relocatedBytes } from '../compaction/compaction-plan.ts';
+import { type CompactionPlan, outputBytes, relocatedBytes } from '../compaction/compaction-plan.ts';
 import { isWorthFinishing } from '../compaction/pick-compaction.ts';
 import { type Step, stepsOf } from '../compaction/steps.ts';
-import { bytesOf, filesOf } from '../manifest/run-outline.ts';
+import { bytesOf, filesOf, referencedBytes } from '../manifest/run-outline.ts';
 import type { CompactionProgress } from '../options/compaction-progress.ts';
 import type { ResolvedOptions } from '../options/options.ts';
 import type { JobProgress } from '../ports/jobs.ts';
@@ -191,9 +191,9 @@ export class PlanRunner {
     deletedValueFiles: readonly number[] = [],
   ): Promise<number> {
     const { store, commits, done } = this.#use;
-    const before = store.valueFiles;
+    let freedBytes: number;
     try {
-      await store.compacted(removed, added, deletedValueFiles);
+      freedBytes = await store.compacted(removed, added, deletedValueFiles);
     } catch (cause) {
       if (store.isBroken) commits().poisonWith(cause);
       throw cause;
@@ -202,7 +202,7 @@ export class PlanRunner {
     this.#nextEdit = undefined;
     this.#edited?.();
     done();
-    return bytesOf(before.filter(({ number }) => !store.current.valueFiles.has(number))) - valueBytesOf(added);
+    return freedBytes - valueBytesOf(added);
   }
 
   /** An exception from `onCompaction` must not fail the compaction. */

@@ -7,7 +7,9 @@ import { isLarge } from '../compaction/overwrites.ts';
 import { SHORT_SHARE } from '../compaction/plan-reclaim.ts';
 import { DeletedParts } from '../compaction/range-deleted.ts';
 import { hashKey } from '../entries/key-hash.ts';
+import { ALL_KEYS } from '../entries/key-ranges.ts';
 import type { DiskReader } from '../io/read-queue.ts';
+import { referencedBytes } from '../manifest/run-outline.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { StorageClock } from '../ports/clock.ts';
 import { weightOf } from '../sorted-run/byte-sample.ts';
@@ -152,13 +154,14 @@ export class Reclaimer {
   }
 
   /** Returns the bytes that the active memtable's range deletions free in runs. Stops at enough for any flush. */
-  async #measureRanges({ active, runFiles }: StoreVersion): Promise<number> {
+  async #measureRanges({ active, runs }: StoreVersion): Promise<number> {
     const ranges = active.ranges.fragments();
     const parts = this.#deleted.get(active) ?? new DeletedParts();
     this.#deleted.set(active, parts);
     const enough = Math.max(MIN_FREED_BYTES, this.#use.memtableBytes, active.bytes);
     let bytes = 0;
-    for (const file of runFiles) {
+    const span = { from: ranges[0]?.from ?? ALL_KEYS.from, to: ranges.at(-1)?.to };
+    for (const file of runs.flatMap((run) => run.filesWithin(span))) {
       const part = parts.of(file);
       await part.measure(ranges, this.#use.reader, () => this.#stopped || bytes + part.bytes >= enough);
       bytes += part.bytes;
@@ -216,7 +219,7 @@ export class Reclaimer {
     let freed = rangeBytes + (isDeleting || !mayBeDead ? 0 : memtable.deadShare(now) * memtable.bytes);
     for (const { description } of runs) {
       entries += description.entries;
-      stored += description.references.reduce((bytes, reference) => bytes + reference.bytes, description.bytes);
+      stored += description.bytes + referencedBytes(description);
     }
     // The samples are too coarse for a few average entries, and the average says nothing about a few large ones.
     const averageBytes = entries === 0 ? 0 : Math.min(1, deletions / entries) * stored;

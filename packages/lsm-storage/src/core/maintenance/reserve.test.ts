@@ -13,7 +13,7 @@ const MIB = 1024 * 1024;
 const OPTIONS = { memtableBytes: 4 * MIB, readOnly: false };
 
 class Size {
-  readonly store = { runs: [], valueFiles: [] };
+  readonly store = { runs: [], values: { bytes: 0, largestBytes: 0 } };
   readonly log: { bytes: number } = { bytes: 0 };
 }
 

@@ -10,12 +10,11 @@ import { equalBytes } from '../base/bytes.ts';
 import { isDiskFull } from '../base/errors.ts';
 import type { CommitLog } from '../commit-log/commit-log.ts';
 import { KeptSegments } from '../commit-log/kept-segments.ts';
-import { minWorkingBytesOf } from '../compaction/working-space.ts';
+import { minWorkingBytesOf, storeBytesOf, type StoreFiles } from '../compaction/working-space.ts';
 import { EARLIER_RESERVE_FILE, RESERVE_FILE } from '../io/file-names.ts';
 import { sizeOf, withFile } from '../io/with-file.ts';
 import type { ResolvedOptions } from '../options/options.ts';
 import type { FileSystem, StorageFile } from '../ports/file-system.ts';
-import type { Store } from '../store/store.ts';
 
 const MIB = 1024 * 1024;
 /** Smaller stores have no reserve, because a deletion could not free much. */
@@ -32,7 +31,7 @@ const SLACK = 2;
 
 export interface ReserveDependencies {
   readonly fileSystem: FileSystem;
-  readonly store: Pick<Store, 'runs' | 'valueFiles'>;
+  readonly store: StoreFiles;
   readonly log: Pick<CommitLog, 'bytes'>;
   readonly memtableBytes: number;
 }
@@ -115,8 +114,7 @@ export class Reserve {
 
   #wanted(): number {
     const { store, log, memtableBytes } = this.#use;
-    const files = [...store.runs, ...store.valueFiles];
-    const bytes = files.reduce((sum, file) => sum + file.bytes, log.bytes);
+    const bytes = storeBytesOf(store) + log.bytes;
     if (bytes < MIN_STORE_BYTES) return 0;
     const first = Math.min(bytes * FIRST_SHARE, memtableBytes);
     return Math.floor(Math.max(MIN_BYTES, first, Math.min(bytes * SHARE, minWorkingBytesOf(store, memtableBytes))));

@@ -4,6 +4,7 @@
  */
 
 import { compareBytes } from '../base/bytes.ts';
+import { memoized } from '../base/memoized.ts';
 import type { RunDescription, ValueReference } from '../ports/manifest.ts';
 
 /** Describes a whole run. Its number is the highest number of its files. */
@@ -85,6 +86,16 @@ export function referencesByFile(runs: readonly Pick<RunDescription, 'references
 
 export function bytesOf(parts: readonly { readonly bytes: number }[]): number {
   return parts.reduce((sum, part) => sum + part.bytes, 0);
+}
+
+/** The bytes of the values that a run points to. */
+export const referencedBytes: (run: RunDescription) => number = memoized((run) => bytesOf(run.references));
+
+const largestInRun: (run: RunOutline) => number = memoized((run) => largestBytesOf(filesOf(run)));
+
+/** Returns the size of the largest file of these runs, or 0. */
+export function largestFileBytesOf(runs: readonly RunOutline[]): number {
+  return runs.reduce((largest, run) => Math.max(largest, largestInRun(run)), 0);
 }
 
 /** Returns the size of the largest file, or 0. */

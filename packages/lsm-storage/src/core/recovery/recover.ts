@@ -4,6 +4,7 @@
  */
 
 import { CorruptionError } from '../base/errors.ts';
+import { inBatches } from '../base/in-batches.ts';
 import { CommitLog } from '../commit-log/commit-log.ts';
 import { MANIFEST_FILE, segmentFileName } from '../io/file-names.ts';
 import { nextOpening } from '../manifest/openings.ts';
@@ -11,7 +12,6 @@ import { Memtable } from '../memtable/memtable.ts';
 import type { ResolvedOptions } from '../options/options.ts';
 import type { FileSystem } from '../ports/file-system.ts';
 import type { ManifestState } from '../ports/manifest.ts';
-import { runsOf } from '../sorted-run/run.ts';
 import { SortedRun } from '../sorted-run/sorted-run.ts';
 import { Store, type StoreDependencies } from '../store/store.ts';
 import { ValueFile } from '../value-file/value-file.ts';
@@ -43,8 +43,7 @@ export async function recover(use: StoreDependencies, options: ResolvedOptions):
     for (const marker of options.readOnly ? [] : found.markers) await fileSystem.remove(marker);
     const { recovered } = replayed;
     const opening = nextOpening(state.openings ?? [], recovered.nextSegment, use.clock.now());
-    const parts = { memtables: [memtable], codec: use.codec, runs: runsOf(files.runs), valueFiles: files.valueFiles };
-    const store = new Store(use, parts, state, found.nextFileNumber, opening);
+    const store = new Store(use, { memtable, ...files }, state, found.nextFileNumber, opening);
     // The manifest must know that the log is shorter now. Otherwise the next opening misses the segments that were set aside.
     if (replayed.report.stoppedAt !== undefined && !options.readOnly) await store.recordOpening();
     // The log removes segments that are not needed any more, the oldest first. If one cannot be removed, it tries again later.
@@ -87,17 +86,15 @@ function refuseLostManifest(state: ManifestState, { orphans, segments, foreign }
 }
 
 interface OpenFiles {
-  readonly runs: SortedRun[];
-  readonly valueFiles: Map<number, ValueFile>;
+  readonly runFiles: SortedRun[];
+  readonly valueFiles: ValueFile[];
 }
 
 async function openFiles(use: StoreDependencies, state: ManifestState): Promise<OpenFiles> {
-  const files: OpenFiles = { runs: [], valueFiles: new Map() };
+  const files: OpenFiles = { runFiles: [], valueFiles: [] };
   try {
-    for (const description of state.runs) files.runs.push(await SortedRun.open(use, description));
-    for (const description of state.valueFiles) {
-      files.valueFiles.set(description.number, await ValueFile.open(use, description));
-    }
+    await inBatches(state.runs, async (run) => files.runFiles.push(await SortedRun.open(use, run)));
+    await inBatches(state.valueFiles, async (file) => files.valueFiles.push(await ValueFile.open(use, file)));
     return files;
   } catch (error) {
     await closeAll(files);
@@ -105,9 +102,8 @@ async function openFiles(use: StoreDependencies, state: ManifestState): Promise<
   }
 }
 
-async function closeAll({ runs, valueFiles }: OpenFiles): Promise<void> {
-  for (const run of runs) await run.close();
-  for (const file of valueFiles.values()) await file.close();
+async function closeAll({ runFiles, valueFiles }: OpenFiles): Promise<void> {
+  for (const file of [...runFiles, ...valueFiles]) await file.close();
 }
 
 async function removeOrphans(fileSystem: FileSystem, orphans: readonly string[]): Promise<number> {

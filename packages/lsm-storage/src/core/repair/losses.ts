@@ -14,10 +14,10 @@ import type { Pace } from '../io/pacer.ts';
 import type { Compactor } from '../maintenance/compactor.ts';
 import { filesOf } from '../manifest/run-outline.ts';
 import type { RunLoss } from '../ports/run-damage.ts';
-import type { SortedRun } from '../sorted-run/sorted-run.ts';
+import { SortedRun } from '../sorted-run/sorted-run.ts';
 import type { StoreVersion } from '../store/store-version.ts';
 import type { Store } from '../store/store.ts';
-import type { ValueFile } from '../value-file/value-file.ts';
+import { ValueFile } from '../value-file/value-file.ts';
 import { readAtPace, type VerifyDependencies, type VerifyOptions } from './verify.ts';
 
 /** The effect of damage to a file, as plain data, at the time of the search. */
@@ -37,7 +37,7 @@ export interface Loss {
 /** Reads the file and, for a value file, the runs that point to it. */
 export async function lossOf(use: VerifyDependencies, file: string, options: VerifyOptions): Promise<Loss> {
   checkType('the file', file, 'string');
-  const runs = await readAtPace(use, options, searchFor(file));
+  const runs = await readAtPace(use, options, searchFor(file, use.store));
   return { file, ranges: mergeRanges(runs.map(({ ranges }) => ranges)), runs };
 }
 
@@ -64,19 +64,21 @@ export async function cutOut(store: Store, compactor: Compactor, loss: Loss): Pr
 
 type Search = (version: StoreVersion, pace: Pace) => Promise<RunLoss[]>;
 
-function searchFor(file: string): Search {
+function searchFor(file: string, { files }: Store): Search {
   const [run] = runNumbers([file]);
   if (run !== undefined) {
-    return async ({ runFiles }, pace) => {
-      const loss = await runFiles.find(({ description }) => description.number === run)?.loss(pace);
+    return async (_, pace) => {
+      const found = files.get(run);
+      const loss = found instanceof SortedRun ? await found.loss(pace) : undefined;
       return loss === undefined ? [] : [loss];
     };
   }
   const [number] = valueFileNumbers([file]);
   if (number !== undefined) {
-    return async ({ runFiles, valueFiles }, pace) => {
-      const values = valueFiles.get(number);
-      return values === undefined || !(await values.isDamaged(pace)) ? [] : lossOfValues(values, runFiles, pace);
+    return async (version, pace) => {
+      const values = files.get(number);
+      const isDamaged = values instanceof ValueFile && (await values.isDamaged(pace));
+      return isDamaged ? lossOfValues(values, version.runFiles(), pace) : [];
     };
   }
   const what = 'only runs and value files can be cut out of a store; log and manifest need a repair or a restore';

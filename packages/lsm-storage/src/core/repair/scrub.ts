@@ -13,13 +13,14 @@ import { BlockWalk } from '../block-file/block-walk.ts';
 import type { Segment } from '../commit-log/commit-log.ts';
 import { type ReadableFile, readSegment } from '../commit-log/segment-reader.ts';
 import { FILE_HEADER_BYTES } from '../io/file-header.ts';
-import { segmentFileName } from '../io/file-names.ts';
+import { runNumbers, segmentFileName, valueFileNumbers } from '../io/file-names.ts';
 import type { DiskReader } from '../io/read-queue.ts';
 import { withFile } from '../io/with-file.ts';
 import type { StorageFile } from '../ports/file-system.ts';
 import type { StoragePorts } from '../ports/storage-ports.ts';
 import { runFile } from '../sorted-run/run-footer.ts';
-import type { StoreVersion } from '../store/store-version.ts';
+import { SortedRun } from '../sorted-run/sorted-run.ts';
+import type { StoreFile } from '../store/live-files.ts';
 import { valueFile } from '../value-file/value-file.ts';
 import type { VerifyDependencies } from './verify.ts';
 
@@ -65,24 +66,23 @@ export class Scrub {
     assertOpen();
     checkPosition(from);
     if (from === undefined) return underWay.during(() => this.#verifyLog());
-    return underWay.during(() => store.current.heldDuring(this.#verifyPart(store.current, from)));
+    return underWay.during(() => store.current.heldDuring(this.#verifyPart(from)));
   }
 
   /** The size of the files that a pass has not read yet. @param from default: a new pass */
   bytesLeft(from?: ScrubPosition): number {
     const { log, store } = this.#use;
     checkPosition(from);
-    let bytes = from === undefined ? log.bytes : 0;
-    for (const { blocks } of filesOf(store.current)) {
-      if (from === undefined || blocks.number < from.file) bytes += blocks.bytes;
-      else if (blocks.number === from.file) bytes += Math.max(0, blocks.bytes - from.offset);
-    }
-    return bytes;
+    if (from === undefined) return log.bytes + store.files.bytes;
+    const fileBytes = store.files.get(from.file)?.description.bytes ?? 0;
+    return store.files.bytesBelow(from.file) + Math.max(0, fileBytes - from.offset);
   }
 
   /** True if the store still uses this file. @param path as `CorruptionError.file` names it */
   has(path: string): boolean {
-    return this.isInLog(path) || filesOf(this.#use.store.current).some(({ name }) => name.path === path);
+    const [number = 0] = [...runNumbers([path]), ...valueFileNumbers([path])];
+    const live = this.#use.store.files.get(number);
+    return this.isInLog(path) || (live !== undefined && scrubbedFileOf(live).name.path === path);
   }
 
   /** True if this file is a segment of the log. A flush then makes it needless, because its entries are in memory too. */
@@ -91,7 +91,7 @@ export class Scrub {
   }
 
   async #verifyLog(): Promise<ScrubStep> {
-    const { log, store } = this.#use;
+    const { log } = this.#use;
     const { bytes, all } = log;
     const damage: CorruptionError[] = [];
     for (const segment of all) {
@@ -100,7 +100,7 @@ export class Scrub {
       // A segment is removed once its entries are flushed.
       if (found instanceof CorruptionError && this.isInLog(path)) damage.push(found);
     }
-    return { next: startOfFile(filesOf(store.current), Infinity), bytes, damage };
+    return { next: this.#startBelow(Infinity), bytes, damage };
   }
 
   #verifySegment({ number, bytes }: Segment): Promise<void> {
@@ -112,11 +112,17 @@ export class Scrub {
     });
   }
 
-  async #verifyPart(version: StoreVersion, from: ScrubPosition): Promise<ScrubStep> {
-    const files = filesOf(version);
-    const file = files.find(({ name }) => name.number === from.file);
-    const nextFile = startOfFile(files, from.file);
-    if (file === undefined) return { next: nextFile, bytes: 0, damage: [] };
+  /** Returns the start of the file with the highest number below this one. */
+  #startBelow(number: number): ScrubPosition | undefined {
+    const file = this.#use.store.files.numberBelow(number);
+    return file === undefined ? undefined : { file, offset: 0 };
+  }
+
+  async #verifyPart(from: ScrubPosition): Promise<ScrubStep> {
+    const live = this.#use.store.files.get(from.file);
+    const nextFile = this.#startBelow(from.file);
+    if (live === undefined) return { next: nextFile, bytes: 0, damage: [] };
+    const file = scrubbedFileOf(live);
     const { name, blocks, pages } = file;
     const part = await tryTwice(name.path, () =>
       from.offset < blocks.end ? this.#verifyBlocks(file, from.offset) : this.#verifyPage(file, from.offset),
@@ -157,20 +163,10 @@ interface Part {
   readonly bytes: number;
 }
 
-function filesOf({ runFiles, valueFiles }: StoreVersion): ScrubbedFile[] {
-  return [
-    ...runFiles.map(({ file, pages }) => ({ name: runFile(file.number), blocks: file, pages })),
-    ...Array.from(valueFiles.values(), ({ file }) => ({ name: valueFile(file.number), blocks: file, pages: 0 })),
-  ];
-}
-
-/** Returns the start of the file with the highest number below `below`. */
-function startOfFile(files: readonly ScrubbedFile[], below: number): ScrubPosition | undefined {
-  const file = files.reduce(
-    (highest, { name }) => (name.number < below ? Math.max(highest, name.number) : highest),
-    -1,
-  );
-  return file < 0 ? undefined : { file, offset: 0 };
+function scrubbedFileOf(live: StoreFile): ScrubbedFile {
+  const { file: blocks } = live;
+  if (live instanceof SortedRun) return { name: runFile(blocks.number), blocks, pages: live.pages };
+  return { name: valueFile(blocks.number), blocks, pages: 0 };
 }
 
 /** Returns the damage only if a second read meets it too: a disk may misread once without having lost anything. */

@@ -16,6 +16,7 @@ import type { FileSystem } from '../ports/file-system.ts';
 import type { StoragePorts } from '../ports/storage-ports.ts';
 import type { StoreVersion } from '../store/store-version.ts';
 import type { Store } from '../store/store.ts';
+import { ValueFile } from '../value-file/value-file.ts';
 
 export interface VerifyOptions {
   /**
@@ -56,7 +57,7 @@ export interface VerifyDependencies extends Pick<StoragePorts, 'fileSystem' | 'c
 const BYTES_PER_SECOND = 64 * 1024 * 1024;
 
 /**
- * Runs `read` on the current version, unaffected by later writes. Its `pace` applies the rate limit and `beforeStep`,
+ * Calls `read` at once with the current version, unaffected by later writes. Its `pace` applies the rate limit and `beforeStep`,
  * and throws at once when the store closes. Closing waits until `read` has ended.
  */
 export function readAtPace<T>(
@@ -87,7 +88,7 @@ export function readAtPace<T>(
 
 /** Reads file by file, yields to other work between reads, and continues after damage. */
 export function verifyStore(use: VerifyDependencies, options: VerifyOptions): Promise<VerifyReport> {
-  const { fileSystem, log, readOnly, assertOpen } = use;
+  const { fileSystem, store, log, readOnly, assertOpen } = use;
   const damage: CorruptionError[] = [];
   let bytes = 0;
 
@@ -112,10 +113,11 @@ export function verifyStore(use: VerifyDependencies, options: VerifyOptions): Pr
 
   return readAtPace(use, options, async (version, pace) => {
     const { skip } = options;
-    const runs = version.runFiles.filter(({ description }) => !skip?.has(runFileName(description.number)));
-    const valueFiles = [...version.valueFiles.values()].filter(
-      ({ description }) => !skip?.has(valueFileName(description.number)),
-    );
+    const runs = version.runFiles().filter(({ description }) => !skip?.has(runFileName(description.number)));
+    const valueFiles = store.files
+      .all()
+      .filter((file) => file instanceof ValueFile)
+      .filter(({ description }) => !skip?.has(valueFileName(description.number)));
     for (const run of runs) {
       await check(runFileName(run.description.number), run.description.bytes, () => run.verify(pace));
     }

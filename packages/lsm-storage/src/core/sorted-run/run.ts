@@ -13,15 +13,23 @@ import type { RunCursor } from './run-cursor.ts';
 import type { SampledKey } from './sample-keys.ts';
 import type { SortedRun } from './sorted-run.ts';
 
-/** Groups files into runs, newest first. Reuses each of the `known` runs whose files are unchanged. */
-export function runsOf(files: readonly SortedRun[], known: readonly Run[] = []): Run[] {
-  return groupIntoRuns(files).map((group) => {
-    const isSame = (run: Run): boolean =>
-      run.files.length === group.length && run.files.every((file, i) => file === group[i]);
-    const { firstSequence } = (group[0] as SortedRun).description;
-    const previous = known.find((run) => run.description.firstSequence === firstSequence);
-    return previous !== undefined && isSame(previous) ? previous : new Run(group, previous?.description);
+/** Groups files into runs, newest first. */
+export function runsOf(files: readonly SortedRun[]): Run[] {
+  return groupIntoRuns(files).map((group) => new Run(group));
+}
+
+/** Returns the runs after an edit, newest first. The runs whose files stay the same are reused. */
+export function runsAfter(runs: readonly Run[], removed: readonly SortedRun[], added: readonly SortedRun[]): Run[] {
+  const sequenceOf = ({ description }: Run | SortedRun): number => description.firstSequence;
+  const sequences = new Set([...removed, ...added].map(sequenceOf));
+  const changed = runs.filter((run) => sequences.has(sequenceOf(run)));
+  const gone = new Set(removed);
+  const kept = changed.flatMap((run) => run.files).filter((file) => !gone.has(file));
+  const edited = groupIntoRuns([...kept, ...added]).map((files) => {
+    return new Run(files, changed.find((run) => sequenceOf(run) === sequenceOf(files[0] as SortedRun))?.description);
   });
+  const unchanged = runs.filter((run) => !changed.includes(run));
+  return [...unchanged, ...edited].sort((left, right) => sequenceOf(right) - sequenceOf(left));
 }
 
 export class Run {

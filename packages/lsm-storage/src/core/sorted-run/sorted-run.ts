@@ -12,7 +12,7 @@ import { MANIFEST_FILE } from '../io/file-names.ts';
 import type { Pace } from '../io/pacer.ts';
 import type { DiskReader, ReadFrom } from '../io/read-queue.ts';
 import { checksumOfDescription, checksumOfPage } from '../manifest/manifest-checksum.ts';
-import { bytesOf } from '../manifest/run-outline.ts';
+import { referencedBytes } from '../manifest/run-outline.ts';
 import type { RunDescription, RunPage } from '../ports/manifest.ts';
 import type { RunFooter, RunLoss } from '../ports/run-damage.ts';
 import type { StoragePorts } from '../ports/storage-ports.ts';
@@ -113,7 +113,7 @@ export class SortedRun {
     const { entriesBytes } = this.#blocks;
     if (entriesBytes === 0) return 0;
     return andThen(this.entriesBytesIn(range, references.length > 0, source), (bytes) => {
-      return bytes + Math.round((bytesOf(references) * bytes) / entriesBytes);
+      return bytes + Math.round((referencedBytes(this.description) * bytes) / entriesBytes);
     });
   }
 

@@ -1,3 +1,4 @@
+import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
 import { bytes, openOn, turns, valueAt } from '../../testing/store.ts';
@@ -6,7 +7,8 @@ import { SlabPool } from '../memtable/slab-pool.ts';
 import { noCodec } from '../ports/codec.ts';
 import type { StorageEngine } from '../storage-engine.ts';
 import { EmptyStretches } from './empty-stretches.ts';
-import { Lifetimes, type StorePart, StoreVersion } from './store-version.ts';
+import { Lifetimes, type StorePart } from './lifetimes.ts';
+import { StoreVersion } from './store-version.ts';
 
 const newMemtable = (): Memtable => new Memtable(new SlabPool(64, 0), 1);
 
@@ -14,10 +16,17 @@ describe('versions', () => {
   function begin(): { gone: StorePart[]; make: (...memtables: Memtable[]) => StoreVersion; lifetimes: Lifetimes } {
     const gone: StorePart[] = [];
     const lifetimes = new Lifetimes((part) => gone.push(part));
+    let before: Memtable[] = [];
     const make = (...memtables: Memtable[]): StoreVersion => {
+      const added = memtables.filter((memtable) => !before.includes(memtable));
+      const end = lifetimes.begin(
+        added,
+        before.filter((memtable) => !memtables.includes(memtable)),
+      );
+      before = memtables;
       return new StoreVersion(
         { memtables, runs: [], valueFiles: new Map(), codec: noCodec },
-        lifetimes,
+        end,
         new EmptyStretches(),
       );
     };
@@ -34,14 +43,41 @@ describe('versions', () => {
     const newest = make(second);
     newer.release();
     expect(gone).toEqual([first]);
+    make();
     newest.release();
     expect([gone, lifetimes.parts()]).toEqual([[first, second], []]);
+  });
+
+  it('hold exactly their own parts, in whichever order they are released', () => {
+    const step = fc.record({ adds: fc.boolean(), removes: fc.nat(3), releases: fc.array(fc.nat(9), { maxLength: 2 }) });
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 30, size: 'max' }), (steps) => {
+        const { gone, make, lifetimes } = begin();
+        const all: Memtable[] = [];
+        const older: StoreVersion[] = [];
+        let current = make();
+        for (const { adds, removes, releases } of steps) {
+          const added = adds ? [newMemtable()] : [];
+          all.push(...added);
+          older.push(current);
+          current = make(...added, ...current.memtables.toSpliced(removes, 1));
+          for (const index of releases) older.splice(index % older.length, 1)[0]?.release();
+          const held = all.map((part) => [current, ...older].some(({ memtables }) => memtables.includes(part)));
+          expect(all.map((part) => lifetimes.isHeld(part))).toEqual(held);
+          expect(all.map((part) => gone.filter((each) => each === part).length)).toEqual(
+            held.map((is) => (is ? 0 : 1)),
+          );
+        }
+      }),
+      { seed: 1, numRuns: 30 },
+    );
   });
 
   it('stay for as long as anybody holds them', () => {
     const { gone, make } = begin();
     const memtable = newMemtable();
     const version = make(memtable);
+    make();
     version.retain();
     version.retain();
     version.release();

@@ -11,73 +11,40 @@ import type { SortedRun } from '../sorted-run/sorted-run.ts';
 import type { ValueFile } from '../value-file/value-file.ts';
 import type { EmptyStretches } from './empty-stretches.ts';
 
-export type StorePart = Memtable | SortedRun | ValueFile;
-
 export interface StoreParts {
   /** Newest first: the active memtable, then the immutable ones that wait for their flush. */
   readonly memtables: readonly Memtable[];
   /** Newest first. */
   readonly runs: readonly Run[];
-  readonly valueFiles: ReadonlyMap<number, ValueFile>;
+  /** Finds the file that an entry points to. All versions share it, so it also has the files of the others. */
+  readonly valueFiles: Pick<ReadonlyMap<number, ValueFile>, 'get'>;
   /** The codec of the packed values in the memtables. */
   readonly codec: Codec;
-}
-
-/** Counts the versions that contain each part, and reports when a count reaches zero. */
-export class Lifetimes {
-  readonly #holders: Map<StorePart, number> = new Map();
-  readonly #unheld: (part: StorePart) => void;
-
-  constructor(unheld: (part: StorePart) => void) {
-    this.#unheld = unheld;
-  }
-
-  /** All parts that are in any version. */
-  parts(): StorePart[] {
-    return [...this.#holders.keys()];
-  }
-
-  isHeld(part: StorePart): boolean {
-    return this.#holders.has(part);
-  }
-
-  hold(part: StorePart): void {
-    this.#holders.set(part, (this.#holders.get(part) ?? 0) + 1);
-  }
-
-  drop(part: StorePart): void {
-    const left = (this.#holders.get(part) ?? 0) - 1;
-    if (left > 0) {
-      this.#holders.set(part, left);
-      return;
-    }
-    this.#holders.delete(part);
-    this.#unheld(part);
-  }
 }
 
 export class StoreVersion implements StoreParts {
   readonly memtables: readonly Memtable[];
   readonly runs: readonly Run[];
-  readonly valueFiles: ReadonlyMap<number, ValueFile>;
+  readonly valueFiles: StoreParts['valueFiles'];
   readonly codec: Codec;
-  /** The files of all runs, newest run first. */
-  readonly runFiles: readonly SortedRun[];
   /** Shared by all versions of the store. */
   readonly emptyStretches: EmptyStretches;
-  readonly #lifetimes: Lifetimes;
+  readonly #end: () => void;
   #holders = 1;
 
-  /** The creator holds the first reference, and must {@link StoreVersion.release} it. */
-  constructor(parts: StoreParts, lifetimes: Lifetimes, emptyStretches: EmptyStretches) {
+  /** The creator holds the first reference, and must {@link StoreVersion.release} it. The last release calls `end`. */
+  constructor(parts: StoreParts, end: () => void, emptyStretches: EmptyStretches) {
     this.memtables = parts.memtables;
     this.runs = parts.runs;
-    this.runFiles = parts.runs.flatMap((run) => run.files);
     this.valueFiles = parts.valueFiles;
     this.codec = parts.codec;
     this.emptyStretches = emptyStretches;
-    this.#lifetimes = lifetimes;
-    for (const part of this.#parts()) lifetimes.hold(part);
+    this.#end = end;
+  }
+
+  /** Lists the files of all runs, newest run first. */
+  runFiles(): SortedRun[] {
+    return this.runs.flatMap((run) => run.files);
   }
 
   get active(): Memtable {
@@ -99,14 +66,6 @@ export class StoreVersion implements StoreParts {
   }
 
   release(): void {
-    if (--this.#holders > 0) return;
-    for (const part of this.#parts()) this.#lifetimes.drop(part);
-  }
-
-  *#parts(): IterableIterator<StorePart> {
-    yield* this.memtables;
-    // Older files are removed first, so that a repair after a crash finds no entry without its tombstone.
-    yield* this.runFiles.toReversed();
-    yield* this.valueFiles.values();
+    if (--this.#holders === 0) this.#end();
   }
 }

@@ -2,12 +2,11 @@ import { expect, it } from 'vitest';
 import { hashKey } from '../entries/key-hash.ts';
 import { Memtable } from '../memtable/memtable.ts';
 import { SlabPool } from '../memtable/slab-pool.ts';
-import { noCodec } from '../ports/codec.ts';
 import { Store } from './store.ts';
 
 it('an empty memtable stays in its place when a later write is refused, or a flush would claim what is not in a run', () => {
   const slabs = new SlabPool(64, 0);
-  const parts = { memtables: [new Memtable(slabs, 5)], runs: [], valueFiles: new Map(), codec: noCodec };
+  const parts = { memtable: new Memtable(slabs, 5), runFiles: [], valueFiles: [] };
   const position = { flushedSequence: 4, oldestSegment: 1, nextFileNumber: 1 };
   const store = new Store({ slabs } as never, parts, position as never, 1, { firstSegment: 1, identity: 1 });
   const active = store.addMemtable(5);

@@ -8,6 +8,7 @@ import { isShortage } from '../base/errors.ts';
 import type { BlockCache } from '../cache/block-cache.ts';
 import { openingsFrom } from '../manifest/openings.ts';
 import { bytesOf, type RunOutline } from '../manifest/run-outline.ts';
+import { ValueUsage } from '../manifest/value-usage.ts';
 import { Memtable } from '../memtable/memtable.ts';
 import type { SlabPool } from '../memtable/slab-pool.ts';
 import type {
@@ -17,20 +18,28 @@ import type {
   ManifestState,
   Opening,
   RunDescription,
-  ValueFileDescription,
 } from '../ports/manifest.ts';
 import type { StoragePorts } from '../ports/storage-ports.ts';
 import { fileNamesOf } from '../sorted-run/run-writer.ts';
-import { type Run, runsOf } from '../sorted-run/run.ts';
+import { type Run, runsAfter, runsOf } from '../sorted-run/run.ts';
 import { SortedRun } from '../sorted-run/sorted-run.ts';
 import { ValueFile } from '../value-file/value-file.ts';
 import { EmptyStretches } from './empty-stretches.ts';
+import { Lifetimes, type StorePart } from './lifetimes.ts';
+import { LiveFiles } from './live-files.ts';
 import { ObsoleteFiles } from './obsolete-files.ts';
-import { Lifetimes, type StorePart, type StoreParts, StoreVersion } from './store-version.ts';
+import { StoreVersion } from './store-version.ts';
 
 export interface StoreDependencies extends Omit<StoragePorts, 'jobs'> {
   readonly cache: BlockCache;
   readonly slabs: SlabPool;
+}
+
+/** The parts of a store that has just been opened. */
+export interface OpenedParts {
+  readonly memtable: Memtable;
+  readonly runFiles: readonly SortedRun[];
+  readonly valueFiles: readonly ValueFile[];
 }
 
 /** The changes of one edit. */
@@ -46,10 +55,16 @@ interface Change {
 }
 
 export class Store {
+  /** The files of the current version. Each edit changes them in place. */
+  readonly files: LiveFiles;
+  /** The sums over the value files of the current version. Each edit changes them in place. */
+  readonly values: ValueUsage;
   readonly #use: StoreDependencies;
   readonly #lifetimes: Lifetimes = new Lifetimes((part) => this.#discard(part));
   readonly #emptyStretches: EmptyStretches = new EmptyStretches();
   readonly #obsolete: ObsoleteFiles;
+  /** The value files of all held versions. */
+  readonly #valueFiles: Map<number, ValueFile>;
   #current: StoreVersion;
   #position: Pick<ManifestPosition, 'flushedSequence' | 'oldestSegment'>;
   #nextFileNumber: number;
@@ -58,7 +73,7 @@ export class Store {
   /** The position loaded from the manifest. Cleared once the manifest has recorded this opening. */
   #loaded: ManifestPosition | undefined;
   /** Stays rejected after a commit failed halfway, so that no other commit follows. */
-  #lastCommit: Promise<void> = Promise.resolve();
+  #lastCommit: Promise<unknown> = Promise.resolve();
   #isBroken = false;
   /** Runs that went out of use since the last edit. */
   #forgotten: number[] = [];
@@ -67,14 +82,17 @@ export class Store {
   /** No file has the number `nextFileNumber` or a higher one. `opening` identifies this session in the manifest. */
   constructor(
     dependencies: StoreDependencies,
-    parts: StoreParts,
+    { memtable, runFiles, valueFiles }: OpenedParts,
     state: ManifestState,
     nextFileNumber: number,
     opening: Opening,
   ) {
     this.#use = dependencies;
     this.#obsolete = new ObsoleteFiles(dependencies.fileSystem);
-    this.#current = new StoreVersion(parts, this.#lifetimes, this.#emptyStretches);
+    this.files = new LiveFiles([...valueFiles, ...runFiles]);
+    this.values = new ValueUsage(descriptionsOf(runFiles), descriptionsOf(valueFiles));
+    this.#valueFiles = new Map(valueFiles.map((file) => [file.description.number, file]));
+    this.#current = this.#newVersion([memtable], runsOf(runFiles), [memtable, ...runFiles, ...valueFiles], []);
     this.#position = { flushedSequence: state.flushedSequence, oldestSegment: state.oldestSegment };
     this.#nextFileNumber = nextFileNumber;
     const earlier = (state.openings ?? []).filter(({ firstSegment }) => firstSegment < opening.firstSegment);
@@ -124,17 +142,12 @@ export class Store {
   }
 
   get runs(): readonly RunOutline[] {
-    return this.#current.runs.map((run) => run.description);
-  }
-
-  get valueFiles(): readonly ValueFileDescription[] {
-    return [...this.#current.valueFiles.values()].map((file) => file.description);
+    return descriptionsOf(this.#current.runs);
   }
 
   /** The size of the obsolete files that readers still use. */
   get heldBytes(): number {
-    const files = this.#lifetimes.parts().flatMap((part) => (part instanceof Memtable ? [] : part.description));
-    return bytesOf(files) - bytesOf(this.runs) - bytesOf(this.valueFiles);
+    return this.#lifetimes.obsoleteBytes;
   }
 
   /** Returns a number that no file has had. */
@@ -145,8 +158,8 @@ export class Store {
   /** Adds a new active memtable, whose first entry will get `firstSequence`. */
   addMemtable(firstSequence: number): Memtable {
     const memtable = new Memtable(this.#use.slabs, firstSequence);
-    const { memtables, runs, valueFiles, codec } = this.#current;
-    this.#become({ memtables: [memtable, ...memtables], runs, valueFiles, codec });
+    const { memtables, runs } = this.#current;
+    this.#become(this.#newVersion([memtable, ...memtables], runs, [memtable], []));
     return memtable;
   }
 
@@ -165,16 +178,19 @@ export class Store {
     memtables: readonly Memtable[],
     added: AddedRun | undefined,
     position: Pick<ManifestPosition, 'flushedSequence' | 'oldestSegment'>,
-  ): Promise<void> {
+  ): Promise<unknown> {
     return this.#commit({ added: added === undefined ? [] : [added], removed: [], position, flushed: memtables });
   }
 
-  /** Installs a step of a compaction. Range tombstones must cover all entries that point to `deletedValueFiles`. */
+  /**
+   * Installs a step of a compaction, and returns the size of the value files that it removed. Range tombstones must cover
+   * all entries that point to `deletedValueFiles`.
+   */
   compacted(
     removed: readonly RunDescription[],
     added: readonly AddedRun[],
     deletedValueFiles: readonly number[],
-  ): Promise<void> {
+  ): Promise<number> {
     return this.#commit({ added, removed, deletedValueFiles });
   }
 
@@ -190,10 +206,10 @@ export class Store {
     return this.#obsolete.done;
   }
 
-  /** Runs `work` between two edits, so that its arguments match the manifest until it ends. */
-  frozen<T>(work: (version: StoreVersion, position: ManifestPosition) => Promise<T>): Promise<T> {
+  /** Runs `work` between two edits, so that its argument and the current files match the manifest until it ends. */
+  frozen<T>(work: (position: ManifestPosition) => Promise<T>): Promise<T> {
     const before = this.#lastCommit;
-    const done = before.then(() => work(this.#current, this.#positionNow()));
+    const done = before.then(() => work(this.#positionNow()));
     this.#lastCommit = done.then(
       () => undefined,
       () => before,
@@ -203,11 +219,11 @@ export class Store {
   }
 
   /** A failure changes nothing, unless it sets {@link Store.isBroken}. */
-  #commit(change: Change): Promise<void> {
+  #commit(change: Change): Promise<number> {
     return this.#enqueue(() => this.#apply(change));
   }
 
-  #enqueue(work: () => Promise<void>): Promise<void> {
+  #enqueue<T>(work: () => Promise<T>): Promise<T> {
     const outcome = this.#lastCommit.then(work);
     this.#lastCommit = outcome.catch((error: unknown) => {
       if (this.#isBroken) throw error;
@@ -255,10 +271,14 @@ export class Store {
     return { ...this.#position, nextFileNumber: this.#nextFileNumber };
   }
 
-  async #apply(change: Change): Promise<void> {
+  /** Returns the size of the removed value files. */
+  async #apply(change: Change): Promise<number> {
     const { added, removed, deletedValueFiles = [], flushed = [], position = this.#position } = change;
     const forgottenRuns = this.#forgotten.splice(0);
     const removedRuns = new Set(removed.map(({ number }) => number));
+    const replaced = [...removedRuns]
+      .map((number) => this.files.get(number))
+      .filter((file) => file instanceof SortedRun);
     const newRunFiles: SortedRun[] = [];
     const newValueFiles: ValueFile[] = [];
     let runs: readonly Run[];
@@ -271,9 +291,9 @@ export class Store {
         newRunFiles.push(await SortedRun.open(this.#use, run, pages));
         if (valueFile !== undefined) newValueFiles.push(await ValueFile.open(this.#use, valueFile));
       }
-      const kept = this.#current.runFiles.filter((file) => !removedRuns.has(file.description.number));
-      runs = runsOf([...kept, ...newRunFiles], this.#current.runs);
-      removedValueFiles = [...new Set([...this.#unreferenced(runs), ...deletedValueFiles])];
+      runs = runsAfter(this.#current.runs, replaced, newRunFiles);
+      const unused = this.values.unusedAfter(descriptionsOf(replaced), descriptionsOf(newRunFiles));
+      removedValueFiles = [...new Set([...unused, ...deletedValueFiles])].sort((left, right) => left - right);
       await this.#edit({
         ...position,
         nextFileNumber: this.#nextFileNumber,
@@ -289,14 +309,25 @@ export class Store {
       throw error;
     }
     this.#position = position;
-    const valueFiles = new Map(this.#current.valueFiles);
-    for (const number of removedValueFiles) valueFiles.delete(number);
-    for (const file of newValueFiles) valueFiles.set(file.description.number, file);
+    const freed = removedValueFiles.map((number) => this.files.get(number)).filter((file) => file instanceof ValueFile);
+    this.values.apply({
+      addedRuns: descriptionsOf(newRunFiles),
+      removedRuns: descriptionsOf(replaced),
+      addedFiles: descriptionsOf(newValueFiles),
+      removedFiles: removedValueFiles,
+    });
+    const [addedFiles, removedFiles] = [
+      [...newRunFiles, ...newValueFiles],
+      [...replaced, ...freed],
+    ];
+    for (const file of removedFiles) this.files.remove(file);
+    for (const file of addedFiles) this.files.add(file);
+    for (const file of newValueFiles) this.#valueFiles.set(file.description.number, file);
     const memtables = this.#current.memtables.filter((memtable) => !flushed.includes(memtable));
-    const replaced = this.#current.runFiles.filter((file) => removedRuns.has(file.description.number));
     // This goes before the removal of the other files, which may have the last tombstones for their keys.
     this.#obsolete.markIfHeld(replaced, (file) => this.#lifetimes.isHeld(file));
-    this.#become({ memtables, runs, valueFiles, codec: this.#use.codec });
+    this.#become(this.#newVersion(memtables, runs, addedFiles, [...flushed, ...removedFiles]));
+    return bytesOf(descriptionsOf(freed));
   }
 
   /** Removes the files of a failed edit. */
@@ -305,15 +336,19 @@ export class Store {
     for (const file of added.flatMap(fileNamesOf)) await this.#use.fileSystem.remove(file);
   }
 
-  /** Returns the current value files that none of the runs points to. */
-  #unreferenced(runs: readonly Run[]): number[] {
-    const referenced = new Set(runs.flatMap((run) => run.description.references.map(({ file }) => file)));
-    return [...this.#current.valueFiles.keys()].filter((number) => !referenced.has(number));
+  #newVersion(
+    memtables: readonly Memtable[],
+    runs: readonly Run[],
+    added: readonly StorePart[],
+    removed: readonly StorePart[],
+  ): StoreVersion {
+    const parts = { memtables, runs, valueFiles: this.#valueFiles, codec: this.#use.codec };
+    return new StoreVersion(parts, this.#lifetimes.begin(added, removed), this.#emptyStretches);
   }
 
-  #become(parts: StoreParts): void {
+  #become(version: StoreVersion): void {
     const before = this.#current;
-    this.#current = new StoreVersion(parts, this.#lifetimes, this.#emptyStretches);
+    this.#current = version;
     before.release();
   }
 
@@ -324,6 +359,11 @@ export class Store {
     }
     if (this.#closing) return;
     if (part instanceof SortedRun) this.#forgotten.push(part.description.number);
+    else this.#valueFiles.delete(part.description.number);
     this.#obsolete.remove(part);
   }
+}
+
+function descriptionsOf<Description>(parts: readonly { readonly description: Description }[]): Description[] {
+  return parts.map(({ description }) => description);
 }
