@@ -9,6 +9,7 @@ import { readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { BackupBarrier, CopyUnderWay } from '@kv/cluster-node';
+import { inBatches } from '@kv/lsm-storage/internal';
 import { Problem } from '../base/problem-details.ts';
 
 /** A file to be sent. */
@@ -36,8 +37,8 @@ interface Copy {
   /** True once writes were held for it. A second hold would hide that the first one had ended. */
   wasHeld: boolean;
   made: CopyUnderWay | undefined;
-  /** Undefined until it is complete. */
-  files: readonly CopiedFile[] | undefined;
+  /** By name. Undefined until it is complete. */
+  files: ReadonlyMap<string, CopiedFile> | undefined;
   verified?: Promise<string[]>;
 }
 
@@ -122,7 +123,8 @@ export class StorageCopy {
     const copy = this.#copyOf(id);
     if (copy.made === undefined) throw new Problem('NOT_FOUND', `nobody has asked for the copy of backup ${id} yet`);
     const sequence = await copy.made.complete;
-    return { sequence, files: (copy.files ??= await this.#filesOf(id)) };
+    copy.files ??= await this.#filesOf(id);
+    return { sequence, files: [...copy.files.values()] };
   }
 
   /**
@@ -146,7 +148,7 @@ export class StorageCopy {
 
   /** @throws Problem UNKNOWN_BACKUP, NOT_FOUND */
   read(id: string, name: string): FileRead {
-    const file = this.#copyOf(id).files?.find((each) => each.name === name);
+    const file = this.#copyOf(id).files?.get(name);
     if (file === undefined) throw new Problem('NOT_FOUND', `backup ${id} has no file ${JSON.stringify(name)}`);
     return readWithDigest(join(this.#pathOf(id), file.name), file.bytes, (step) => this.#copies().inBackground(step));
   }
@@ -164,19 +166,17 @@ export class StorageCopy {
       [...this.#unfinished.keys()].some((each) => name.startsWith(each)) || name === prefix + this.#current?.id;
     const names = await readdir(this.#folder).catch(() => []);
     for (const name of names) {
-      if (name.startsWith(prefix) && !isInUse(name))
-        await rm(join(this.#folder, name), { recursive: true, force: true });
+      if (name.startsWith(prefix) && !isInUse(name)) await removeFolder(join(this.#folder, name));
     }
   }
 
-  async #filesOf(id: string): Promise<readonly CopiedFile[]> {
-    const names = await readdir(this.#pathOf(id));
-    return Promise.all(
-      names.map(async (name) => {
-        const { size, mtimeMs } = await stat(join(this.#pathOf(id), name));
-        return { name, bytes: size, modifiedMs: Math.trunc(mtimeMs) };
-      }),
-    );
+  async #filesOf(id: string): Promise<ReadonlyMap<string, CopiedFile>> {
+    const files: CopiedFile[] = [];
+    await inBatches(await readdir(this.#pathOf(id)), async (name) => {
+      const { size, mtimeMs } = await stat(join(this.#pathOf(id), name));
+      files.push({ name, bytes: size, modifiedMs: Math.trunc(mtimeMs) });
+    });
+    return new Map(files.sort((left, right) => (left.name < right.name ? -1 : 1)).map((file) => [file.name, file]));
   }
 
   #pathOf(id: string): string {
@@ -193,6 +193,13 @@ export class StorageCopy {
     this.#current.expiry.refresh();
     return this.#current;
   }
+}
+
+/** `rm` alone would queue a call for each file at once, ahead of the reads and syncs of clients. */
+async function removeFolder(path: string): Promise<void> {
+  const everything = { recursive: true, force: true };
+  await inBatches(await readdir(path).catch(() => []), (name) => rm(join(path, name), everything));
+  await rm(path, everything);
 }
 
 const digestBytes = 32;
