@@ -32,6 +32,13 @@ const pickTier = (sizes: readonly number[], scaling: number): readonly number[] 
   pickCompaction(ofSizes(...sizes), [], { ...TERMS, scaling })?.inputs;
 
 describe('compaction by tier', () => {
+  it('does not rewrite a small run that points to thousands of value files after every few flushes', () => {
+    const references = Array.from({ length: 2000 }, (_, file) => ({ file, values: 1, bytes: 10_000 }));
+    const old = { bytes: 50 * KIB, references };
+    expect(pickCompaction(runs({}, {}, {}, old), [], TERMS)).toBeUndefined();
+    expect(pickCompaction(runs({}, {}, {}, {}, old), [], TERMS)?.inputs).toEqual([5, 4, 3, 2]);
+  });
+
   it('waits until a tier reaches its threshold', () => {
     expect(pickTier([], 2)).toBeUndefined();
     expect(pickTier([64, 64, 64], 2)).toBeUndefined();

@@ -7,6 +7,11 @@ import type { RunDescription } from '../ports/manifest.ts';
 
 /** Runs smaller than this size times the growth factor share the lowest tier. */
 const BASE_BYTES = 64 * 1024;
+/**
+ * A merge also rewrites a row of the manifest for each value file that a run points to. With few values in each file, that
+ * costs more than the entries, so a run counts as at least this many bytes for each reference.
+ */
+const REFERENCE_BYTES = 1024;
 
 export interface TierShape {
   /** The size ratio between adjacent tiers. */
@@ -25,7 +30,7 @@ export function tierShape(scaling: number): TierShape {
 export function tiersOf(runs: readonly RunDescription[], growth: number): number[] {
   let highest = 0;
   return runs.map((run) => {
-    highest = Math.max(highest, tierOf(run.bytes, growth));
+    highest = Math.max(highest, tierOf(Math.max(run.bytes, REFERENCE_BYTES * run.references.length), growth));
     return highest;
   });
 }
