@@ -6,18 +6,19 @@
 import type { CompactionPlan, CompactionTerms } from '../core/compaction/compaction-plan.ts';
 import { isWorthFinishing, pickCompaction } from '../core/compaction/pick-compaction.ts';
 import { MAX_RELOCATED_PER_FILE, type Step, stepsOf } from '../core/compaction/steps.ts';
-import { fragmentBytesOf, isSpaceShort, neededBytesOf, storeBytesOf } from '../core/compaction/working-space.ts';
+import { fragmentBytesOf, isSpaceShort, neededBytesOf } from '../core/compaction/working-space.ts';
 import {
   bytesOf,
   filesOf,
   groupIntoRuns,
+  largestBytesOf,
   outlineOf,
   referencedBytes,
   referencesByFile,
   type RunOutline,
 } from '../core/manifest/run-outline.ts';
 import { ValueUsage } from '../core/manifest/value-usage.ts';
-import type { RunDescription, ValueReference } from '../core/ports/manifest.ts';
+import type { RunDescription, ValueFileDescription, ValueReference } from '../core/ports/manifest.ts';
 import { runOf } from './compacted-store.ts';
 
 export interface Shape {
@@ -49,7 +50,7 @@ const MAX_PLANS = 10_000;
 
 export class DatalessStore {
   runs: RunOutline[] = [];
-  readonly values: ValueUsage = new ValueUsage([], []);
+  valueFiles: ValueFileDescription[] = [];
   diskBytes: number = Infinity;
   /** The totals of flushes and compactions, and the most that one step wrote. */
   writtenBytes = 0;
@@ -71,7 +72,11 @@ export class DatalessStore {
   }
 
   get bytes(): number {
-    return storeBytesOf(this);
+    return bytesOf(this.runs) + bytesOf(this.valueFiles);
+  }
+
+  get values(): Pick<ValueUsage, 'bytes' | 'largestBytes'> {
+    return { bytes: bytesOf(this.valueFiles), largestBytes: largestBytesOf(this.valueFiles) };
   }
 
   get liveBytes(): number {
@@ -121,14 +126,15 @@ export class DatalessStore {
   #settle(idle: boolean): void {
     for (let plans = 0; plans < MAX_PLANS; plans++) {
       const fragmentBytes = fragmentBytesOf(this, this.#shape.memtableBytes);
-      const plan = pickCompaction(this.runs, this.values, { ...this.#terms(), fragmentBytes, idle, quiet: idle });
+      const usage = new ValueUsage(this.runs, this.valueFiles);
+      const plan = pickCompaction(this.runs, usage, { ...this.#terms(), fragmentBytes, idle, quiet: idle });
       if (plan === undefined) return;
-      const before = this.values.bytes;
+      const before = bytesOf(this.valueFiles);
       for (const step of stepsOf(plan, () => this.runs, fragmentBytes)) {
         this.#runStep(plan, step, fragmentBytes);
         if (this.diskBytes < Infinity && !isWorthFinishing(plan, this.runs, this.diskBytes - this.bytes)) break;
       }
-      this.#droppedBytes = Math.max(0, this.#droppedBytes - (before - this.values.bytes));
+      this.#droppedBytes = Math.max(0, this.#droppedBytes - (before - bytesOf(this.valueFiles)));
     }
     throw new Error('the plans do not end');
   }
@@ -221,8 +227,7 @@ export class DatalessStore {
     const own: ValueReference[] = [];
     if (valueBytes > 0) {
       const size = { values: valueBytes / this.#shape.valueBytes, bytes: valueBytes };
-      const addedFiles = [{ number, footerChecksum: 0, ...size }];
-      this.values.apply({ addedRuns: [], removedRuns: [], addedFiles, removedFiles: [] });
+      this.valueFiles.push({ number, footerChecksum: 0, ...size });
       own.push({ file: number, ...size });
     }
     this.writtenBytes += bytes + valueBytes;
@@ -246,7 +251,7 @@ export class DatalessStore {
     this.runs = this.runs.filter((run) => !changed.has(run.firstSequence));
     this.runs.push(...groups.map((group) => lazyOutlineOf(group.map(({ description }) => description))));
     this.runs.sort((left, right) => right.firstSequence - left.firstSequence);
-    this.values.apply({ addedRuns: added, removedRuns: removed, addedFiles: [], removedFiles: [...unused] });
+    if (unused.size > 0) this.valueFiles = this.valueFiles.filter(({ number }) => !unused.has(number));
   }
 
   /** Returns the value files to which no run file points any more. */
