@@ -95,6 +95,13 @@ describe('with local levels', () => {
     expect(at('paris-1', twoSites, /berlin|paris-[23]/).whyAvoid()).toBe(noMajority);
   });
 
+  it('the last member is also avoided if its data centre has keyspaces that no other one holds', () => {
+    const sessions = { name: 'sessions', replicas: { paris: 3 }, ...local };
+    const topology = topologyOf({ ...both, rome: 1 }, [orders, sessions]);
+    expect(at('paris-1', topology, /paris-[23]/).whyAvoid()).toMatch(/another one has enough/);
+    expect(at('berlin-1', topology, /paris-[23]/).whyAvoid()).toBeUndefined();
+  });
+
   it('if no data centre serves, the majority decides', () => {
     const pairs = topologyOf({ berlin: 2, paris: 2, rome: 1 }, [{ ...orders, replicas: { berlin: 2, paris: 2 } }]);
     expect(at('paris-1', pairs, /-2/).whyAvoid()).toBeUndefined();

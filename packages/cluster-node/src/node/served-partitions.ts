@@ -64,9 +64,14 @@ export class ServedPartitions {
   ): 'home' | 'another' | 'nobody' | undefined {
     if (keyspaces.length === 0) return undefined;
     if (this.#serves(home, keyspaces)) return 'home';
-    // The other one must serve its own keyspaces too, so that it passes its probe.
-    const canStandIn = (other: Home): boolean =>
-      this.#serves(other, keyspaces) && this.#serves(other, this.#localIn(other));
+    const canStandIn = (other: Home): boolean => {
+      const own = this.#localIn(other);
+      // A keyspace that only `home` holds may be unavailable everywhere, and must not keep the traffic of the shared ones here.
+      const shared = keyspaces.filter((keyspace) => own.includes(keyspace));
+      const isBetter = [keyspaces, shared].some((some) => this.#serves(other, some) && !this.#serves(home, some));
+      // The other one must serve its own keyspaces too, so that it passes its probe.
+      return isBetter && this.#serves(other, own);
+    };
     if ([...this.#aliveIn.keys()].some(canStandIn)) return 'another';
     return this.#hearsMostOf(home) && this.#serves(home, keyspaces, true) ? 'home' : 'nobody';
   }
