@@ -37,7 +37,12 @@ export class RingTopology implements PlacedTopology {
     const moving = new Set(state.elastic?.moving.map(({ keyspaceId }) => keyspaceId));
     const earlier = before instanceof RingTopology ? before.#beforeMoves : undefined;
     this.#beforeMoves = new Map(
-      keyspaces.map(({ id }) => [id, moving.has(id) ? earlier?.get(id) : centresOf(state, { id })]),
+      keyspaces.map(({ id }) => {
+        const named = centresOf(state, { id });
+        if (!moving.has(id)) return [id, named];
+        // A data centre that the keyspace has left starts empty if it is named again, even if the moves have not ended between.
+        return [id, Object.fromEntries(Object.entries(earlier?.get(id) ?? {}).filter(([name]) => named?.[name]))];
+      }),
     );
   }
 

@@ -38,8 +38,8 @@ export interface PlacedTopology extends Topology {
   /** Returns `undefined` if the copies of the range are where they belong. */
   moveOf(range: Range): PlacedRange | undefined;
   /**
-   * The number of copies that the keyspace had in the data centre before its present moves. Undefined if it had none, or if
-   * this member has started since.
+   * The number of copies that the keyspace had in the data centre before its present moves. Undefined if it had none, if it
+   * has left the data centre since, or if this member has started since.
    */
   copiesBeforeMoves?(keyspace: TopologyKeyspace, dataCentre: string): number | undefined;
 }

@@ -73,6 +73,16 @@ describe('local-quorum in a data centre whose replicas move', () => {
     expect(`${needed} ${others === undefined ? 'of all' : 'in Paris'}`).toBe(expected);
   });
 
+  it('forgets the number of replicas that it had once the keyspace has left it', () => {
+    const keyspaces = [{ id: 1, name: 'k', replicas: { berlin: 3, paris: 1 } }];
+    const first = firstTopology({ clusterId: idOf(0), partitions: 16, members, keyspaces });
+    const left = startResizing(first, first, 1, { berlin: 3 });
+    const back = startResizing(left, left, 1, { berlin: 3, paris: 3 });
+    const topology = new RingTopology(back, new RingTopology(left, new RingTopology(first)));
+    expect(topology.copiesBeforeMoves(back.keyspaces[0]!, 'paris')).toBeUndefined();
+    expect(topology.copiesBeforeMoves(back.keyspaces[0]!, 'berlin')).toBe(3);
+  });
+
   it('overlaps each local majority of a release before 0.9.0', () => {
     for (const [before, after, places] of cases) {
       const { needed, owners, local } = plan(before, after, places, true);
