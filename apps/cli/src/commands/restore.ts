@@ -2,6 +2,7 @@
 import { connect, type KvClient } from '@kv/client-sdk';
 import { isRestoring, keyspaceNameForm, maxKeyspaces } from '@kv/cluster-node';
 import { type Endpoint, findEndpoint } from '../admin/endpoint.ts';
+import { liveFirst } from '../admin/live-nodes.ts';
 import { type BackedUpKeyspace, findBackups } from '../backup/backup-document.ts';
 import { describeScope } from '../backup/backup-report.ts';
 import { chooseSource, type ChosenBackup } from '../backup/choose-backup.ts';
@@ -41,10 +42,10 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Repo
   const at = options.at === undefined ? undefined : readTime('at', options.at);
   const endpoint = findEndpoint(options.ca);
   const target = await openTarget(options.from, options);
-  const connection = { nodes: endpoint.addresses, tls: endpoint.tls, token: endpoint.token };
   try {
     // A wrong --from or --name is reported even if no node answers.
     await findBackups(target, options.name);
+    const connection = { nodes: await liveFirst(endpoint), tls: endpoint.tls, token: endpoint.token };
     await using to = await connect(connection);
     await using stateClient = await connect(connection);
     const stateName = stateKeyspaceName(options.keyspace, as);
