@@ -28,7 +28,7 @@ interface SchedulerParts {
 
 export class Scheduler {
   readonly copies: CopyLimit;
-  /** The requests so far that were no background work, and the steps of recovery. */
+  /** The requests so far that clients have caused, and the steps of recovery. */
   readonly counts: { requests: number; recoverySteps: number } = { requests: 0, recoverySteps: 0 };
   readonly #parts: SchedulerParts;
   /** The steps that are in progress, or wait for a slice. */
@@ -73,9 +73,12 @@ export class Scheduler {
     }
   }
 
-  /** Call it for each request of a client or another member that is not background work. */
-  requestArrived(): void {
-    this.counts.requests += 1;
+  /**
+   * Call it for each request of a client or another member that is not background work.
+   * @param isForClient false if members cause it by themselves, as they do with the messages that coordinate a move
+   */
+  requestArrived(isForClient = true): void {
+    if (isForClient) this.counts.requests += 1;
     this.#parts.slices.backgroundShare.requestArrived();
   }
 

@@ -50,8 +50,8 @@ export class MemberServer {
   /** Calls `reply` at most once, often synchronously. */
   serve(request: InboundRequest, reply: Reply): void {
     if (this.#isBackground(request)) return this.#schedule(request, reply);
-    this.#parts.scheduler.requestArrived();
     const { message, origin } = request;
+    this.#parts.scheduler.requestArrived(message.type.startsWith('replica-') || message.type.startsWith('register-'));
     const span =
       origin?.traceparent === undefined ? undefined : this.#parts.tracer?.begin(message.type, origin.traceparent);
     if (span === undefined) return this.#dispatch(request, reply);

@@ -11,6 +11,7 @@ import { Problem } from '../../../base/problem-details.ts';
 import type { ActivityRouteDependencies } from '../activity/activity-route.ts';
 import { shownKey } from '../activity/view-samples.ts';
 import { jsonAnswer, problemResponses, timeoutParameter } from '../openapi/openapi-parts.ts';
+import { addToAudit } from '../request/audit.ts';
 import { readJsonAs } from '../request/body.ts';
 import { readParameters } from '../request/parameters.ts';
 import { requireDecided } from './topology-answers.ts';
@@ -166,6 +167,7 @@ export function addScalingRoute(
       const { incoming } = context.env;
       const { timeoutMs } = readParameters(incoming, ['timeout']);
       const change = await readJsonAs(incoming, changeSchema);
+      addToAudit(incoming, change);
       const { autoscaler, topology } = member();
       const result = await new Promise<TopologyChangeResult>((done) => autoscaler.change(change, timeoutMs, done));
       requireDecided(result, topology, 'ask again');
