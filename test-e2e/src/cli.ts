@@ -37,7 +37,7 @@ const usage = [
   '       npm run e2e -- slow [--connections 1000] [--seconds 60]',
   '       npm run e2e -- elastic [--quick]',
   '       npm run e2e -- centres [--quick]',
-  '       npm run e2e -- autoscaling [--quick]',
+  '       npm run e2e -- autoscaling [--quick | --racks [--port N]]',
   '       npm run e2e -- unattended [--port N]',
   '       npm run e2e -- kubernetes [--programs <folder for downloads>]',
   '       npm run e2e -- systemd [--suite bookworm] [--programs <folder for downloads>]',

@@ -24,6 +24,8 @@ export interface ServersOptions {
   readonly folder: string;
   /** The first three are for the founders. Each is used once. */
   readonly ports: readonly number[];
+  /** The rack of each founder. Default: none. */
+  readonly racks?: readonly string[];
   /** Options of the nodes, as variables. */
   readonly environment: Readonly<Record<string, string>>;
   /** Receives the lines of `kv scale`. */
@@ -53,10 +55,11 @@ export class Servers implements AsyncDisposable {
 
   /** Starts `node-1` to `node-3`, and `kv scale`. Returns their addresses. */
   async start(): Promise<string[]> {
-    const { folder: cwd, ports, environment, say } = this.#options;
+    const { folder: cwd, ports, racks, environment, say } = this.#options;
     const env = { ...process.env, ...environment };
     const addresses = ports.slice(0, founders).map((port) => `127.0.0.1:${port}`);
-    await run(process.execPath, [kvScript, 'init', ...addresses], { cwd });
+    const placed = addresses.map((address, index) => (racks === undefined ? address : `${address}@${racks[index]}`));
+    await run(process.execPath, [kvScript, 'init', ...placed], { cwd });
     for (let number = 1; number <= founders; number += 1) {
       const script = `exec < kv-cluster/$SERVER_NAME.invitation\n${launch}`;
       await run('sh', ['-ec', script], { cwd, env: { ...env, SERVER_NAME: `node-${number}` } });
