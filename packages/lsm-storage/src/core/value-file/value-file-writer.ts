@@ -1,20 +1,30 @@
 /** Writes a value file: one block for each value, in the order of adding. */
 
 import { BlockFileWriter } from '../block-file/block-file-writer.ts';
+import { storedBytes } from '../block-file/block.ts';
 import type { PackedValue, ValuePointer } from '../entries/versioned-entry.ts';
 import type { Codec } from '../ports/codec.ts';
 import type { FileSystem } from '../ports/file-system.ts';
 import type { ValueFileDescription } from '../ports/manifest.ts';
 import { valueFile } from './value-file.ts';
 
+/** After a value that did not become smaller, at most this many that look random are stored without a try. */
+const MAX_SKIPPED = 32;
+const SAMPLES = 256;
+/** Random samples have 162 different bytes, give or take 5. With an eighth of zeros among them they have 149. */
+const MIN_DIFFERENT = 150;
+
 export class ValueFileWriter {
   readonly #number: number;
   readonly #file: BlockFileWriter;
+  readonly #codec: Codec;
   #values = 0;
+  #skipsLeft = 0;
 
   /** The file is created by the first write. */
   constructor(fileSystem: FileSystem, codec: Codec, number: number) {
     this.#number = number;
+    this.#codec = codec;
     this.#file = new BlockFileWriter(fileSystem, valueFile(number), codec);
   }
 
@@ -30,8 +40,13 @@ export class ValueFileWriter {
 
   /** Adds a value, compressed if that is worthwhile. */
   append(value: Uint8Array): ValuePointer {
+    // Photographs and encrypted values tend to come in series. A try to compress one costs more than to write it.
+    const skips = this.#skipsLeft > 0 && looksRandom(value);
+    const stored = skips ? { bytes: value, codec: 0 } : storedBytes(value, this.#codec);
+    if (skips) this.#skipsLeft--;
+    else this.#skipsLeft = stored.codec === 0 ? MAX_SKIPPED : 0;
     this.#values++;
-    return { file: this.#number, ...this.#file.append('value', value), rawLength: value.length };
+    return { file: this.#number, ...this.#file.appendStored('value', stored, value.length), rawLength: value.length };
   }
 
   /** Adds a value that is already in its stored form. */
@@ -57,4 +72,18 @@ export class ValueFileWriter {
   async abandon(): Promise<void> {
     await this.#file.abandon();
   }
+}
+
+const seen: Uint8Array = new Uint8Array(256);
+
+/** Samples bytes at even distances. It cannot see that random parts repeat, so it only confirms a failed try. */
+function looksRandom(value: Uint8Array): boolean {
+  seen.fill(0);
+  let different = 0;
+  for (let sample = 0; sample < SAMPLES; sample++) {
+    const byte = value[Math.floor((sample * value.length) / SAMPLES)] ?? 0;
+    different += 1 - (seen[byte] as number);
+    seen[byte] = 1;
+  }
+  return different >= MIN_DIFFERENT;
 }

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { CrashableFileSystem, seededRandom } from '../../contract/index.ts';
 import { ZstdCodec } from '../../node/zstd-codec.ts';
 import { codeOf } from '../../testing/store.ts';
@@ -29,6 +29,20 @@ async function write(values: readonly Uint8Array[], codec: Codec = noCodec): Pro
 const zeros = (length: number): Uint8Array => new Uint8Array(length);
 
 describe('value file', () => {
+  it('tries to compress few values of a random series, and misses no text or half-empty value in it', async () => {
+    const random = seededRandom(1);
+    const noise = (length: number): Uint8Array => zeros(length).map(() => 256 * random());
+    const series = Array.from({ length: 66 }, () => noise(1000));
+    const text = new TextEncoder().encode('The quick brown fox jumps over the lazy dog. '.repeat(22));
+    const repeated = new Uint8Array(Buffer.alloc(1000, noise(499)));
+    const codec = new ZstdCodec();
+    const compress = vi.spyOn(codec, 'compress');
+    await write(series, codec);
+    expect(compress).toHaveBeenCalledTimes(2);
+    const { pointers } = await write([noise(1000), text, repeated, noise(1000), noise(1000).fill(0, 600)], codec);
+    expect(pointers.map(({ storedLength }) => storedLength < 800)).toEqual([false, true, true, false, true]);
+  });
+
   it.each([
     ['none', noCodec],
     ['zstd', new ZstdCodec()],
