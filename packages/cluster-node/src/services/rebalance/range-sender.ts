@@ -24,9 +24,10 @@ import type { TopologyStore } from '../../cluster/topology/topology-store.ts';
 import type { ChangeLogs } from '../../replica/ranges/change-logs.ts';
 import { type Losses, lostRefusal } from '../../replica/ranges/losses.ts';
 import type { RangeOwnership } from '../../replica/ranges/range-ownership.ts';
-import { keysOf, type RangeRecords, recordsIn } from '../../replica/ranges/range-records.ts';
+import { type RangeRecords, recordsIn } from '../../replica/ranges/range-records.ts';
 import type { Watermarks } from '../../replica/ranges/watermarks.ts';
 import type { RangeTrees } from '../../replica/trees/range-trees.ts';
+import { anyDeadline, type RangeScans } from './range-scans.ts';
 
 export interface RangeSenderParts extends Uses<'engine' | 'failures' | 'hlc' | 'identity' | 'timers'> {
   readonly ceiling: BallotCeiling;
@@ -46,13 +47,12 @@ const readsAtOnce = 8;
 const maxPageBytes = 1024 * 1024;
 /** The last entry may grow a page up to this size, which still fits into a frame. */
 const maxWithLast = 2 * maxPageBytes;
-/** Expired values are sent too: coordinators decide what has expired. */
-const anyDeadline = 0;
 const noBytes = new Uint8Array(0);
 
 /** @param from the requesting member, or undefined for this member */
 export function sendRange(
   parts: RangeSenderParts,
+  scans: RangeScans,
   from: string | undefined,
   range: Range,
   message: ChangeLogRead | CopyRange | HandOver,
@@ -75,7 +75,7 @@ export function sendRange(
     failures.writeFailed(error, (code) =>
       reply(refusal(code, 'this node could not read or store what it was asked for')),
     );
-  if (message.type === 'copy-range') readPage(parts, range, recordsIn(keyspace), message).then(reply, failed);
+  if (message.type === 'copy-range') readPage(parts, scans, range, recordsIn(keyspace), message).then(reply, failed);
   else handOver(parts, range, isStrong, reply, failed);
 }
 
@@ -149,17 +149,19 @@ class Page {
   }
 }
 
-/** Reads a page from a snapshot taken at the call, because the range may be erased before the reads end. */
+/** Reads a page from a snapshot taken no later than the call, because the range may be erased before the reads end. */
 async function readPage(
   parts: RangeSenderParts,
+  scans: RangeScans,
   range: Range,
   records: RangeRecords,
   request: CopyRange,
 ): Promise<CopiedRange> {
   const { hlc } = parts;
   const page = new Page(request.maxBytes);
-  const read = request.keys.length > 0 ? readNamed : readNext;
-  const isLast = await read(parts, range, records, request, page);
+  const isLast = await (request.keys.length > 0
+    ? readNamed(parts, range, records, request, page)
+    : readNext(scans, range, records, request, page));
   const { entries } = page;
   // The stamp of the frame must not be below a version inside it.
   for (const { meta } of entries) if (meta.length > 0) hlc.merge(versionOfMeta(meta));
@@ -194,31 +196,28 @@ async function readNamed(
 
 /** Resolves to true if the page reaches the end of the range. */
 async function readNext(
-  { engine, store }: RangeSenderParts,
+  scans: RangeScans,
   range: Range,
   records: RangeRecords,
-  { after }: CopyRange,
+  request: CopyRange,
   page: Page,
 ): Promise<boolean> {
-  const partitioning = partitioningOf(store.current.state);
-  const filter = partitioning.filterFor([range.partition]);
-  const skips = filter && { passes: (key: Uint8Array): boolean => filter.isElsewhere(key) && filter.maySkip() };
-  const keys = { ...keysOf(range, partitioning, records, after), ...skips };
-  const background = mayRunInBackground(store.current, range);
-  const iterator = engine.iterator({ ...keys, tombstones: true, now: anyDeadline, background });
-  try {
+  let isLast = false;
+  await scans.lend(range, records, request, async (scan) => {
     while (!page.isFull) {
-      const piece = await iterator.takeMany(pieceEntries, page.bytesLeft);
-      if (piece.length === 0) return true;
+      const piece = scan.unsent.length > 0 ? scan.unsent : await scan.iterator.takeMany(pieceEntries, page.bytesLeft);
+      isLast = piece.length === 0;
+      if (isLast) return undefined;
+      const before = page.entries.length;
       for (const each of piece) {
-        const isElsewhere = filter?.isElsewhere(each.key) === true;
+        const isElsewhere = scan.filter?.isElsewhere(each.key) === true;
         // The receiver stores nothing for an entry without a meta, and continues behind it.
         page.add(records.keyIn(each.key), isElsewhere ? { meta: noBytes, value: undefined } : each);
-        if (isElsewhere) return false;
+        if (isElsewhere) return undefined;
       }
+      scan.unsent = piece.slice(page.entries.length - before);
     }
-    return false;
-  } finally {
-    iterator.close();
-  }
+    return page.entries.at(-1)?.key;
+  });
+  return isLast;
 }

@@ -30,6 +30,7 @@ import { atAnyMember } from '../../cluster/calls/handler.ts';
 import type { Service } from '../../cluster/service.ts';
 import { mayRunInBackground } from '../../cluster/topology/ranges.ts';
 import type { MovePlans } from './move-plans.ts';
+import { RangeScans } from './range-scans.ts';
 import { type RangeSenderParts, sendRange } from './range-sender.ts';
 import type { Rebalancer } from './rebalancer.ts';
 
@@ -40,21 +41,22 @@ interface RebalanceParts extends RangeSenderParts {
 
 export function rebalanceService(parts: RebalanceParts): Service {
   const { changeLogs, rebalancer, plans, store } = parts;
+  const scans = new RangeScans(parts);
   return {
     handlers: {
       'copy-range': {
         requires: atAnyMember,
         isBackground: (range) => mayRunInBackground(store.current, range),
-        serve: (message, range, reply, { from }) => sendRange(parts, from, range, message, reply),
+        serve: (message, range, reply, { from }) => sendRange(parts, scans, from, range, message, reply),
         isValidReply: hasReadableEntries,
       },
       'change-log-read': {
         requires: atAnyMember,
-        serve: (message, range, reply, { from }) => sendRange(parts, from, range, message, reply),
+        serve: (message, range, reply, { from }) => sendRange(parts, scans, from, range, message, reply),
       },
       'hand-over': {
         requires: atAnyMember,
-        serve: (message, range, reply, { from }) => sendRange(parts, from, range, message, reply),
+        serve: (message, range, reply, { from }) => sendRange(parts, scans, from, range, message, reply),
       },
       'moves-told': {
         serve(message, _range, _reply, { from }) {
@@ -68,7 +70,10 @@ export function rebalanceService(parts: RebalanceParts): Service {
       rebalancer.follow(topology);
       plans.follow(topology);
     },
-    stop: () => rebalancer.stop(),
+    stop() {
+      rebalancer.stop();
+      scans.stop();
+    },
   };
 }
 
