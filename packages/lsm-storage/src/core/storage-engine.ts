@@ -199,6 +199,14 @@ export class StorageEngine extends StoreReads {
     return this.#attempt(() => this.#writer.applyBatch(keys, decide, options));
   }
 
+  /**
+   * Lets a bulk load slow down before other writers have to wait. If one more full memtable would stop all writes, the
+   * promise resolves when the running flush ends. Otherwise the result is `undefined`.
+   */
+  headroom(): Promise<void> | undefined {
+    return this.#maintenance.pressure.headroom();
+  }
+
   /** Returns a view of the writes acknowledged so far. The caller must release it. */
   snapshot(): Snapshot {
     this.assertOpen();

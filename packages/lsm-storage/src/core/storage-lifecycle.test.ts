@@ -152,6 +152,22 @@ describe('back-pressure', () => {
     await engine.close();
   });
 
+  it('lets a bulk load wait for headroom, while other writes go on', async () => {
+    const jobs = new HeldFlushes();
+    const engine = await openOn(new CrashableFileSystem(), SMALL, { jobs });
+    jobs.hold();
+    let written = 0;
+    while (engine.headroom() === undefined) await engine.put(bytes(`k${written++}`), new Uint8Array(200));
+    const headroom = engine.headroom()!;
+    await engine.put(bytes('other'), new Uint8Array(200));
+    expect(await isSettled(headroom)).toBe(false);
+    expect(engine.stats()).toMatchObject({ stops: 0, flushes: 0 });
+    jobs.release();
+    await headroom;
+    expect(engine.headroom()).toBeUndefined();
+    await engine.close();
+  });
+
   it('slows writers down while compactions are behind, and lets them go on when they are not', async () => {
     const clock = new ManualClock();
     const options = { ...SMALL, slowdownRuns: 1, scaling: 2, compactionBytesPerSecond: 1000 };

@@ -70,6 +70,13 @@ export class BackPressure {
     await this.#stalled(this.#use.clock.pause(pauseMs));
   }
 
+  /** See `StorageEngine.headroom`. The next flush can begin when the running one ends, so this wait costs no throughput. */
+  headroom(): Promise<void> | undefined {
+    const { flusher, store } = this.#use;
+    const isAtLimit = this.#waitingBefore(store.current.active) >= WAITING_MEMTABLES;
+    return isAtLimit && flusher.isRunning ? flusher.running() : undefined;
+  }
+
   /** True if writes are slowed down, or soon will be, unless the running compaction is faster. */
   get isImminent(): boolean {
     return this.#use.store.current.runs.length >= this.#options.slowdownRuns || this.#bytesAheadOfCollection() > 0;
