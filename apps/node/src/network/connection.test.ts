@@ -1,9 +1,9 @@
 import { PassThrough } from 'node:stream';
 import { zeroStamp } from '@kv/quorum';
-import { encodeFrame } from '@kv/wire';
-import { beforeEach, expect, it } from 'vitest';
+import { encodeFrame, type Hello } from '@kv/wire';
+import { beforeEach, expect, it, vi } from 'vitest';
 import { memberId } from '../testing/test-cluster.ts';
-import { Connection, helloFrame } from './connection.ts';
+import { Connection, framePool, helloFrame } from './connection.ts';
 
 const header = { operationId: 7, epoch: 1, keyspaceId: 0, deadlineMs: 0, stamp: zeroStamp };
 const frame = encodeFrame(header, { type: 'topology-request' });
@@ -43,4 +43,34 @@ it('says of what was thrown away with it that it has left', async () => {
   await closed;
   await left;
   expect(received).toEqual([]);
+});
+
+it.each<[Hello['role'], number]>([
+  ['node', 1],
+  ['client', 0],
+])('receives the pages of a %s in the memory of the pool %i times, and no other frame', async (role, times) => {
+  const [key, value] = [Uint8Array.of(1), new Uint8Array(10_000).fill(7)];
+  const page = encodeFrame(header, {
+    type: 'copied-range',
+    entries: [{ key, meta: key, value }],
+    isLast: true,
+    busyForMs: 0,
+  });
+  const write = encodeFrame(header, { type: 'replica-write', partition: 1, key, meta: key, value });
+  const socket = new PassThrough();
+  const frames: Uint8Array[] = [];
+  const ignore = (): void => undefined;
+  await new Promise((opened) => {
+    const handlers = { check: ignore, opened, closed: ignore, frame: (bytes: Uint8Array) => frames.push(bytes) };
+    new Connection(socket, helloFrame({ type: 'hello', ...ids, ...protocol, role }), handlers);
+  });
+  using take = vi.spyOn(framePool, 'take');
+  for (const bytes of [page, write]) {
+    for (const [from, to] of [[0, 3], [3, 4], [4, 5000], [5000]]) socket.emit('data', bytes.slice(from, to));
+  }
+  expect(frames.map((each) => Buffer.from(each).toString('hex'))).toEqual(
+    [page, write].map((each) => Buffer.from(each).toString('hex')),
+  );
+  expect(take.mock.calls).toEqual(Array.from({ length: times }, () => [page.length]));
+  socket.destroy();
 });

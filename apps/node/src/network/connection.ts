@@ -16,6 +16,7 @@ import {
   type TakeFrame,
   WireError,
 } from '@kv/wire';
+import { pageMemoryFrom } from '@kv/wire/internal';
 
 export interface ConnectionHandlers {
   /** Throws to refuse the other end, which then receives the error's code and message. */
@@ -38,8 +39,9 @@ const maxHelloBytes = 8192;
 const lingerMs = 1000;
 
 /**
- * The member encodes its frames into this memory, and the connections give it back when the frames have left. It has room for the pages
- * of some thirty scans at once. The node clears it every few seconds, so that an idle node keeps nothing.
+ * The member encodes its frames into this memory, and the connections give it back when the frames have left. The pages of a move arrive
+ * in it, and the member gives them back. It has room for the pages of some thirty scans at once.
+ * The node clears it every few seconds, so that an idle node keeps nothing.
  */
 export const framePool: FramePool = new FramePool(64 * 1024 * 1024);
 
@@ -154,6 +156,7 @@ export class Connection {
     this.#handlers.check(message);
     this.#state = 'open';
     this.#cutter.maxBytes = maxFrameBytes;
+    if (message.role === 'node') this.#cutter.memoryFor = pageMemoryFrom(framePool);
     this.#handlers.opened(message);
   }
 

@@ -104,7 +104,8 @@ export interface ClusterNodePorts {
   readonly tracer?: Tracer | undefined;
   /**
    * Provides the buffers for outgoing frames and for values during encoding. The transport may return a frame to the
-   * pool once it is sent. Without a pool, each frame is allocated separately.
+   * pool once it is sent. It may deliver a `copied-range` in the pool's memory, which this member then returns. Without a
+   * pool, each frame is allocated separately.
    */
   readonly framePool?: FramePool;
   /** The member's data folder. */

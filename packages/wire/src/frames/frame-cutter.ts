@@ -14,6 +14,11 @@ export class FrameCutter {
    */
   maxBytes: number;
   /**
+   * May provide all `size` bytes for a frame that spans chunks, as soon as its type has arrived. Set it only for a
+   * trusted peer, because five bytes can then pin the memory of a whole frame.
+   */
+  memoryFor?: ((typeCode: number, size: number) => Uint8Array<ArrayBuffer> | undefined) | undefined;
+  /**
    * The partial frame: `#held` of its `#size` bytes. The buffer is never longer than `#size`, which covers only the
    * length field until the length is known.
    */
@@ -31,7 +36,7 @@ export class FrameCutter {
     this.#growth = growth;
   }
 
-  /** Bytes of memory held for the partial frame: at most `growth` times the bytes that have arrived. */
+  /** Bytes of memory held for the partial frame: by default at most `growth` times the bytes that have arrived. */
   get bufferedBytes(): number {
     return this.#buffer.length;
   }
@@ -76,7 +81,8 @@ export class FrameCutter {
   #append(part: Uint8Array): void {
     const held = this.#held + part.length;
     if (held > this.#buffer.length) {
-      const grown = new Uint8Array(Math.min(this.#size, this.#growth * held));
+      const given = this.#held === lengthFieldBytes ? this.memoryFor?.(part[0] as number, this.#size) : undefined;
+      const grown = given ?? new Uint8Array(Math.min(this.#size, this.#growth * held));
       grown.set(this.#buffer.subarray(0, this.#held));
       this.#buffer = grown;
     }

@@ -46,7 +46,7 @@ import { CatchUp, type CatchUpParts, type CopiedStep } from './catch-up.ts';
 
 export interface RangeCopyDependencies
   extends CatchUpParts,
-    Uses<'clock' | 'counters' | 'engine' | 'failures' | 'options' | 'timers'> {
+    Uses<'clock' | 'counters' | 'engine' | 'failures' | 'framePool' | 'options' | 'timers'> {
   readonly ceiling: BallotCeiling;
   readonly storedIntents: StoredIntents;
   readonly throttle: SendWindow;
@@ -116,7 +116,7 @@ export class RangeCopy {
 
   /** Copies all pages, starting after the last key that is already here. */
   async copyPages(from: string, isFirstAttempt: boolean): Promise<void> {
-    const { counters, room, transfers } = this.#dependencies;
+    const { counters, engine, room, transfers } = this.#dependencies;
     const throttle = transfers?.isRemote(from) === true ? unthrottled : this.#dependencies.throttle;
     let after = this.#copiedThrough ?? (await this.#lastKey());
     /** Settles when the previous page is stored. That happens while the next page is on its way. */
@@ -124,16 +124,20 @@ export class RangeCopy {
     let release = await throttle.reserve(pageBytes, !isFirstAttempt);
     try {
       for (;;) {
+        // A move writes faster than flushes on a busy machine. It must wait before the engine stops the writes of clients too.
+        const headroom = engine.headroom();
+        if (headroom !== undefined) await headroom;
         const { shortage } = room;
         if (shortage !== undefined) throw new Interrupted(shortage);
         const { entries, isLast } = await this.#askPage(from, { keys: [], ...(after && { after }) });
         if (after === undefined) counters.copiesTaken += 1;
+        const last = entries.at(-1);
+        if (last !== undefined) after = copyBytes(last.key);
         await written;
         written = this.#scheduled(() => this.#append(entries));
         // The next `await written` reports a failure.
         written.catch(() => undefined);
         if (isLast) break;
-        after = entries.at(-1)?.key ?? after;
         // Reserving before the release keeps this range ahead of those that have not begun.
         const next = throttle.reserve(pageBytes);
         release('succeeded');
@@ -297,9 +301,12 @@ export class RangeCopy {
     this.#check();
   }
 
-  /** Stores a page in one write. Its keys follow all stored keys, so it replaces nothing and needs no reads. */
+  /**
+   * Stores a page in one write. Its keys follow all stored keys, so it replaces nothing and needs no reads. Afterwards
+   * another frame may overwrite the bytes of the page.
+   */
   async #append(page: readonly CopiedEntry[]): Promise<void> {
-    const { deletions, engine, trees } = this.#dependencies;
+    const { deletions, engine, framePool, trees } = this.#dependencies;
     const { range, records } = this.#step;
     this.#check();
     const entries = page.filter(({ meta }) => meta.length > 0);
@@ -321,6 +328,7 @@ export class RangeCopy {
     this.#noteIntents(entries);
     const last = page.at(-1);
     this.#copiedThrough = last && copyBytes(last.key);
+    framePool?.give(last?.key ?? noBytes);
   }
 
   #noteIntents(entries: readonly CopiedEntry[]): void {

@@ -36,7 +36,7 @@ function receiverFrom(
     counters: createCounters(),
     deletions: new PurgeCandidates(),
     throttle: { reserve: async () => () => undefined },
-    engine: { iterator: () => [], batch: () => Promise.resolve() },
+    engine: { iterator: () => [], batch: () => Promise.resolve(), headroom: () => undefined },
     clock: { monotonicMs: () => 0 },
     options: {},
     incomingRanges: { of: () => ({ since: 5, state: 'copying' }) },
@@ -58,7 +58,7 @@ it('a page that comes when the step is over is not written: the range is erased 
   let answer: ((page: CopiedRange) => void) | undefined;
   const batch = vi.fn(() => Promise.resolve());
   const receiver = receiverFrom('a', ({ answered }) => (answer = answered), {
-    engine: { iterator: () => [], batch },
+    engine: { iterator: () => [], batch, headroom: () => undefined },
     incomingRanges: { of: () => record },
   });
   receiver.tick('copying');
@@ -69,6 +69,18 @@ it('a page that comes when the step is over is not written: the range is erased 
   await setImmediate();
   expect(answer).toBeDefined();
   expect(batch).not.toHaveBeenCalled();
+});
+
+it('no page is requested while the flushes of the engine are behind', async () => {
+  const ask = vi.fn();
+  let flushed = (): void => undefined;
+  const headroom = (): Promise<void> => new Promise((resolve) => (flushed = resolve));
+  receiverFrom('a', ask, { engine: { iterator: () => [], headroom } }).tick('copying');
+  await setImmediate();
+  expect(ask).not.toHaveBeenCalled();
+  flushed();
+  await setImmediate();
+  expect(ask).toHaveBeenCalledOnce();
 });
 
 it('ranges whose sender is down do not block the others in the send window', async () => {
@@ -191,6 +203,32 @@ it.each(['nothing', 'a failure', 'a recount'])('a copied entry counts once, with
   // Only a rebuild of the tree reads copied entries back.
   expect(count.mock.calls.some(([found]) => found.length > 0)).toBe(event === 'a recount');
   await engine.close();
+});
+
+it('the memory of a page goes back to the pool, and nothing reads it afterwards', async () => {
+  const parts = await partsWithDisk();
+  const range = { partition: 1, keyspaceId: 1 };
+  const version = { ms: 1, counter: 0, actor: '0'.repeat(32) };
+  const meta = encodeRecordMeta({ kind: 'value', version, codec: 0, rawLength: 1, contentType: '' });
+  const give = vi.fn(({ buffer }: Uint8Array) => new Uint8Array(buffer).fill(0xff));
+  // The next request leaves only after the page is stored.
+  const throttle = { reserve: () => setImmediate(() => undefined) };
+  let isCopied = false;
+  const ask = ({ message, answered }: Question): void => {
+    if (message.type !== 'copy-range') return void (isCopied = true);
+    const next = (message.after?.[0] ?? 0) + 1;
+    const frame = Uint8Array.of(next, next, ...meta);
+    const entry = { key: frame.subarray(0, 1), value: frame.subarray(1, 2), meta: frame.subarray(2) };
+    answered({ type: 'copied-range', entries: [entry], isLast: next >= 3, busyForMs: 0 });
+  };
+  receiverFrom('a', ask, { ...parts, throttle, framePool: { give } }).tick('copying');
+  await vi.waitUntil(() => isCopied, { interval: 1 });
+  const { storageKey } = recordsIn({ mode: 'eventual' });
+  expect([...parts.engine.iterator({})]).toMatchObject(
+    [1, 2, 3].map((each) => ({ key: storageKey(range, Uint8Array.of(each)), value: Uint8Array.of(each), meta })),
+  );
+  expect(give).toHaveBeenCalledTimes(3);
+  await parts.engine.close();
 });
 
 it('a range can be received although its only owner was removed while it sent its copy', async () => {
