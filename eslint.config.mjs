@@ -92,6 +92,7 @@ const layersOf = {
     'maintenance',
     'centres',
     'latency',
+    'scaling',
     'planted-bugs',
     'cli',
   ],

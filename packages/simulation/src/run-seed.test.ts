@@ -207,6 +207,14 @@ describe('runSeed', () => {
     },
   );
 
+  it.each([1, ...inSoak(2, 3, 4)])(
+    'grows during a move, and cancels a leave, seed %i',
+    { tags: 'thorough' },
+    async (seed) => {
+      expect((await runClean('scaling', seed)).violations).toEqual([]);
+    },
+  );
+
   it('keeps keys available with a memtable that is smaller than a value', { tags: 'soak' }, async () => {
     expect((await runClean('membership', 720_108)).violations).toEqual([]);
   });

@@ -7,6 +7,7 @@ import { type LatencyFigures, LatencyRun } from './latency/latency-run.ts';
 import { MaintenanceRun } from './maintenance/maintenance-run.ts';
 import { type LoadFigures, OverloadRun } from './overload/overload-run.ts';
 import { type RecoveryFigures, RecoveryRun } from './recovery/recovery-run.ts';
+import { ScalingRun } from './scaling/scaling-run.ts';
 import type { FaultEpisode } from './scenario/fault-plan.ts';
 import type { ScenarioOptions } from './scenario/options.ts';
 import type { OperationCounts } from './scenario/recorder.ts';
@@ -92,10 +93,20 @@ function stopAtViolation(simulation: ReturnType<typeof runOf>): void {
 
 function runOf(
   settings: SeedSettings,
-): Simulation | UnattendedRun | ShopRun | OverloadRun | RecoveryRun | MaintenanceRun | LatencyRun | OutageRun {
+):
+  | Simulation
+  | UnattendedRun
+  | ShopRun
+  | OverloadRun
+  | RecoveryRun
+  | MaintenanceRun
+  | LatencyRun
+  | OutageRun
+  | ScalingRun {
   if (settings.scenario === 'centres' && hasSiteOutages(settings.seed)) return new OutageRun(settings);
   if (settings.scenario === 'latency') return new LatencyRun(settings);
   if (settings.scenario === 'maintenance') return new MaintenanceRun(settings);
+  if (settings.scenario === 'scaling') return new ScalingRun(settings);
   if (settings.scenario === 'recovery') return new RecoveryRun(settings);
   if (settings.scenario === 'overload') return new OverloadRun(settings);
   if (settings.scenario === 'collections') return new ShopRun(settings);

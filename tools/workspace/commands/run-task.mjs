@@ -184,6 +184,7 @@ const simulations = [
   'recovery',
   'maintenance',
   'latency',
+  'scaling',
 ];
 
 /** Each entry is the folder of a program, followed by its options. */
@@ -202,6 +203,7 @@ const longTests = [
   'tools/bench overload --quick',
   'test-e2e centres',
   'test-e2e autoscaling',
+  'test-e2e autoscaling --racks',
   'test-e2e unattended',
   'test-e2e kubernetes',
   'test-e2e systemd',

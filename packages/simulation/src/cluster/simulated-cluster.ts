@@ -20,6 +20,7 @@ export interface SimulatedClusterConfig {
   /** See `MachineOptions`. */
   readonly slowdown?: number | undefined;
   readonly chargesBatches?: SimulatedNode['config']['chargesBatches'];
+  readonly autoscaler?: SimulatedNode['config']['autoscaler'];
   readonly declaredDown?: SimulatedNode['config']['declaredDown'];
   readonly replacements: Replacements;
   readonly random: SeededRandom;
@@ -105,6 +106,7 @@ export class SimulatedCluster {
       replacements,
       declaredDown,
       chargesBatches: this.#config.chargesBatches,
+      autoscaler: this.#config.autoscaler,
       ended: (ending, what, error) => this.#operator.attend(ending, what, error),
       ...(unattended && { knowsSpace: true, refused: (sender, error) => this.#tellRefusal(sender, error) }),
     });

@@ -12,6 +12,7 @@ import {
   type HintStore,
   type Losses,
   type Reply,
+  type ScalingPorts,
   type Strategies,
   type TopologyConfig,
 } from '@kv/cluster-node';
@@ -63,6 +64,8 @@ export interface SimulatedNodeConfig {
   readonly knowsSpace?: boolean;
   /** True if the batches of the storage engine cost CPU time, by their size. */
   readonly chargesBatches?: boolean | undefined;
+  /** Called at each start. Default: the node has no autoscaler. */
+  readonly autoscaler?: (() => ScalingPorts) | undefined;
 }
 
 /** The size that a disk reports. The data of a run takes next to nothing of it. */
@@ -328,7 +331,7 @@ export class SimulatedNode {
   }
 
   #ports(incarnation: Incarnation, send: (address: string, frame: Uint8Array) => void): ClusterNodePorts {
-    const { codec, jobWaitMs, replacements, ended, knowsSpace, declaredDown } = this.config;
+    const { codec, jobWaitMs, replacements, ended, knowsSpace, declaredDown, autoscaler } = this.config;
     const { space, options } = this.machine.disk;
     const diskSpace = () => ({ total: diskBytes, free: Math.min(diskBytes, space.freePages * options.pageBytes) });
     const random = this.machine.randomOfLife();
@@ -353,6 +356,7 @@ export class SimulatedNode {
       },
       fileSystem,
       ...(knowsSpace === true && { diskSpace }),
+      ...(autoscaler && { autoscaler: autoscaler() }),
       openManifest: () => this.#openManifest(fileSystem),
       removedFolders: this.#predecessors.map(({ config: { nodeId: member }, machine }) => {
         const files = this.machine.fileSystem(machine.disk);

@@ -69,6 +69,7 @@ export function bugsWithin(scenario: ScenarioName): readonly PlantedBug[] {
     'recovery',
     'maintenance',
     'latency',
+    'scaling',
   ].includes(scenario);
   if (hasOwnBugs) return plantedBugs.filter(({ within }) => within === scenario);
   return plantedBugs.filter(({ within }) => within === undefined || [scenario, ...keyspaces].includes(within));

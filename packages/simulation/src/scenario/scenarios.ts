@@ -54,6 +54,7 @@ export interface Scenario {
  * - `recovery`: such nodes catch up or join, while they are idle and while they are overloaded. See `recovery/`.
  * - `maintenance`: the next node goes down as soon as all say that they have caught up. See `maintenance/`.
  * - `latency`: a light load beside one node that pauses, restarts or is slow. See `latency/`.
+ * - `scaling`: the autoscaler sizes a cluster in three zones, while moves stall and its leader crashes. See `scaling/`.
  */
 export const scenarioNames = [
   'eventual',
@@ -72,6 +73,7 @@ export const scenarioNames = [
   'recovery',
   'maintenance',
   'latency',
+  'scaling',
 ] as const;
 export type ScenarioName = (typeof scenarioNames)[number];
 
@@ -107,6 +109,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   recovery: { keyspaces: ['eventual'], faults: true },
   maintenance: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
   latency: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
+  scaling: { keyspaces: ['eventual', 'strong'], faults: true },
   overload: { keyspaces: ['eventual', 'strong'], faults: true },
   atomic: { keyspaces: ['strong'], faults: true, moving: 0.2, splitting: 0.3, hasFocus: true, bank: 1, oneCopy: 0.3 },
   collections: { keyspaces: ['strong'], faults: true, oneCopy: 0.3 },
