@@ -11,6 +11,8 @@ import type { Target } from './target.ts';
 const onlyForOwner = { recursive: true, mode: 0o700 };
 /** A command that has written no file for this long counts as killed. */
 const leftAfterMs = 86_400_000;
+/** The user may have a directory `unfinished` too. Only entries with such a name are those of commands. */
+const uuidForm = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 
 export class FolderTarget implements Target {
   readonly name: string;
@@ -93,6 +95,7 @@ export class FolderTarget implements Target {
     await rm(this.#unfinished, { recursive: true, force: true });
     const all = dirname(this.#unfinished);
     for (const name of await readdir(all).catch(() => [])) {
+      if (!uuidForm.test(name)) continue;
       const { mtimeMs } = await stat(join(all, name)).catch(() => ({ mtimeMs: Infinity }));
       if (Date.now() - mtimeMs > leftAfterMs) await rm(join(all, name), { recursive: true, force: true });
     }

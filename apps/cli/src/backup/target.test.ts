@@ -81,16 +81,18 @@ describe('a folder', () => {
     expect(modes).toEqual([modes[0], modes[0], 0o700]);
   });
 
-  it('has nothing a day later of a command that was killed', async () => {
+  it('has nothing a day later of a command that was killed, but keeps the files of the user', async () => {
     const path = join(folder, 'left');
-    const killed = join(path, 'unfinished/killed');
+    const killed = join(path, 'unfinished/3f2b8c1e-7a4d-4e9b-b6c0-5d1e8f2a9c47');
+    const foreign = join('unfinished', 'novel.txt');
     mkdirSync(killed, { recursive: true });
     writeFileSync(join(killed, 'file'), '');
-    utimesSync(killed, 0, 0);
+    writeFileSync(join(path, foreign), 'text');
+    for (const old of [killed, join(path, foreign)]) utimesSync(old, 0, 0);
     const target = await openTarget(path);
     await keep(target, 'whole', '');
     await target.close();
-    expect(readdirSync(path, { recursive: true })).toEqual(['unfinished', 'whole']);
+    expect(readdirSync(path, { recursive: true }).sort()).toEqual(['unfinished', foreign, 'whole']);
   });
 });
 
