@@ -169,3 +169,13 @@ it.each<[string, (Fault | false)[], object]>([
   await target.read('first');
   await expect(target.read('second')).rejects.toMatchObject(expected);
 });
+
+it.each<[string, number[], object]>([
+  ['is unreadable if the bucket serves a listed one', [4, 6], { code: 'IO_ERROR' }],
+  ['is no corruption if the bucket serves only listings', [4, 5], { name: 'AccessDenied' }],
+])('a denied object that is the first to be read %s', async (_, denied, expected) => {
+  bucket.object = Buffer.from('text');
+  const target = await openWith((request) => denied.includes(request) && 'denied');
+  const [oldest = ''] = await target.list('');
+  await expect(target.read(oldest)).rejects.toMatchObject(expected);
+});

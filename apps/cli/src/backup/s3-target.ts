@@ -61,6 +61,8 @@ export class S3Target implements Target {
   readonly #pausesMs: readonly number[];
   /** The last file that was downloaded. */
   #readable: string | undefined;
+  /** The last two files at the top of the target. They stand in for `#readable` if the first download fails. */
+  #listed: readonly string[] = [];
   /** The files of which a part could not be read. A restore would otherwise ask again for each value. */
   readonly #unreadable = new Map<string, StorageError>();
 
@@ -114,6 +116,7 @@ export class S3Target implements Target {
       names.push(...(page.Contents ?? []).map(({ Key = '' }) => Key.slice(prefix.length)));
       ContinuationToken = page.NextContinuationToken;
       if (ContinuationToken) continue;
+      if (folder === '') this.#listed = names.slice(-2).reverse();
       if (page.IsTruncated !== true) return names;
       throw new CommandError(
         `${this.name} lists only a part of its files: it must support ListObjectsV2`,
@@ -223,8 +226,9 @@ export class S3Target implements Target {
 
   /** Tells a fault of one object from one of the bucket or the credentials, which must not count as corruption. */
   async #servesAnother(name: string): Promise<boolean> {
-    if (this.#readable === undefined || this.#readable === name) return false;
-    const request = new this.#library.GetObjectCommand({ ...this.#object(this.#readable), Range: 'bytes=0-0' });
+    const other = [this.#readable, ...this.#listed].find((each) => each && each !== name);
+    if (other === undefined) return false;
+    const request = new this.#library.GetObjectCommand({ ...this.#object(other), Range: 'bytes=0-0' });
     const response = await this.#client.send(request).catch(() => undefined);
     (response?.Body as Readable | undefined)?.destroy();
     return response !== undefined;
