@@ -7,6 +7,7 @@ it.each([
   ...['2027-01-03T12:00:00Z', '2027-01-03T12:00Z', '2027-01-03t12:00:00.000z', '2027-01-03T13:00:00+01:00'],
   ...['2027-01-03T13:00:00+01', '2027-01-03 13:00:00.0+0100', '2027-01-03 12:00 UTC', '2027/01/03 07:00 -0500'],
   ...['Sun, 03 Jan 2027 12:00:00 GMT', 'Sun Jan  3 12:00:00 UTC 2027', 'January 3, 2027 7:00 AM EST'],
+  ...['Sun Jan 3 13:00:00 2027 +0100', 'Sun Jan 3 07:00:00 2027 -05:00'],
   'Sun Jan 03 2027 13:00:00 GMT+0100 (Central European Standard Time)',
 ])('%s is a time with its zone', (text) => {
   expect(parseTime(text)).toEqual({ ms: Date.UTC(2027, 0, 3, 12), hasZone: true });

@@ -12,6 +12,8 @@ export interface Time {
 /** RFC 3339, also with the space and the short zone that psql and cqlsh write. */
 const exactForm = /^((\d{4})-(\d\d)-(\d\d))[T ](\d\d:\d\d:\d\d(?:\.\d+)?)(?:Z|([+-]\d\d)(?::?(\d\d))?)$/;
 const clockForm = /\d+:\d+(?::\d+(?:\.\d+)?)?(?:\s*[ap]m)?(\s*[+-]\d+(?::\d+)?)?/i;
+/** An offset that does not follow the clock, as git writes it after the year. */
+const lastOffsetForm = /(?<=\d{4})\s+[+-]\d\d:?\d\d\s*$/;
 const zoneForm = /(?<![a-z])(?:z|utc?|gmt|[ecmp][sd]t)(?![a-z])(?:\s*[+-]\d+(?::\d+)?)?/i;
 const months = ['jan', 'feb', 'mar', 'apr', 'may', 'jun', 'jul', 'aug', 'sep', 'oct', 'nov', 'dec'];
 
@@ -28,7 +30,7 @@ export function parseTime(text: string): Time | undefined {
   const ms = Date.parse(text);
   // `Date` ignores what is in brackets.
   const plain = text.replaceAll(/\(.*?\)/g, ' ');
-  const withoutZone = plain.replace(zoneForm, ' ');
+  const withoutZone = plain.replace(zoneForm, ' ').replace(lastOffsetForm, ' ');
   if (Number.isNaN(ms) || !isClearDate(withoutZone.replace(clockForm, ' '))) return undefined;
   return { ms, hasZone: withoutZone !== plain || clockForm.exec(plain)?.[1] !== undefined };
 }
