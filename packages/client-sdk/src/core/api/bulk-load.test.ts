@@ -155,4 +155,5 @@ it('bulkLoad refuses arguments of a wrong type', async () => {
   const calls = [bulkLoad(new Map() as never, []), bulkLoad(values, {} as never), bulkLoad(values, ['ab'] as never)];
   const errors = await Promise.all(calls.map((call) => call.catch((error: unknown) => error)));
   expect(errors).toMatchObject([{ code: 'INVALID_OPTION' }, { code: 'INVALID_KEYS' }, { code: 'INVALID_KEYS' }]);
+  await expect(bulkLoad(values, 'pairs.jsonl' as never)).rejects.toMatchObject({ code: 'INVALID_KEYS' });
 });

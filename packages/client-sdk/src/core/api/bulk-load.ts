@@ -51,7 +51,8 @@ export async function bulkLoad<Value, Input>(
     inFlight -= 1;
     wake?.();
   };
-  const source = Symbol.asyncIterator in entries ? untilAborted(entries, stop.signal) : entries;
+  const isAsync = typeof entries !== 'string' && Symbol.asyncIterator in entries;
+  const source = isAsync ? untilAborted(entries, stop.signal) : entries;
   if (signal?.aborted === true) stop.abort();
   const forget = onAbort(signal, () => stop.abort());
   let wasStopped: boolean;
