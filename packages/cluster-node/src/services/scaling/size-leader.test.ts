@@ -177,6 +177,20 @@ it('gives the floor of each data centre to the next leader, also after all membe
   expect(last.floor).toEqual(floor);
 });
 
+it('shows only the floor of the data centres that it has now', async () => {
+  await start(3);
+  const untilMs = 1e12;
+  decision = {
+    members: 3,
+    floor: [
+      { members: 4, untilMs },
+      { dataCentre: 'removed', members: 5, untilMs },
+    ],
+  };
+  await cluster.elapse(3000);
+  expect(scaling().decision?.floor).toBe(4);
+});
+
 describe("an operator's settings", () => {
   it('reach the policy, survive a change of keyspaces, and are hidden from clients', async () => {
     await start(3);

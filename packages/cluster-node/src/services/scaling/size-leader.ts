@@ -5,7 +5,7 @@
 import type { ScalingTold, TopologyMember, TopologyState } from '@kv/wire';
 import type { ScalingOutlook } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
-import type { FloorStep, ScalingDecision, ScalingPorts } from '../../base/scaling-ports.ts';
+import type { FloorStep, ScalingDecision, ScalingPorts, ScalingSituation } from '../../base/scaling-ports.ts';
 import { shorten } from '../../base/shorten.ts';
 import type { TopologyChanger } from '../../cluster/consensus/topology-changer.ts';
 import { emptyElastic } from '../../cluster/topology/next-ring.ts';
@@ -100,7 +100,7 @@ export class SizeLeader {
     // A number is wanted only until it is reached. After that, operators may add and remove members freely.
     const isWanted = acts && !isTooLate && size.members !== members + kept.length;
     this.#agreeOn(state, { wanted: isWanted ? size.members : 0, kept, floor: acts ? proposed.floor : undefined }, size);
-    const outlook = outlookOf(proposed, size);
+    const outlook = outlookOf(proposed, size, situation);
     return { acts, ...size, ...(size.rule === 'hot' && hotSpot && { hotSpot }), ...(outlook && { outlook }) };
   }
 
@@ -161,9 +161,14 @@ function pausedAt(members: number, unpaused: Size): Size {
 function outlookOf(
   { needed, floor = [], hold, growth, rule }: ScalingDecision,
   size: Size,
+  { dataCentres }: ScalingSituation,
 ): ScalingOutlook | undefined {
+  // The policy also remembers the steps of data centres that were renamed or removed, but these hold no node.
+  const names: (string | undefined)[] = dataCentres?.map(({ name }) => name) ?? [undefined];
   const highest = new Map<string | undefined, number>();
-  for (const { dataCentre, members } of floor) highest.set(dataCentre, Math.max(members, highest.get(dataCentre) ?? 0));
+  for (const { dataCentre, members } of floor.filter((step) => names.includes(step.dataCentre))) {
+    highest.set(dataCentre, Math.max(members, highest.get(dataCentre) ?? 0));
+  }
   const outlook = {
     ...(needed !== undefined && { needed }),
     ...(highest.size > 0 && { floor: [...highest.values()].reduce((sum, members) => sum + members) }),
