@@ -19,6 +19,7 @@ it('a node before 0.7.0 holds writes while it prepares, and the others only afte
   const asked: string[] = [];
   for (const name of ['old', 'new']) {
     const address = await listen(({ method, url = '' }, response) => {
+      if (url === '/livez') return void response.end();
       const step = /\/(status|prepare|log|files|release)/.exec(url)?.[1] ?? `${method} ${name}`;
       if (name === 'old' && step === 'prepare') return void response.writeHead(404).end('{"code":"NOT_FOUND"}');
       asked.push(step);
