@@ -37,3 +37,14 @@ it('the outlook names the step that is due, from the loss of a data centre until
   ]);
   expect(stepsWith({})).toEqual([]);
 });
+
+it('the status advises new servers if a keyspace with local levels is left with one data centre', () => {
+  const linesOf = (writeLevel: string, ...centres: (string | undefined)[]) =>
+    describeOutlook({ members: centres.map((dataCentre) => ({ dataCentre })), keyspaces: [{ writeLevel }] }, undefined);
+  expect(linesOf('local-quorum', 'berlin', 'berlin')).toEqual([
+    'only berlin can hold the data. Add the servers of another data centre: kv invite --new HOST@NAME/RACK',
+  ]);
+  expect(linesOf('quorum', 'berlin')).toEqual([]);
+  expect(linesOf('local-quorum', 'berlin', 'paris')).toEqual([]);
+  expect(linesOf('local-quorum', undefined)).toEqual([]);
+});

@@ -64,8 +64,19 @@ export function describeDueSteps(centres: readonly DataCentreStatus[], advised: 
     return `${name} has no replicas of ${missing.join(', ')}. If it should, run kv keyspace change with --replicas or --spread`;
   });
   if (only === undefined || second !== undefined || centres.length === 1) return steps;
-  return [
-    ...steps,
-    `only ${only.name} can hold the data. Add the servers of another data centre: kv invite --new HOST@NAME/RACK`,
-  ];
+  return [...steps, adviseServers(only.name)];
+}
+
+/** Returns the step that is due if only one data centre is left. Its status lists none, but local levels show that it had others. */
+export function describeLastCentre(
+  members: readonly { readonly dataCentre?: string | undefined }[],
+  keyspaces: readonly { readonly writeLevel?: string }[],
+): string[] {
+  const [only, ...others] = new Set(members.map(({ dataCentre }) => dataCentre));
+  const hasLocalLevels = keyspaces.some(({ writeLevel }) => writeLevel?.startsWith('local-'));
+  return only !== undefined && others.length === 0 && hasLocalLevels ? [adviseServers(only)] : [];
+}
+
+function adviseServers(only: string): string {
+  return `only ${only} can hold the data. Add the servers of another data centre: kv invite --new HOST@NAME/RACK`;
 }

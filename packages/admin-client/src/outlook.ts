@@ -1,7 +1,7 @@
 /** The lines of `kv status` below the members: how many more nodes may fail, and the progress of recovery and rebalancing. */
 import type { ClusterActivity, MemberActivity } from './activity.ts';
 import { askNode, type Credentials } from './ask-node.ts';
-import { type DataCentreStatus, describeDataCentre, describeDueSteps } from './data-centres.ts';
+import { type DataCentreStatus, describeDataCentre, describeDueSteps, describeLastCentre } from './data-centres.ts';
 import { describeHandBack, type HandBack } from './hand-backs.ts';
 import { describeBytes, describeSeconds } from './units.ts';
 
@@ -54,12 +54,14 @@ export function describeOutlook(status: unknown, plan: unknown, activity?: unkno
     healing,
     handBacks = [],
     members = [],
+    keyspaces = [],
   } = (status ?? {}) as {
     readonly canLose?: Losable;
     readonly dataCentres?: readonly DataCentreStatus[];
     readonly healing?: Healing;
     readonly handBacks?: readonly HandBack[];
     readonly members?: readonly Member[];
+    readonly keyspaces?: readonly { readonly writeLevel?: string }[];
   };
   return [
     ...members.flatMap(describeHealth),
@@ -71,6 +73,7 @@ export function describeOutlook(status: unknown, plan: unknown, activity?: unkno
     ...(canLose?.dataCentre === undefined ? [] : [describeDomain('data centre', canLose.dataCentre)]),
     ...describeUnspread(canLose?.unspread ?? [], members),
     ...describeDueSteps(dataCentres, canLose?.unspread?.map(({ keyspace }) => keyspace) ?? []),
+    ...describeLastCentre(members, keyspaces),
     ...(healing === undefined ? [] : describeHealing(healing)),
     ...(healing?.awaited ?? []).map(describeAwaited),
     ...handBacks.map(describeHandBack),
