@@ -2,7 +2,16 @@
 // @module-tag thorough
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -366,10 +375,14 @@ describe('of members that are not as they should be', () => {
   it.skipIf(!existsSync(full))('the disk here is named if it is full, and not the member', async () => {
     const { port } = server.address() as AddressInfo;
     const file = { member: { name: 'node-1', address: `127.0.0.1:${port}` }, path: '/a.run', name: 'a.run', bytes: 8 };
-    const target = Object.assign(new FolderTarget(folder), { newFile: () => Promise.resolve(full) });
+    // A failed fetch removes its file, which must not be the device itself.
+    const link = join(folder, 'full');
+    symlinkSync(full, link);
+    const target = Object.assign(new FolderTarget(folder), { newFile: () => Promise.resolve(link) });
     await expect(fetchFile(findEndpoint(undefined), file, target)).rejects.toThrow(
       /^this machine has no disk space for a\.run/,
     );
+    expect([existsSync(link), existsSync(full)]).toEqual([false, true]);
   });
 
   it('a member that falls silent is not waited for any longer', async () => {
