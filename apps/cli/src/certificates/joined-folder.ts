@@ -145,9 +145,9 @@ function isNewer(certificate: string, before: string): boolean {
   return certificate !== before && from >= beforeFrom;
 }
 
+/** It need not be valid JSON: services run `kv join` at every start, and a corrupted file must not keep them down. */
 function topologyKind({ clusterId }: TopologyConfig): FileKind {
-  const matches = (text: string): boolean => (JSON.parse(text) as TopologyConfig).clusterId === clusterId;
-  return { name: 'the topology of this cluster', matches };
+  return { name: 'the topology of this cluster', matches: (text) => text.includes(JSON.stringify(clusterId)) };
 }
 
 function credentialFiles(folder: string, { ca, certificate, key }: Invitation, isOurs: boolean): WholeFile[] {

@@ -67,3 +67,13 @@ it('kv certificate renews its own files, also after an interruption', async () =
   rmSync(key);
   expect(new Set([...keys, await renew()]).size).toBe(3);
 });
+
+it('kv join writes its own topology again if that is corrupted', async () => {
+  const folder = mkdtempSync(join(top, 'case-'));
+  const file = join(folder, 'topology.json');
+  await commands.join(folder);
+  const whole = readFileSync(file, 'utf8');
+  writeFileSync(file, whole.slice(0, -10));
+  await commands.join(folder);
+  expect(readFileSync(file, 'utf8')).toBe(whole);
+});
