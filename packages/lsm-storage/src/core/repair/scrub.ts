@@ -74,12 +74,13 @@ export class Scrub {
     const { log, store } = this.#use;
     checkPosition(from);
     if (from === undefined) return log.bytes + store.files.bytes;
-    const fileBytes = store.files.get(from.file)?.description.bytes ?? 0;
-    return store.files.bytesBelow(from.file) + Math.max(0, fileBytes - from.offset);
+    const file = store.files.get(from.file)?.description;
+    return store.files.bytesBelow(from.file) + (file === undefined ? 0 : Math.max(0, file.bytes - from.offset));
   }
 
   /** True if the store still uses this file. @param path as `CorruptionError.file` names it */
   has(path: string): boolean {
+    if (typeof path !== 'string') return false;
     const [number = 0] = [...runNumbers([path]), ...valueFileNumbers([path])];
     const live = this.#use.store.files.get(number);
     return this.isInLog(path) || (live !== undefined && scrubbedFileOf(live).name.path === path);
