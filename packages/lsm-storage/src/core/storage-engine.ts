@@ -203,8 +203,8 @@ export class StorageEngine extends StoreReads {
    * Lets a bulk load slow down before other writers have to wait. If one more full memtable would stop all writes, the
    * promise resolves when the running flush ends. Otherwise the result is `undefined`.
    */
-  headroom(): Promise<void> | undefined {
-    return this.#maintenance.pressure.headroom();
+  flushBacklog(): Promise<void> | undefined {
+    return this.#maintenance.pressure.flushBacklog();
   }
 
   /** Returns a view of the writes acknowledged so far. The caller must release it. */

@@ -152,19 +152,19 @@ describe('back-pressure', () => {
     await engine.close();
   });
 
-  it('lets a bulk load wait for headroom, while other writes go on', async () => {
+  it('lets a bulk load wait for flushes, while other writes go on', async () => {
     const jobs = new HeldFlushes();
     const engine = await openOn(new CrashableFileSystem(), SMALL, { jobs });
     jobs.hold();
     let written = 0;
-    while (engine.headroom() === undefined) await engine.put(bytes(`k${written++}`), new Uint8Array(200));
-    const headroom = engine.headroom()!;
+    while (engine.flushBacklog() === undefined) await engine.put(bytes(`k${written++}`), new Uint8Array(200));
+    const flushBacklog = engine.flushBacklog()!;
     await engine.put(bytes('other'), new Uint8Array(200));
-    expect(await isSettled(headroom)).toBe(false);
+    expect(await isSettled(flushBacklog)).toBe(false);
     expect(engine.stats()).toMatchObject({ stops: 0, flushes: 0 });
     jobs.release();
-    await headroom;
-    expect(engine.headroom()).toBeUndefined();
+    await flushBacklog;
+    expect(engine.flushBacklog()).toBeUndefined();
     await engine.close();
   });
 

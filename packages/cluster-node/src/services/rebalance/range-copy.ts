@@ -125,8 +125,8 @@ export class RangeCopy {
     try {
       for (;;) {
         // A move writes faster than flushes on a busy machine. It must wait before the engine stops the writes of clients too.
-        const headroom = engine.headroom();
-        if (headroom !== undefined) await headroom;
+        const backlog = engine.flushBacklog();
+        if (backlog !== undefined) await backlog;
         const { shortage } = room;
         if (shortage !== undefined) throw new Interrupted(shortage);
         const { entries, isLast } = await this.#askPage(from, { keys: [], ...(after && { after }) });

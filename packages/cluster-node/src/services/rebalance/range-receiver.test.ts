@@ -36,7 +36,7 @@ function receiverFrom(
     counters: createCounters(),
     deletions: new PurgeCandidates(),
     throttle: { reserve: async () => () => undefined },
-    engine: { iterator: () => [], batch: () => Promise.resolve(), headroom: () => undefined },
+    engine: { iterator: () => [], batch: () => Promise.resolve(), flushBacklog: () => undefined },
     clock: { monotonicMs: () => 0 },
     options: {},
     incomingRanges: { of: () => ({ since: 5, state: 'copying' }) },
@@ -58,7 +58,7 @@ it('a page that comes when the step is over is not written: the range is erased 
   let answer: ((page: CopiedRange) => void) | undefined;
   const batch = vi.fn(() => Promise.resolve());
   const receiver = receiverFrom('a', ({ answered }) => (answer = answered), {
-    engine: { iterator: () => [], batch, headroom: () => undefined },
+    engine: { iterator: () => [], batch, flushBacklog: () => undefined },
     incomingRanges: { of: () => record },
   });
   receiver.tick('copying');
@@ -74,8 +74,8 @@ it('a page that comes when the step is over is not written: the range is erased 
 it('no page is requested while the flushes of the engine are behind', async () => {
   const ask = vi.fn();
   let flushed = (): void => undefined;
-  const headroom = (): Promise<void> => new Promise((resolve) => (flushed = resolve));
-  receiverFrom('a', ask, { engine: { iterator: () => [], headroom } }).tick('copying');
+  const flushBacklog = (): Promise<void> => new Promise((resolve) => (flushed = resolve));
+  receiverFrom('a', ask, { engine: { iterator: () => [], flushBacklog } }).tick('copying');
   await setImmediate();
   expect(ask).not.toHaveBeenCalled();
   flushed();

@@ -70,8 +70,8 @@ export class BackPressure {
     await this.#stalled(this.#use.clock.pause(pauseMs));
   }
 
-  /** See `StorageEngine.headroom`. The next flush can begin when the running one ends, so this wait costs no throughput. */
-  headroom(): Promise<void> | undefined {
+  /** See `StorageEngine.flushBacklog`. The next flush can begin when the running one ends, so this wait costs no throughput. */
+  flushBacklog(): Promise<void> | undefined {
     const { flusher, store } = this.#use;
     const isAtLimit = this.#waitingBefore(store.current.active) >= WAITING_MEMTABLES;
     return isAtLimit && flusher.isRunning ? flusher.running() : undefined;
