@@ -110,7 +110,7 @@ describe('runSeed', () => {
     }
   });
 
-  it.each([8, 26, ...inSoak(1, 4, 10, 17, 140)])(
+  it.each([8, 26, ...inSoak(1, 4, 10, 17, 140, 7018, 7025)])(
     'finds no violation while data centres fail, and one is lost and rebuilt, seed %i',
     { tags: 'thorough' },
     async (seed) => {

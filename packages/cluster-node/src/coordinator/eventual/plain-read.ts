@@ -28,7 +28,7 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
   /** Set only during `startWith`, if the local read is still pending. */
   #own: OwnRead | undefined;
   /** The answer of the fallbacks in this data centre, while the read asks the owners in the others. */
-  #ofFallbacks: StoredReadResult | undefined;
+  #ofFallbacks: { readonly result: StoredReadResult; readonly outlastsSilence: boolean } | undefined;
 
   /** Starts the read. It adopts a pending local read, so that the disk is not read twice. */
   startWith(own: OwnRead | undefined): void {
@@ -82,19 +82,24 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
     if (receipt.replicas.some(({ role, answer }) => role === 'primary' && answer === 'absent')) return false;
     const { membership, self } = this.dependencies;
     const topology = this.dependencies.topology();
-    const owners = membership.reachable(topology.owners(keyspace, topology.partitionOf(recordKey.key)));
+    const partition = topology.partitionOf(recordKey.key);
+    const owners = membership.reachable(topology.owners(keyspace, partition));
     const replicas = groupByRemoteCentre(topology.member(self)?.dataCentre, topology, owners).flat();
     if (replicas.length === 0) return false;
-    this.#ofFallbacks = result;
+    // While the range moves, its copies may congest the link. Silent owners then are no reason to believe the fallbacks.
+    const isMoving = topology.moveOf({ partition, keyspaceId: keyspace.id }) !== undefined;
+    this.#ofFallbacks = { result, outlastsSilence: !isMoving };
     this.restart({ ...this.plan, replicas, needed: 1, down: [], fallbacks: [], isLocal: false });
     return true;
   }
 
   #answer(given: StoredReadResult): void {
-    let result = this.#ofFallbacks ?? given;
+    const earlier = this.#ofFallbacks;
+    let result = given;
     // Remote owners may lack the latest writes of this data centre.
-    if (result !== given && given.outcome === 'found')
+    if (earlier !== undefined && given.outcome === 'found')
       result = { ...given, receipt: { ...given.receipt, mode: 'sloppy' } };
+    else if (earlier !== undefined && (earlier.outlastsSilence || given.outcome === 'absent')) ({ result } = earlier);
     const read = { plan: this.plan, nowMs: this.requestContext.nowMs };
     countStoredRead(this.dependencies, read, result, this.tookMs, this.requestContext.origin);
     this.done(result);
