@@ -1,4 +1,4 @@
-/** What the rules know about a group of members that share their load: a whole cluster, or one data centre. */
+/** The inputs of the rules for a group of members that share their load: a whole cluster, or one data centre. */
 import type { Demand } from './demand.ts';
 import { figures, ofAll } from './describe.ts';
 import { type History, sumOf } from './history.ts';

@@ -4,7 +4,7 @@
  */
 
 export interface Versioned {
-  /** Of two records, the one with the greater text is newer. */
+  /** A newer record has a greater text. */
   readonly version: string;
 }
 

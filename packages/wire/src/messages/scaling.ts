@@ -38,7 +38,7 @@ export interface LoadTold {
   readonly bytes?: number;
 }
 
-/** What a decision says beyond the size. */
+/** The details of a decision, apart from the size. */
 export interface ScalingOutlook {
   /** How many members the load needs, if there may only be fewer. */
   readonly needed?: number;

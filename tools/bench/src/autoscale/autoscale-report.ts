@@ -14,7 +14,7 @@ export interface AutoscaleReport {
   readonly suite: 'autoscale';
   readonly quick: boolean;
   readonly rows: readonly Row[];
-  /** Of `office`, or else of the first row. */
+  /** It shows the case `office`, or else the first row. */
   readonly week: Week;
 }
 
