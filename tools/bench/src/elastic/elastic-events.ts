@@ -1,24 +1,18 @@
-/** The events of the suite `elastic`. Each begins with three settled nodes, and all but the doubling end with three. */
+/** The events of the suite `elastic`. Each begins with three settled nodes, and all but the saturation end with three. */
 import type { LocalNode } from '@kv/local-cluster';
-import type { Mix } from '../load/document-load.ts';
+import type { SlowServers } from '../measurement/slow-servers.ts';
 import { type MovedCopies, PlanWatch } from './plan-watch.ts';
 import { type Measured, pollMs, type TestBed } from './test-bed.ts';
 
 /** In seconds. */
 export interface Durations {
   readonly warmUp: number;
-  /** The gets run this long to measure their CPU time, and so do the puts. */
-  readonly cost: number;
-  /** The steady load without an event lasts this long, and so does each measurement of the peak throughput. */
+  /** The steady load without an event lasts this long. */
   readonly phase: number;
+  /** Each measurement of a peak throughput lasts this long. */
+  readonly peak: number;
   readonly away: number;
-  readonly firstMinute: number;
   readonly window: number;
-}
-
-export interface Costs {
-  readonly gets: Measured;
-  readonly puts: Measured;
 }
 
 export interface Failure {
@@ -36,52 +30,32 @@ export interface JoinAndLeave {
   readonly leaving: Move;
 }
 
-export interface Doubling {
+export interface Saturation {
+  readonly dead: Measured;
   readonly before: Measured;
-  readonly firstMinute: Measured;
-  /** Lasts no time if the join ended within the first minute. */
-  readonly restOfJoin: Measured;
-  readonly joinSeconds: number;
+  readonly doubling: Measured;
+  readonly after: Measured;
 }
 
-const costCallers = 64;
-/** So many callers saturate three nodes. */
-const saturatingCallers = 128;
+/** So many callers saturate six nodes. */
+const callers = 256;
 
-async function measureCallers(
-  bed: TestBed,
-  name: string,
-  callers: number,
-  mix: Mix,
-  seconds: number,
-): Promise<Measured> {
+async function saturate(bed: TestBed, name: string, seconds: number): Promise<Measured> {
   await bed.stopLoad();
-  bed.load.startCallers(callers, mix);
+  bed.load.startCallers(callers);
   return bed.measure(name, () => bed.wait(seconds));
 }
 
-/** Without quotas, so that a few seconds hold several flushes and compactions. */
-export async function measureCosts(bed: TestBed, { warmUp, cost }: Durations): Promise<Costs> {
-  bed.setQuotas('off');
-  await measureCallers(bed, 'warming up', costCallers, 'both', warmUp);
-  await bed.settle();
-  const gets = await measureCallers(bed, 'gets', costCallers, 'reads', cost);
-  const puts = await measureCallers(bed, 'puts', costCallers, 'writes', cost);
-  await bed.settle();
-  return { gets, puts };
-}
-
-/** Returns the successes a second of a saturated cluster. */
-export async function measureCapacity(bed: TestBed, { phase }: Durations): Promise<number> {
-  bed.setQuotas('on');
-  const { done, seconds } = await measureCallers(bed, 'capacity', saturatingCallers, 'both', phase);
+/** Warms the nodes up, and returns the successes a second that this machine can bear. */
+export async function measureCapacity(bed: TestBed, { warmUp, peak }: Durations): Promise<number> {
+  await saturate(bed, 'warming up', warmUp);
+  const { done, seconds } = await saturate(bed, 'capacity', peak);
   await bed.settle();
   return done / seconds;
 }
 
 /** Leaves the load running. */
 export function runSteady(bed: TestBed, perSecond: number, { phase }: Durations): Promise<Measured> {
-  bed.setQuotas('on');
   bed.load.start(perSecond);
   return bed.measure('no event', () => bed.wait(phase));
 }
@@ -94,13 +68,12 @@ export async function runFailure(bed: TestBed, { away }: Durations): Promise<Fai
   const dead = await bed.measure('a node is dead', () => bed.wait(away));
   const catchingUp = await bed.measure('it catches up', async () => {
     await node.start();
-    bed.applyQuota(node);
     await bed.until(node, ({ caughtUp }) => caughtUp);
   });
   return { dead, catchingUp };
 }
 
-/** The node leaves without quotas, which saves minutes. @param perSecond 0 for idle nodes */
+/** @param perSecond 0 for idle nodes */
 export async function runJoinAndLeave(bed: TestBed, perSecond: number): Promise<JoinAndLeave> {
   const { cluster } = bed;
   const firstNodes = cluster.nodes;
@@ -111,37 +84,38 @@ export async function runJoinAndLeave(bed: TestBed, perSecond: number): Promise<
     return { ...measured, ...plan.take(), takenCopies: (await copiesTakenBy(bed, cluster.nodes)) - takenBefore };
   };
   await bed.settle();
-  bed.setQuotas('on');
   bed.load.start(perSecond);
   const joining = await move('a fourth node joins', async () => {
-    bed.applyQuota(await cluster.join());
+    await cluster.join();
     await plan.until(4);
   });
-  bed.setQuotas('off');
   const leaving = await move('it leaves', () => Promise.all([cluster.leave(4), plan.until(3)]));
   return { joining, leaving };
 }
 
-/** The suite `scale` measures what six nodes serve: here V8's compiler would take much of their small quotas for minutes. */
-export async function runDoubling(bed: TestBed, durations: Durations): Promise<Doubling> {
+/** Only the measured phases run in slow time. */
+export async function runSaturation(bed: TestBed, servers: SlowServers, durations: Durations): Promise<Saturation> {
   const { cluster } = bed;
-  using plan = new PlanWatch(cluster.node(1).address, bed.signal, pollMs);
+  const { warmUp, peak } = durations;
+  const pids = (): number[] => bed.running.map(({ pid }) => pid);
+  const measurePeak = (name: string): Promise<Measured> => bed.measure(name, () => bed.wait(peak));
+  await saturate(bed, 'warming up', warmUp);
+  const node = cluster.node(3);
+  node.kill('SIGKILL');
+  await measurePeak('the others notice a dead node');
+  const dead = await servers.during(pids, () => measurePeak('one of three saturated nodes is dead'));
+  await node.start();
   await bed.settle();
-  bed.setQuotas('on');
-  const before = await measureCallers(bed, 'three saturated nodes', saturatingCallers, 'both', durations.phase);
-
-  const startedAt = performance.now();
-  const join = async (): Promise<number> => {
-    while (cluster.nodes.length < 6) bed.applyQuota(await cluster.join());
-    await plan.until(6);
-    return performance.now();
-  };
-  const joined = join();
-  // A failure of the join is reported after the first minute.
-  joined.catch(() => undefined);
-  const firstMinute = await bed.measure('three more join', () => bed.wait(durations.firstMinute));
-  const restOfJoin = await bed.measure('three more join', () => joined);
-  return { before, firstMinute, restOfJoin, joinSeconds: ((await joined) - startedAt) / 1000 };
+  await saturate(bed, 'warming up', warmUp);
+  using plan = new PlanWatch(cluster.node(1).address, bed.signal, pollMs);
+  return await servers.during(pids, async () => {
+    const before = await measurePeak('three saturated nodes');
+    const doubling = await bed.measure('three more join', async () => {
+      while (cluster.nodes.length < 6) await cluster.join();
+      await plan.until(6);
+    });
+    return { dead, before, doubling, after: await measurePeak('six saturated nodes') };
+  });
 }
 
 /** Since these nodes started. */

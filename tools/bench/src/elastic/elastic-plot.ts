@@ -24,9 +24,9 @@ const stories: readonly Story[] = [
   {
     title: 'A node fails',
     ending: 'caught up',
-    courseOf({ steady, failure }) {
-      if (failure === undefined) return undefined;
-      const { dead, catchingUp } = failure;
+    courseOf({ realTime }) {
+      if (realTime?.failure === undefined) return undefined;
+      const [{ steady }, { dead, catchingUp }] = [realTime, realTime.failure];
       const backAt = steady.seconds + dead.seconds;
       const marks = [
         { x: steady.seconds, label: 'killed' },
@@ -38,16 +38,17 @@ const stories: readonly Story[] = [
   {
     title: 'A fourth node joins',
     ending: 'joined',
-    courseOf: ({ join }) => join && { phases: [join.joining], marks: [], overAt: join.joining.seconds },
+    courseOf: ({ realTime: { join } = {} }) =>
+      join && { phases: [join.joining], marks: [], overAt: join.joining.seconds },
   },
   {
     title: 'Three saturated nodes double',
     ending: 'joined',
-    courseOf({ doubling }) {
-      if (doubling === undefined) return undefined;
-      const { before, firstMinute, restOfJoin, joinSeconds } = doubling;
+    courseOf({ saturation }) {
+      if (saturation === undefined) return undefined;
+      const { before, doubling, after } = saturation;
       const marks = [{ x: before.seconds, label: 'three start' }];
-      return { phases: [before, firstMinute, restOfJoin], marks, overAt: before.seconds + joinSeconds };
+      return { phases: [before, doubling, after], marks, overAt: before.seconds + doubling.seconds };
     },
   },
 ];

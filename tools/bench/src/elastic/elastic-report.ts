@@ -1,5 +1,4 @@
 /** The report of the suite `elastic`: as `--json` prints it, as text, and as a table of the manual. */
-import { UsageError } from '../command-line.ts';
 import { describeMachine, type Findings, type Run } from '../report/describe.ts';
 import {
   alignColumns,
@@ -9,7 +8,7 @@ import {
   formatSize,
   markdownTable,
 } from '../report/formatting.ts';
-import { memoryBudgetMib, type Round } from './elastic-run.ts';
+import { type Checks, memoryBudgetMib, type Round } from './elastic-run.ts';
 import {
   cpuPerCallUs,
   type ElasticTarget,
@@ -18,7 +17,6 @@ import {
   medianOf,
   type Rounds,
   rateOf,
-  ratio,
 } from './elastic-targets.ts';
 import type { Measured } from './test-bed.ts';
 
@@ -36,56 +34,33 @@ export interface ElasticReport extends Run {
 type Found = Findings<ElasticReport>;
 
 const phases: Readonly<Record<string, (round: Round) => Measured | undefined>> = {
-  'only gets, no quota': ({ costs }) => costs.gets,
-  'only puts, no quota': ({ costs }) => costs.puts,
-  'no event': ({ steady }) => steady,
-  'a node is dead': ({ failure }) => failure?.dead,
-  'it catches up': ({ failure }) => failure?.catchingUp,
-  'a fourth node joins': ({ join }) => join?.joining,
-  'it leaves, no quota': ({ join }) => join?.leaving,
-  'a fourth node joins, no load': ({ idleJoin }) => idleJoin?.joining,
-  'three saturated nodes': ({ doubling }) => doubling?.before,
-  'three more join, first minute': ({ doubling }) => doubling?.firstMinute,
-  'three more join, the rest': ({ doubling }) =>
-    doubling && doubling.joinSeconds > doubling.firstMinute.seconds ? doubling.restOfJoin : undefined,
+  'no event': ({ realTime }) => realTime?.steady,
+  'a node is dead': ({ realTime }) => realTime?.failure?.dead,
+  'it catches up': ({ realTime }) => realTime?.failure?.catchingUp,
+  'a fourth node joins': ({ realTime }) => realTime?.join?.joining,
+  'it leaves': ({ realTime }) => realTime?.join?.leaving,
+  'a fourth node joins, no load': ({ realTime }) => realTime?.idleJoin?.joining,
+  'slow clocks: three saturated nodes': ({ saturation }) => saturation?.before,
+  'slow clocks: one of them is dead': ({ saturation }) => saturation?.dead,
+  'slow clocks: three more join': ({ saturation }) => saturation?.doubling,
+  'slow clocks: six saturated nodes': ({ saturation }) => saturation?.after,
 };
 
 const allRounds = (rounds: Rounds): Round[] => engineNames.flatMap((engine) => rounds[engine]);
+const checksOf = ({ realTime, saturation }: Round): Checks[] => [realTime ?? [], saturation ?? []].flat();
 
 /** True if every round was finished, no call failed, no read was stale and no write was lost. */
 export function isWhole({ rounds, failures }: Pick<Found, 'rounds' | 'failures'>): boolean {
-  const isFaultless = ({ failed, staleReads, lost }: Round): boolean =>
+  const isFaultless = ({ failed, staleReads, lost }: Checks): boolean =>
     staleReads + lost + Object.keys(failed).length === 0;
-  return failures.length === 0 && allRounds(rounds).every(isFaultless);
+  return failures.length === 0 && allRounds(rounds).flatMap(checksOf).every(isFaultless);
 }
 
-/** The machine and the date are those of the last report. @throws UsageError if the reports measured different things */
-export function combineReports(reports: readonly ElasticReport[]): ElasticReport {
-  const conditions = new Set(
-    reports.flatMap((report) =>
-      allRounds(report.rounds).map((round) => `${describeConditions(report, round)}${report.quick ? ' (quick)' : ''}`),
-    ),
-  );
-  if (conditions.size > 1) throw new UsageError(`the reports differ:\n${[...conditions].join('\n')}`);
-  return reports.reduce((all, report) => ({
-    ...report,
-    versions: { ...all.versions, ...report.versions },
-    rounds: {
-      baseline: [...all.rounds.baseline, ...report.rounds.baseline],
-      ours: [...all.rounds.ours, ...report.rounds.ours],
-    },
-    failures: [...all.failures, ...report.failures],
-  }));
-}
-
-function describeConditions({ values, valueBytes }: Found, { perSecond, coresPerNode }: Round): string {
+function describeConditions({ values, valueBytes }: Found, { realTime, saturation, slowdown }: Round): string {
   const data = `${values.toLocaleString('en-US')} values of ${formatSize(valueBytes)} (${formatMiB(values * valueBytes)})`;
-  const quota =
-    coresPerNode === undefined
-      ? 'The system allowed no CPU quotas, so a new node adds no capacity.'
-      : `Each node has a CPU quota of ${coresPerNode} cores.`;
-  const load = `The steady load is ${perSecond} operations per second, half of them writes.`;
-  return `${data}, and a memory budget of ${memoryBudgetMib} MiB. ${quota} ${load}`;
+  const load = realTime ? ` The steady load is ${realTime.perSecond} calls per second.` : '';
+  const clocks = saturation ? ` Slow clocks run ${slowdown} times slower.` : '';
+  return `${data}, and a memory budget of ${memoryBudgetMib} MiB.${load}${clocks}`;
 }
 
 const show = (value: number | undefined, format = formatNumber): string => (value === undefined ? '' : format(value));
@@ -109,29 +84,24 @@ function tabulate(rounds: readonly Round[]): string[][] {
         cell(({ p50Us }) => p50Us, formatDuration),
         cell(({ p99Us }) => p99Us, formatDuration),
         cell(cpuPerCallUs, formatDuration),
-        cell(({ clientCpuUs, done }) => ratio(clientCpuUs, done), formatDuration),
+        cell(({ machineShare }) => 100 * machineShare),
       ],
     ];
   });
-  return [['', 'seconds', 'calls/s', 'p50', 'p99', 'CPU/call: nodes', 'client'], ...rows];
+  return [['', 'seconds', 'calls/s', 'p50', 'p99', 'CPU/call', 'machine busy, %'], ...rows];
 }
 
-function describeRounds(title: string, rounds: readonly Round[]): string[] {
-  const doublingSeconds = medianOf(rounds, ({ doubling }) => doubling?.joinSeconds);
+export function describeRounds(title: string, rounds: readonly Round[]): string[] {
+  const checks = rounds.flatMap(checksOf);
   const sum = (count: 'lost' | 'staleReads' | 'sloppyMisses'): number =>
-    rounds.reduce((all, round) => all + round[count], 0);
-  const failed = rounds.flatMap((round) => Object.entries(round.failed).map(([code, count]) => `${count} ${code}`));
+    checks.reduce((all, each) => all + each[count], 0);
+  const failed = checks.flatMap((each) => Object.entries(each.failed).map(([code, count]) => `${count} ${code}`));
   return [
     `\n${title}`,
     ...alignColumns(tabulate(rounds), 1),
-    ...(doublingSeconds === undefined ? [] : [`the doubling took ${formatNumber(doublingSeconds)} s`]),
     `failed calls: ${failed.join(', ') || 0}, lost writes: ${sum('lost')}, stale reads: ${sum('staleReads')}, ` +
       `reads that missed a sloppy write: ${sum('sloppyMisses')}`,
   ];
-}
-
-export function describeRound(name: string, round: Round): string[] {
-  return describeRounds(`${name}, at --rate ${round.perSecond}`, [round]);
 }
 
 function tabulateTargets(targets: readonly ElasticTarget[]): string[][] {

@@ -1,22 +1,21 @@
 /** Loads a cluster once, and takes a copy of it through the events in each round. */
 import { cpSync } from 'node:fs';
+import { join } from 'node:path';
 import type * as Sdk from '@kv/client-sdk';
 import { LocalCluster } from '@kv/local-cluster';
 import { importFrom, nodeProgram } from '../cluster/servers/checkout.ts';
 import { DocumentLoad } from '../load/document-load.ts';
-import { CpuGroups } from '../measurement/cpu-groups.ts';
+import { ownHierarchy, slowClockIn } from '../measurement/slow-servers.ts';
+import { forkProgram } from '../run/run-child.ts';
 import {
-  type Costs,
-  type Doubling,
   type Durations,
   type Failure,
   type JoinAndLeave,
   measureCapacity,
-  measureCosts,
-  runDoubling,
   runFailure,
   runJoinAndLeave,
   runSteady,
+  type Saturation,
 } from './elastic-events.ts';
 import { type Measured, TestBed } from './test-bed.ts';
 import type { Checked } from './under-load.ts';
@@ -29,10 +28,11 @@ export const memoryBudgetMib = 64;
 export interface RoundRequest {
   readonly values: number;
   readonly valueBytes: number;
-  /** The steady load. Default: half of the capacity, which the round then measures. */
+  /** The steady load. Default: a quarter of the capacity. */
   readonly perSecond: number | undefined;
-  readonly coresPerNode: number;
-  /** `none` is always measured. */
+  /** The factor by which the clocks of saturated nodes run slower. */
+  readonly slowdown: number;
+  /** Each event in real time includes `none`. */
   readonly events: readonly EventName[];
   readonly durations: Durations;
   /** The checkout whose nodes and client run. Default: this one. */
@@ -41,18 +41,23 @@ export interface RoundRequest {
   readonly signal: AbortSignal;
 }
 
-export interface Round extends Checked {
-  readonly perSecond: number;
-  /** Absent if the system allowed no quotas. */
-  readonly coresPerNode: number | undefined;
+export interface Checks extends Checked {
   /** The failed calls by their code, also those between the phases. */
   readonly failed: Readonly<Record<string, number>>;
-  readonly costs: Costs;
+}
+
+export interface RealTime extends Checks {
+  readonly perSecond: number;
   readonly steady: Measured;
   readonly failure: Failure | undefined;
   readonly join: JoinAndLeave | undefined;
   readonly idleJoin: JoinAndLeave | undefined;
-  readonly doubling: Doubling | undefined;
+}
+
+export interface Round {
+  readonly realTime: RealTime | undefined;
+  readonly slowdown: number;
+  readonly saturation: (Saturation & Checks) | undefined;
 }
 
 /** Leaves a stopped cluster in `data`, in which every key has its first write. */
@@ -65,26 +70,62 @@ export async function loadCluster(request: RoundRequest, data: string): Promise<
 }
 
 /** @param loaded the folder that {@link loadCluster} has filled, which stays as it is */
-export async function runRound(request: RoundRequest, loaded: string, data: string): Promise<Round> {
-  const { events, durations, say } = request;
-  cpSync(loaded, data, { recursive: true });
-  return await withTestBed(request, data, async (bed) => {
-    const { load } = bed;
+export async function runRound(request: RoundRequest, loaded: string, folder: string): Promise<Round> {
+  const { events, slowdown } = request;
+  const copy = (name: string): string => {
+    cpSync(loaded, join(folder, name), { recursive: true });
+    return join(folder, name);
+  };
+  return {
+    realTime: events.some((event) => event !== 'double') ? await inRealTime(request, copy('real-time')) : undefined,
+    slowdown,
+    saturation: events.includes('double') ? await inSlowTime(request, copy('slow-time'), folder) : undefined,
+  };
+}
+
+function inRealTime(request: RoundRequest, data: string): Promise<RealTime> {
+  const { events, durations } = request;
+  return withChecks(request, data, async (bed) => {
+    const capacity = await measureCapacity(bed, durations);
+    const { perSecond = Math.ceil(capacity / 4) } = request;
+    return {
+      perSecond,
+      steady: await runSteady(bed, perSecond, durations),
+      failure: events.includes('failure') ? await runFailure(bed, durations) : undefined,
+      join: events.includes('join') ? await runJoinAndLeave(bed, perSecond) : undefined,
+      idleJoin: events.includes('idle-join') ? await runJoinAndLeave(bed, 0) : undefined,
+    };
+  });
+}
+
+async function inSlowTime(request: RoundRequest, data: string, folder: string): Promise<Round['saturation']> {
+  const job = JSON.stringify({ ...request, hierarchy: ownHierarchy(), data });
+  const env = { ...process.env, ...slowClockIn(folder) };
+  const child = forkProgram(new URL('saturation-process', import.meta.url), [job], { env, signal: request.signal });
+  let result: Round['saturation'];
+  child.on('message', (said: string | typeof result) =>
+    typeof said === 'string' ? request.say(said) : (result = said),
+  );
+  // An abort is an error at once, but the child still has to stop its nodes and remove their cgroups.
+  await new Promise((closed) => child.on('error', () => undefined).on('close', closed));
+  if (result === undefined) throw new Error('the saturated nodes could not be measured');
+  return result;
+}
+
+/** Runs events on a copy of the loaded cluster, and then reads everything back. */
+export function withChecks<Result>(
+  request: RoundRequest,
+  data: string,
+  events: (bed: TestBed) => Promise<Result>,
+): Promise<Result & Checks> {
+  return withTestBed(request, data, async (bed) => {
+    const { load, failed } = bed;
     await load.assumeFilled();
-    const costs = await measureCosts(bed, durations);
-    const perSecond = request.perSecond ?? Math.ceil((await measureCapacity(bed, durations)) / 2);
-    const steady = await runSteady(bed, perSecond, durations);
-    const failure = events.includes('failure') ? await runFailure(bed, durations) : undefined;
-    const join = events.includes('join') ? await runJoinAndLeave(bed, perSecond) : undefined;
-    const idleJoin = events.includes('idle-join') ? await runJoinAndLeave(bed, 0) : undefined;
-    const doubling = events.includes('double') ? await runDoubling(bed, durations) : undefined;
+    const result = await events(bed);
     await bed.stopLoad();
-    bed.setQuotas('off');
-    say('reading everything back');
+    request.say('reading everything back');
     const lost = await load.countLost();
-    const checks = { failed: bed.failed, lost, staleReads: load.staleReads, sloppyMisses: load.sloppyMisses };
-    const { coresPerNode } = bed;
-    return { perSecond, coresPerNode, ...checks, costs, steady, failure, join, idleJoin, doubling };
+    return { ...result, failed, lost, staleReads: load.staleReads, sloppyMisses: load.sloppyMisses };
   });
 }
 
@@ -93,9 +134,8 @@ async function withTestBed<Result>(
   data: string,
   work: (bed: TestBed) => Promise<Result>,
 ): Promise<Result> {
-  const { values, valueBytes, coresPerNode, durations, checkout, say, signal } = request;
+  const { values, valueBytes, durations, checkout, say, signal } = request;
   const { connect } = await importFrom<typeof Sdk>('@kv/client-sdk', checkout);
-  using groups = CpuGroups.open();
   await using cluster = await LocalCluster.start({
     nodes: 3,
     port: 'free',
@@ -107,6 +147,6 @@ async function withTestBed<Result>(
   await cluster.waitReady();
   await using client = await connect({ nodes: cluster.nodes.map(({ address }) => address) });
   const load = new DocumentLoad(client.keyspace<Uint8Array>('default'), { values, valueBytes, perSecond: 0 });
-  const bed = new TestBed({ cluster, load, groups, coresPerNode, windowSeconds: durations.window, say, signal });
+  const bed = new TestBed({ cluster, load, windowSeconds: durations.window, say, signal });
   return await work(bed).finally(() => load.stop());
 }

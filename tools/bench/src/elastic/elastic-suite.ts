@@ -1,10 +1,9 @@
 /** `npm run bench -- elastic`: a cluster with more data than memory loses a node and grows, under load. */
-import { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { canRun } from '../cluster/installed.ts';
 import { builtCheckout, versionOf } from '../cluster/servers/checkout.ts';
 import {
-  choice,
   commandLine,
   integer,
   maxValueBytes,
@@ -12,17 +11,19 @@ import {
   option,
   optional,
   path,
+  removed,
   UsageError,
 } from '../command-line.ts';
 import { withFolder } from '../measurement/directory.ts';
 import { documentBytes } from '../measurement/documents.ts';
 import { packageVersion } from '../measurement/package-version.ts';
+import { ownHierarchy } from '../measurement/slow-servers.ts';
 import type { Findings } from '../report/describe.ts';
 import { writePlot } from '../report/line-chart.ts';
 import type { Context, Suite } from '../suite.ts';
 import type { Durations } from './elastic-events.ts';
 import { plotElastic } from './elastic-plot.ts';
-import { combineReports, describeConclusion, describeRound, type ElasticReport, isWhole } from './elastic-report.ts';
+import { describeConclusion, describeRounds, type ElasticReport, isWhole } from './elastic-report.ts';
 import {
   type EventName,
   eventNames,
@@ -41,34 +42,22 @@ interface ElasticArguments {
   readonly values: number;
   readonly valueBytes: number;
   readonly perSecond: number | undefined;
-  readonly cpuPercent: number;
+  readonly slowdown: number;
   readonly events: readonly EventName[];
+  readonly lacksDouble: boolean;
   readonly rounds: number;
   readonly baseline: string | undefined;
   readonly engines: readonly Engine[];
-  readonly saved: readonly ElasticReport[] | undefined;
   readonly plot: string;
 }
 
-/** Compactions come in bursts of about 20 s, so a phase under quotas needs a minute. */
-const usual: Durations = { warmUp: 15, cost: 10, phase: 60, away: 60, firstMinute: 60, window: 5 };
-const small: Durations = { warmUp: 1, cost: 1, phase: 2, away: 3, firstMinute: 3, window: 1 };
+const usual: Durations = { warmUp: 15, phase: 30, peak: 10, away: 60, window: 2 };
+const small: Durations = { warmUp: 1, phase: 2, peak: 1, away: 3, window: 1 };
 
 const quickEvents: readonly EventName[] = ['failure', 'join'];
+const doubleNeeds = 'the event double needs Linux, cc and write access to cgroups';
 
 const dataBytes = 10 * memoryBudgetMib * 1024 * 1024;
-
-function readReports(text: string, flag: string): ElasticReport[] {
-  return text.split(',').map((file) => {
-    try {
-      const report = JSON.parse(readFileSync(file, 'utf8')) as { readonly suite?: string };
-      if (report.suite === 'elastic') return report as ElasticReport;
-    } catch (error) {
-      throw new UsageError(`${flag} cannot read ${file}: ${error instanceof Error ? error.message : String(error)}`);
-    }
-    throw new UsageError(`${flag} takes reports of elastic, and ${file} is none`);
-  });
-}
 
 const options = {
   values: option('--values N', 'how many values there are', integer(100_000_000), dataBytes / documentBytes, 2000),
@@ -81,10 +70,10 @@ const options = {
   ),
   perSecond: optional(
     '--rate N',
-    'operations per second, half of them writes (default: half of the capacity in the first round, that of the baseline if it runs)',
+    'operations per second, half of them writes (default: a quarter of the capacity in the first round, that of the baseline if it runs)',
     integer(100_000),
   ),
-  cpuPercent: option('--cpu-percent N', 'the CPU quota of each node, in percent of a core', integer(6400), 25, 100),
+  slowdown: option('--slowdown N', 'the clocks of saturated nodes run so many times slower', integer(100), 6),
   events: optional(
     '--event NAMES',
     `${eventNames.join(', ')} (default all; with --quick, failure and join)`,
@@ -96,34 +85,31 @@ const options = {
     'another built checkout, whose nodes and client run in each round too',
     builtCheckout,
   ),
-  engines: choice('--engine', engineNames),
-  saved: optional('--combine FILES', 'measure nothing, and report the rounds of these saved JSON reports', readReports),
   plot: option('--plot FILE', 'where the drawing goes', path, join(tmpdir(), 'kv-elastic.svg')),
+  cpuPercent: removed('--cpu-percent N', 'saturated nodes now have whole servers, see --slowdown'),
+  engine: removed('--engine NAMES', 'this checkout always runs, and --baseline adds another'),
+  combine: removed('--combine FILES', '--baseline measures two checkouts in one run'),
 };
 
 export const elasticSuite: Suite<ElasticArguments, Findings<ElasticReport>> = {
   name: 'elastic',
   summary: 'throughput and latency while a node fails, a fourth joins, and the cluster doubles',
-  commandLine: commandLine(options, ({ events, engines, ...values }) => {
-    const available = engineNames.filter((name) => name === 'ours' || values.baseline !== undefined);
-    if (engines?.some((name) => !available.includes(name))) throw new UsageError('--engine baseline needs --baseline');
-    return {
-      ...values,
-      events: events ?? (values.quick ? quickEvents : eventNames),
-      engines: available.filter((name) => engines?.includes(name) ?? true),
-    };
+  commandLine: commandLine(options, ({ events: asked, ...values }) => {
+    const events = asked ?? (values.quick ? quickEvents : eventNames);
+    const lacksDouble = events.includes('double') && !(ownHierarchy() && canRun('cc'));
+    if (lacksDouble && asked !== undefined) throw new UsageError(doubleNeeds);
+    const engines = engineNames.filter((name) => name === 'ours' || values.baseline !== undefined);
+    return { ...values, events: events.filter((name) => name !== 'double' || !lacksDouble), lacksDouble, engines };
   }),
-  versions({ saved, engines, baseline }) {
-    if (saved !== undefined) return combineReports(saved).versions;
-    return {
-      ...(engines.includes('ours') && { ours: packageVersion('@kv/client-sdk') }),
-      ...(engines.includes('baseline') && baseline !== undefined && { baseline: versionOf(baseline) }),
-    };
-  },
+  versions: ({ baseline }) => ({
+    ours: packageVersion('@kv/client-sdk'),
+    ...(baseline !== undefined && { baseline: versionOf(baseline) }),
+  }),
   async measure(args, context) {
-    const { saved, plot } = args;
+    const { plot } = args;
     writePlot(plot, '');
-    const found = saved ? combineReports(saved) : await withFolder(args.data, (data) => measure(args, data, context));
+    if (args.lacksDouble) context.progress.print([`left out: ${doubleNeeds}`]);
+    const found = await withFolder(args.data, (data) => measure(args, data, context));
     writePlot(plot, plotElastic(found.rounds, context.setting.versions));
     return { ...found, targets: judgeElastic(found.rounds), plot };
   },
@@ -147,7 +133,7 @@ async function measure(
         values,
         valueBytes,
         perSecond,
-        coresPerNode: args.cpuPercent / 100,
+        slowdown: args.slowdown,
         // No target needs the idle join of the baseline.
         events: args.events.filter((event) => engine === 'ours' || event !== 'idle-join'),
         durations: args.quick ? small : usual,
@@ -159,9 +145,9 @@ async function measure(
       if (number === 1) await loadCluster(request, loaded);
       try {
         const round = await withFolder(folder, (data) => runRound(request, loaded, data));
-        perSecond = round.perSecond;
+        perSecond = round.realTime?.perSecond;
         rounds[engine].push(round);
-        progress.print(describeRound(name, round));
+        progress.print(describeRounds(name, [round]));
       } catch (error) {
         signal.throwIfAborted();
         failures.push(`${name}: ${error instanceof Error ? error.message : String(error)}`);

@@ -1,6 +1,7 @@
 /** The figures of the suite `elastic`, as medians of its rounds, and the limits that they should keep. */
 import type { Phase } from '../load/load.ts';
 import { median } from '../measurement/median.ts';
+import type { Saturation } from './elastic-events.ts';
 import type { Round } from './elastic-run.ts';
 import type { Measured } from './test-bed.ts';
 
@@ -42,14 +43,18 @@ export function medianOf(rounds: readonly Round[], figure: Figure): number | und
   return median(rounds.flatMap((round) => figure(round) ?? []));
 }
 
-const joinSeconds: Figure = ({ join }) => join?.joining.seconds;
-const catchUpP99: Figure = ({ failure }) => failure?.catchingUp.p99Us;
-const joinP99: Figure = ({ join }) => join?.joining.p99Us;
+const joinSeconds: Figure = ({ realTime }) => realTime?.join?.joining.seconds;
+const catchUpP99: Figure = ({ realTime }) => realTime?.failure?.catchingUp.p99Us;
+const joinP99: Figure = ({ realTime }) => realTime?.join?.joining.p99Us;
+const shareOfThree =
+  (phase: keyof Saturation): Figure =>
+  ({ saturation }) =>
+    ratio(rateOf(saturation?.[phase]), rateOf(saturation?.before));
 
 const targets: readonly Target[] = [
   {
     name: 'time to catch up ÷ time away',
-    figure: ({ failure }) => ratio(failure?.catchingUp.seconds, failure?.dead.seconds),
+    figure: ({ realTime }) => ratio(realTime?.failure?.catchingUp.seconds, realTime?.failure?.dead.seconds),
     better: 'less',
     must: 1,
     aim: 0.25,
@@ -57,7 +62,7 @@ const targets: readonly Target[] = [
   { name: 'time of a join ÷ baseline', figure: joinSeconds, isRelative: true, better: 'less', must: 0.5 },
   {
     name: 'time of a join ÷ idle join',
-    figure: (round) => ratio(joinSeconds(round), round.idleJoin?.joining.seconds),
+    figure: (round) => ratio(joinSeconds(round), round.realTime?.idleJoin?.joining.seconds),
     better: 'less',
     aim: 2,
   },
@@ -65,38 +70,30 @@ const targets: readonly Target[] = [
     { name: `p99 while ${event} ÷ baseline`, figure: p99, isRelative: true, better: 'less', must: 0.5 },
     {
       name: `p99 while ${event} ÷ no event`,
-      figure: (round) => ratio(p99(round), round.steady.p99Us),
+      figure: (round) => ratio(p99(round), round.realTime?.steady.p99Us),
       better: 'less',
       aim: 2,
     },
   ]),
+  { name: 'throughput with a dead node ÷ three nodes', figure: shareOfThree('dead'), better: 'more', aim: 0.6 },
   {
-    name: 'throughput in the first minute of doubling ÷ before',
-    figure: ({ doubling }) => ratio(rateOf(doubling?.firstMinute), rateOf(doubling?.before)),
+    name: 'throughput while doubling ÷ three nodes',
+    figure: shareOfThree('doubling'),
     better: 'more',
     must: 0.6,
     aim: 0.8,
   },
-  ...(['get', 'put'] as const).map(
-    (call): Target => ({
-      name: `CPU time of a ${call} ÷ baseline`,
-      figure: ({ costs }) => cpuPerCallUs(costs[`${call}s`]),
-      isRelative: true,
-      better: 'less',
-      must: 1.1,
-      aim: 0.6,
-    }),
-  ),
+  { name: 'throughput of six nodes ÷ three nodes', figure: shareOfThree('after'), better: 'more', aim: 1.8 },
   {
     name: 'minutes to join and to leave',
-    figure: ({ join }) => join && (join.joining.seconds + join.leaving.seconds) / 60,
+    figure: ({ realTime: { join } = {} }) => join && (join.joining.seconds + join.leaving.seconds) / 60,
     better: 'less',
     must: 10,
     aim: 5,
   },
   {
     name: 'replicas moved ÷ the fewest that must move',
-    figure: ({ join }) =>
+    figure: ({ realTime: { join } = {} }) =>
       join &&
       ratio(join.joining.takenCopies + join.leaving.takenCopies, join.joining.idealCopies + join.leaving.idealCopies),
     better: 'less',

@@ -1,9 +1,9 @@
-/** A running cluster with its load and its CPU quotas, and the means to measure a phase on it. */
+/** A running cluster with its load, and the means to measure a phase on it. */
+import { cpus } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { askNode, type LocalCluster, type LocalNode } from '@kv/local-cluster';
 import type { DocumentLoad } from '../load/document-load.ts';
 import type { Phase } from '../load/load.ts';
-import type { CpuGroups } from '../measurement/cpu-groups.ts';
 import { sumProcessorTimeUs } from '../measurement/process-io.ts';
 
 /** A few seconds of a phase, for the plot. */
@@ -17,15 +17,13 @@ export interface Measured extends Phase {
   readonly windows: readonly Window[];
   /** The CPU time of all nodes that ran when the phase began. Only Linux tells it. */
   readonly nodesCpuUs: number | undefined;
-  readonly clientCpuUs: number;
+  /** The share of the machine's CPU time that was in use. */
+  readonly machineShare: number;
 }
 
 export interface TestBedParts {
   readonly cluster: LocalCluster;
   readonly load: DocumentLoad;
-  /** Absent if the system allows no quotas. */
-  readonly groups: CpuGroups | undefined;
-  readonly coresPerNode: number;
   readonly windowSeconds: number;
   readonly say: (what: string) => void;
   readonly signal: AbortSignal;
@@ -37,7 +35,7 @@ interface Status {
   readonly counters: { readonly copiesTaken: number };
 }
 
-/** Each answer costs a node a part of its quota. */
+/** Each answer costs a node some milliseconds. */
 export const pollMs = 1000;
 const statusTimeoutMs = 10_000;
 const longestWaitMs = 1_800_000;
@@ -53,28 +51,12 @@ export class TestBed {
   /** The failed calls of all phases, by their code. */
   readonly failed: Record<string, number> = {};
   readonly #parts: TestBedParts;
-  #cores = Infinity;
 
   constructor(parts: TestBedParts) {
     this.#parts = parts;
     this.cluster = parts.cluster;
     this.load = parts.load;
     this.signal = parts.signal;
-  }
-
-  /** Undefined if the system allows no quotas. */
-  get coresPerNode(): number | undefined {
-    return this.#parts.groups && this.#parts.coresPerNode;
-  }
-
-  setQuotas(state: 'on' | 'off'): void {
-    this.#cores = state === 'on' ? this.#parts.coresPerNode : Infinity;
-    for (const node of this.#running) this.applyQuota(node);
-  }
-
-  /** Call it for each new process. */
-  applyQuota({ name, pid }: LocalNode): void {
-    this.#parts.groups?.place(name, pid, this.#cores);
   }
 
   wait(seconds: number): Promise<void> {
@@ -85,9 +67,9 @@ export class TestBed {
   async measure(name: string, event: () => Promise<unknown>): Promise<Measured> {
     const { load } = this;
     this.#parts.say(name);
-    const pids = this.#running.map(({ pid }) => pid);
+    const pids = this.running.map(({ pid }) => pid);
     const nodesBefore = sumProcessorTimeUs(pids);
-    const clientBefore = process.cpuUsage();
+    const machineBefore = machineTimes();
     const windows: Window[] = [];
     const endWindow = (): void => {
       const { seconds, done, p99Us } = load.endWindow();
@@ -99,9 +81,10 @@ export class TestBed {
     await event().finally(() => clearInterval(timer));
     endWindow();
     const nodesAfter = sumProcessorTimeUs(pids);
-    const { user, system } = process.cpuUsage(clientBefore);
+    const { idle, all } = machineTimes();
+    const machineShare = 1 - (idle - machineBefore.idle) / (all - machineBefore.all);
     const nodesCpuUs = nodesBefore === undefined || nodesAfter === undefined ? undefined : nodesAfter - nodesBefore;
-    return { ...this.#endPhase(), windows, nodesCpuUs, clientCpuUs: user + system };
+    return { ...this.#endPhase(), windows, nodesCpuUs, machineShare };
   }
 
   /** Waits for the last calls, and counts those that fail. */
@@ -110,15 +93,14 @@ export class TestBed {
     this.#endPhase();
   }
 
-  /** Lets the nodes finish their background work without load and quotas, so that no event inherits a backlog. */
+  /** Lets the nodes finish their background work without load, so that no event inherits a backlog. */
   async settle(): Promise<void> {
     this.#parts.say('waiting for background work');
     await this.stopLoad();
-    this.setQuotas('off');
-    for (const node of this.#running) {
+    for (const node of this.running) {
       await this.until(node, ({ caughtUp, hints }) => caughtUp && hints.every(({ count }) => count === 0));
     }
-    const pids = this.#running.map(({ pid }) => pid);
+    const pids = this.running.map(({ pid }) => pid);
     const quietUs = quietCores * pids.length * quietMs * 1000;
     for (let tries = 0; tries < quietTries; tries++) {
       const before = sumProcessorTimeUs(pids) ?? 0;
@@ -139,7 +121,7 @@ export class TestBed {
     throw new Error(`${node.name} did not catch up within ${longestWaitMs / 60_000} minutes`);
   }
 
-  get #running(): LocalNode[] {
+  get running(): LocalNode[] {
     return this.cluster.nodes.filter(({ running }) => running);
   }
 
@@ -148,4 +130,10 @@ export class TestBed {
     for (const [code, count] of Object.entries(phase.failed)) this.failed[code] = (this.failed[code] ?? 0) + count;
     return phase;
   }
+}
+
+function machineTimes(): { readonly idle: number; readonly all: number } {
+  const sum = (times: readonly number[]): number => times.reduce((total, each) => total + each, 0);
+  const times = cpus().map((cpu) => cpu.times);
+  return { idle: sum(times.map(({ idle }) => idle)), all: sum(times.flatMap((each) => Object.values(each))) };
 }

@@ -15,8 +15,6 @@ export interface LoadOptions {
   readonly perSecond: number;
 }
 
-export type Mix = 'reads' | 'writes' | 'both';
-
 const waitForKeyMs = 50;
 const sampleValues = 64;
 /** A value begins with the hash of its key and the number of its write. */
@@ -61,13 +59,13 @@ export class DocumentLoad {
   /** The load can start again after {@link stop}. */
   start(perSecond: number = this.#perSecond): void {
     this.#load = new Load();
-    this.#load.addRate(perSecond, (turn) => this.#call('both', turn));
+    this.#load.addRate(perSecond, (turn) => this.#call(turn));
   }
 
   /** Like {@link start}, but each caller begins its next call when its last one has ended. */
-  startCallers(callers: number, mix: Mix): void {
+  startCallers(callers: number): void {
     this.#load = new Load();
-    for (let caller = 0; caller < callers; caller++) this.#load.addCaller(0, (turn) => this.#call(mix, caller + turn));
+    for (let caller = 0; caller < callers; caller++) this.#load.addCaller(0, (turn) => this.#call(caller + turn));
   }
 
   endWindow(): Phase {
@@ -86,9 +84,8 @@ export class DocumentLoad {
     return (await this.#ledger.findLost((key) => retry(() => this.#store.read(key)))).length;
   }
 
-  #call(mix: Mix, turn: number): Promise<void> {
-    const isWrite = mix === 'both' ? turn % 2 === 0 : mix === 'writes';
-    return isWrite ? this.#writeFreeKey() : this.#ledger.read(this.#store, this.#randomKey());
+  #call(turn: number): Promise<void> {
+    return turn % 2 === 0 ? this.#writeFreeKey() : this.#ledger.read(this.#store, this.#randomKey());
   }
 
   async #writeFreeKey(): Promise<void> {

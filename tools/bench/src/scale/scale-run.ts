@@ -119,7 +119,7 @@ class Side implements AsyncDisposable {
   /** Returns the number of calls. */
   async #run(seconds: number): Promise<number> {
     const loads = this.#loads.map(({ load }) => load);
-    for (const { load, callers } of this.#loads) load.startCallers(callers, 'both');
+    for (const { load, callers } of this.#loads) load.startCallers(callers);
     await delay(seconds * 1000, undefined, { signal: this.#surroundings.signal }).finally(() =>
       Promise.all(loads.map((load) => load.stop())),
     );
