@@ -39,11 +39,11 @@ function explain(error: CommandError): never {
 }
 
 function describe({ bounds, paused, decision }: AutoscalerView, kv: string): string[] {
-  const origin = bounds?.setBy === 'operator' ? `until ${kv} autoscaler reset` : 'as the option --autoscale says';
+  const origin = bounds?.setBy === 'operator' ? `until you run ${kv} autoscaler reset` : 'as the option --autoscale says';
   const onlyAdvises = bounds === undefined || decision?.acts === false;
   return [
     ...(bounds === undefined ? [] : [`the bounds are ${bounds.min} to ${bounds.max} nodes, ${origin}`]),
-    ...(paused === true ? [`the autoscaler is paused, and wants no change until ${kv} autoscaler resume`] : []),
+    ...(paused === true ? [`the autoscaler is paused, and wants no change until you run ${kv} autoscaler resume`] : []),
     ...(onlyAdvises ? ['the nodes run without --autoscale, so the cluster only gives advice'] : []),
   ];
 }
