@@ -20,7 +20,7 @@ export interface DataCentreStatus {
   readonly behind: boolean;
   /** Set if its nodes are there only to vote. */
   readonly witness?: true | undefined;
-  /** The keyspaces that have no replicas in it. Absent if there are none, and for a witness. */
+  /** The keyspaces that have no replicas in it. The field is absent for an empty list, and for a witness. */
   readonly missingKeyspaces?: readonly string[] | undefined;
 }
 

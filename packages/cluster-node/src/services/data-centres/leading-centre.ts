@@ -23,7 +23,7 @@ export function writesMissedBy({ name }: Centre, states: States): number {
   return all.reduce((sum, { dataCentre, writes }) => sum + (dataCentre === name ? writes : 0), 0);
 }
 
-/** What the asking member knows. */
+/** The state of the member that asks. */
 interface Asker {
   readonly stage: 'comparing' | 'reunited';
   /** The data centres with which it has yet to compare its ranges. */
