@@ -47,7 +47,8 @@ function describeCommand(command: Command): string[] {
   const { name, summary, about = [], examples } = command;
   const rows = rowsOf(command);
   const own = rows.filter((row) => !isCommon(row));
-  const common = rows.filter(isCommon).map((row) => `\`${nameIn(row)}\``);
+  // The introduction says that every command that asks a cluster has --ca.
+  const common = rows.filter((row) => isCommon(row) && nameIn(row) !== '--ca').map((row) => `\`${nameIn(row)}\``);
   const forms = formsOf(command, 'kv');
   const lines = examples.map(([words]) => `kv ${name} ${words}`.trimEnd());
   const shown = lines.filter((line) => line !== `kv ${name}` && !forms.includes(line));
