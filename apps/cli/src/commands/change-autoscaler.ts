@@ -39,7 +39,8 @@ function explain(error: CommandError): never {
 }
 
 function describe({ bounds, paused, decision }: AutoscalerView, kv: string): string[] {
-  const origin = bounds?.setBy === 'operator' ? `until you run ${kv} autoscaler reset` : 'as the option --autoscale says';
+  const origin =
+    bounds?.setBy === 'operator' ? `until you run ${kv} autoscaler reset` : 'as the option --autoscale says';
   const onlyAdvises = bounds === undefined || decision?.acts === false;
   return [
     ...(bounds === undefined ? [] : [`the bounds are ${bounds.min} to ${bounds.max} nodes, ${origin}`]),
