@@ -11,15 +11,16 @@ export interface Time {
 
 /** RFC 3339, also with the space and the short zone that psql and cqlsh write. */
 const exactForm = /^((\d{4})-(\d\d)-(\d\d))[T ](\d\d:\d\d:\d\d(?:\.\d+)?)(?:Z|([+-]\d\d)(?::?(\d\d))?)$/;
-const clockForm = /\d+:\d+(?::\d+(?:\.\d+)?)?(?:\s*[ap]m)?(\s*[+-]\d+(?::\d+)?)?/i;
+/** A day that follows its year and month is no hour, also in 2027-01-03:12:00:00. */
+const clockForm = /(?<!\d|\d{4}[-/.]\d\d?[-/.])\d+:\d*(?::\d+(?:[.:]\d+)?)?(?:\s*[ap]m)?(\s*[+-]\d+(?::\d+)?)?/i;
 /** An offset that does not follow the clock, as git writes it after the year. */
 const lastOffsetForm = /(?<=\d{4})\s+[+-]\d\d:?\d\d\s*$/;
 const zoneForm = /(?<![a-z])(?:z|utc?|gmt|[ecmp][sd]t)(?![a-z])(?:\s*[+-]\d+(?::\d+)?)?/i;
 const months = ['jan', 'feb', 'mar', 'apr', 'may', 'jun', 'jul', 'aug', 'sep', 'oct', 'nov', 'dec'];
 
 /**
- * Reads what `Date` reads, but not where that would guess: the order of day and month, a missing year or century, or the day
- * after the end of a month. Returns undefined for such text.
+ * Reads what `Date` reads, but not where that would guess: the order of day and month, a missing year, or the day after
+ * the end of a month. Returns undefined for such text.
  */
 export function parseTime(text: string): Time | undefined {
   const [, date, year, month, day, clock, hours = '+00', minutes = '00'] = exactForm.exec(text) ?? [];
@@ -38,9 +39,11 @@ export function parseTime(text: string): Time | undefined {
 /** @param text has no clock and no zone */
 function isClearDate(text: string): boolean {
   const numbers: string[] = text.match(/\d+/g) ?? [];
-  const yearAt = numbers.findIndex(({ length }) => length === 4);
-  if (yearAt < 0) return false;
-  const year = Number(numbers[yearAt]);
+  const fullYearAt = numbers.findIndex(({ length }) => length === 4);
+  // A year of two digits comes after the day. `Date` puts those from 50 on into the last century.
+  if (fullYearAt < 0 && !(numbers.length > 1 && /^[0-4]\d$/.test(numbers.at(-1) ?? ''))) return false;
+  const yearAt = fullYearAt < 0 ? numbers.length - 1 : fullYearAt;
+  const year = Number(numbers[yearAt]) + (fullYearAt < 0 ? 2000 : 0);
   const others = numbers.toSpliced(yearAt, 1).map(Number);
   const [first = 1, second = 1] = others;
   const words: string[] = text.toLowerCase().match(/[a-z]{3,}/g) ?? [];
