@@ -35,7 +35,7 @@ class FakeProcess extends EventEmitter {
   readonly signals: string[] = [];
   printed = '';
   errors = '';
-  readonly stdout = { write: (text: string) => (this.printed += text) };
+  readonly stdout = Object.assign(new EventEmitter(), { write: (text: string) => (this.printed += text) });
   readonly stderr = { write: (text: string) => (this.errors += text) };
 
   constructor(args: readonly string[]) {
@@ -282,6 +282,12 @@ describe('a node process', () => {
     const process = new FakeProcess(['--help']).start();
     expect(process.printed).toContain('--topology FILE');
     expect(process.messages).toEqual([]);
+  });
+
+  it('ends quietly if nobody reads its help', () => {
+    const process = new FakeProcess(['--help']).start();
+    process.stdout.emit('error', Object.assign(new Error('write EPIPE'), { code: 'EPIPE' }));
+    expect([process.errors, process.exits]).toEqual(['', []]);
   });
 
   it('dies of an unforeseen error in one line', async () => {

@@ -59,6 +59,8 @@ class Lifecycle {
     const warn = (warning: string): void => void this.#host.stderr.write(`${this.#who}: ${warning}\n`);
     const config = readConfig(this.#host.argv.slice(2), this.#host.env, warn);
     if (config === 'help') {
+      // A reader such as `head` may have ended already.
+      this.#host.stdout.on('error', (error: NodeJS.ErrnoException) => error.code === 'EPIPE' || this.fail(error));
       this.#host.stdout.write(`${helpText()}\n`);
       return;
     }
