@@ -71,6 +71,17 @@ describe('placement', () => {
     expect(watch(quick)(5 * minute, loads, { replicationFactors: [1, 3] }).members).toBe(6);
   });
 
+  it('tries only one more server after the last ones have all joined one rack, until another rack gets one', () => {
+    const run = watch();
+    const busy = { gb: 1, load: 2 };
+    expect(run(70, nodesIn('abc', busy)).members).toBe(9);
+    expect(run(70, nodesIn('abcaaaaaa', busy)).members).toBe(10);
+    const stopped = run(5 * minute, nodesIn('abcaaaaaaa', busy));
+    expect(stopped).toMatchObject({ members: 10, rule: 'uneven' });
+    expect(stopped.because).toContain('only in the smallest racks');
+    expect(run(70, nodesIn('abcaaaaaaabc', { gb: 1, load: 3.4 })).members).toBe(16);
+  });
+
   it('asks for no second leave that the caller might take from the wrong rack again', () => {
     const run = watch(quick);
     expect(run(2 * minute, nodesIn('abcabcab', { gb: 900 })).members).toBe(7);
@@ -94,7 +105,7 @@ describe('growth', () => {
 
   it('counts a load that dips by its average, and one burst not at all', () => {
     const run = watch();
-    const [high, low] = [nodesIn('abc', { gb: 1, load: 3 }), nodesIn('abc', { gb: 1 })];
+    const [high, low] = [nodesIn('abc', { gb: 1, load: 3.4 }), nodesIn('abc', { gb: 1 })];
     run(30, high);
     for (let slot = 0; slot < 20; slot += 1) expect(run(10, low).members).toBe(3);
     const sizes = [1, 2, 3].map(() => (run(30, high), run(30, low).members));

@@ -6,6 +6,7 @@ import { figures, inSeconds, ofOne, percent } from './describe.ts';
 import { describeAverage, type Group } from './group.ts';
 import { meanOf, type Slot, slotsToAdd, type Utilisation } from './history.ts';
 import type { Measure } from './options.ts';
+import type { Placement } from './placement.ts';
 import type { Decision, Hold } from './situation.ts';
 import { symptoms, traffic } from './targets.ts';
 
@@ -31,9 +32,17 @@ export class GrowRule {
   readonly #excesses = new Map<Measure, Excess>();
   /** The size to which the excesses refer. */
   #members = 0;
+  /** The placement when nothing moved last. */
+  #settled: Placement | undefined;
+  /** True if the last servers have joined the wrong racks. The next ones may too, so a prediction would only waste more. */
+  #hasGrownInVain = false;
 
   record(slot: Slot, group: Group): void {
-    const { targets, demand, delays, options, members, isSettled, slotMs } = group;
+    const { targets, demand, delays, options, placement, members, isSettled, slotMs } = group;
+    if (isSettled && placement !== this.#settled) {
+      this.#hasGrownInVain = placement.hasGrownInVain(this.#settled ?? placement);
+      this.#settled = placement;
+    }
     if (members !== this.#members) this.#excesses.clear();
     this.#members = members;
     for (const measure of targets.traffic) {
@@ -91,11 +100,14 @@ export class GrowRule {
         : { members, rule: 'steady', because, hold };
     }
     // The cause may be one slow disk or one greedy client. Without this check, it would grow the cluster to its maximum.
-    const isTrial = !isHigh || measure === 'refused';
+    const isTrial = !isHigh || measure === 'refused' || this.#hasGrownInVain;
     if (isTrial && !this.#tryMore(measure, group)) {
-      const advice = 'more servers would not help: the last one did not';
+      const advice = this.#hasGrownInVain
+        ? 'more servers help only in the smallest racks, and the last ones joined another'
+        : 'more servers would not help: the last one did not';
       return { members, rule: 'uneven', because: `${because}, but ${advice}` };
     }
+    if (this.#hasGrownInVain) return { members: placement.members + 1, rule: measure, because };
     const needed = symptoms.includes(measure) ? 0 : placement.sizeFor(total - minShortage * placement.newWeight);
     return { members: Math.max(placement.sizeAbove(members), needed), rule: measure, because };
   }

@@ -89,12 +89,23 @@ export class Placement {
     return this.#firstFrom(members + 1, ({ busiest }) => busiest * rounding < before);
   }
 
+  /** True if servers have joined racks that were larger already, and the busiest member has got no relief. */
+  hasGrownInVain(before: Placement): boolean {
+    if (this.members <= before.members || this.#rackGap() <= Math.max(1, before.#rackGap())) return false;
+    return this.at(this.members).busiest * rounding >= before.at(before.members).busiest;
+  }
+
   /** @param mayBeAny true if the member may be in any rack */
   leave(mayBeAny: boolean): Leave {
     const leave =
       this.#leaves.get(mayBeAny) ?? this.#worstLeave(mayBeAny ? this.#staying : inFullestRacks(this.#staying));
     this.#leaves.set(mayBeAny, leave);
     return leave;
+  }
+
+  #rackGap(): number {
+    const sizes = [...rackSizesOf(this.#staying).values()];
+    return sizes.length === 0 ? 0 : Math.max(...sizes) - Math.min(...sizes);
   }
 
   #worstLeave(candidates: readonly Server[]): Leave {
