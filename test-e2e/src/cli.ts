@@ -43,7 +43,7 @@ const usage = [
   '       npm run e2e -- systemd [--suite bookworm] [--programs <folder for downloads>]',
   '       npm run e2e -- compose [--programs <folder for downloads>]',
   '       npm run e2e -- clients [--only <part of a name>] [--seed 1] [--cache <file>]',
-  '       npm run e2e -- sample --program <main.js of a release> [--backup <its kv.js>] --to <folder>',
+  '       npm run e2e -- sample --program <main.js of a release> [--backup <its kv.js>] [--two-centres] --to <folder>',
   '       npm run e2e -- sample --application <version of a release> --to <folder>',
 ].join('\n');
 

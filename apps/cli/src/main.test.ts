@@ -19,6 +19,7 @@ it.each([
   ['0.5.0', 51],
   ['0.6.0', 51],
   ['0.7.0', 51],
+  ['0.8.0', 52],
 ])('has every command and option of release %s', (release, count) => {
   const [, section = ''] =
     /^\[kv\]\n([^[]+)/m.exec(read(`../../../tools/workspace/release-${release}/names.txt`)) ?? [];

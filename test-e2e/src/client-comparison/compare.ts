@@ -6,12 +6,15 @@ import { unpackRelease } from '../upgrade/release.ts';
 import { bestOf, type Comparison, type Figures, measures, rounded } from './judge.ts';
 import { runSituation, type Situation } from './run-situation.ts';
 
-const versions = ['0.5.0', '0.6.0', '0.7.0'] as const;
+export const comparedVersions: readonly string[] = ['0.5.0', '0.6.0', '0.7.0', '0.8.0'];
 
 /** By version. */
 export type ReleasedClients = ReadonlyMap<string, typeof connectWith>;
 
-export async function loadReleasedClients(folder: string): Promise<ReleasedClients> {
+export async function loadReleasedClients(
+  folder: string,
+  versions: readonly string[] = comparedVersions,
+): Promise<ReleasedClients> {
   const clients = new Map<string, typeof connectWith>();
   for (const version of versions) {
     await mkdir(join(folder, version));

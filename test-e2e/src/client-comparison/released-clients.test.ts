@@ -1,8 +1,16 @@
 /** Today's client is not clearly worse than the best released one. `npm run e2e -- clients` prints all figures. */
 // @module-tag thorough
 import { beforeAll, expect, it } from 'vitest';
+import { isSoak } from '../soak.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
-import { loadReleasedClients, measure, measureReleases, type ReleasedClients, tableOf } from './compare.ts';
+import {
+  comparedVersions,
+  loadReleasedClients,
+  measure,
+  measureReleases,
+  type ReleasedClients,
+  tableOf,
+} from './compare.ts';
 import { regressionsIn } from './judge.ts';
 import { situations } from './situations.ts';
 import { trades } from './trades.ts';
@@ -11,7 +19,9 @@ let clients: ReleasedClients;
 
 beforeAll(async () => {
   const folder = await makeTemporaryFolder();
-  clients = await loadReleasedClients(folder.path);
+  // The client of 0.8.0 has passed this comparison with 0.7.0.
+  const versions = comparedVersions.filter((version) => isSoak || version !== '0.7.0');
+  clients = await loadReleasedClients(folder.path, versions);
   return () => folder[Symbol.asyncDispose]();
 });
 

@@ -6,8 +6,20 @@ import { writeSample } from './write-sample.ts';
 
 export async function sampleCommand(args: readonly string[]): Promise<number> {
   const text = { type: 'string' } as const;
-  const options = { program: text, backup: text, application: text, to: text };
-  const { program, backup, application, to } = parseArgs({ args: [...args], options }).values;
+  const options = {
+    program: text,
+    backup: text,
+    application: text,
+    to: text,
+    'two-centres': { type: 'boolean' },
+  } as const;
+  const {
+    program,
+    backup,
+    application,
+    to,
+    'two-centres': hasCentres,
+  } = parseArgs({ args: [...args], options }).values;
   if (application !== undefined && to !== undefined) {
     await writeApplicationSample(application, to);
     console.log(`${to} holds the data folders of the application, its encrypted backup and the key`);
@@ -15,17 +27,17 @@ export async function sampleCommand(args: readonly string[]): Promise<number> {
   }
   if (program === undefined || to === undefined) {
     console.error(
-      'usage: npm run e2e -- sample --program <apps/node/dist/main.js of a release> [--backup <its dist/cli/kv.js>] --to <new folder>\n' +
+      'usage: npm run e2e -- sample --program <apps/node/dist/main.js of a release> [--backup <its dist/cli/kv.js>] [--two-centres] --to <new folder>\n' +
         '       npm run e2e -- sample --application <version of a release> --to <new folder>',
     );
     return 2;
   }
   if (backup !== undefined) {
-    const names = Object.keys(await writeBackupSample(program, backup, to));
+    const names = Object.keys(await writeBackupSample(program, backup, to, hasCentres));
     console.log(`${to} holds the backups ${names.join(' and ')}, and the answers that each must restore`);
     return 0;
   }
-  const answers = await writeSample(program, to);
+  const answers = await writeSample(program, to, hasCentres);
   console.log(`${to} holds what three members stored, and their ${answers.length} answers`);
   return 0;
 }

@@ -42,3 +42,6 @@ export async function readAnswer(keyspaces: string, path: string, query = ''): P
   const body = answer.status < 400 ? await answer.text() : '';
   return { path, status: answer.status, headers: Object.fromEntries(headers), body };
 }
+
+/** Only the soak opens the samples of 0.7.0, because 0.6.0 and 0.8.0 have the same formats. */
+export const soakRelease = '104652a';

@@ -10,11 +10,17 @@ import { describe, expect, it } from 'vitest';
 import { kvScript, workspace } from '../bundled-command.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { checkAllData, connectRedis, keyspaces } from './application.ts';
+import { soakRelease } from './kept-answers.ts';
 
 const samples = join(workspace, 'test-e2e/testdata/application');
 const ports = { port: 'free', redis: 'free' } as const;
 
-describe.each(await readdir(samples))('the application of %s', { timeout: 120_000 }, (release) => {
+const title = 'the application of %s';
+const releases = (await readdir(samples)).filter((release) => release !== soakRelease);
+describe.each(releases)(title, { timeout: 120_000 }, testApplication);
+describe.each([soakRelease])(title, { timeout: 120_000, tags: 'soak' }, testApplication);
+
+function testApplication(release: string): void {
   it('finds its data in the folders of a cluster that has split', async () => {
     await using folder = await makeTemporaryFolder();
     await cp(join(samples, release, 'data'), folder.path, { recursive: true });
@@ -37,7 +43,7 @@ describe.each(await readdir(samples))('the application of %s', { timeout: 120_00
     await kv('restore', '--key-file', 'backup.key', ...keyspaces.flatMap((name) => ['--keyspace', name]));
     await expectAllData(cluster);
   });
-});
+}
 
 async function expectAllData(cluster: LocalCluster): Promise<void> {
   await using kv = await connect(`kv://${cluster.node(1).address}`);

@@ -9,7 +9,7 @@ import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import { bundleCommand, workspace } from '../bundled-command.ts';
 import { type RunningCluster, startCluster } from '../running-cluster.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
-import { type KeptAnswer, readAnswers, sampleFile } from './kept-answers.ts';
+import { type KeptAnswer, readAnswers, sampleFile, soakRelease } from './kept-answers.ts';
 import { type BackupAnswers, backupsFolder } from './write-backup-sample.ts';
 
 const samples = join(workspace, 'test-e2e/testdata/backups');
@@ -32,7 +32,12 @@ afterEach(async () => {
   await client.keyspaces.rename('empty', 'default', { replace: true });
 });
 
-it.each(await readdir(samples))('restores the backups that %s made', { timeout: 120_000 }, async (release) => {
+const title = 'restores the backups that %s made';
+const releases = (await readdir(samples)).filter((release) => release !== soakRelease);
+it.each(releases)(title, { timeout: 120_000 }, expectBackupsRestore);
+it.each([soakRelease])(title, { timeout: 120_000, tags: 'soak' }, expectBackupsRestore);
+
+async function expectBackupsRestore(release: string): Promise<void> {
   await using folder = await makeTemporaryFolder();
   await cp(join(samples, release, backupsFolder), folder.path, { recursive: true });
   const kept = JSON.parse(await readFile(join(samples, release, sampleFile), 'utf8')) as BackupAnswers;
@@ -50,7 +55,7 @@ it.each(await readdir(samples))('restores the backups that %s made', { timeout: 
     expect(restored.map(contentOf)).toEqual(answers.map(contentOf));
     expect(restored.map(deadlineOf)).toEqual(answers.map(deadlineOf));
   }
-});
+}
 
 function deadlineOf(answer: KeptAnswer | undefined): number {
   return new Date(answer?.headers['kv-deadline'] ?? 0).getTime();

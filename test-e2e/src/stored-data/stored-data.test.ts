@@ -3,11 +3,12 @@
 import { cp, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { fetchDataCentres } from '@kv/admin-client';
 import { LocalCluster } from '@kv/local-cluster';
 import { expect, it } from 'vitest';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { presentProgram, unpackRelease } from '../upgrade/release.ts';
-import { type KeptAnswer, readAnswer, sampleFile } from './kept-answers.ts';
+import { type KeptAnswer, readAnswer, sampleFile, soakRelease } from './kept-answers.ts';
 import { writeSample } from './write-sample.ts';
 
 const samples = fileURLToPath(new URL('../../testdata/stored-data', import.meta.url));
@@ -17,10 +18,11 @@ const commits = (await readdir(samples, { withFileTypes: true })).flatMap((entry
 
 /** These samples are of commits between two releases. */
 const unreleased = ['2403dd3', '4e3c795', 'c5f790e'];
+const inSoak = [...unreleased, soakRelease];
 
 const title = 'opens what a cluster of %s stored';
-it.each(commits.filter((commit) => !unreleased.includes(commit)))(title, expectSampleOpens);
-it.each(unreleased)(title, { tags: 'soak' }, expectSampleOpens);
+it.each(commits.filter((commit) => !inSoak.includes(commit)))(title, expectSampleOpens);
+it.each(inSoak)(title, { tags: 'soak' }, expectSampleOpens);
 
 it('release 0.6.0 opens what a cluster of this release stored', async () => {
   await using folder = await makeTemporaryFolder();
@@ -41,6 +43,9 @@ async function expectAnswers(data: string, program: string): Promise<void> {
   await using cluster = await LocalCluster.start({ data, port: 'free', program });
   await cluster.waitReady();
   for (const node of cluster.nodes) {
+    // Without the stored moment, a node would know none for a minute.
+    const centres = (await fetchDataCentres(node.address)) ?? [];
+    expect(centres.filter(({ completeUntil }) => completeUntil === undefined)).toEqual([]);
     const keyspaces = `http://${node.address}/v1/keyspaces`;
     for (const answer of kept) {
       // Hints soon bring a member the writes that it missed.

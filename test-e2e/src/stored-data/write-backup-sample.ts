@@ -7,7 +7,7 @@ import { LocalCluster } from '@kv/local-cluster';
 import { followBackup } from '../backup-follower.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { type KeptAnswer, readAnswers, sampleFile } from './kept-answers.ts';
-import { ask, writeEverything } from './write-sample.ts';
+import { ask, layoutOf, writeEverything } from './write-sample.ts';
 
 /** The target of the backups, beside the answers. */
 export const backupsFolder = 'backups';
@@ -19,10 +19,16 @@ export type BackupAnswers = Readonly<Record<string, readonly KeptAnswer[]>>;
  * Makes one plain backup, and one with `--follow` whose log has further writes.
  * @param program `apps/node/dist/main.js` of the release's checkout
  * @param command its `dist/cli/kv.js`
+ * @param hasCentres makes the plain backup one of a data centre. It needs 0.8.0 or later
  */
-export async function writeBackupSample(program: string, command: string, folder: string): Promise<BackupAnswers> {
+export async function writeBackupSample(
+  program: string,
+  command: string,
+  folder: string,
+  hasCentres = false,
+): Promise<BackupAnswers> {
   await using data = await makeTemporaryFolder();
-  await using cluster = await LocalCluster.start({ nodes: 3, port: 'free', data: data.path, program });
+  await using cluster = await LocalCluster.start({ ...layoutOf(hasCentres), port: 'free', data: data.path, program });
   await cluster.waitReady();
   const { address } = cluster.node(1);
   const keyspaces = `http://${address}/v1/keyspaces`;
@@ -30,7 +36,10 @@ export async function writeBackupSample(program: string, command: string, folder
   const env = { ...process.env, KV_URL: `kv://${address}` };
 
   await writeEverything(keyspaces);
-  await promisify(execFile)(process.execPath, [command, 'backup', '--to', target, '--name', 'plain'], { env });
+  const scope = hasCentres ? ['--data-centre', 'berlin'] : [];
+  await promisify(execFile)(process.execPath, [command, 'backup', '--to', target, '--name', 'plain', ...scope], {
+    env,
+  });
   const plain = await readAnswers(keyspaces);
 
   await using follower = await followBackup(command, target, env);

@@ -6,21 +6,31 @@ import { randomBytes } from 'node:crypto';
 import { readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { LocalCluster, type NodeLaunch } from '@kv/local-cluster';
+import { fetchDataCentres } from '@kv/admin-client';
+import { LocalCluster, type LocalClusterOptions, type NodeLaunch } from '@kv/local-cluster';
 import { type KeptAnswer, readAnswer, readAnswers, sampleFile } from './kept-answers.ts';
 
 /** Longer than any test runs after the sample was made. */
 const century = '36500d';
 const context = 'KV-Context';
 
-/** @param program the main script of the node that writes, `apps/node/dist/main.js` of its checkout */
-export async function writeSample(program: string, folder: string): Promise<readonly KeptAnswer[]> {
+/** Either way there are three nodes, and each has every key. */
+export function layoutOf(hasCentres: boolean): Pick<LocalClusterOptions, 'nodes' | 'dataCentres'> {
+  return hasCentres ? { dataCentres: { berlin: 2, paris: 1 } } : { nodes: 3 };
+}
+
+/**
+ * @param program the main script of the node that writes, `apps/node/dist/main.js` of its checkout
+ * @param hasCentres needs 0.8.0 or later
+ */
+export async function writeSample(program: string, folder: string, hasCentres = false): Promise<readonly KeptAnswer[]> {
   const launch = (): NodeLaunch => ({ environment: { KV_MEMORY_BUDGET: '16' } });
-  const cluster = await LocalCluster.start({ nodes: 3, port: 'free', data: folder, program, launch });
+  const cluster = await LocalCluster.start({ ...layoutOf(hasCentres), port: 'free', data: folder, program, launch });
   try {
     await cluster.waitReady();
     const keyspaces = `http://${cluster.node(1).address}/v1/keyspaces`;
     await writeEverything(keyspaces);
+    if (hasCentres) await waitUntilComplete(cluster);
     await fillMemtables(cluster, `${keyspaces}/default/keys/replaced-often`);
     // What one member misses is kept as hints for it, and is still there when all of them have stopped.
     await cluster.node(3).stop();
@@ -89,6 +99,13 @@ async function beginAtomicChange(keyspaces: string): Promise<KeptAnswer[]> {
   // All keys have the same value and version. Reading each would give the members time to release them.
   const first = await readAnswer(keyspaces, 'strong/keys/atomic-0');
   return keys.filter((_, index) => index % 11 === 0).map((key) => ({ ...first, path: `strong/keys/${key}` }));
+}
+
+/** A node stores the moment up to which all data centres are complete. It knows the first one after a minute or two. */
+async function waitUntilComplete({ nodes }: LocalCluster): Promise<void> {
+  for (const { address } of nodes) {
+    while ((await fetchDataCentres(address))?.[0]?.completeUntil === undefined) await sleep(1000);
+  }
 }
 
 /** Until each member has written what it had into a sorted run: what comes after that is in the logs. */

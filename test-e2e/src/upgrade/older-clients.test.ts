@@ -13,7 +13,9 @@ import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { expectNewCallsWork } from './new-calls.ts';
 import { unpackRelease } from './release.ts';
 
-it('serves the clients of 0.1.0 to 0.6.0, and restores what their commands back up', { timeout: 300_000 }, async () => {
+const versions = ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0'];
+
+it('serves the clients of 0.1.0 to 0.7.0, and restores what their commands back up', { timeout: 300_000 }, async () => {
   await using folder = await makeTemporaryFolder();
   await using running = await startCluster();
   const env = { ...process.env, KV_URL: running.connection };
@@ -21,11 +23,12 @@ it('serves the clients of 0.1.0 to 0.6.0, and restores what their commands back 
   const commands: string[] = [];
   const clients: LoadClient[] = [];
   try {
-    for (const name of ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0']) {
+    for (const name of versions) {
       await mkdir(join(folder.path, name));
       const { connect, command } = await unpackRelease(name, join(folder.path, name));
       clients.push({ name, client: await connect(`${running.connection}?timeout=60000ms`) });
-      if (name !== '0.1.0') commands.push(command);
+      // The upgrade test restores a backup of 0.8.0, whose format 0.7.0 shares.
+      if (name !== '0.1.0' && (isSoak || name !== '0.7.0')) commands.push(command);
     }
     await using load = new MixedLoad(clients);
     await load.start();

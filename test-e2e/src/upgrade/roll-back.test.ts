@@ -1,4 +1,4 @@
-/** This release has no stored format that 0.7.0 lacks, so a cluster can return to 0.7.0 after the upgrade has ended. */
+/** This release has no stored format that 0.7.0 or 0.8.0 lacks, so a cluster can return to them after the upgrade has ended. */
 // @module-tag thorough
 import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
@@ -13,11 +13,13 @@ import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { expectNewCallsWork } from './new-calls.ts';
 import { install, presentProgram, unpackRelease } from './release.ts';
 
-it('rolls a cluster of this release back to 0.7.0 under load, and 0.7.0 restores what this release backs up', {
-  timeout: 300_000,
-}, async () => {
+const title = 'rolls a cluster of this release back to %s under load, which restores what this release backs up';
+it.each(['0.8.0'])(title, { timeout: 300_000 }, rollBackTo);
+it.each(['0.7.0'])(title, { timeout: 300_000, tags: 'soak' }, rollBackTo);
+
+async function rollBackTo(version: string): Promise<void> {
   await using folder = await makeTemporaryFolder();
-  const release = await unpackRelease('0.7.0', folder.path);
+  const release = await unpackRelease(version, folder.path);
   const program = join(folder.path, 'node.js');
   await install(presentProgram, program);
   const data = join(folder.path, 'data');
@@ -53,4 +55,4 @@ it('rolls a cluster of this release back to 0.7.0 under load, and 0.7.0 restores
   await run(release.command, 'restore', '--from', backups, ...kinds.flatMap((name) => ['--keyspace', name]));
   await load.readBack();
   expect(load.complaints).toEqual([]);
-});
+}

@@ -8,11 +8,11 @@ import { kinds, MixedLoad } from '../load/mixed-load.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { install, presentProgram, unpackRelease } from './release.ts';
 
-it('upgrades 0.7.0 in two data centres under load, moves no replica, and rolls back, and no call fails', {
-  timeout: 600_000,
-}, async () => {
+const title = 'upgrades %s in two data centres under load, moves no replica, and rolls back, and no call fails';
+
+it.each(['0.8.0', '0.7.0'])(title, { timeout: 600_000 }, async (version) => {
   await using folder = await makeTemporaryFolder();
-  const release = await unpackRelease('0.7.0', folder.path);
+  const release = await unpackRelease(version, folder.path);
   const program = join(folder.path, 'node.js');
   await install(release.program, program);
   const dataCentres = { berlin: 3, paris: 3 };

@@ -14,9 +14,9 @@ import { expectCallsWithoutLocksWork, expectNewCallsWork } from './new-calls.ts'
 import { install, presentProgram, unpackRelease } from './release.ts';
 
 const title = 'upgrades %s under load, rolls a node back before the last one is upgraded, and no call fails';
-// The stored formats changed after 0.5.0, and 0.6.0 has those of 0.7.0.
-it.each(['0.7.0', '0.5.0'])(title, { timeout: 300_000 }, upgradeFrom);
-it.each(['0.6.0', '0.4.0'])(title, { timeout: 300_000, tags: 'soak' }, upgradeFrom);
+// The stored formats changed after 0.5.0, and are the same in 0.6.0 to 0.8.0.
+it.each(['0.8.0', '0.5.0'])(title, { timeout: 300_000 }, upgradeFrom);
+it.each(['0.7.0', '0.6.0', '0.4.0'])(title, { timeout: 300_000, tags: 'soak' }, upgradeFrom);
 
 async function upgradeFrom(version: string): Promise<void> {
   await using folder = await makeTemporaryFolder();

@@ -146,6 +146,7 @@ async function soak(argv, progress) {
   await follow('Next.js', soakTests('test-e2e', 1, ['src/embedded/installed'], limit));
   await follow('transfers', soakTests('test-e2e', 1, ['src/transfers'], limit));
   await follow('upgrades', soakTests('test-e2e', 1, ['src/upgrade'], limit));
+  await follow('released clients', soakTests('test-e2e', 1, ['src/client-comparison'], limit));
   await follow('Redis parser', soakTests('packages/resp', 1, ['src/protocol'], limit));
   await follow('Redis replies', soakTests('apps/node', 1, ['src/fronts/redis/differential'], limit));
   await follow('Redis applications', soakTests('test-e2e', 1, ['src/redis/applications'], limit));

@@ -7,7 +7,7 @@ import { listFiles, root } from './repository.ts';
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 
-const releases = ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0'];
+const releases = ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0'];
 
 /** Programs get objects of these types from the packages, and build none. So these types may gain required members. */
 const madeByPackages = ['Counters', 'Queue', 'QueueInTransaction'];
