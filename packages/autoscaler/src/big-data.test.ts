@@ -129,6 +129,12 @@ describe('growth', () => {
     expect(run(21 * minute, nodesIn('ab'), { down: 1 })).toMatchObject({ members: 4, rule: 'bounds' });
     expect(watch()(70, nodesIn('ab', { gb: 1 }), { down: 1 }).members).toBe(4);
   });
+
+  it('says whether the minimum or the replication factor holds the size', () => {
+    expect(watch()(70, nodesIn('abc')).hold?.because).toBe('the minimum is 3 nodes');
+    const bounds = { minMembers: 1, maxMembers: 2 };
+    expect(watch()(70, nodesIn('abc'), { bounds }).hold?.because).toBe('a key needs 3 replicas');
+  });
 });
 
 describe('during a move', () => {

@@ -111,7 +111,11 @@ export class GroupPolicy {
     if (allowed > members)
       return stay(group, { by: 'delay', because: 'a node that is down may return', forMs: missingInMs });
     if (change !== undefined) return { members, rule: 'waits', because: change };
-    if (members <= minMembers) return stay(group, { by: 'minimum', because: `the minimum is ${minMembers} nodes` });
+    if (members <= minMembers) {
+      const isRaised = minMembers > (situation.bounds ?? options).minMembers;
+      const reason = isRaised ? `a key needs ${minMembers} replicas` : `the minimum is ${minMembers} nodes`;
+      return stay(group, { by: 'minimum', because: reason });
+    }
     if (down > 0) return stay(group, { by: 'down', because: 'a node is down' });
     if (loads.some(({ overloaded }) => overloaded))
       return stay(group, { by: 'load', because: 'a node is short of CPU time' });
