@@ -1,0 +1,24 @@
+/** Finds the fastest CRC-32 of this system. A written value passes it three times: in the log, and twice in the flush. */
+
+import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { dependencyDirectory, requireOf } from './package-files.ts';
+
+type Crc32 = (bytes: Uint8Array, seed: number) => number;
+
+let fastest: Crc32 | undefined;
+
+/** `@node-rs/crc32` uses the CPU's carry-less multiplication, and takes 1 µs for 10 kB. The zlib of Node takes 5 to 8 µs. */
+export function fastCrc32(): Crc32 {
+  return (fastest ??= load());
+}
+
+function load(): Crc32 {
+  try {
+    const file = join(dependencyDirectory('@node-rs/crc32'), 'index.js');
+    return (requireOf(file)(file) as { readonly crc32: Crc32 }).crc32;
+  } catch {
+    // The package has no binary for some systems, and a bundle may run without it. The results of zlib are the same.
+    return crc32;
+  }
+}
