@@ -122,6 +122,7 @@ export function statsOf(sources: StatsSources): StorageStats {
   const valueBytes = values.bytes;
   const { overwrittenBytes, rangeDeletedBytes } = compactor.estimates;
   const liveBytes = Math.max(0, sum(runs.map(referencedBytes)) - overwrittenBytes - rangeDeletedBytes);
+  // A move calls this for each page. With a spread, V8 would add the fields one by one, which takes several times as long.
   return {
     state,
     pendingEntries: commits.pendingEntries,
@@ -150,15 +151,22 @@ export function statsOf(sources: StatsSources): StorageStats {
     cacheMisses: cache.misses,
     readsInFlight: readQueue.inFlight,
     readsWaiting: readQueue.waiting,
-    ...readQueue.counts,
-    ...groupLog.counts,
+    diskReads: readQueue.counts.diskReads,
+    diskReadMs: readQueue.counts.diskReadMs,
+    droppedReads: readQueue.counts.droppedReads,
+    syncs: groupLog.counts.syncs,
+    syncMs: groupLog.counts.syncMs,
     groups: commits.groups,
     givenBytes: commits.bytes,
     loggedBytes: log.bytesWritten,
     writeAmplification: commits.bytes === 0 ? 0 : writtenBytes / commits.bytes,
-    ...flusher.counts,
-    ...compactor.runner.counts,
-    ...pressure.counts,
+    flushes: flusher.counts.flushes,
+    flushedBytes: flusher.counts.flushedBytes,
+    compactions: compactor.runner.counts.compactions,
+    compactedBytes: compactor.runner.counts.compactedBytes,
+    slowdowns: pressure.counts.slowdowns,
+    stops: pressure.counts.stops,
+    stalledMs: pressure.counts.stalledMs,
     compactionUnderWay: compactor.runner.underWay,
     compactionFailure: compactor.failure,
   };
