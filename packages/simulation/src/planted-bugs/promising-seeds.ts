@@ -177,6 +177,7 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'complete-without-hints': [({ sites }) => sites?.hintMaxAgeMs === 1000 && sites.line.bytesPerSecond === 50_000],
   'context-not-kept': [keyspace('siblings', readsOneOfMany), operationsMeet, has('loss')],
   'copies-over-leftovers': halvesMove,
+  'counts-first-replica': [({ sites }) => sites?.added.some((site) => sites.replicas[site] === 3) === true],
   'counts-hint-twice': [keyspace('eventual', ({ sloppy }) => sloppy), ownersMissWrites],
   'drops-last-segment': [losesPower],
   'expires-held-values': [({ options }) => options.clockSpreadMs <= 10],
