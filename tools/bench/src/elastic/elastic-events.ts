@@ -49,7 +49,7 @@ async function saturate(bed: TestBed, name: string, seconds: number): Promise<Me
 /** Warms the nodes up, and returns the successes a second that this machine can bear. */
 export async function measureCapacity(bed: TestBed, { warmUp, peak }: Durations): Promise<number> {
   await saturate(bed, 'warming up', warmUp);
-  const { done, seconds } = await saturate(bed, 'capacity', peak);
+  const { done, seconds } = await bed.measure('capacity', () => bed.wait(peak));
   await bed.settle();
   return done / seconds;
 }

@@ -1,5 +1,6 @@
 /** The report of the suite `elastic`: as `--json` prints it, as text, and as a table of the manual. */
 import { describeMachine, type Findings, type Run } from '../report/describe.ts';
+import { median } from '../measurement/median.ts';
 import {
   alignColumns,
   formatDuration,
@@ -8,17 +9,10 @@ import {
   formatSize,
   markdownTable,
 } from '../report/formatting.ts';
-import { type Checks, memoryBudgetMib, type Round } from './elastic-run.ts';
-import {
-  cpuPerCallUs,
-  type ElasticTarget,
-  engineNames,
-  type Figure,
-  medianOf,
-  type Rounds,
-  rateOf,
-} from './elastic-targets.ts';
+import { memoryBudgetMib, type Round } from './elastic-run.ts';
+import { cpuPerCallUs, type ElasticTarget, engineNames, type Rounds, rateOf } from './elastic-targets.ts';
 import type { Measured } from './test-bed.ts';
+import { type Checks, isFaultless } from './under-load.ts';
 
 export interface ElasticReport extends Run {
   readonly suite: 'elastic';
@@ -46,13 +40,20 @@ const phases: Readonly<Record<string, (round: Round) => Measured | undefined>> =
   'slow clocks: six saturated nodes': ({ saturation }) => saturation?.after,
 };
 
+const columns: readonly [string, (phase: Measured) => number | undefined, format?: typeof formatNumber][] = [
+  ['seconds', ({ seconds }) => seconds],
+  ['calls/s', rateOf],
+  ['p50', ({ p50Us }) => p50Us, formatDuration],
+  ['p99', ({ p99Us }) => p99Us, formatDuration],
+  ['CPU/call', cpuPerCallUs, formatDuration],
+  ['machine busy, %', ({ machineShare }) => 100 * machineShare],
+];
+
 const allRounds = (rounds: Rounds): Round[] => engineNames.flatMap((engine) => rounds[engine]);
 const checksOf = ({ realTime, saturation }: Round): Checks[] => [realTime ?? [], saturation ?? []].flat();
 
 /** True if every round was finished, no call failed, no read was stale and no write was lost. */
 export function isWhole({ rounds, failures }: Pick<Found, 'rounds' | 'failures'>): boolean {
-  const isFaultless = ({ failed, staleReads, lost }: Checks): boolean =>
-    staleReads + lost + Object.keys(failed).length === 0;
   return failures.length === 0 && allRounds(rounds).flatMap(checksOf).every(isFaultless);
 }
 
@@ -65,40 +66,31 @@ function describeConditions({ values, valueBytes }: Found, { realTime, saturatio
 
 const show = (value: number | undefined, format = formatNumber): string => (value === undefined ? '' : format(value));
 
-/** The medians of the rounds, with a head. */
-function tabulate(rounds: readonly Round[]): string[][] {
-  const rows = Object.entries(phases).flatMap(([name, phaseOf]) => {
-    const cell = (figure: (phase: Measured) => number | undefined, format?: (value: number) => string): string => {
-      const ofRound: Figure = (round) => {
-        const phase = phaseOf(round);
-        return phase && figure(phase);
-      };
-      return show(medianOf(rounds, ofRound), format);
-    };
-    if (rounds.every((round) => phaseOf(round) === undefined)) return [];
-    return [
-      [
-        name,
-        cell(({ seconds }) => seconds),
-        cell(rateOf),
-        cell(({ p50Us }) => p50Us, formatDuration),
-        cell(({ p99Us }) => p99Us, formatDuration),
-        cell(cpuPerCallUs, formatDuration),
-        cell(({ machineShare }) => 100 * machineShare),
-      ],
-    ];
-  });
-  return [['', 'seconds', 'calls/s', 'p50', 'p99', 'CPU/call', 'machine busy, %'], ...rows];
+/** Each phase by its name, with its measurement from each round. */
+type Phases = Readonly<Record<string, readonly Measured[]>>;
+
+const phasesOf = (rounds: readonly Round[]): Phases =>
+  Object.fromEntries(Object.entries(phases).map(([name, of]) => [name, rounds.flatMap((round) => of(round) ?? [])]));
+
+/** The medians, with a head. */
+function tabulate(measured: Phases): string[][] {
+  const rows = Object.entries(measured).filter(([, all]) => all.length > 0);
+  const cellsOf = (all: readonly Measured[]): string[] =>
+    columns.map(([, figure, format]) => show(median(all.flatMap((phase) => figure(phase) ?? [])), format));
+  return [['', ...columns.map(([title]) => title)], ...rows.map(([name, all]) => [name, ...cellsOf(all)])];
 }
 
 export function describeRounds(title: string, rounds: readonly Round[]): string[] {
-  const checks = rounds.flatMap(checksOf);
+  return describePhases(title, phasesOf(rounds), rounds.flatMap(checksOf));
+}
+
+export function describePhases(title: string, measured: Phases, checks: readonly Checks[]): string[] {
   const sum = (count: 'lost' | 'staleReads' | 'sloppyMisses'): number =>
     checks.reduce((all, each) => all + each[count], 0);
   const failed = checks.flatMap((each) => Object.entries(each.failed).map(([code, count]) => `${count} ${code}`));
   return [
     `\n${title}`,
-    ...alignColumns(tabulate(rounds), 1),
+    ...alignColumns(tabulate(measured), 1),
     `failed calls: ${failed.join(', ') || 0}, lost writes: ${sum('lost')}, stale reads: ${sum('staleReads')}, ` +
       `reads that missed a sloppy write: ${sum('sloppyMisses')}`,
   ];
@@ -134,7 +126,7 @@ export function makeElasticTables(report: ElasticReport): string {
   const { rounds, versions, platform, startedAt } = report;
   const [first] = rounds.ours;
   if (first === undefined) throw new Error('the report has no round of this checkout');
-  const [head = [], ...rows] = tabulate(rounds.ours);
+  const [head = [], ...rows] = tabulate(phasesOf(rounds.ours));
   return [
     describeConditions(report, first),
     '',

@@ -1,10 +1,6 @@
 /** Loads a cluster once, and takes a copy of it through the events in each round. */
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
-import type * as Sdk from '@kv/client-sdk';
-import { LocalCluster } from '@kv/local-cluster';
-import { importFrom, nodeProgram } from '../cluster/servers/checkout.ts';
-import { DocumentLoad } from '../load/document-load.ts';
 import { ownHierarchy, slowClockIn } from '../measurement/slow-servers.ts';
 import { forkProgram } from '../run/run-child.ts';
 import {
@@ -17,17 +13,15 @@ import {
   runSteady,
   type Saturation,
 } from './elastic-events.ts';
-import { type Measured, TestBed } from './test-bed.ts';
-import type { Checked } from './under-load.ts';
+import type { Measured } from './test-bed.ts';
+import { type BedRequest, type Checks, check, withTestBed } from './under-load.ts';
 
 export const eventNames = ['none', 'failure', 'join', 'idle-join', 'double'] as const;
 export type EventName = (typeof eventNames)[number];
 
 export const memoryBudgetMib = 64;
 
-export interface RoundRequest {
-  readonly values: number;
-  readonly valueBytes: number;
+export interface RoundRequest extends BedRequest {
   /** The steady load. Default: a quarter of the capacity. */
   readonly perSecond: number | undefined;
   /** The factor by which the clocks of saturated nodes run slower. */
@@ -35,15 +29,6 @@ export interface RoundRequest {
   /** Each event in real time includes `none`. */
   readonly events: readonly EventName[];
   readonly durations: Durations;
-  /** The checkout whose nodes and client run. Default: this one. */
-  readonly checkout: string | undefined;
-  readonly say: (what: string) => void;
-  readonly signal: AbortSignal;
-}
-
-export interface Checks extends Checked {
-  /** The failed calls by their code, also those between the phases. */
-  readonly failed: Readonly<Record<string, number>>;
 }
 
 export interface RealTime extends Checks {
@@ -85,7 +70,8 @@ export async function runRound(request: RoundRequest, loaded: string, folder: st
 
 function inRealTime(request: RoundRequest, data: string): Promise<RealTime> {
   const { events, durations } = request;
-  return withChecks(request, data, async (bed) => {
+  return withTestBed(request, data, async (bed) => {
+    await bed.load.assumeFilled();
     const capacity = await measureCapacity(bed, durations);
     const { perSecond = Math.ceil(capacity / 4) } = request;
     return {
@@ -94,6 +80,7 @@ function inRealTime(request: RoundRequest, data: string): Promise<RealTime> {
       failure: events.includes('failure') ? await runFailure(bed, durations) : undefined,
       join: events.includes('join') ? await runJoinAndLeave(bed, perSecond) : undefined,
       idleJoin: events.includes('idle-join') ? await runJoinAndLeave(bed, 0) : undefined,
+      ...(await check(bed, request)),
     };
   });
 }
@@ -110,43 +97,4 @@ async function inSlowTime(request: RoundRequest, data: string, folder: string): 
   await new Promise((closed) => child.on('error', () => undefined).on('close', closed));
   if (result === undefined) throw new Error('the saturated nodes could not be measured');
   return result;
-}
-
-/** Runs events on a copy of the loaded cluster, and then reads everything back. */
-export function withChecks<Result>(
-  request: RoundRequest,
-  data: string,
-  events: (bed: TestBed) => Promise<Result>,
-): Promise<Result & Checks> {
-  return withTestBed(request, data, async (bed) => {
-    const { load, failed } = bed;
-    await load.assumeFilled();
-    const result = await events(bed);
-    await bed.stopLoad();
-    request.say('reading everything back');
-    const lost = await load.countLost();
-    return { ...result, failed, lost, staleReads: load.staleReads, sloppyMisses: load.sloppyMisses };
-  });
-}
-
-async function withTestBed<Result>(
-  request: RoundRequest,
-  data: string,
-  work: (bed: TestBed) => Promise<Result>,
-): Promise<Result> {
-  const { values, valueBytes, durations, checkout, say, signal } = request;
-  const { connect } = await importFrom<typeof Sdk>('@kv/client-sdk', checkout);
-  await using cluster = await LocalCluster.start({
-    nodes: 3,
-    port: 'free',
-    data,
-    environment: { KV_MEMORY_BUDGET: String(memoryBudgetMib) },
-    signal,
-    ...(checkout !== undefined && { program: nodeProgram(checkout) }),
-  });
-  await cluster.waitReady();
-  await using client = await connect({ nodes: cluster.nodes.map(({ address }) => address) });
-  const load = new DocumentLoad(client.keyspace<Uint8Array>('default'), { values, valueBytes, perSecond: 0 });
-  const bed = new TestBed({ cluster, load, windowSeconds: durations.window, say, signal });
-  return await work(bed).finally(() => load.stop());
 }

@@ -51,7 +51,7 @@ interface ElasticArguments {
   readonly plot: string;
 }
 
-const usual: Durations = { warmUp: 15, phase: 30, peak: 10, away: 60, window: 2 };
+const usual: Durations = { warmUp: 15, phase: 30, peak: 8, away: 60, window: 2 };
 const small: Durations = { warmUp: 1, phase: 2, peak: 1, away: 3, window: 1 };
 
 const quickEvents: readonly EventName[] = ['failure', 'join'];
@@ -132,6 +132,7 @@ async function measure(
       const request: RoundRequest = {
         values,
         valueBytes,
+        memoryBudgetMib,
         perSecond,
         slowdown: args.slowdown,
         // No target needs the idle join of the baseline.

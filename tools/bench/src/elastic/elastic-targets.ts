@@ -12,7 +12,7 @@ export type Engine = (typeof engineNames)[number];
 export type Rounds = Readonly<Record<Engine, readonly Round[]>>;
 
 /** Returns undefined if the round did not measure it. */
-export type Figure = (round: Round) => number | undefined;
+type Figure = (round: Round) => number | undefined;
 
 interface Limits {
   readonly name: string;
@@ -32,14 +32,14 @@ export interface ElasticTarget extends Limits, Readonly<Record<Engine, number | 
   readonly reached: 'aim' | 'must' | 'missed' | 'short of the aim' | undefined;
 }
 
-export function ratio(dividend: number | undefined, divisor: number | undefined): number | undefined {
+function ratio(dividend: number | undefined, divisor: number | undefined): number | undefined {
   return dividend === undefined || divisor === undefined || divisor === 0 ? undefined : dividend / divisor;
 }
 
 export const rateOf = (phase: Phase | undefined): number | undefined => ratio(phase?.done, phase?.seconds);
 export const cpuPerCallUs = (phase: Measured): number | undefined => ratio(phase.nodesCpuUs, phase.done);
 
-export function medianOf(rounds: readonly Round[], figure: Figure): number | undefined {
+function medianOf(rounds: readonly Round[], figure: Figure): number | undefined {
   return median(rounds.flatMap((round) => figure(round) ?? []));
 }
 

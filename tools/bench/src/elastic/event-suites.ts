@@ -1,4 +1,5 @@
 /** The suites that load values into three nodes, and then measure one event: a join or a split. */
+import { usualMemoryBudgetMib } from '../cluster/servers/servers.ts';
 import { type CommonArguments, commandLine, integer, maxValueBytes, option } from '../command-line.ts';
 import type { LoadOptions } from '../load/document-load.ts';
 import { withFolder } from '../measurement/directory.ts';
@@ -9,8 +10,7 @@ import { judgeJoin, printJoinReport } from './join-report.ts';
 import { runJoin } from './join-run.ts';
 import { judgeSplit, printSplitReport } from './split-report.ts';
 import { runSplit } from './split-run.ts';
-import { isFaultless } from './under-load-report.ts';
-import type { EventOptions } from './under-load.ts';
+import { type BedRequest, isFaultless } from './under-load.ts';
 
 /** The usual value, and that with `--quick`. */
 type Defaults = readonly [usual: number, quick: number];
@@ -24,7 +24,7 @@ interface ClusterEvent<Found> {
   readonly valueBytes: Defaults;
   /** Absent if no client runs during the event. */
   readonly load?: { readonly perSecond: Defaults; readonly phaseSeconds: Defaults };
-  readonly run: (options: EventOptions) => Promise<Found>;
+  readonly run: (request: BedRequest & LoadOptions, data: string) => Promise<Found>;
   readonly judge: (found: Found) => TargetResult[];
   readonly print: (report: EventReport<NoInfer<Found>>, print: (line: string) => void) => void;
   readonly isWhole?: (report: NoInfer<Found>) => boolean;
@@ -52,8 +52,9 @@ function eventSuite<Found extends object>(
       : commandLine(data, (args) => ({ ...args, perSecond: 0 })),
     async measure({ values, valueBytes, perSecond, quick, data: parent }, { say, signal }) {
       const options = { values, valueBytes, perSecond };
-      const phaseSeconds = load?.phaseSeconds[quick ? 1 : 0] ?? 0;
-      const found = await withFolder(parent, (folder) => run({ ...options, phaseSeconds, data: folder, say, signal }));
+      const durations = { phase: load?.phaseSeconds[quick ? 1 : 0] ?? 0, window: 5 };
+      const request = { ...options, memoryBudgetMib: usualMemoryBudgetMib, durations, say, signal };
+      const found = await withFolder(parent, (folder) => run(request, folder));
       return { ...options, ...found, targets: event.judge(found) };
     },
   };
@@ -66,7 +67,7 @@ export const eventSuites: readonly AnySuite[] = [
     // The new node then gets 1 GB.
     values: [270_000, 4000],
     valueBytes: [10_000, 10_000],
-    run: async (options: EventOptions) => ({ join: await runJoin(options) }),
+    run: async (request: BedRequest, data: string) => ({ join: await runJoin(request, data) }),
     judge: ({ join }) => judgeJoin(join),
     print: printJoinReport,
   }),
@@ -79,6 +80,6 @@ export const eventSuites: readonly AnySuite[] = [
     run: runSplit,
     judge: judgeSplit,
     print: printSplitReport,
-    isWhole: (report) => isFaultless(report, [report.before, report.splitting, report.after]),
+    isWhole: isFaultless,
   }),
 ];

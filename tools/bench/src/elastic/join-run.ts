@@ -1,13 +1,12 @@
 /** A fourth node joins three that have no clients. Then a bare program streams the files that the new node has. */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { connect } from '@kv/client-sdk';
-import { DocumentLoad } from '../load/document-load.ts';
 import { listFiles } from '../measurement/directory.ts';
 import { PlanWatch } from './plan-watch.ts';
 import { processorSeconds, untilQuiet } from './quiet.ts';
 import { type Streamed, streamFiles } from './stream-files.ts';
-import { type EventOptions, startNodes } from './under-load.ts';
+import type { TestBed } from './test-bed.ts';
+import { type BedRequest, withTestBed } from './under-load.ts';
 
 /** Processor time is in seconds, over all threads and with the kernel's work for them. */
 interface JoinCost {
@@ -31,26 +30,20 @@ export interface Join extends JoinCost {
 const streamRuns = 3;
 const dataFile = /\.(run|values|log)$/;
 
-export async function runJoin(options: EventOptions): Promise<Join> {
-  const { data, say, signal } = options;
-  const empty = await joinOnce({ ...options, values: 0, data: join(data, 'empty') });
-  const { cost, files } = await joinOnce({ ...options, data: join(data, 'cluster') });
+export async function runJoin(request: BedRequest, data: string): Promise<Join> {
+  const { say, signal } = request;
+  const empty = await withTestBed({ ...request, values: 0 }, join(data, 'empty'), (bed) => joinOnce(bed, request));
+  const { cost, files } = await withTestBed(request, join(data, 'cluster'), (bed) => joinOnce(bed, request));
   say('streaming the files of the fourth node');
   const streamed = await streamSeveralTimes(files, join(data, 'streamed'), signal);
   return { ...cost, emptySeconds: empty.cost.giversSeconds + empty.cost.receiverSeconds, streamed };
 }
 
 /** `files` are the data files of the new node. */
-async function joinOnce(options: EventOptions): Promise<{ readonly cost: JoinCost; readonly files: string[] }> {
-  const { values, say, signal } = options;
-  await using cluster = await startNodes(options);
-  await cluster.waitReady();
+async function joinOnce({ cluster, load }: TestBed, { say, signal }: BedRequest) {
   const givers = cluster.nodes;
-  say(`writing ${values} values`);
-  {
-    await using client = await connect({ nodes: givers.map(({ address }) => address) });
-    await new DocumentLoad(client.keyspace<Uint8Array>('default'), options).fill();
-  }
+  say('writing the values');
+  await load.fill();
   say('waiting for compactions');
   await untilQuiet(givers, signal);
 

@@ -1,7 +1,8 @@
 /** Saturates nodes that have whole servers. It is a process of its own, because the clock of the client must slow down too. */
 import { type Hierarchy, SlowServers } from '../measurement/slow-servers.ts';
 import { runSaturation } from './elastic-events.ts';
-import { type RoundRequest, withChecks } from './elastic-run.ts';
+import type { RoundRequest } from './elastic-run.ts';
+import { check, withTestBed } from './under-load.ts';
 
 const [job = ''] = process.argv.slice(2);
 const { hierarchy, data, ...given } = JSON.parse(job) as RoundRequest & { hierarchy: Hierarchy; data: string };
@@ -13,7 +14,10 @@ const request = { ...given, signal: ending.signal, say: (what: string) => void t
 
 try {
   using servers = new SlowServers(hierarchy, request.slowdown);
-  await tell(await withChecks(request, data, (bed) => runSaturation(bed, servers, request.durations)));
+  await withTestBed(request, data, async (bed) => {
+    await bed.load.assumeFilled();
+    await tell({ ...(await runSaturation(bed, servers, request.durations)), ...(await check(bed, request)) });
+  });
 } catch (error) {
   if (!ending.signal.aborted) console.error(error);
 }

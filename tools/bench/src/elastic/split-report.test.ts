@@ -2,14 +2,7 @@ import { expect, it } from 'vitest';
 import { judgeSplit } from './split-report.ts';
 
 const phase = (p99Us: number | undefined) => ({ seconds: 30, done: 1, failed: {}, p50Us: 1, p99Us });
-const split = {
-  before: phase(1000),
-  splitting: phase(2000),
-  after: phase(9000),
-  staleReads: 0,
-  sloppyMisses: 0,
-  lost: 0,
-};
+const split = { before: phase(1000), splitting: phase(2000) };
 
 it('a split is judged by its p99 against that before', () => {
   expect(judgeSplit(split)).toMatchObject([{ measured: 2, reached: 'must' }]);

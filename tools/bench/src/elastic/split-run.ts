@@ -2,35 +2,39 @@
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { text } from 'node:stream/consumers';
-import type { Phase } from '../load/load.ts';
 import { untilQuiet } from './quiet.ts';
-import { type Checked, type EventOptions, underLoad } from './under-load.ts';
+import type { Measured } from './test-bed.ts';
+import { type BedRequest, type Checks, check, withTestBed } from './under-load.ts';
 
-export interface Split extends Checked {
-  readonly before: Phase;
+export interface Split extends Checks {
+  readonly before: Measured;
   /** Begins with the request for the split. */
-  readonly splitting: Phase;
+  readonly splitting: Measured;
   /** Shows whether the work of the split has outlasted its phase. */
-  readonly after: Phase;
+  readonly after: Measured;
 }
 
-export function runSplit(options: EventOptions): Promise<Split> {
-  const { say, signal } = options;
-  return underLoad(options, async ({ cluster, load, phase }) => {
+export function runSplit(asked: BedRequest & { readonly perSecond: number }, data: string): Promise<Split> {
+  const { values, perSecond, durations, say, signal } = asked;
+  return withTestBed(asked, data, async (bed) => {
+    const { cluster, load } = bed;
+    const phase = (name: string): Promise<Measured> => bed.measure(name, () => bed.wait(durations.phase));
+    say(`writing ${values} values`);
+    await load.fill();
     const url = `http://${cluster.node(1).address}/v1/cluster`;
     const { partitions } = JSON.parse(await call('GET', `${url}/plan`, signal)) as { partitions: number };
     const doubled = JSON.stringify({ partitions: 2 * partitions });
 
     say('waiting for compactions');
     await untilQuiet(cluster.nodes, signal);
-    load.start();
+    load.start(perSecond);
     await phase('warming up');
     const before = await phase('before the split');
     const [splitting] = await Promise.all([
       phase('the partitions split'),
       call('PUT', `${url}/partitions`, signal, doubled),
     ]);
-    return { before, splitting, after: await phase('after the split', { isLast: true }) };
+    return { before, splitting, after: await phase('after the split'), ...(await check(bed, asked)) };
   });
 }
 

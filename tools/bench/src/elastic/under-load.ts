@@ -1,21 +1,25 @@
-/** Runs an event on three nodes, under a load that checks its own reads and writes. */
-import { setTimeout as delay } from 'node:timers/promises';
-import { connect } from '@kv/client-sdk';
+/** Runs events on three nodes, under a load that checks its own reads and writes. */
+import type * as Sdk from '@kv/client-sdk';
 import { LocalCluster } from '@kv/local-cluster';
-import { usualMemoryBudgetMib } from '../cluster/servers/servers.ts';
-import { DocumentLoad, type LoadOptions } from '../load/document-load.ts';
-import type { Phase } from '../load/load.ts';
+import { importFrom, nodeProgram } from '../cluster/servers/checkout.ts';
+import { DocumentLoad } from '../load/document-load.ts';
+import { TestBed } from './test-bed.ts';
 
-export interface EventOptions extends LoadOptions {
-  /** The length of each phase that does not end by itself. */
-  readonly phaseSeconds: number;
-  /** A new folder, which the caller removes. */
-  readonly data: string;
+export interface BedRequest {
+  readonly values: number;
+  readonly valueBytes: number;
+  readonly memoryBudgetMib: number;
+  /** In seconds. `phase` is the length of a phase that does not end by itself. */
+  readonly durations: { readonly phase: number; readonly window: number };
+  /** The checkout whose nodes and client run. Default: this one. */
+  readonly checkout?: string | undefined;
   readonly say: (what: string) => void;
   readonly signal: AbortSignal;
 }
 
-export interface Checked {
+export interface Checks {
+  /** The failed calls by their code, also those between the phases. */
+  readonly failed: Readonly<Record<string, number>>;
   /** See {@link DocumentLoad}. */
   readonly staleReads: number;
   readonly sloppyMisses: number;
@@ -23,38 +27,38 @@ export interface Checked {
   readonly lost: number;
 }
 
-export interface Loaded {
-  readonly cluster: LocalCluster;
-  /** Its values are stored. The event starts it. */
-  readonly load: DocumentLoad;
-  /** Waits for `phaseSeconds`, and ends the phase. The last phase stops the load first, so that it counts every call. */
-  readonly phase: (name: string, options?: { readonly isLast: boolean }) => Promise<Phase>;
+/** True if no call failed, no read was stale and no write was lost. */
+export function isFaultless({ failed, staleReads, lost }: Checks): boolean {
+  return staleReads + lost + Object.keys(failed).length === 0;
 }
 
-export function startNodes({ data, signal }: EventOptions): Promise<LocalCluster> {
-  const environment = { KV_MEMORY_BUDGET: String(usualMemoryBudgetMib) };
-  return LocalCluster.start({ nodes: 3, port: 'free', data, environment, signal });
-}
-
-export async function underLoad<Phases>(
-  options: EventOptions,
-  event: (loaded: Loaded) => Promise<Phases>,
-): Promise<Phases & Checked> {
-  const { values, phaseSeconds, say, signal } = options;
-  await using cluster = await startNodes(options);
+/** @param data the folder of the cluster, which the caller removes */
+export async function withTestBed<Result>(
+  request: BedRequest,
+  data: string,
+  work: (bed: TestBed) => Promise<Result>,
+): Promise<Result> {
+  const { memoryBudgetMib, durations, checkout, say, signal } = request;
+  const { connect } = await importFrom<typeof Sdk>('@kv/client-sdk', checkout);
+  await using cluster = await LocalCluster.start({
+    nodes: 3,
+    port: 'free',
+    data,
+    environment: { KV_MEMORY_BUDGET: String(memoryBudgetMib) },
+    signal,
+    ...(checkout !== undefined && { program: nodeProgram(checkout) }),
+  });
   await cluster.waitReady();
   await using client = await connect({ nodes: cluster.nodes.map(({ address }) => address) });
-  const load = new DocumentLoad(client.keyspace<Uint8Array>('default'), options);
-  const phase: Loaded['phase'] = async (name, { isLast } = { isLast: false }) => {
-    say(name);
-    await delay(phaseSeconds * 1000, undefined, { signal });
-    if (isLast) await load.stop();
-    return load.endPhase();
-  };
-  say(`writing ${values} values`);
-  await load.fill();
-  const phases = await event({ cluster, load, phase }).finally(() => load.stop());
+  const load = new DocumentLoad(client.keyspace<Uint8Array>('default'), { ...request, perSecond: 0 });
+  const bed = new TestBed({ cluster, load, windowSeconds: durations.window, say, signal });
+  return await work(bed).finally(() => load.stop());
+}
+
+/** Stops the load, and reads everything back. */
+export async function check(bed: TestBed, { say }: BedRequest): Promise<Checks> {
+  const { load, failed } = bed;
+  await bed.stopLoad();
   say('reading everything back');
-  const lost = await load.countLost();
-  return { ...phases, staleReads: load.staleReads, sloppyMisses: load.sloppyMisses, lost };
+  return { failed, lost: await load.countLost(), staleReads: load.staleReads, sloppyMisses: load.sloppyMisses };
 }

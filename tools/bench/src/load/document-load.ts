@@ -13,6 +13,8 @@ export interface LoadOptions {
   readonly valueBytes: number;
   /** Operations a second, half of them writes. */
   readonly perSecond: number;
+  /** Interrupts `fill` and `countLost`. */
+  readonly signal?: AbortSignal;
 }
 
 const waitForKeyMs = 50;
@@ -24,15 +26,15 @@ export class DocumentLoad {
   readonly #ledger = new Ledger();
   readonly #store: Store;
   readonly #keys: readonly string[];
-  readonly #perSecond: number;
+  readonly #options: LoadOptions;
   readonly #random = new Random(1);
   readonly #beingWritten = new Set<string>();
   #load = new Load();
 
-  constructor(keyspace: Keyspace<Uint8Array>, { values, valueBytes, perSecond }: LoadOptions) {
-    this.#store = documentStore(keyspace, valueBytes);
-    this.#keys = Array.from({ length: values }, (_, number) => `key-${number}`);
-    this.#perSecond = perSecond;
+  constructor(keyspace: Keyspace<Uint8Array>, options: LoadOptions) {
+    this.#store = documentStore(keyspace, options.valueBytes);
+    this.#keys = Array.from({ length: options.values }, (_, number) => `key-${number}`);
+    this.#options = options;
   }
 
   /** Counts reads that missed a write although both receipts said `strict`, or that found a corrupt value. */
@@ -47,7 +49,7 @@ export class DocumentLoad {
 
   /** Writes every key once. */
   fill(): Promise<void> {
-    return forEachKey(this.#keys, (key) => retry(() => this.#ledger.write(this.#store, key)));
+    return forEachKey(this.#keys, (key) => this.#retry(() => this.#ledger.write(this.#store, key)));
   }
 
   /** Takes the place of {@link fill} on a copy of a cluster that another load has filled. */
@@ -57,7 +59,7 @@ export class DocumentLoad {
   }
 
   /** The load can start again after {@link stop}. */
-  start(perSecond: number = this.#perSecond): void {
+  start(perSecond: number = this.#options.perSecond): void {
     this.#load = new Load();
     this.#load.addRate(perSecond, (turn) => this.#call(turn));
   }
@@ -81,7 +83,12 @@ export class DocumentLoad {
   }
 
   async countLost(): Promise<number> {
-    return (await this.#ledger.findLost((key) => retry(() => this.#store.read(key)))).length;
+    return (await this.#ledger.findLost((key) => this.#retry(() => this.#store.read(key)))).length;
+  }
+
+  #retry<Result>(call: () => Promise<Result>): Promise<Result> {
+    this.#options.signal?.throwIfAborted();
+    return retry(call);
   }
 
   #call(turn: number): Promise<void> {
