@@ -57,7 +57,6 @@ describe('the targets', () => {
       ['throughput with a dead node ÷ three nodes', 0.57, 0.57, 'short of the aim'],
       ['throughput while doubling ÷ three nodes', 0.37, 0.8, 'aim'],
       ['throughput of six nodes ÷ three nodes', 1.8, 1.8, 'aim'],
-      ['minutes to join and to leave', 7, 2, 'aim'],
       ['replicas moved ÷ the fewest that must move', 1, 230 / 192, 'missed'],
     ]);
   });

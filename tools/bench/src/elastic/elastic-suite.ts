@@ -47,7 +47,6 @@ interface ElasticArguments {
   readonly lacksDouble: boolean;
   readonly rounds: number;
   readonly baseline: string | undefined;
-  readonly engines: readonly Engine[];
   readonly plot: string;
 }
 
@@ -98,8 +97,7 @@ export const elasticSuite: Suite<ElasticArguments, Findings<ElasticReport>> = {
     const events = asked ?? (values.quick ? quickEvents : eventNames);
     const lacksDouble = events.includes('double') && !(ownHierarchy() && canRun('cc'));
     if (lacksDouble && asked !== undefined) throw new UsageError(doubleNeeds);
-    const engines = engineNames.filter((name) => name === 'ours' || values.baseline !== undefined);
-    return { ...values, events: events.filter((name) => name !== 'double' || !lacksDouble), lacksDouble, engines };
+    return { ...values, events: events.filter((name) => name !== 'double' || !lacksDouble), lacksDouble };
   }),
   versions: ({ baseline }) => ({
     ours: packageVersion('@kv/client-sdk'),
@@ -127,7 +125,7 @@ async function measure(
   const failures: string[] = [];
   let { perSecond } = args;
   for (let number = 1; number <= args.rounds; number++) {
-    for (const engine of args.engines) {
+    for (const engine of engineNames.filter((each) => each === 'ours' || baseline !== undefined)) {
       const name = `${engine}, round ${number}`;
       const request: RoundRequest = {
         values,

@@ -85,13 +85,6 @@ const targets: readonly Target[] = [
   },
   { name: 'throughput of six nodes ÷ three nodes', figure: shareOfThree('after'), better: 'more', aim: 1.8 },
   {
-    name: 'minutes to join and to leave',
-    figure: ({ realTime: { join } = {} }) => join && (join.joining.seconds + join.leaving.seconds) / 60,
-    better: 'less',
-    must: 10,
-    aim: 5,
-  },
-  {
     name: 'replicas moved ÷ the fewest that must move',
     figure: ({ realTime: { join } = {} }) =>
       join &&

@@ -7,11 +7,7 @@ import type { Phase } from '../load/load.ts';
 import { sumProcessorTimeUs } from '../measurement/process-io.ts';
 
 /** A few seconds of a phase, for the plot. */
-export interface Window {
-  readonly seconds: number;
-  readonly done: number;
-  readonly p99Us: number | undefined;
-}
+export type Window = Pick<Phase, 'seconds' | 'done' | 'p99Us'>;
 
 export interface Measured extends Phase {
   readonly windows: readonly Window[];
@@ -71,10 +67,7 @@ export class TestBed {
     const nodesBefore = sumProcessorTimeUs(pids);
     const machineBefore = machineTimes();
     const windows: Window[] = [];
-    const endWindow = (): void => {
-      const { seconds, done, p99Us } = load.endWindow();
-      windows.push({ seconds, done, p99Us });
-    };
+    const endWindow = (): void => void windows.push(load.endWindow());
     this.#endPhase();
     load.endWindow();
     const timer = setInterval(endWindow, this.#parts.windowSeconds * 1000);
