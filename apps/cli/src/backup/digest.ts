@@ -1,5 +1,7 @@
 import { createHash } from 'node:crypto';
-import { createReadStream } from 'node:fs';
+import { open } from 'node:fs/promises';
+
+const maxPieceBytes = 1024 * 1024;
 
 /** Returns the SHA-256 in hexadecimal digits. */
 export async function digestOf(pieces: AsyncIterable<Uint8Array>): Promise<string> {
@@ -11,10 +13,26 @@ export async function digestOf(pieces: AsyncIterable<Uint8Array>): Promise<strin
 /** Returns undefined if the file is missing, or cannot be read. */
 export async function digestOfFile(path: string, stopped?: AbortSignal): Promise<string | undefined> {
   try {
-    return await digestOf(createReadStream(path, { highWaterMark: 1024 * 1024, signal: stopped }));
+    return await digestOf(piecesOf(path, stopped));
   } catch (error) {
     stopped?.throwIfAborted();
     if (['ENOENT', 'EIO', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '')) return undefined;
     throw error;
+  }
+}
+
+/** All pieces share one buffer. A stream would allocate two large ones even for a small file. */
+async function* piecesOf(path: string, stopped: AbortSignal | undefined): AsyncGenerator<Uint8Array, undefined> {
+  const file = await open(path);
+  try {
+    const memory = Buffer.allocUnsafe(Math.min(maxPieceBytes, (await file.stat()).size + 1));
+    for (;;) {
+      stopped?.throwIfAborted();
+      const { bytesRead } = await file.read(memory, 0, memory.length, null);
+      if (bytesRead === 0) return undefined;
+      yield memory.subarray(0, bytesRead);
+    }
+  } finally {
+    await file.close();
   }
 }

@@ -4,8 +4,8 @@
 import { createHash } from 'node:crypto';
 import { createWriteStream } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { type IncomingMessage, request as requestPlain } from 'node:http';
-import { request as requestTls } from 'node:https';
+import { Agent, type IncomingMessage, request as requestPlain } from 'node:http';
+import { request as requestTls, Agent as TlsAgent } from 'node:https';
 import { pipeline } from 'node:stream/promises';
 import { cachedLookup as lookup } from '@kv/client-sdk/internal/dns';
 import { splitAddress } from '@kv/node/formats';
@@ -32,6 +32,17 @@ export interface FetchedFile {
   readonly path: string;
   /** The hash of the local file, which may be encrypted, in hexadecimal digits. */
   readonly sha256: string;
+}
+
+/** A node closes an idle connection after about a minute. This side closes it long before, so that no request is lost. */
+const idleMs = 5000;
+
+/**
+ * Returns an agent that fetches the files of a member one after the other, over one connection. So a busy member serves one
+ * request of a backup at a time, and makes no TLS handshake for each file. The caller destroys it.
+ */
+export function oneConnection({ tls }: Endpoint): Agent {
+  return new (tls === undefined ? Agent : TlsAgent)({ keepAlive: true, maxSockets: 1, timeout: idleMs });
 }
 
 /** A failure leaves no local file. @throws CommandError */
@@ -89,7 +100,8 @@ async function getFrom(
   { member: { address }, path, silentMs: timeout = 60_000, stopped }: MemberFile,
 ): Promise<IncomingMessage> {
   const { tls, headers } = authOf(endpoint);
-  const options = { ...splitAddress(address), lookup, path, headers, timeout, signal: stopped, agent: false, ...tls };
+  const { agent = false } = endpoint;
+  const options = { ...splitAddress(address), lookup, path, headers, timeout, signal: stopped, agent, ...tls };
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const request = (tls === undefined ? requestPlain : requestTls)(options, resolve);
     request.on('timeout', () => request.destroy(new Error(`it sent nothing for ${timeout} ms`)));

@@ -23,6 +23,8 @@ export class FolderTarget implements Target {
    */
   readonly #unfinished: string;
   #isWritten = false;
+  /** By folder: its last sync, and whether that has begun. */
+  readonly #syncs = new Map<string, { readonly ended: Promise<void>; hasBegun: boolean }>();
 
   constructor(name: string) {
     this.name = name;
@@ -60,8 +62,23 @@ export class FolderTarget implements Target {
     }
     // A new folder survives a loss of power only if the folder above it is synced too.
     for (let entry = path; entry.length >= (made ?? path).length; entry = dirname(entry)) {
-      await syncFolder(dirname(entry));
+      await this.#syncFolder(dirname(entry));
     }
+  }
+
+  /** The files that arrive in a folder during one sync share the next. */
+  #syncFolder(path: string): Promise<void> {
+    const last = this.#syncs.get(path);
+    if (last?.hasBegun === false) return last.ended;
+    const begin = async (): Promise<void> => {
+      await last?.ended.catch(() => undefined);
+      next.hasBegun = true;
+      await syncFolder(path);
+      if (this.#syncs.get(path) === next) this.#syncs.delete(path);
+    };
+    const next = { hasBegun: false, ended: Promise.resolve().then(begin) };
+    this.#syncs.set(path, next);
+    return next.ended;
   }
 
   async read(name: string): Promise<string> {

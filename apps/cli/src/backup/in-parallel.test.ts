@@ -25,3 +25,15 @@ it('after a failure no request begins, and the running ones end first', async ()
   await expect(inParallel(numbers, work)).rejects.toThrow('refused');
   expect(ended).toBe(15);
 });
+
+it('small files share 16 MiB, and a larger one goes alone', async () => {
+  const running = new Set<number>();
+  const seen: number[][] = [];
+  const work = async (mebibytes: number): Promise<void> => {
+    seen.push([...running.add(mebibytes)]);
+    await turn();
+    running.delete(mebibytes);
+  };
+  await inParallel([7, 9, 100, 1, 2], work, (mebibytes) => mebibytes * 2 ** 20);
+  expect(seen).toEqual([[7], [7, 9], [100], [1], [1, 2]]);
+});

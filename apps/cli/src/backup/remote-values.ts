@@ -18,6 +18,7 @@ import {
   ZstdCodec,
 } from '@kv/lsm-storage';
 import { systemKey } from '@kv/wire';
+import { inParallel } from './in-parallel.ts';
 import type { FileRange } from './target.ts';
 
 export type ReadRange = (position: number, length: number) => Promise<FileRange>;
@@ -31,7 +32,7 @@ export async function openWithRemoteValues(
   valueFiles: ReadonlyMap<string, ReadRange>,
   memoryBudget: number,
 ): Promise<StorageEngine> {
-  for (const name of valueFiles.keys()) await writeFile(join(directory, name), '');
+  await inParallel([...valueFiles.keys()], (name) => writeFile(join(directory, name), ''));
   const fileSystem = new RemoteFileSystem(directory, valueFiles);
   const ports = { fileSystem, codec: new ZstdCodec(), jobs: inlineJobs, clock: systemClock };
   const manifest = openManifestFile(directory);

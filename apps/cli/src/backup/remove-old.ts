@@ -13,6 +13,7 @@ import {
   writeDocument,
 } from './backup-document.ts';
 import { removeLog } from './backup-log.ts';
+import { inParallel, maxRequests } from './in-parallel.ts';
 import type { StoredFiles } from './stored-files.ts';
 import type { Target } from './target.ts';
 
@@ -63,13 +64,13 @@ export async function removeOld(
   for (const { name, document } of old) await removeLog(target, name, document.members, stopped);
   const isNeedless = needlessFiles(found, old);
   for (const folder of new Set(related.flatMap(({ document }) => document.members.map(folderOf)))) {
-    for (const file of await target.list(folder)) {
-      if (!isNeedless(folder, file)) continue;
+    const needless = (await target.list(folder)).filter((file) => isNeedless(folder, file));
+    while (needless.length > 0) {
       await (verification ??= verifyFully(target, made, stopped));
       stopped?.throwIfAborted();
-      // A backup that another command has made meanwhile may need it. The next command removes the rest.
+      // A backup that another command has made meanwhile may need them. The next command removes the rest.
       if ((await listDocuments(target)).some((name) => !names.includes(name))) return lines;
-      await target.remove(`${folder}/${file}`);
+      await inParallel(needless.splice(0, maxRequests), (file) => target.remove(`${folder}/${file}`));
     }
   }
   // Last: if this is interrupted, the descriptions tell the next command of members that no other backup has.
@@ -84,7 +85,7 @@ export async function removeFilesOf(target: Target, ids: readonly string[]): Pro
   const named = new Set(backups.flatMap(({ document }) => document.members.map(({ id }) => id)));
   for (const id of ids) {
     if (damaged.length > 0 || named.has(id)) continue;
-    for (const file of await target.list(folderOf({ id }))) await target.remove(`${folderOf({ id })}/${file}`);
+    await inParallel(await target.list(folderOf({ id })), (file) => target.remove(`${folderOf({ id })}/${file}`));
   }
 }
 

@@ -1,6 +1,7 @@
 /** Verifies the files that backups share in a target. The name of each file ends with its SHA-256. */
 import { type BackupDocument, filesOf } from './backup-document.ts';
 import type { Encryption } from './encryption.ts';
+import { inParallel } from './in-parallel.ts';
 import type { Target } from './target.ts';
 
 const digestDigits = 64;
@@ -39,11 +40,13 @@ export class StoredFiles {
 
   /** Returns a sentence about the first file of the backup that is missing or corrupted. */
   async damageOfBackup(document: BackupDocument, stopped?: AbortSignal): Promise<string | undefined> {
-    for (const path of filesOf(document)) {
-      const damage = await this.damageOfFile(path, stopped);
-      if (damage !== undefined) return damage;
-    }
-    return undefined;
+    let isDamaged = false;
+    const damages = await inParallel(filesOf(document), async (path) => {
+      const damage = isDamaged ? undefined : await this.damageOfFile(path, stopped);
+      isDamaged ||= damage !== undefined;
+      return damage;
+    });
+    return damages.find((damage) => damage !== undefined);
   }
 
   /** Stores a local file, and reads it back. Returns a sentence if the target does not have it intact. */

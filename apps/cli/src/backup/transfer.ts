@@ -1,4 +1,5 @@
 /** Brings the files of one backup from the members to the target, and verifies them in both places. */
+import { setMaxListeners } from 'node:events';
 import { basename } from 'node:path/posix';
 import type { CopiedStorage } from '@kv/node/formats';
 import { askMember } from '../admin/ask.ts';
@@ -7,7 +8,8 @@ import { CommandError } from '../terminal/command-error.ts';
 import { type BackedUpMember, folderOf } from './backup-document.ts';
 import type { Copies } from './copy-at-once.ts';
 import type { Encryption } from './encryption.ts';
-import { fetchFile } from './fetch-file.ts';
+import { fetchFile, oneConnection } from './fetch-file.ts';
+import { inParallel } from './in-parallel.ts';
 import { areTooFewLeft, type Member } from './members.ts';
 import { splitStoredName, stemOf, StoredFiles } from './stored-files.ts';
 import type { Target } from './target.ts';
@@ -16,6 +18,8 @@ interface TransferOptions {
   readonly stopped?: AbortSignal | undefined;
   readonly encryption?: Encryption | undefined;
 }
+
+type CopiedFile = CopiedStorage['files'][number];
 
 interface SkippedFile {
   /** Its name in the target. */
@@ -34,7 +38,7 @@ export class Transfer {
   readonly #copies: Copies;
   readonly #encryption: Encryption | undefined;
   readonly #failed = new AbortController();
-  readonly #signals: AbortSignal[];
+  readonly #over: AbortSignal;
   readonly #startMs = Date.now();
   /** By member id, and by the name of the file on the node. */
   readonly #skipped = new Map<string, Map<string, SkippedFile>>();
@@ -56,7 +60,9 @@ export class Transfer {
     this.#target = target;
     this.#copies = copies;
     this.#encryption = encryption;
-    this.#signals = [this.#failed.signal, ...(stopped === undefined ? [] : [stopped])];
+    this.#over = AbortSignal.any([this.#failed.signal, ...(stopped === undefined ? [] : [stopped])]);
+    // Node.js warns of a leak if more than ten requests wait for the same signal.
+    setMaxListeners(Infinity, this.#over);
   }
 
   /** Ends all requests: otherwise the process would wait until the other members have sent their files. */
@@ -94,13 +100,13 @@ export class Transfer {
 
   /** Fetches every file that the target does not have intact. @param copied in the order of the members */
   storeAll(copied: readonly CopiedStorage[]): Promise<BackedUpMember[]> {
-    return this.#forEachMember((member, over, index) => this.#store(member, copied[index] as CopiedStorage, over));
+    return this.#forEachMember((member, index) => this.#store(member, copied[index] as CopiedStorage));
   }
 
   /** @throws CommandError if so many members have damaged files that some keys may have no intact copy */
   async verifySources(): Promise<void> {
     const { absent, keyspaces, centre } = this.#copies;
-    const found = await this.#forEachMember((member, over) => this.#damageAt(member, over));
+    const found = await this.#forEachMember((member) => this.#damageAt(member));
     const damaged = found.filter((damage) => damage.length > 0).length;
     const centres = centre === undefined ? [] : [centre.name, ...centre.also];
     const endangered = keyspaces.find((each) => areTooFewLeft(each, { damaged, absent: absent.length }, centres));
@@ -110,44 +116,51 @@ export class Transfer {
     throw new CommandError([...found.flat(), `${verdict}. The nodes now repair what they can: try again`].join('\n'));
   }
 
-  async #forEachMember<Result>(
-    work: (member: Member, over: AbortSignal, index: number) => Promise<Result>,
-  ): Promise<Result[]> {
+  async #forEachMember<Result>(work: (member: Member, index: number) => Promise<Result>): Promise<Result[]> {
     try {
-      // Each member has its own signal: Node.js warns of a leak if more than ten requests wait for the same signal.
-      return await Promise.all(
-        this.#copies.present.map((each, index) => work(each, AbortSignal.any(this.#signals), index)),
-      );
+      return await Promise.all(this.#copies.present.map((each, index) => work(each, index)));
     } catch (error) {
       this.abort(error);
       throw error;
     }
   }
 
-  async #store(member: Member, { sequence, files }: CopiedStorage, over: AbortSignal): Promise<BackedUpMember> {
+  /** While the member sends one file, the target stores and verifies the earlier ones. */
+  async #store(member: Member, { sequence, files }: CopiedStorage): Promise<BackedUpMember> {
     const folder = folderOf(member);
     const known = new Map<string, string[]>();
     for (const stored of await this.#target.list(folder)) {
       const { stem } = splitStoredName(stored);
       known.set(stem, [...(known.get(stem) ?? []), stored]);
     }
-    const stored: Record<string, string> = {};
-    for (const file of files) {
-      over.throwIfAborted();
+    const endpoint = { ...this.#endpoint, agent: oneConnection(this.#endpoint) };
+    const storeFile = async (file: CopiedFile): Promise<[name: string, stored: string]> => {
+      this.#over.throwIfAborted();
       const candidates = known.get(stemOf(file, this.#encryption)) ?? [];
       const skipped = this.#skipped.get(member.id)?.get(file.name);
       const intact =
-        candidates.find((name) => name === skipped?.stored) ?? (await this.#firstIntact(folder, candidates, over));
-      stored[file.name] = intact ?? (await this.#fetch(member, file, over));
-    }
+        candidates.find((name) => name === skipped?.stored) ?? (await this.#firstIntact(folder, candidates));
+      return [file.name, intact ?? (await this.#fetch(endpoint, member, file))];
+    };
+    // Otherwise each request that waits for the connection of a silent member would get its own timeout.
+    const abort = (error: unknown): never => {
+      this.abort(error);
+      throw error;
+    };
+    const names = inParallel(
+      files,
+      (file) => storeFile(file).catch(abort),
+      ({ bytes }) => bytes,
+    );
+    const stored = Object.fromEntries(await names.finally(() => endpoint.agent.destroy()));
     const { id, name, dataCentre = '' } = member;
     return { id, name, ...(this.#copies.centre?.also.includes(dataCentre) && { dataCentre }), sequence, files: stored };
   }
 
-  async #firstIntact(folder: string, names: readonly string[], over: AbortSignal): Promise<string | undefined> {
+  async #firstIntact(folder: string, names: readonly string[]): Promise<string | undefined> {
     const damages: string[] = [];
     for (const name of names) {
-      const damage = await this.files.damageOfFile(`${folder}/${name}`, over);
+      const damage = await this.files.damageOfFile(`${folder}/${name}`, this.#over);
       if (damage === undefined) return name;
       damages.push(`${damage} in ${this.#target.name}, and was copied again`);
     }
@@ -156,7 +169,8 @@ export class Transfer {
   }
 
   /** @returns the name of the file in the member's folder */
-  async #fetch(member: Member, file: CopiedStorage['files'][number], stopped: AbortSignal): Promise<string> {
+  async #fetch(endpoint: Endpoint, member: Member, file: CopiedFile): Promise<string> {
+    const stopped = this.#over;
     const asked = {
       member,
       path: `${this.#copies.path}/files/${file.name}`,
@@ -164,7 +178,7 @@ export class Transfer {
       stopped,
       encryption: this.#encryption,
     };
-    const { path, sha256 } = await fetchFile(this.#endpoint, asked, this.#target);
+    const { path, sha256 } = await fetchFile(endpoint, asked, this.#target);
     const stored = stemOf(file, this.#encryption) + sha256;
     const damage = await this.files.keep(path, `${folderOf(member)}/${stored}`, stopped);
     if (damage !== undefined)
@@ -174,13 +188,13 @@ export class Transfer {
     return stored;
   }
 
-  async #damageAt({ id, name, address }: Member, over: AbortSignal): Promise<string[]> {
+  async #damageAt({ id, name, address }: Member): Promise<string[]> {
     const skip = [...(this.#skipped.get(id)?.keys() ?? [])];
     // Nodes before release 0.6.0 ignore the body, and verify all files.
     const body = skip.length === 0 ? undefined : { skip };
     const request = { method: 'POST', path: `${this.#copies.path}/verify`, body, timeoutMs: 60_000 };
     for (;;) {
-      over.throwIfAborted();
+      this.#over.throwIfAborted();
       const { done, damage } = (await askMember(this.#endpoint, address, request).catch((error: CommandError) => {
         // Nodes of release 0.2.0 cannot verify their files.
         if (error.code === 'NOT_FOUND') return { done: true, damage: [] };

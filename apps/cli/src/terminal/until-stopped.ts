@@ -1,4 +1,5 @@
 /** Lets a command clean up when it is ended by Ctrl-C or by a supervisor. */
+import { setMaxListeners } from 'node:events';
 import { isatty } from 'node:tty';
 import { withoutEcho } from '@kv/node/system';
 import { CommandError } from './command-error.ts';
@@ -16,6 +17,8 @@ export async function untilStopped<Result>(
   { signals = ['SIGINT', 'SIGTERM'], reportsSuccess = false }: StopOptions = {},
 ): Promise<Result> {
   const stop = new AbortController();
+  // Node.js warns of a leak if more than ten requests wait for the same signal.
+  setMaxListeners(Infinity, stop.signal);
   const request = withoutEcho(() => {
     if (stop.signal.aborted) process.exit(1);
     stop.abort(new CommandError('stopped', 'STOPPED'));
