@@ -5,7 +5,7 @@
  */
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { readdir, rm, stat } from 'node:fs/promises';
+import { readdir, rm, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { BackupBarrier, CopyUnderWay } from '@kv/cluster-node';
@@ -197,9 +197,9 @@ export class StorageCopy {
 
 /** `rm` alone would queue a call for each file at once, ahead of the reads and syncs of clients. */
 async function removeFolder(path: string): Promise<void> {
-  const everything = { recursive: true, force: true };
-  await inBatches(await readdir(path).catch(() => []), (name) => rm(join(path, name), everything));
-  await rm(path, everything);
+  // `rm` gets whatever `unlink` could not remove, and reports the error.
+  await inBatches(await readdir(path).catch(() => []), (name) => unlink(join(path, name)).catch(() => undefined));
+  await rm(path, { recursive: true, force: true });
 }
 
 const digestBytes = 32;
@@ -208,12 +208,14 @@ type Schedule = (step: () => unknown) => unknown;
 
 /** Streams the file, followed by its SHA-256. @param schedule runs the work for each piece; default: at once */
 export function readWithDigest(path: string, bytes: number, schedule: Schedule = (step) => step()): FileRead {
-  return { bytes: bytes + digestBytes, pieces: withDigest(path, schedule) };
+  return { bytes: bytes + digestBytes, pieces: withDigest(path, bytes, schedule) };
 }
 
-async function* withDigest(path: string, schedule: Schedule): AsyncGenerator<Uint8Array, undefined> {
+async function* withDigest(path: string, bytes: number, schedule: Schedule): AsyncGenerator<Uint8Array, undefined> {
   const hash = createHash('sha256');
-  for await (const piece of createReadStream(path, { highWaterMark: 256 * 1024 }) as AsyncIterable<Buffer>) {
+  // Each read allocates this many bytes, even the one that finds the end.
+  const highWaterMark = Math.min(256 * 1024, bytes + 1);
+  for await (const piece of createReadStream(path, { highWaterMark }) as AsyncIterable<Buffer>) {
     await schedule(() => hash.update(piece));
     yield piece;
   }

@@ -3,6 +3,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { fileSystemContract, type Subject } from '../contract/index.ts';
 import { codeOf } from '../contract/primitives.ts';
 import type { FileSystem } from '../core/index.ts';
+import type { HeldLock } from './lock-file.ts';
 import { NodeFileSystem } from './node-file-system.ts';
 import { fileError } from './system/file-errors.ts';
 import { syncDirectory } from './system/make-directory.ts';
@@ -23,6 +24,18 @@ describe('node file system', () => {
     const platform = vi.spyOn(process, 'platform', 'get').mockReturnValue('win32');
     onTestFinished(() => platform.mockRestore());
     await expect(new NodeFileSystem(directory.path).lock('LOCK')).rejects.toThrow('does not run on Windows');
+  });
+
+  it('checks its lock once for calls that begin together, and again for later ones', async () => {
+    await using directory = await temporaryDirectory();
+    const fileSystem = new NodeFileSystem(directory.path);
+    const lock = (await fileSystem.lock('LOCK')) as HeldLock;
+    const check = vi.spyOn(lock, 'isInPlace');
+    await Promise.all(['a', 'b', 'c'].map((name) => fileSystem.createDirectory(name)));
+    expect(check).toHaveBeenCalledTimes(1);
+    check.mockResolvedValue(false);
+    await expect(fileSystem.createDirectory('d')).rejects.toThrow('was removed or replaced');
+    await lock.release();
   });
 
   it('refuses paths that lead out of its root', async () => {

@@ -38,6 +38,7 @@ export class NodeFileSystem implements FileSystem {
   readonly #openFiles: OpenFiles;
   readonly #alwaysPooled: boolean;
   #lock: HeldLock | undefined;
+  #check: Promise<boolean> | undefined;
 
   /** `root` must be an existing directory. */
   constructor(
@@ -126,9 +127,15 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async assertLocked(): Promise<void> {
-    if (this.#lock === undefined || (await this.#lock.isInPlace())) return;
+    if (this.#lock === undefined || (await this.#isInPlace(this.#lock))) return;
     const what = `${this.#root} was removed or replaced while the store was open`;
     throw new StorageError('IO_ERROR', `${what}: the engine changes nothing there any more`);
+  }
+
+  /** Calls that begin together share one check. It asks the disk three times, and a checkpoint links thousands of files. */
+  #isInPlace(lock: HeldLock): Promise<boolean> {
+    if (this.#check === undefined) void Promise.resolve().then(() => (this.#check = undefined));
+    return (this.#check ??= lock.isInPlace());
   }
 
   /** Confines paths to the root, so that a manifest or a caller cannot reach other files. */
