@@ -145,7 +145,8 @@ class SegmentReader {
     for (let end = this.#bytes; end > position; end -= CHUNK_BYTES) {
       const start = Math.max(position, end - CHUNK_BYTES);
       const part = await this.#file.read(start, end - start);
-      for (let i = part.length - 1; i >= 0; i--) if (part[i] !== 0) return start + i + 1;
+      const written = lengthWithoutZeros(part);
+      if (written > 0) return start + written;
     }
     return position;
   }
@@ -169,4 +170,13 @@ class SegmentReader {
     }
     return undefined;
   }
+}
+
+/** The length without the trailing zeros. A preallocated segment ends with megabytes of them, so it tests four at a time. */
+function lengthWithoutZeros(bytes: Uint8Array): number {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  let { length } = bytes;
+  while (length >= 4 && view.getInt32(length - 4, true) === 0) length -= 4;
+  while (length > 0 && bytes[length - 1] === 0) length--;
+  return length;
 }
