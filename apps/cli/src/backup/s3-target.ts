@@ -316,8 +316,10 @@ function keysIn(environment: NodeJS.ProcessEnv): S3.S3ClientConfig {
 }
 
 function settingsIn({ AWS_ENDPOINT_URL, AWS_ENDPOINT_URL_S3 }: NodeJS.ProcessEnv): S3.S3ClientConfig {
+  // The callers limit their requests. One that waited for a free connection would run into the timeout for connecting.
+  const agent = { maxSockets: Infinity };
   return {
-    requestHandler: { connectionTimeout: 10_000, socketTimeout: 60_000 },
+    requestHandler: { connectionTimeout: 10_000, socketTimeout: 60_000, httpAgent: agent, httpsAgent: agent },
     // The client reads the endpoint itself. Most services other than Amazon's have no host name for each bucket.
     forcePathStyle: Boolean(AWS_ENDPOINT_URL_S3) || Boolean(AWS_ENDPOINT_URL),
     // `auto` would look for the region at an address of the cloud.
