@@ -8,10 +8,14 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { eventually } from '@kv/node/testing';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import type { Endpoint } from '../admin/endpoint.ts';
 import { useFolder } from '../testing/backup-setup.ts';
 import { backup } from '../testing/commands.ts';
+import type { Copies } from './copy-at-once.ts';
 import { FolderTarget } from './folder-target.ts';
 import { maxRequests } from './in-parallel.ts';
+import type { Target } from './target.ts';
+import { Transfer } from './transfer.ts';
 
 const folder = useFolder();
 const id = '00000000-0000-4000-8000-000000000001';
@@ -94,4 +98,21 @@ it('--keep removes several files at a time, and lists the backups once for each 
   await backUp('--keep', '1');
   expect([removed.length, readdirSync(join(folder, 'files', id)).length]).toEqual([count, count]);
   expect(list.mock.calls.length).toBeLessThan(count / 4);
+});
+
+it('a backup reports the first failure, even if a member that it has aborted ends earlier', async () => {
+  const denied = new Error('AccessDenied');
+  const files = ['1.run', '2.run'].map((name) => ({ name, bytes: 1, modifiedMs: 1 }));
+  const target: Pick<Target, 'list' | 'digest'> = {
+    list: async () => files.map(({ name }) => `${name}-1-${'0'.repeat(64)}`),
+    digest: (path, stopped) =>
+      new Promise((_, reject) => {
+        if (path.startsWith('files/a/1.run')) setImmediate(() => reject(denied));
+        else if (path.startsWith('files/a/')) stopped?.addEventListener('abort', () => setImmediate(reject, denied));
+        else stopped?.addEventListener('abort', () => reject(new Error('The operation was aborted')));
+      }),
+  };
+  const present = ['a', 'b'].map((id) => ({ id, name: id }));
+  const transfer = new Transfer({} as Endpoint, target as Target, { present } as unknown as Copies, {});
+  await expect(transfer.storeAll(present.map(() => ({ sequence: 1, files })))).rejects.toBe(denied);
 });

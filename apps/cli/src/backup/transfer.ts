@@ -121,7 +121,8 @@ export class Transfer {
       return await Promise.all(this.#copies.present.map((each, index) => work(each, index)));
     } catch (error) {
       this.abort(error);
-      throw error;
+      // A member that was aborted may end before the one that failed, and with another error.
+      throw this.#failed.signal.reason;
     }
   }
 
