@@ -5,14 +5,16 @@ import { CrashableFileSystem, seededRandom } from '../contract/index.ts';
 import { openManifestImage } from '../node/index.ts';
 import { ManualClock } from '../testing/manual-clock.ts';
 import { bytes, openOn } from '../testing/store.ts';
-import { fileNumberOf } from './io/file-names.ts';
+import { StorageError } from './base/errors.ts';
+import { fileNumberOf, valueFileName } from './io/file-names.ts';
 import { unqueued } from './io/read-queue.ts';
 import { Estimates } from './maintenance/estimates.ts';
 import { bytesOf, largestBytesOf, largestFileBytesOf, referencedBytes } from './manifest/run-outline.ts';
-import type { ManifestState } from './ports/manifest.ts';
+import type { Manifest, ManifestState } from './ports/manifest.ts';
 import type { Snapshot } from './read/snapshot.ts';
 import type { StorageEngine } from './storage-engine.ts';
 import { Store } from './store/store.ts';
+import { ValueFile } from './value-file/value-file.ts';
 
 const OPTIONS = { memtableBytes: 2048, separateBytes: 100, blockBytes: 128, garbageRatio: 0.6 };
 const KEYS = 400;
@@ -26,10 +28,23 @@ interface Subject {
 
 afterEach(() => void vi.restoreAllMocks());
 
+/** Makes the next commit fail, as on a full disk. */
+let failsNextCommit = false;
+
+function failing(manifest: Manifest): Manifest {
+  const commit = manifest.commit.bind(manifest);
+  manifest.commit = async (edit) => {
+    if (!failsNextCommit) return commit(edit);
+    failsNextCommit = false;
+    throw new StorageError('DISK_FULL', 'no space');
+  };
+  return manifest;
+}
+
 async function open(disk: CrashableFileSystem, clock: ManualClock): Promise<Subject> {
   const stores = vi.spyOn(Store.prototype, 'runs', 'get');
   const estimates = vi.spyOn(Estimates.prototype, 'overwrittenBytes', 'get');
-  const engine = await openOn(disk, OPTIONS, { clock });
+  const engine = await openOn(disk, OPTIONS, { clock, wrapManifest: failing });
   engine.stats();
   const inner = { store: stores.mock.contexts.at(-1) as Store, estimates: estimates.mock.contexts.at(-1) as Estimates };
   vi.restoreAllMocks();
@@ -116,6 +131,24 @@ async function runWorkload(seed: number, steps: number): Promise<Set<string>> {
     if (step % 4 === 0) await clock.until(engine.deleteRange(keyAt(Math.floor(start / 2)), keyAt(start)));
     if (step % 3 === 0) snapshots.push(engine.snapshot());
     if (step % 4 === 1) snapshots.splice(below(snapshots.length), 1)[0]?.release();
+    if (step % 5 === 0) {
+      await clock.until(engine.flush());
+      failsNextCommit = true;
+      await clock.until(engine.compact().catch(() => seen.add('failed commit')));
+      failsNextCommit = false;
+    }
+    if (step % 9 === 0) {
+      await clock.until(engine.flush());
+      await clock.until(engine.settled());
+      const newest = subject.store.files.all().findLast((file) => file instanceof ValueFile) as ValueFile;
+      const name = valueFileName(newest.description.number);
+      const file = await disk.open(name, 'modify');
+      await file.write(60, [Uint8Array.of(255, 254, 253)]);
+      await file.close();
+      const loss = await clock.until(engine.lossOf(name));
+      await clock.until(engine.cutOut(loss));
+      if (loss.runs.length > 0) seen.add('cut-out');
+    }
     if (step % 7 === 0) {
       // The power fails in the middle of a flush or a compaction.
       let [calls, crashed] = [below(60), disk.afterPowerLoss(random)];
@@ -132,7 +165,7 @@ async function runWorkload(seed: number, steps: number): Promise<Set<string>> {
   return seen;
 }
 
-it('each kept sum equals a fresh count, after flushes, compactions, range deletions and crashes', {
+it('each kept sum equals a fresh count, after flushes, compactions, range deletions, failures and crashes', {
   tags: 'thorough',
 }, async () => {
   const seen = new Set<string>();
@@ -140,4 +173,5 @@ it('each kept sum equals a fresh count, after flushes, compactions, range deleti
   expect([...seen]).toEqual(
     expect.arrayContaining(['emptiestFirst', 'heldBytes', 'rangeDeletedBytes', 'deletedValueFiles', 'unscrubbedBytes']),
   );
+  expect([...seen]).toEqual(expect.arrayContaining(['failed commit', 'cut-out']));
 });

@@ -82,11 +82,12 @@ describe('in a store with many files', { tags: 'thorough' }, () => {
     const search = Math.ceil(Math.log2(2 * FILES)) + 1;
     expect(await filesTouchedBy(() => engine.get(keyAt(100)))).toBeLessThanOrEqual(search);
     const page = async (): Promise<void> => {
-      const snapshot = engine.snapshot();
-      expect([...snapshot.scan({ gte: keyAt(100), lt: keyAt(102) })]).toHaveLength(2);
-      snapshot.release();
+      const iterator = engine.iterator({ gte: keyAt(100), tombstones: true, background: true });
+      expect(await iterator.takeMany(2)).toHaveLength(2);
+      iterator.close();
+      await engine.flushBacklog();
       engine.stats();
-      await engine.applyBatch([keyAt(102)], () => [{ type: 'put', key: keyAt(102), value: VALUE }]);
+      await engine.batch([{ type: 'put', key: keyAt(102), value: VALUE }]);
     };
     expect(await filesTouchedBy(page)).toBeLessThanOrEqual(search);
   });
