@@ -17,7 +17,7 @@ import {
   referencesByFile,
   type RunOutline,
 } from '../core/manifest/run-outline.ts';
-import { ValueUsage } from '../core/manifest/value-usage.ts';
+import type { ValueUsage } from '../core/manifest/value-usage.ts';
 import type { RunDescription, ValueFileDescription, ValueReference } from '../core/ports/manifest.ts';
 import { runOf } from './compacted-store.ts';
 
@@ -126,8 +126,7 @@ export class DatalessStore {
   #settle(idle: boolean): void {
     for (let plans = 0; plans < MAX_PLANS; plans++) {
       const fragmentBytes = fragmentBytesOf(this, this.#shape.memtableBytes);
-      const usage = new ValueUsage(this.runs, this.valueFiles);
-      const plan = pickCompaction(this.runs, usage, { ...this.#terms(), fragmentBytes, idle, quiet: idle });
+      const plan = pickCompaction(this.runs, this.valueFiles, { ...this.#terms(), fragmentBytes, idle, quiet: idle });
       if (plan === undefined) return;
       const before = bytesOf(this.valueFiles);
       for (const step of stepsOf(plan, () => this.runs, fragmentBytes)) {

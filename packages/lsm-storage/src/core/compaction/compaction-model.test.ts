@@ -3,7 +3,6 @@ import { describe, expect, it } from 'vitest';
 import { type Random, seededRandom } from '../../contract/random.ts';
 import { CompactedStore, type ModelEntry, runOf } from '../../testing/compacted-store.ts';
 import type { RunDescription } from '../ports/manifest.ts';
-import { ValueUsage } from '../manifest/value-usage.ts';
 import { pickCompaction } from './pick-compaction.ts';
 import { isMostlyTombstones } from './plan-tombstones.ts';
 import { tierShape } from './tiers.ts';
@@ -29,7 +28,7 @@ function grow(scaling: number, flushes: number, sizeOfFlush: () => number): Grow
     flushed += bytes;
     written += bytes;
     for (let merges = 1; ; merges++) {
-      const plan = pickCompaction(runs, new ValueUsage([], []), { ...TERMS, scaling });
+      const plan = pickCompaction(runs, [], { ...TERMS, scaling });
       if (plan === undefined) break;
       const at = runs.findIndex((run) => run.number === plan.inputs[0]);
       const merged = runs.slice(at, at + plan.inputs.length).reduce((total, run) => total + run.bytes, 0);
@@ -97,7 +96,7 @@ function settle(store: CompactedStore, scaling: number): number {
   for (let steps = 0; steps < 100; steps++) {
     const { now, heldTombstones } = store;
     const terms = { scaling, garbageRatio: 0.5, now, heldTombstones, deadlineGraceMs: 200 };
-    const plan = pickCompaction(store.runs, new ValueUsage(store.runs, store.valueFiles), terms);
+    const plan = pickCompaction(store.runs, store.valueFiles, terms);
     if (plan === undefined) return steps;
     store.compact(plan);
   }

@@ -4,21 +4,15 @@ import { runOf } from '../../testing/compacted-store.ts';
 import { ValueUsage } from '../manifest/value-usage.ts';
 import type { RunDescription, ValueFileDescription, ValueReference } from '../ports/manifest.ts';
 import type { CompactionPlan, CompactionTerms } from './compaction-plan.ts';
-import * as planner from './pick-compaction.ts';
+import { pickCompaction, planFull as planFullOf, planRange } from './pick-compaction.ts';
 
 const KIB = 1024;
 const TERMS: CompactionTerms = { scaling: 2, garbageRatio: 0.5, now: 0, heldTombstones: new Set() };
 
 type Files = readonly ValueFileDescription[];
 
-const pickCompaction = (
-  list: readonly RunDescription[],
-  files: Files,
-  terms: CompactionTerms,
-): CompactionPlan | undefined => planner.pickCompaction(list, new ValueUsage(list, files), terms);
-
 const planFull = (list: readonly RunDescription[], files: Files): CompactionPlan | undefined =>
-  planner.planFull(list, new ValueUsage(list, files));
+  planFullOf(list, new ValueUsage(list, files));
 
 /** Newest first, numbered from the count down to 1. */
 function runs(...given: readonly Partial<RunDescription>[]): RunDescription[] {
@@ -249,7 +243,7 @@ describe('compaction on request', () => {
     });
     const list = runs(over(1, 3), over(5, 9), over(1, 2), over(3, 5), over(7, undefined));
     const plan = (from: number, to?: number) =>
-      planner.planRange(list, { from: Uint8Array.of(from), to: to === undefined ? undefined : Uint8Array.of(to) });
+      planRange(list, { from: Uint8Array.of(from), to: to === undefined ? undefined : Uint8Array.of(to) });
     expect(plan(5, 6)).toEqual({ inputs: [4, 3, 2], relocate: [], oldest: false, reason: 'manual' });
     expect(plan(6)).toMatchObject({ inputs: [4, 3, 2, 1], oldest: true });
     expect(plan(2, 3)?.inputs).toEqual([5, 4, 3]);

@@ -11,8 +11,8 @@
  */
 
 import type { KeyRange } from '../entries/versioned-entry.ts';
-import type { ValueUsage } from '../manifest/value-usage.ts';
-import type { RunDescription } from '../ports/manifest.ts';
+import { ValueUsage } from '../manifest/value-usage.ts';
+import type { RunDescription, ValueFileDescription } from '../ports/manifest.ts';
 import {
   type CompactionPlan,
   type CompactionTerms,
@@ -34,12 +34,16 @@ const WORTH_MOVING = 0.1;
 /** A relocation goes on while its remaining values fit into this share of the free space. */
 const MAX_REMAINING_SHARE = 2 / 3;
 
-/** `runs` must be newest first. Returns `undefined` if there is nothing to do. */
+/**
+ * `runs` must be newest first. Returns `undefined` if there is nothing to do.
+ * @param files a plain list is counted anew, so a store passes the usage that it keeps
+ */
 export function pickCompaction(
   runs: readonly RunDescription[],
-  values: ValueUsage,
+  files: ValueUsage | readonly ValueFileDescription[],
   terms: CompactionTerms,
 ): CompactionPlan | undefined {
+  const values = files instanceof ValueUsage ? files : new ValueUsage(runs, files);
   const { idle = false, short = false, overdue = false } = terms;
   const fits = (plan: CompactionPlan | undefined): CompactionPlan | undefined => fitted(plan, runs, terms);
   return (
