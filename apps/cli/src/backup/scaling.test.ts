@@ -52,11 +52,20 @@ function follow(target = new FolderTarget(folder)): ReturnType<typeof stepsToFol
 it('a backup and its log outlast the members that leave, also the only one that the command was given', async () => {
   await write('first');
   const target = new FolderTarget(folder);
-  const keep = target.keep.bind(target);
+  const [newFile, keep] = [target.newFile.bind(target), target.keep.bind(target)];
   let left: Promise<void> | undefined;
+  let [begun, kept] = [0, 0];
+  // The files come one at a time until the first member leaves, so that it has sent only one.
+  vi.spyOn(target, 'newFile').mockImplementation(async () => {
+    const place = begun++;
+    await eventually(() => kept >= place || left !== undefined);
+    await left;
+    return newFile();
+  });
   vi.spyOn(target, 'keep').mockImplementation(async (file, name) => {
     if (name.includes(memberId(0))) await (left ??= leave(0));
-    return keep(file, name);
+    await keep(file, name);
+    kept += 1;
   });
   const steps = follow(target);
   const log = await steps.begin();
