@@ -1,3 +1,4 @@
+import { execFileSync, spawnSync } from 'node:child_process';
 import {
   chmodSync,
   chownSync,
@@ -66,6 +67,25 @@ it('a secret stays readable for its group, and a warning says that it does not f
   chmodSync(path, 0o644);
   write('3');
   expect([mode(), warnings]).toEqual([0o640, [expect.stringContaining('was readable for all users')]]);
+});
+
+const hasAclTools = spawnSync('setfacl', ['--version']).status === 0;
+const run = (tool: string, argv: string[]): string => execFileSync(tool, argv, { encoding: 'utf8', stdio: 'pipe' });
+const acl = (): string[] => run('getfacl', ['-cnp', path]).trim().split('\n');
+
+it.runIf(hasAclTools)('a secret keeps its ACL, and its group still cannot read it (needs setfacl)', () => {
+  write('1');
+  run('setfacl', ['-m', 'user:1234:r', path]);
+  write('2');
+  expect([acl(), warnings]).toEqual([['user::rw-', 'user:1234:r--', 'group::---', 'mask::r--', 'other::---'], []]);
+});
+
+it.runIf(hasAclTools)('a secret gets no new reader from the default ACL of its directory (needs setfacl)', () => {
+  write('1');
+  chmodSync(path, 0o640);
+  run('setfacl', ['-m', 'default:user:1234:r', folder]);
+  write('2');
+  expect([acl(), warnings]).toEqual([['user::rw-', 'group::r--', 'other::---'], []]);
 });
 
 it.runIf(process.getuid?.() === 0)('root leaves a file to the user whose it is (needs root)', () => {

@@ -3,22 +3,13 @@
  * one of its own kind, because a lost key cannot be made again.
  */
 import { randomUUID } from 'node:crypto';
-import {
-  chmodSync,
-  chownSync,
-  existsSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  type Stats,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { syncFolderNow } from '@kv/member-host/internal';
 import { decodeSavedAscii } from '@kv/node/system';
 import { CommandError } from '../terminal/command-error.ts';
 import { warn } from '../terminal/say.ts';
+import { keepReaders } from './keep-readers.ts';
 
 export interface FileKind {
   /** Ends the sentence "the file is not …". */
@@ -103,8 +94,7 @@ function textOf(path: string): string | undefined {
 
 function replace(file: WholeFile): void {
   withTemporary(file, (temporary) => {
-    const before = statSync(file.path, { throwIfNoEntry: false });
-    const loss = before && keepReaders(temporary, before, file.kind);
+    const loss = keepReaders(file.path, temporary, file.kind.isSecret === true);
     renameSync(temporary, file.path);
     syncFolderNow(dirname(file.path));
     if (loss !== undefined)
@@ -122,34 +112,5 @@ function withTemporary({ path, text, kind }: WholeFile, use: (temporary: string)
     throw new CommandError(`cannot write ${path}: ${message.split(',')[0]}`, code, { cause });
   } finally {
     if (existsSync(temporary)) rmSync(temporary);
-  }
-}
-
-/**
- * Gives the new file the owner, the group and the mode of the old one, because a service may read it as another user. A secret never
- * becomes readable for everybody, or for another group.
- * @returns who can no longer read the file, if anybody
- */
-function keepReaders(path: string, before: Stats, { isSecret }: FileKind): string | undefined {
-  const made = statSync(path);
-  const keepsGroup = made.gid === before.gid || succeeds(() => chownSync(path, -1, before.gid));
-  const allowed = isSecret ? (keepsGroup ? 0o770 : 0o700) : 0o777;
-  // Some file systems have no modes. The mode comes before the owner, because only the owner may set it.
-  succeeds(() => chmodSync(path, (before.mode & allowed) | 0o400));
-  const keepsOwner = made.uid === before.uid || succeeds(() => chownSync(path, before.uid, -1));
-  const { mode } = statSync(path);
-  if ((mode & 0o004) !== 0) return undefined;
-  if ((before.mode & 0o004) !== 0) return 'was readable for all users, and is not any more';
-  if (!keepsOwner) return `no longer belongs to user ${before.uid}`;
-  const groupLost = (before.mode & 0o040) !== 0 && !(keepsGroup && (mode & 0o040) !== 0);
-  return groupLost ? `is no longer readable for group ${before.gid}` : undefined;
-}
-
-function succeeds(change: () => void): boolean {
-  try {
-    change();
-    return true;
-  } catch {
-    return false;
   }
 }
