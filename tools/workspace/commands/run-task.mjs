@@ -1,4 +1,5 @@
 /** The smaller npm scripts: each installs and builds what it needs quietly, then becomes the program that it runs. */
+import { randomInt } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -122,6 +123,11 @@ async function soak(argv, progress) {
     failed = code || failed;
     outcomes.push(`${code === 0 ? '✓' : '✗'} ${name}: ${((performance.now() - began) / 60_000).toFixed(1)} min`);
   };
+  const shuffle = `--shuffle=${randomInt(1, 1_000_000)}`;
+  await follow(
+    `npm test -- ${shuffle}`,
+    runChild(process.execPath, ['tools/workspace/test.mjs', shuffle], { cwd: root, output: 'inherit', ...limit }),
+  );
   for (const command of longTests) {
     const [folder, ...options] = command.split(' ');
     const line = [join(root, folder, 'dist/cli.js'), ...options];

@@ -2,6 +2,7 @@
  * `npm test`: all checks in one command and one count. The compiler builds and checks types first. Then references
  * between projects, format, lint and the tests of every project run, as `schedule.mjs` arranges them. The tests with
  * the tag `thorough` are left out. `--long` runs only those, and `KV_THOROUGH` adds them to the others.
+ * `--shuffle=SEED` runs the files of each part in a random order.
  */
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -47,9 +48,12 @@ const nothing = { passed: 0, failures: [], skipped: [] };
 
 /** @param {string[]} argv */
 export async function main(argv) {
-  if (argv.some((argument) => !['--long', '--no-skips'].includes(argument))) {
-    throw new Refusal('npm test takes only --long and --no-skips; to test one project: npx nx test NAME');
+  if (argv.some((argument) => !/^--(long|no-skips|shuffle=\d+)$/.test(argument))) {
+    throw new Refusal(
+      'npm test takes only --long, --no-skips and --shuffle=SEED; to test one project: npx nx test NAME',
+    );
   }
+  const seed = argv.find((argument) => argument.startsWith('--shuffle='))?.split('=')[1];
   const selection = selectionOf(argv);
   const isLongOnly = selection === 'long';
   await install(progress);
@@ -63,7 +67,7 @@ export async function main(argv) {
   const tests = await runParts(parts, async (part) => {
     // These tests write Nx's graph of projects, which lint reads.
     if (part.name === 'workspace') await rules;
-    return show(`tests of ${part.name}`, () => runTests(part, isBuilt, selection));
+    return show(`tests of ${part.name}`, () => runTests(part, isBuilt, selection, seed));
   });
   // The quick run has counted the build.
   const builds = isLongOnly ? { ...built, passed: 0 } : built;
@@ -129,9 +133,10 @@ async function checkWith(name, tool, argv, options) {
  * @param {import('../schedule.mjs').Part} part
  * @param {boolean} isBuilt true if the tests can use the built files and the bundles
  * @param {Selection} selection
+ * @param {string} [seed] shuffles the files
  * @returns {Promise<TestResults>}
  */
-async function runTests({ name, folder, filter, isBackground }, isBuilt, selection) {
+async function runTests({ name, folder, filter, isBackground }, isBuilt, selection, seed) {
   const isLongOnly = selection === 'long';
   const label = isLongOnly ? `long-${name}` : name;
   const [reportFile, timesFile] = [join(scratch, `test-${label}.json`), join(scratch, `times-${label}.json`)];
@@ -139,6 +144,7 @@ async function runTests({ name, folder, filter, isBackground }, isBuilt, selecti
   const options = ['run', '--allowOnly=false', '--passWithNoTests=false', '--maxWorkers=1'];
   if (isBuilt) options.push('--mode=built');
   if (isLongOnly) options.push('--tagsFilter=thorough');
+  if (seed !== undefined) options.push('--sequence.shuffle.files', `--sequence.seed=${seed}`);
   // Vitest would import these files only to skip them.
   if (selection === 'quick') options.push(...listLongFiles(folder).map((file) => `--exclude=${file}`));
   if (isBackground) options.push(`--testTimeout=${backgroundTestMs}`, `--hookTimeout=${backgroundTestMs}`);
