@@ -82,6 +82,26 @@ describe('placement', () => {
     expect(run(70, nodesIn('abcaaaaaaabc', { gb: 1, load: 3.4 })).members).toBe(16);
   });
 
+  it.each([{ down: 1 }, { waitingFor: 'a node is silent' }])(
+    'takes a node that returns for no new server: %j',
+    (away) => {
+      const [run, undisturbed] = [watch(), watch()];
+      for (const each of [run, undisturbed]) each(minute, nodesIn('abcaa', { load: 0.5 }));
+      run(minute, nodesIn('abca', { load: 0.5 }), away);
+      const sizes = [run, undisturbed].map((each) => each(2 * minute, nodesIn('abcaa', { load: 3 })).members);
+      expect(sizes).toEqual([12, 12]);
+    },
+  );
+
+  it('remembers the wrong rack through a reboot, and forgets it as soon as a server joins a smallest one', () => {
+    const run = watch();
+    const busy = { gb: 1, load: 3 };
+    for (const racks of ['abc', 'abcaa']) run(minute, nodesIn(racks, { gb: 1 }));
+    run(minute, nodesIn('abca', { gb: 1 }), { down: 1 });
+    expect(run(70, nodesIn('abcaa', busy)).members).toBe(6);
+    expect(run(70, nodesIn('abcaab', busy), { isMoving: true }).members).toBe(12);
+  });
+
   it('asks for no second leave that the caller might take from the wrong rack again', () => {
     const run = watch(quick);
     expect(run(2 * minute, nodesIn('abcabcab', { gb: 900 })).members).toBe(7);

@@ -32,17 +32,14 @@ export class GrowRule {
   readonly #excesses = new Map<Measure, Excess>();
   /** The size to which the excesses refer. */
   #members = 0;
-  /** The placement when nothing moved last. */
-  #settled: Placement | undefined;
+  /** The placement when nothing moved last, and the number of members that were down and so are missing from it. */
+  #settled: { readonly placement: Placement; readonly down: number } | undefined;
   /** True if the last servers have joined the wrong racks. The next ones may too, so a prediction would only waste more. */
   #hasGrownInVain = false;
 
   record(slot: Slot, group: Group): void {
-    const { targets, demand, delays, options, placement, members, isSettled, slotMs } = group;
-    if (isSettled && placement !== this.#settled) {
-      this.#hasGrownInVain = placement.hasGrownInVain(this.#settled ?? placement);
-      this.#settled = placement;
-    }
+    const { targets, demand, delays, options, members, isSettled, slotMs } = group;
+    this.#recordRacks(group);
     if (members !== this.#members) this.#excesses.clear();
     this.#members = members;
     for (const measure of targets.traffic) {
@@ -65,6 +62,19 @@ export class GrowRule {
       if (decision !== undefined && decision.members > (largest?.members ?? -1)) largest = decision;
     }
     return largest;
+  }
+
+  #recordRacks({ placement, situation: { down = 0, waitingFor }, isSettled }: Group): void {
+    // The loads may lack members that are silent.
+    if (waitingFor !== undefined) return;
+    const before = this.#settled ?? { placement, down };
+    // A member that fails or returns says nothing about the racks of new servers.
+    if (placement.members + down !== before.placement.members + before.down) {
+      // Servers join in any order, so only a finished change can have been in vain.
+      const canTell = down === before.down && (isSettled || this.#hasGrownInVain);
+      this.#hasGrownInVain = canTell && placement.hasGrownInVain(before.placement);
+    }
+    if (isSettled) this.#settled = { placement, down };
   }
 
   /** Returns what this measure alone asks for, or undefined if it is within its target and its limit. */
