@@ -119,6 +119,13 @@ describe('a client whose data centre fails', () => {
     expect(await used()).toBe('rome');
   });
 
+  it('prefers a data centre of several nodes to a single node of full weight', async () => {
+    cluster.node(0).weight = 1;
+    await connect(`kv://${paris}`);
+    stop('paris');
+    expect(await used()).toBe('berlin');
+  });
+
   it('returns when most nodes there have caught up, and all that answer', async () => {
     const [first, second, third] = nodesIn('paris') as [FakeNode, FakeNode, FakeNode];
     stop('paris');

@@ -148,7 +148,10 @@ export class Home {
     if (this.#answers === undefined) return home;
     const usable = others.filter((name) => !this.#hasFailed(name));
     const storing = withoutWitnesses(this.#state?.members ?? []);
-    return usable.find((name) => storing.some(({ dataCentre }) => dataCentre === name)) ?? usable[0] ?? home;
+    const largerThan = (nodes: number): string | undefined =>
+      usable.find((name) => storing.filter(({ dataCentre }) => dataCentre === name).length > nodes);
+    // A single node would coordinate all requests, and may have no replicas whatever its weight is.
+    return largerThan(1) ?? largerThan(0) ?? usable[0] ?? home;
   }
 
   /** True if requests have found no node there. One request tries only some nodes of a large data centre. */
