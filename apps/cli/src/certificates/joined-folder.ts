@@ -61,9 +61,10 @@ export function writeJoinedFolder(name: string, invitation: Invitation): JoinedF
   const listen = joiningAddress(address);
   // Commands such as `kv status` find the cluster by this file, even if all other members have left or are lost.
   const members = joining === undefined ? topology.members : [...topology.members, joining];
+  const hasOwnCertificate = holds(file('security/certificate.pem'), chosen);
   const topologyFile = {
     path: file('topology.json'),
-    kind: topologyKind(topology),
+    kind: topologyKind(topology, hasOwnCertificate),
     text: `${JSON.stringify({ ...topology, members }, undefined, 2)}\n`,
   };
   // The user can move the folder, because its paths begin at the configuration file.
@@ -84,7 +85,7 @@ export function writeJoinedFolder(name: string, invitation: Invitation): JoinedF
   const options = { path: file('node.yaml'), kind: configurationKind, text: stringify(configuration) };
   const settings = [topologyFile, ...[ignored, options].filter((each) => !isKnown || !existsSync(each.path))];
   // Neither a key nor a certificate of another authority says whose it is, but the files that are written before them do.
-  const isOurs = holds(file('security/certificate.pem'), chosen) || isOfKind(topologyFile) || isOfKind(options);
+  const isOurs = hasOwnCertificate || isOfKind(topologyFile) || isOfKind(options);
   const credentials = isRenewed || !isKnown ? credentialFiles(file('security'), chosen, isOurs) : [];
   checkKinds([...settings, ...credentials], inUse);
   makeFolder(path);
@@ -145,9 +146,12 @@ function isNewer(certificate: string, before: string): boolean {
   return certificate !== before && from >= beforeFrom;
 }
 
-/** It need not be valid JSON: services run `kv join` at every start, and a corrupted file must not keep them down. */
-function topologyKind({ clusterId }: TopologyConfig): FileKind {
-  return { name: 'the topology of this cluster', matches: (text) => text.includes(JSON.stringify(clusterId)) };
+/** In the node's own folder any text matches: services run `kv join` at every start, and a corrupted file must not keep them down. */
+function topologyKind({ clusterId }: TopologyConfig, isOwnFolder: boolean): FileKind {
+  return {
+    name: 'the topology of this cluster',
+    matches: (text) => isOwnFolder || text.includes(JSON.stringify(clusterId)),
+  };
 }
 
 function credentialFiles(folder: string, { ca, certificate, key }: Invitation, isOurs: boolean): WholeFile[] {

@@ -73,7 +73,9 @@ it('kv join writes its own topology again if that is corrupted', async () => {
   const file = join(folder, 'topology.json');
   await commands.join(folder);
   const whole = readFileSync(file, 'utf8');
-  writeFileSync(file, whole.slice(0, -10));
-  await commands.join(folder);
-  expect(readFileSync(file, 'utf8')).toBe(whole);
+  for (const corrupted of [whole.slice(0, -10), whole.slice(0, 10), '\0'.repeat(whole.length)]) {
+    writeFileSync(file, corrupted);
+    await commands.join(folder);
+    expect(readFileSync(file, 'utf8')).toBe(whole);
+  }
 });
