@@ -7,7 +7,7 @@ import type { BackedUpKeyspace } from './backup-document.ts';
 /** The cluster that is restored to. */
 export interface Destination {
   readonly members: readonly { readonly dataCentre?: string | undefined; readonly weight?: number }[];
-  readonly keyspaces: readonly Pick<BackedUpKeyspace, 'name' | 'dataCentres'>[];
+  readonly keyspaces: readonly Pick<BackedUpKeyspace, 'name' | 'replicas' | 'dataCentres'>[];
 }
 
 export interface KeyspaceCopies {
@@ -26,8 +26,8 @@ const maxReplicas = 7;
  * Otherwise it gets those of the backup. No data centre gets more copies than it has servers.
  */
 export function copiesFor(keyspace: BackedUpKeyspace, { members, keyspaces }: Destination): KeyspaceCopies {
-  const present = keyspaces.find(({ name }) => name === keyspace.name)?.dataCentres;
-  const wanted: CopiesByCentre = present ?? keyspace.dataCentres ?? {};
+  const present = keyspaces.find(({ name }) => name === keyspace.name);
+  const wanted: CopiesByCentre = present?.dataCentres ?? keyspace.dataCentres ?? {};
   const serversIn = (centre: string): number => members.filter(({ dataCentre }) => dataCentre === centre).length;
   const lacking = Object.keys(wanted).filter((centre) => serversIn(centre) === 0);
   const spread = Object.entries(wanted)
@@ -41,6 +41,8 @@ export function copiesFor(keyspace: BackedUpKeyspace, { members, keyspaces }: De
     };
   }
   const servers = withoutWitnesses(members.map((member) => ({ weight: 1, ...member })));
-  const count = Math.min(keyspace.replicas, servers.length, maxReplicas);
+  // A witness gets a copy only if it has one of the present keyspace.
+  const places = Math.max(servers.length, present?.replicas ?? 0);
+  const count = Math.min(keyspace.replicas, places, members.length, maxReplicas);
   return { replicas: count, count, lacking };
 }

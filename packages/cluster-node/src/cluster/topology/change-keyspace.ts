@@ -193,15 +193,14 @@ function checkRoom(others: readonly TopologyKeyspace[], name: string): void {
   }
 }
 
+/** Witnesses count here: a caller who asks for more replicas than the other servers can hold needs them. */
 function problemsOf(requested: NamedKeyspace, state: TopologyState): string[] {
-  const staying = stayingOwners(state);
-  const members = typeof requested.replicas === 'number' ? withoutWitnesses(staying) : staying;
+  const members = stayingOwners(state);
   const problems = keyspaceProblems(requested, members);
-  if (problems.length === 0) return [];
-  if (staying.length < state.members.length)
-    problems.push('servers that have no part of the data yet, or are to leave, do not count');
-  if (members.length < staying.length) problems.push('a witness counts only if the replicas name its data centre');
-  return problems;
+  const hasUncounted = problems.length > 0 && members.length < state.members.length;
+  return hasUncounted
+    ? [...problems, 'servers that have no part of the data yet, or are to leave, do not count']
+    : problems;
 }
 
 /** The mode and the conflict rule of a keyspace cannot change, because its data depends on them. */

@@ -222,12 +222,21 @@ describe('a witness', () => {
     ]);
   });
 
-  it('is no server for a new keyspace with a plain number', () => {
+  it('is no server for a new keyspace with the default number', () => {
     const state = joined(founded('berlin paris'), 'rome~');
     expect(placesOf(withKeyspace(state, { kind: 'create', name: 'new', settings: {} }), 'new')).toEqual([
       'berlin paris',
     ]);
-    expect(() => altered(state, 3)).toThrow('a witness counts only if the replicas name its data centre');
+  });
+
+  it('holds a replica if the caller asks for more than the other servers can hold', () => {
+    const state = joined(founded('berlin paris'), 'rome~');
+    const made = withKeyspace(state, { kind: 'create', name: 'new', settings: { replicas: 3, mode: 'strong' } });
+    expect([placesOf(made, 'new'), placesOf(altered(state, 3))]).toEqual([
+      ['berlin paris rome'],
+      ['berlin paris rome'],
+    ]);
+    expect(() => altered(state, 4)).toThrow('1 to 3 replicas');
   });
 
   it('does not keep the status from suggesting that a strong keyspace returns to a rebuilt data centre', () => {
