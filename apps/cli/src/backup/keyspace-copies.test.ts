@@ -23,8 +23,9 @@ it('a cluster with none of the data centres gets at most seven copies', () => {
   expect(copies).toEqual({ replicas: 7, count: 7, lacking: ['berlin', 'paris'] });
 });
 
-it('a witness keeps its copy of a keyspace that is replaced, and gets no new one', () => {
+it('a witness keeps its copy of a keyspace that is replaced, and gets a new one only as the third of a strong keyspace', () => {
   const accounts = { name: 'accounts', replicas: 3 } as unknown as BackedUpKeyspace;
   const members = [{ dataCentre: 'berlin' }, { dataCentre: 'paris' }, { dataCentre: 'rome', weight: 0.01 }];
   expect([[accounts], []].map((keyspaces) => copiesFor(accounts, { members, keyspaces }).replicas)).toEqual([3, 2]);
+  expect(copiesFor({ ...accounts, mode: 'strong' }, { members, keyspaces: [] }).replicas).toBe(3);
 });

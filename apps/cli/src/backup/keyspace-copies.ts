@@ -41,8 +41,8 @@ export function copiesFor(keyspace: BackedUpKeyspace, { members, keyspaces }: De
     };
   }
   const servers = withoutWitnesses(members.map((member) => ({ weight: 1, ...member })));
-  // A witness gets a copy only if it has one of the present keyspace.
-  const places = Math.max(servers.length, present?.replicas ?? 0);
+  // A witness is small. It gets a copy only if it has one now, or if a strong keyspace would survive no failure without it.
+  const places = Math.max(servers.length, present?.replicas ?? 0, keyspace.mode === 'strong' ? 3 : 0);
   const count = Math.min(keyspace.replicas, places, members.length, maxReplicas);
   return { replicas: count, count, lacking };
 }
