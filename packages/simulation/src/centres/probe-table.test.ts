@@ -105,6 +105,18 @@ const situations: Record<string, () => Promise<SimulatedNode | undefined>> = {
     cluster.sites.cut('paris');
     return cluster.nodesIn(sitesByVoters()[0])[0];
   },
+  'one node of its data centre is dead, and another data centre serves': async () => {
+    await found({ berlin: 3, paris: 3 });
+    const [node, other] = cluster.nodesIn('paris');
+    await kill(other!);
+    return node;
+  },
+  'the node is cut off from its data centre and from the other one': async () => {
+    await found({ berlin: 3, paris: 3 });
+    const alone = cluster.nodesIn('paris').slice(0, 1);
+    cluster.cutOff(alone);
+    return alone[0];
+  },
   'the rest of its data centre is dead, and another one serves': async () => {
     await found({ berlin: 3, paris: 3 });
     const [node, ...others] = cluster.nodesIn('paris');
