@@ -89,5 +89,5 @@ export { copyVersionOfMeta, metaWithVersion } from './records/record-meta.ts';
 export { WaitQueue, waitShare } from './connection/wait-queue.ts';
 export { mayMissPurgeAfterMs, NewestStates } from './watch/newest-states.ts';
 export { maxScanCursorBytes } from './messages/scan-cursor.ts';
-export { withoutWitnesses } from './messages/witnesses.ts';
+export { placesFor, withoutWitnesses } from './messages/witnesses.ts';
 export { pageMemoryFrom } from './frames/page-memory.ts';

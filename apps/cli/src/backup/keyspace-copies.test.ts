@@ -27,5 +27,7 @@ it('a witness keeps its copy of a keyspace that is replaced, and gets a new one 
   const accounts = { name: 'accounts', replicas: 3 } as unknown as BackedUpKeyspace;
   const members = [{ dataCentre: 'berlin' }, { dataCentre: 'paris' }, { dataCentre: 'rome', weight: 0.01 }];
   expect([[accounts], []].map((keyspaces) => copiesFor(accounts, { members, keyspaces }).replicas)).toEqual([3, 2]);
-  expect(copiesFor({ ...accounts, mode: 'strong' }, { members, keyspaces: [] }).replicas).toBe(3);
+  const strongOn = (servers: typeof members) =>
+    copiesFor({ ...accounts, mode: 'strong' }, { members: servers, keyspaces: [] });
+  expect([strongOn(members).replicas, strongOn(members.slice(1)).replicas]).toEqual([3, 1]);
 });

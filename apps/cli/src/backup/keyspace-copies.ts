@@ -1,7 +1,7 @@
 /** Decides how many copies a restored keyspace gets, and in which data centres. */
 import type { NewKeyspace } from '@kv/client-sdk';
 import type { CopiesByCentre } from '@kv/cluster-node';
-import { withoutWitnesses } from '@kv/wire/internal';
+import { placesFor } from '@kv/wire/internal';
 import type { BackedUpKeyspace } from './backup-document.ts';
 
 /** The cluster that is restored to. */
@@ -40,9 +40,9 @@ export function copiesFor(keyspace: BackedUpKeyspace, { members, keyspaces }: De
       lacking,
     };
   }
-  const servers = withoutWitnesses(members.map((member) => ({ weight: 1, ...member })));
-  // A witness is small. It gets a copy only if it has one now, or if a strong keyspace would survive no failure without it.
-  const places = Math.max(servers.length, present?.replicas ?? 0, keyspace.mode === 'strong' ? 3 : 0);
+  const servers = members.map((member) => ({ weight: 1, ...member }));
+  // A witness keeps a copy that it has now.
+  const places = Math.max(placesFor(keyspace.mode, servers), present?.replicas ?? 0);
   const count = Math.min(keyspace.replicas, places, members.length, maxReplicas);
   return { replicas: count, count, lacking };
 }

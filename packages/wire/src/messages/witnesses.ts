@@ -13,3 +13,11 @@ export function withoutWitnesses<Member extends Server>(members: readonly Member
   const storing = new Set(members.filter(({ weight }) => weight > limit).map(({ dataCentre }) => dataCentre));
   return members.filter(({ dataCentre }) => storing.has(dataCentre));
 }
+
+/**
+ * Returns how many replicas of a plain number these members take. A witness counts only as the third replica of a strong keyspace, which
+ * survives no failure with two.
+ */
+export function placesFor(mode: string | undefined, members: readonly Server[]): number {
+  return Math.max(withoutWitnesses(members).length, mode === 'strong' && members.length >= 3 ? 3 : 0);
+}

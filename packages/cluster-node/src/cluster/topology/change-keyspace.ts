@@ -11,7 +11,7 @@ import {
   type TopologyKeyspace,
   type TopologyState,
 } from '@kv/wire';
-import { withoutWitnesses } from '@kv/wire/internal';
+import { placesFor } from '@kv/wire/internal';
 import { RequestError } from '../../base/errors.ts';
 import { maxNamedCentres, placeCopies, withPlaced } from './automatic-placement.ts';
 import { centresOf, copiesOf, isAutomatic, nameOfCopies, withCentres } from './data-centres.ts';
@@ -139,7 +139,7 @@ function created(next: TopologyState, change: KeyspaceChange & { kind: 'create' 
   const copies = requestedCopies(change);
   const requested = {
     name,
-    replicas: copies ?? Math.min(defaultReplicas, withoutWitnesses(stayingOwners(next)).length),
+    replicas: copies ?? Math.min(defaultReplicas, placesFor(settings.mode, stayingOwners(next))),
     ...settings,
   };
   refuseProblems(problemsOf(requested, next));

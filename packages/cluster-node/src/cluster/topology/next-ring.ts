@@ -8,7 +8,7 @@ import {
   type TopologyState,
   vacant,
 } from '@kv/wire';
-import { withoutWitnesses } from '@kv/wire/internal';
+import { placesFor, withoutWitnesses } from '@kv/wire/internal';
 import { RequestError } from '../../base/errors.ts';
 import type { Steps } from '../../base/time-slices.ts';
 import { fittedTo, placeCopies, withPlaced } from './automatic-placement.ts';
@@ -193,18 +193,21 @@ export function* growRing(
   isReady: (member: string) => boolean = () => true,
   mayDivide = true,
 ): Steps<Pick<TopologyState, 'owners' | 'keyspaces' | 'elastic'>> {
-  const before = withoutWitnesses(ringMembersOf(state)).length;
+  const ring = ringMembersOf(state);
+  const before = withoutWitnesses(ring).length;
   const staying = stayingOwners(state, isReady);
-  const after = Math.min(withoutWitnesses(staying).length, maxAutomaticCopies);
   // A cluster with one or two servers has too few copies. Each new server adds one, up to three.
+  const hasNewServer = staying.length > ring.length;
+  const after = ({ mode }: TopologyKeyspace): number =>
+    Math.min(hasNewServer ? placesFor(mode, staying) : withoutWitnesses(staying).length, maxAutomaticCopies);
   const growing = state.keyspaces.filter((keyspace) => {
     const copies = isAutomatic(state, keyspace) ? copiesWanted(state, keyspace) : keyspace.replicas;
-    return copies === before && before < after && centresOf(state, keyspace) === undefined;
+    return copies === before && before < after(keyspace) && centresOf(state, keyspace) === undefined;
   });
   const keyspaces = state.keyspaces.map((each) =>
-    growing.includes(each) ? { ...each, replicas: Math.max(each.replicas, after) } : each,
+    growing.includes(each) ? { ...each, replicas: Math.max(each.replicas, after(each)) } : each,
   );
-  const placed = (): Copies => (mayDivide ? placeCopies(after, state, staying) : after);
-  const elastic = growing.reduce((all, { id }) => all && withPlaced(all, id, placed()), state.elastic);
+  const placed = (count: number): Copies => (mayDivide ? placeCopies(count, state, staying) : count);
+  const elastic = growing.reduce((all, each) => all && withPlaced(all, each.id, placed(after(each))), state.elastic);
   return { owners: yield* ownersInSteps({ ...state, keyspaces, elastic }, isReady), keyspaces, elastic };
 }

@@ -229,9 +229,32 @@ describe('a witness', () => {
     ]);
   });
 
+  it('holds the third replica of a strong keyspace beside two servers, whichever of them comes last', () => {
+    const withStrong = (state: TopologyState) =>
+      withKeyspace(state, { kind: 'create', name: 'new', settings: { mode: 'strong' } });
+    const beside = (cluster: string) => joined(founded(cluster), 'rome~');
+    const states = [
+      withStrong(beside('berlin paris')),
+      joined(withStrong(founded('berlin paris')), 'rome~'),
+      joined(withStrong(beside('berlin')), 'paris'),
+    ];
+    for (const state of states)
+      expect([placesOf(state, 'new'), placesOf(state)]).toEqual([['berlin paris rome'], ['berlin paris']]);
+    expect(placesOf(withStrong(beside('berlin')), 'new')).toEqual(['berlin']);
+    expect(placesOf(withStrong(beside('berlin berlin paris')), 'new')).toEqual(['berlin berlin paris']);
+  });
+
+  it('gets no replica of a strong keyspace with two when a weight changes', () => {
+    const change = { kind: 'create', name: 'new', replicas: 2, settings: { mode: 'strong' } } as const;
+    const state = withKeyspace(joined(founded('berlin paris'), 'rome~'), change);
+    expect(placesOf(settled(changed(state, { kind: 'weigh', name: 'm50', weight: 2 })), 'new')).toEqual([
+      'berlin paris',
+    ]);
+  });
+
   it('holds a replica if the caller asks for more than the other servers can hold', () => {
     const state = joined(founded('berlin paris'), 'rome~');
-    const made = withKeyspace(state, { kind: 'create', name: 'new', settings: { replicas: 3, mode: 'strong' } });
+    const made = withKeyspace(state, { kind: 'create', name: 'new', replicas: 3, settings: {} });
     expect([placesOf(made, 'new'), placesOf(altered(state, 3))]).toEqual([
       ['berlin paris rome'],
       ['berlin paris rome'],
