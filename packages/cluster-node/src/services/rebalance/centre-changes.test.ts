@@ -229,7 +229,9 @@ describe('a witness', () => {
     ]);
   });
 
-  it('holds the third replica of a strong keyspace beside two servers, whichever of them comes last', () => {
+  it('holds the third replica of a strong keyspace beside two servers, whichever of them comes last', {
+    tags: 'thorough',
+  }, () => {
     const withStrong = (state: TopologyState) =>
       withKeyspace(state, { kind: 'create', name: 'new', settings: { mode: 'strong' } });
     const beside = (cluster: string) => joined(founded(cluster), 'rome~');
