@@ -8,9 +8,10 @@ const host = '127.0.0.1';
 
 /**
  * Below the ranges from which Linux and macOS take ports for outgoing connections, so that a port found free is not
- * lost to a connection of some other program before the node listens on it.
+ * lost to a connection of some other program before the node listens on it. Above 10080, the highest port that `fetch` and browsers
+ * refuse (https://fetch.spec.whatwg.org/#port-blocking).
  */
-const freeRange = { from: 10_000, to: 32_000 } as const;
+export const freeRange = { from: 10_081, to: 32_000 } as const;
 
 /** Throws `PORT_TAKEN` naming the first of the ports on which something already listens. */
 export async function requireFreePorts(ports: readonly number[], commands: CommandLines): Promise<void> {
