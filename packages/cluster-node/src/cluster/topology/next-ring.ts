@@ -197,6 +197,7 @@ export function* growRing(
   const before = withoutWitnesses(ring).length;
   const staying = stayingOwners(state, isReady);
   // A cluster with one or two servers has too few copies. Each new server adds one, up to three.
+  // A witness counts only in a join. Otherwise any change of a weight would give it a replica that nobody asked for.
   const hasNewServer = staying.length > ring.length;
   const after = ({ mode }: TopologyKeyspace): number =>
     Math.min(hasNewServer ? placesFor(mode, staying) : withoutWitnesses(staying).length, maxAutomaticCopies);
