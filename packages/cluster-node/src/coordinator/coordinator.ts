@@ -50,6 +50,7 @@ import { admitStamp, checkContentType, checkValue } from './request/request-chec
 import type { Refused, RequestContext } from './request/request-driver.ts';
 import { checkSendQueues, knownKeyspace, PartitionPlans, type RequestPlan } from './request/request-plan.ts';
 import { writeWithDot } from './siblings/dot-write.ts';
+import { ForwardedWrites } from './siblings/forwarded-writes.ts';
 import { SiblingRead } from './siblings/sibling-read.ts';
 import { newSibling, SiblingWrite } from './siblings/sibling-write.ts';
 import { SlowOwnerRefusals } from './siblings/slow-owners.ts';
@@ -68,6 +69,7 @@ export class Coordinator {
   readonly #dependencies: CoordinatorParts;
   readonly #plans: PartitionPlans;
   readonly #slowOwner: SlowOwnerRefusals;
+  readonly #forwarded = new ForwardedWrites();
 
   constructor(dependencies: CoordinatorParts) {
     this.#dependencies = dependencies;
@@ -257,8 +259,10 @@ export class Coordinator {
       const stamped = version === undefined ? 'here' : retry === true ? 'by client, retried' : 'by client';
       if (version !== undefined && retry !== true) this.#slowOwner.check(requestContext.plan, version);
       const write = newSibling(this.#dependencies, requestContext.plan, context, value);
-      start = (stamp) =>
-        new SiblingWrite(this.#dependencies, requestContext, write, { version: stamp, stamped }, done).start();
+      start = (stamp) => {
+        const origin = { version: stamp, stamped, forwarded: this.#forwarded } as const;
+        new SiblingWrite(this.#dependencies, requestContext, write, origin, done).start();
+      };
     } else {
       const record = value === undefined ? tombstoneRecord : valueRecords(value, keyspace.compressed ? codec : noCodec);
       start = (stamp) => {

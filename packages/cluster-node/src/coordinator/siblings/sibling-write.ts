@@ -19,12 +19,21 @@ import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import { checkValue } from '../request/request-checks.ts';
 import { type Answer, ReplicaCall, type RequestContext, RequestDriver } from '../request/request-driver.ts';
 import { nearestFirst, type RequestPlan } from '../request/request-plan.ts';
+import type { Destination, ForwardedWrites } from './forwarded-writes.ts';
+import { RetryOwnerSearch } from './retry-owners.ts';
 
 /** The fields of the request to the owner that makes the write, without the id of the write. */
 type NewSibling = Pick<SiblingWriteRequest, 'context' | 'content' | 'deadline'>;
 
 /** The origin of the write's id. A write that this member stamped has not been tried elsewhere. */
 type Stamped = 'by client' | 'by client, retried' | 'here' | 'here again';
+
+interface WriteOrigin {
+  /** The id of the write. */
+  readonly version: Version;
+  readonly stamped: Stamped;
+  readonly forwarded: ForwardedWrites;
+}
 
 /** The owner's deadline is this much earlier than this member's, so that its answer still arrives in time. */
 const headStartMs = 50;
@@ -36,22 +45,61 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
   /** The id of the write. It identifies the write across retries. */
   #version: Version;
   #stamped: Stamped;
-  /** The owners that remain to be asked. The first is the current one. */
+  /** The owners that have not refused, the nearest first. */
   #owners: string[] = [];
   #ledger!: RequestLedger;
+  readonly #forwarded: ForwardedWrites;
+  /** Tells `#forwarded` that the current owner has refused. */
+  #withdraw: (() => void) | undefined;
+  /** For a retry that this member forwards: the only owners that may be asked. */
+  #retryOwners: readonly string[] | undefined;
+  /** Where earlier tries went, if that member had handed its replica over before the search. It makes no write any more. */
+  #formerDestination: Destination | undefined;
 
-  /** @param version the id of the write */
   constructor(
     dependencies: CoordinatorDependencies,
     requestContext: RequestContext<RequestPlan>,
     write: NewSibling,
-    { version, stamped }: { readonly version: Version; readonly stamped: Stamped },
+    { version, stamped, forwarded }: WriteOrigin,
     done: (result: PutResult) => void,
   ) {
     super(dependencies, requestContext, done);
     this.#write = write;
     this.#version = version;
     this.#stamped = stamped;
+    this.#forwarded = forwarded;
+  }
+
+  /** Runs again with each new plan, which follows a refusal. */
+  override start(): void {
+    this.#noteRefusal();
+    const earlier = this.#earlierDestination;
+    this.#retryOwners = earlier && [earlier.owner];
+    const needsSearch = earlier === undefined ? this.#isRetry : !this.plan.replicas.includes(earlier.owner);
+    if (!needsSearch || !this.#forwardsForClient) return super.start();
+    this.#formerDestination = earlier;
+    const requestContext = { ...this.requestContext, plan: this.plan };
+    new RetryOwnerSearch(this.dependencies, requestContext, this.#version, ({ plan, owners }) => {
+      this.plan = plan;
+      this.#retryOwners = owners;
+      if (!this.machine.answered) super.start();
+    }).start();
+  }
+
+  get #isRetry(): boolean {
+    return this.#stamped === 'by client, retried';
+  }
+
+  get #isStampedByClient(): boolean {
+    return this.#stamped === 'by client' || this.#isRetry;
+  }
+
+  get #forwardsForClient(): boolean {
+    return this.#isStampedByClient && !this.plan.replicas.includes(this.dependencies.self);
+  }
+
+  get #earlierDestination(): Destination | undefined {
+    return this.#forwardsForClient ? this.#forwarded.destinationOf(this.#version, this.#isRetry) : undefined;
   }
 
   protected begin(now: number): readonly string[] {
@@ -60,13 +108,12 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
     const { replicas, down = [], recordKey, needed } = this.plan;
     const reachable = reachableServers(this.plan);
     this.#ledger = new RequestLedger(this.plan, now);
-    // Only the owner that made a write recognises its retry. Any other owner would make it a second time, and the second copy would
-    // come back after a client had replaced the first. So this member forwards a client's write only once, and only if it is no owner.
-    const staysHere =
-      this.#stamped === 'by client, retried' || (this.#stamped === 'by client' && replicas.includes(self));
+    // Only an owner that has a write recognises its retry. Any other owner would make it a second time, and the second copy would
+    // come back after a client had replaced the first. The client retries here, so an owner does not forward a client's write.
+    const staysHere = this.#isStampedByClient && replicas.includes(self);
     const canMake = (owner: string): boolean =>
       owner === self ? !losses.covers(recordKey) : !staysHere && !down.includes(owner);
-    this.#owners = replicas.filter(canMake);
+    this.#owners = replicas.filter((owner) => canMake(owner) && (this.#retryOwners?.includes(owner) ?? true));
     return reachable < needed ? this.#end('rejected', 'too-few-replicas', reachable) : this.#next();
   }
 
@@ -78,6 +125,7 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
     const { deadline } = this.requestContext;
     const endsBefore = deadline - Math.min(headStartMs, (deadline - this.now()) / 10);
     this.#ledger.asked(primary(owner));
+    if (this.#forwardsForClient) this.#withdraw = this.#forwarded.add(this.#version, this.#isRetry, owner);
     this.send(new ReplicaCall(this, owner, message, endsBefore));
   }
 
@@ -100,12 +148,20 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
 
   #refused(owner: string, reason: string, now: number): readonly string[] {
     this.#ledger.answered(primary(owner), { answer: 'refused', reason }, now);
-    this.#owners.shift();
+    this.#noteRefusal();
+    this.#owners = this.#owners.filter((other) => other !== owner);
     return this.#next();
   }
 
+  #noteRefusal(): void {
+    this.#withdraw?.();
+    this.#withdraw = undefined;
+  }
+
   #next(): readonly string[] {
-    const [owner] = this.#owners;
+    const earlier = this.#earlierDestination;
+    const isFree = earlier === undefined || earlier === this.#formerDestination;
+    const owner = this.#owners.find((other) => isFree || other === earlier.owner);
     return owner === undefined ? this.#end('rejected', 'refused') : [owner];
   }
 

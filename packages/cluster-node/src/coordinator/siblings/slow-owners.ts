@@ -7,16 +7,14 @@ import { RequestError } from '../../base/errors.ts';
 import { isHealthy } from '../../cluster/calls/usable-owners.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import type { RequestPlan } from '../request/request-plan.ts';
+import { RecentWrites } from './recent-writes.ts';
 
 type SlowOwnersParts = Pick<CoordinatorDependencies, 'health' | 'membership' | 'self'>;
-
-const maxRemembered = 4096;
 
 /** A write that a client has stamped cannot be forwarded. So a slow owner refuses it, and the client turns to the next owner at once. */
 export class SlowOwnerRefusals {
   readonly #parts: SlowOwnersParts;
-  /** The ids of the latest refused writes, the oldest first. */
-  readonly #refused = new Set<string>();
+  readonly #refused = new RecentWrites<true>();
 
   constructor(parts: SlowOwnersParts) {
     this.#parts = parts;
@@ -26,15 +24,12 @@ export class SlowOwnerRefusals {
    * Each write is refused only once: a client that comes back with it reaches no other owner.
    * @throws RequestError NOT_READY
    */
-  check({ replicas, needed }: RequestPlan, { ms, counter, actor }: Version): void {
+  check({ replicas, needed }: RequestPlan, id: Version): void {
     const { health, self } = this.#parts;
     if (!health.own.slow || !replicas.includes(self)) return;
     if (replicas.filter((owner) => isHealthy(this.#parts, owner)).length < needed) return;
-    const id = `${ms} ${counter} ${actor}`;
-    if (this.#refused.has(id)) return;
-    this.#refused.add(id);
-    const [oldest = ''] = this.#refused;
-    if (this.#refused.size > maxRemembered) this.#refused.delete(oldest);
+    if (this.#refused.get(id)) return;
+    this.#refused.set(id, true);
     throw new RequestError('NOT_READY', "this node's disk is slow; nothing was written: ask another owner of the key");
   }
 }

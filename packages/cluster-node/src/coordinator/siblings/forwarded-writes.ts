@@ -1,0 +1,38 @@
+import type { Version } from '@kv/quorum';
+import { RecentWrites } from './recent-writes.ts';
+
+export interface Destination {
+  readonly owner: string;
+  /** The tries that the owner has not refused. */
+  tries: number;
+  /** True if the client marked one of them as a retry. */
+  hasRetry: boolean;
+}
+
+/**
+ * Remembers where this member has forwarded the writes that clients stamped. A try may still wait at its owner, where no read finds it.
+ * So later tries must go to the same owner.
+ */
+export class ForwardedWrites {
+  readonly #destinations = new RecentWrites<Destination>();
+
+  /**
+   * Returns the destination of the earlier tries, if one of them may have an effect. A first try may arrive after its retry, and must
+   * follow it. A client that marks no retries accepts a second copy, so its tries may go to any owner.
+   */
+  destinationOf(id: Version, isRetry: boolean): Destination | undefined {
+    const destination = this.#destinations.get(id);
+    if (destination === undefined || destination.tries === 0) return undefined;
+    return isRetry || destination.hasRetry ? destination : undefined;
+  }
+
+  /** Records a try. Call the result once if the owner refuses it. */
+  add(id: Version, isRetry: boolean, owner: string): () => void {
+    const earlier = this.#destinations.get(id);
+    const destination = earlier?.owner === owner ? earlier : { owner, tries: 0, hasRetry: false };
+    destination.tries += 1;
+    destination.hasRetry ||= isRetry;
+    this.#destinations.set(id, destination);
+    return () => void (destination.tries -= 1);
+  }
+}
