@@ -46,7 +46,7 @@ export interface DeleteRequest extends RequestOptions {
    * siblings that the context covers, and becomes a sibling of all others. Default: it replaces nothing.
    */
   readonly context?: Uint8Array | undefined;
-  /** In a keyspace with siblings: true if this member may have received the write before. It then asks no other owner to make it. */
+  /** In a keyspace with siblings: true if this member may have received the write before. It then makes sure that no owner makes it twice. */
   readonly retry?: boolean | undefined;
 }
 

@@ -1,11 +1,11 @@
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
-import type { GetRequest, GetResult, PutRequest } from '../base/requests.ts';
+import type { GetRequest, PutRequest } from '../base/requests.ts';
+import { contextOf, keyspace, valuesOf } from '../testing/sibling-key.ts';
 import { TestCluster, type TestClusterSettings } from '../testing/test-cluster.ts';
 import type { TestMember } from '../testing/test-member.ts';
 
 const turn = () => setImmediate();
-const keyspace = 'carts';
 const hour = 3_600_000;
 
 let cluster: TestCluster;
@@ -31,17 +31,6 @@ const get = (at: TestMember, more: Partial<GetRequest> = {}) => cluster.get(at, 
 
 async function read(at: TestMember, r = 2): Promise<string[]> {
   return valuesOf(await get(at, { r }));
-}
-
-function valuesOf(result: GetResult): string[] {
-  const textOf = ({ value }: { readonly value: Uint8Array }): string => new TextDecoder().decode(value);
-  if (result.outcome === 'found') return [textOf(result)];
-  return result.outcome === 'siblings' ? result.siblings.map(textOf) : [];
-}
-
-function contextOf(result: GetResult): Uint8Array {
-  if ('context' in result && result.context !== undefined) return result.context;
-  throw new Error(`needed a context, got ${result.outcome}`);
 }
 
 describe('a sibling with a time to live', () => {

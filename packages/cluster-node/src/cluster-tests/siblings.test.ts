@@ -1,64 +1,29 @@
-import { setImmediate } from 'node:timers/promises';
 import { CrashableFileSystem, MemoryManifest } from '@kv/lsm-storage/contract';
 import { StorageError } from '@kv/lsm-storage/core';
-import type { Version } from '@kv/quorum';
 import { decodeFrame, encodeFrame, encodeRecordMeta, type Message } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { defaultOptions } from '../base/options.ts';
-import type { GetResult, PutRequest, PutResult } from '../base/requests.ts';
-import { TestCluster } from '../testing/test-cluster.ts';
+import type { PutResult } from '../base/requests.ts';
+import { contextOf, keyspace, type SiblingKey, startSiblingKey, valuesOf } from '../testing/sibling-key.ts';
 import type { TestMember } from '../testing/test-member.ts';
 
-const turn = () => setImmediate();
 const textOf = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 const bytesOf = (text: string) => new TextEncoder().encode(text);
-const keyspace = 'carts';
 
-let cluster: TestCluster;
-/** The owners of `key` in the order of the preference list, and the one member that owns nothing of it. */
+let cluster: SiblingKey['cluster'];
 let a: TestMember;
 let b: TestMember;
 let c: TestMember;
 let stranger: TestMember;
+let put: SiblingKey['put'];
+let get: SiblingKey['get'];
 
-async function start(repairIntervalMs = 3_600_000): Promise<void> {
-  cluster = await TestCluster.start({
-    turn,
-    members: 4,
-    keyspaces: [{ name: keyspace, replicas: 3, conflict: 'siblings' }],
-    options: { repairIntervalMs, repairTreeLevels: 2 },
-  });
-  await cluster.elapse(100);
-  const { topology } = cluster.members[0]!.node!;
-  const owners = topology.owners(topology.keyspace(keyspace)!, topology.partitionOf(bytesOf('key')));
-  const named = owners.map((id) => cluster.members.find((member) => member.id === id));
-  [a, b, c] = named as [TestMember, TestMember, TestMember];
-  stranger = cluster.members.find(({ id }) => !owners.includes(id))!;
-}
-
-function put(at: TestMember, text: string, more: Partial<PutRequest> = {}): Promise<PutResult> {
-  return cluster.put(at, 'key', text, { keyspace, ...more });
+async function start(repairIntervalMs?: number): Promise<void> {
+  ({ cluster, a, b, c, stranger, put, get } = await startSiblingKey(repairIntervalMs));
 }
 
 function remove(at: TestMember, context?: Uint8Array): Promise<PutResult> {
   return cluster.delete(at, 'key', { keyspace, context });
-}
-
-function get(at: TestMember, r?: number): Promise<GetResult> {
-  return cluster.get(at, 'key', { keyspace, r });
-}
-
-function valuesOf(result: GetResult): string[] {
-  if (result.outcome === 'siblings') return result.siblings.map(({ value }) => textOf(value));
-  if (result.outcome === 'found') return [textOf(result.value)];
-  expect(result.outcome).toBe('absent');
-  return [];
-}
-
-function contextOf(result: GetResult): Uint8Array {
-  const context = 'context' in result ? result.context : undefined;
-  if (context === undefined) throw new Error(`a ${result.outcome} read without a context`);
-  return context;
 }
 
 /** The values that each owner holds. */
@@ -165,118 +130,6 @@ describe('concurrent writes', () => {
     expect(result.receipt.repairs).toMatchObject({ sent: 2, acknowledged: 2 });
     await cluster.settle();
     expect(valuesOf(await get(c, 1))).toEqual(['at c', 'at a']);
-  });
-});
-
-describe('a write that is tried again', () => {
-  const version = (): Version => ({ ms: cluster.time.wallMs(), counter: 3, actor: 'cd'.repeat(16) });
-
-  it('under the same id at the same owner is the same write, also after that was restarted, and once it was replaced', async () => {
-    const id = version();
-    await put(a, 'value', { version: id });
-    expect(await put(a, 'value', { version: id })).toMatchObject({ outcome: 'applied', version: id, siblings: 1 });
-    await a.node!.close();
-    (await cluster.open(a)).start();
-    await cluster.elapse(500);
-    await put(a, 'value', { version: id });
-    expect(valuesOf(await get(b))).toEqual(['value']);
-    await put(b, 'newer', { context: contextOf(await get(b)), w: 3 });
-    await put(a, 'value', { version: id });
-    expect(valuesOf(await get(c, 3))).toEqual(['newer']);
-  });
-
-  it('at another owner shows once, while nothing replaced it', async () => {
-    const id = version();
-    await put(a, 'value', { version: id });
-    await put(b, 'value', { version: id });
-    expect(await get(c)).toMatchObject({ outcome: 'found', version: id });
-    await put(c, 'newer', { context: contextOf(await get(c)) });
-    expect(valuesOf(await get(a))).toEqual(['newer']);
-  });
-
-  it('after so many others that it may have been forgotten is unknown, and not made', async () => {
-    const id = version();
-    for (let number = 0; number < 32; number += 1) {
-      const found = await get(a);
-      await put(a, `value ${number}`, 'context' in found ? { context: contextOf(found) } : {});
-    }
-    expect(await put(a, 'late', { version: id })).toMatchObject({ outcome: 'unknown', reason: 'write-too-old' });
-    expect(valuesOf(await get(b))).toEqual(['value 31']);
-  });
-});
-
-describe('a retry at a member that is no owner', () => {
-  let id: Version;
-  beforeEach(() => void (id = { ms: cluster.time.wallMs(), counter: 3, actor: 'cd'.repeat(16) }));
-  const retry = (more?: Partial<PutRequest>) => put(stranger, 'value', { version: id, retry: true, ...more });
-  const ownerAt = (index: number): TestMember => [a, b, c][index]!;
-
-  /** The owner makes the write, and no other owner hears of it. */
-  async function madeOnlyAt(owner: TestMember, text = 'value', more: Partial<PutRequest> = { version: id }) {
-    const others = [a, b, c].filter((other) => other !== owner);
-    for (const other of others) other.intercept = () => undefined;
-    expect(await put(owner, text, { w: 1, ...more })).toMatchObject({ outcome: 'applied' });
-    await cluster.elapse(10);
-    for (const other of others) other.intercept = undefined;
-    for (const other of others) expect(valuesOf(await get(other, 1))).toEqual([]);
-  }
-
-  it('is made if no owner has it', async () => {
-    expect(await retry()).toMatchObject({ outcome: 'applied', version: id });
-    expect(valuesOf(await get(b))).toEqual(['value']);
-  });
-
-  it.each([0, 1, 2])('does not bring back a value that only owner %i had, and has replaced', async (index) => {
-    const owner = ownerAt(index);
-    await madeOnlyAt(owner);
-    await madeOnlyAt(owner, 'newer', { context: contextOf(await get(owner, 1)) });
-    expect(await retry()).toMatchObject({ outcome: 'applied' });
-    expect(valuesOf(await get(b, 3))).toEqual(['newer']);
-  });
-
-  it.each([0, 1, 2])('is unknown, and not made, if only owner %i may have forgotten it', async (index) => {
-    const owner = ownerAt(index);
-    await madeOnlyAt(owner);
-    for (let number = 0; number < 32; number += 1) {
-      const version = { ...id, counter: 4 + number };
-      await madeOnlyAt(owner, `value ${number}`, { version, context: contextOf(await get(owner, 1)) });
-    }
-    expect(await retry()).toMatchObject({ outcome: 'unknown', reason: 'write-too-old' });
-    expect(valuesOf(await get(b, 3))).toEqual(['value 31']);
-  });
-
-  it('is refused while one owner does not answer, because that one may have it', async () => {
-    await madeOnlyAt(c);
-    cluster.cut(stranger, c);
-    expect(await retry()).toMatchObject({ outcome: 'rejected', reason: 'refused' });
-    cluster.cut(a, c);
-    cluster.cut(b, c);
-    expect(valuesOf(await get(a))).toEqual([]);
-  });
-
-  it.each([
-    ['a first try', false, true],
-    ['an earlier retry', true, true],
-    ['a retry that has overtaken it', true, false],
-  ])('goes to the owner at which %s still waits', async (_, isFirstMarked, isSecondMarked) => {
-    const asked: string[] = [];
-    for (const owner of [a, b, c]) {
-      owner.intercept = (frame, from) => {
-        if (decodeFrame(frame).message.type === 'sibling-write') asked.push(owner.id);
-        else owner.node!.receive(from, frame);
-      };
-    }
-    expect(await retry({ retry: isFirstMarked, askFirst: a.id, timeoutMs: 100 })).toMatchObject({ outcome: 'unknown' });
-    expect(await retry({ retry: isSecondMarked, askFirst: b.id, timeoutMs: 100 })).toMatchObject({
-      outcome: 'unknown',
-    });
-    expect(asked).toEqual([a.id, a.id]);
-  });
-
-  it('goes to another owner if the client marks no retries, and the first owner is down', async () => {
-    await put(stranger, 'value', { version: id, askFirst: a.id });
-    await cluster.kill(a);
-    expect(await put(stranger, 'value', { version: id, askFirst: b.id })).toMatchObject({ outcome: 'applied' });
   });
 });
 

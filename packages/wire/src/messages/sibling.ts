@@ -97,8 +97,8 @@ export interface PutSibling {
   /** How long the value lives; the keyspace's default if absent. Only to nodes with the feature `mortalSiblings`. */
   readonly expiry?: SiblingExpiry;
   /**
-   * True if this node may have received the write before. The node then makes sure that no owner makes it a second time. Needs `expiry`, which may be
-   * empty. Only to nodes with the feature `siblingRetries`.
+   * True if this node may have received the write before. The node then makes sure that no owner makes it a second time. Needs
+   * `expiry`, which may be empty. Only to nodes with the feature `siblingRetries`.
    */
   readonly retry?: boolean;
 }

@@ -386,8 +386,8 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   }
 
   /**
-   * A node that is not a replica may forward the retry of a pinned write to another replica. Behind a load balancer it may even be
-   * another node.
+   * The address of a present or former replica leads to one node, which makes a pinned write only once. Any other address may be a
+   * load balancer, where a retry can reach another node.
    */
   #recognisesRetry(address: string): boolean {
     const { to, rules } = this.request;

@@ -102,7 +102,7 @@ export class RequestOutcome {
     this.#isStampForgotten = false;
   }
 
-  /** @param recognisesRetry false if the node of a pinned write may pass a retry on to another replica */
+  /** @param recognisesRetry false if a retry at the node may make a pinned write a second time */
   ended(node: string, ending: Ending, recognisesRetry: boolean): NextStep {
     const { error } = ending;
     this.#end(node, ({ state }) => (state === 'unsent' || this.isHarmless(ending) ? 'harmless' : 'in-doubt'));

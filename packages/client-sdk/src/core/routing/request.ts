@@ -41,7 +41,7 @@ export interface RetryRules {
 export interface AttemptFacts {
   /** True if a node may have applied an earlier attempt. */
   readonly isRetry: boolean;
-  /** False if the node may pass a retry on to another replica. */
+  /** False if a retry at the node may make the write a second time. */
   readonly recognisesRetry: boolean;
   readonly session: Pick<Session, 'lacks'>;
 }

@@ -18,7 +18,7 @@ export class ForwardedWrites {
 
   /**
    * Returns the destination of the earlier tries, if one of them may have an effect. A first try may arrive after its retry, and must
-   * follow it. A client that marks no retries accepts a second copy, so its tries may go to any owner.
+   * then go to the same owner. A client that marks no retries accepts a second copy, so its tries may go to any owner.
    */
   destinationOf(id: Version, isRetry: boolean): Destination | undefined {
     const destination = this.#destinations.get(id);

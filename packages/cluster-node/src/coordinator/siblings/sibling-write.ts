@@ -53,7 +53,7 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
   #withdraw: (() => void) | undefined;
   /** For a retry that this member forwards: the only owners that may be asked. */
   #retryOwners: readonly string[] | undefined;
-  /** Where earlier tries went, if that member had handed its replica over before the search. It makes no write any more. */
+  /** The destination of earlier tries, if it was no owner when the search began. A try that still waits there will be refused. */
   #formerDestination: Destination | undefined;
 
   constructor(
@@ -70,12 +70,12 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
     this.#forwarded = forwarded;
   }
 
-  /** Runs again with each new plan, which follows a refusal. */
+  /** Runs again with each new plan. A new plan means that the last owner has refused. */
   override start(): void {
     this.#noteRefusal();
     const earlier = this.#earlierDestination;
     this.#retryOwners = earlier && [earlier.owner];
-    const needsSearch = earlier === undefined ? this.#isRetry : !this.plan.replicas.includes(earlier.owner);
+    const needsSearch = earlier === undefined ? this.#isRetry : !this.#isOwner(earlier.owner);
     if (!needsSearch || !this.#forwardsForClient) return super.start();
     this.#formerDestination = earlier;
     const requestContext = { ...this.requestContext, plan: this.plan };
@@ -84,6 +84,12 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
       this.#retryOwners = owners;
       if (!this.machine.answered) super.start();
     }).start();
+  }
+
+  /** The plan of a local level lacks the owners in other data centres. */
+  #isOwner(member: string): boolean {
+    const { keyspace, recordKey } = this.plan;
+    return this.dependencies.topology().owners(keyspace, recordKey.partition).includes(member);
   }
 
   get #isRetry(): boolean {
