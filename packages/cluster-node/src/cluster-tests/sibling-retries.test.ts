@@ -1,9 +1,11 @@
+import { setImmediate as turn } from 'node:timers/promises';
 import type { Version } from '@kv/quorum';
 import { decodeFrame } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { PutRequest } from '../base/requests.ts';
 import { contextOf, type SiblingKey, startSiblingKey, valuesOf } from '../testing/sibling-key.ts';
 import type { TestMember } from '../testing/test-member.ts';
+import { Sites } from '../testing/two-sites.ts';
 
 let a: TestMember, b: TestMember, c: TestMember, stranger: TestMember;
 let cluster: SiblingKey['cluster'], put: SiblingKey['put'], get: SiblingKey['get'];
@@ -97,23 +99,45 @@ describe('a retry at a member that is no owner', () => {
     expect(valuesOf(await get(a))).toEqual([]);
   });
 
+  /** Holds back the writes that reach these members. Returns a list, which grows by a member's id with each write. */
+  function holdWrites(members: TestMember[]): string[] {
+    const asked: string[] = [];
+    for (const member of members) {
+      member.intercept = (frame, from) => {
+        if (decodeFrame(frame).message.type === 'sibling-write') asked.push(member.id);
+        else member.node!.receive(from, frame);
+      };
+    }
+    return asked;
+  }
+
   it.each([
     ['a first try', false, true],
     ['an earlier retry', true, true],
     ['a retry that has overtaken it', true, false],
   ])('goes to the owner at which %s still waits', async (_, isFirstMarked, isSecondMarked) => {
-    const asked: string[] = [];
-    for (const owner of [a, b, c]) {
-      owner.intercept = (frame, from) => {
-        if (decodeFrame(frame).message.type === 'sibling-write') asked.push(owner.id);
-        else owner.node!.receive(from, frame);
-      };
-    }
+    const asked = holdWrites([a, b, c]);
     expect(await retry({ retry: isFirstMarked, askFirst: a.id, timeoutMs: 100 })).toMatchObject({ outcome: 'unknown' });
     expect(await retry({ retry: isSecondMarked, askFirst: b.id, timeoutMs: 100 })).toMatchObject({
       outcome: 'unknown',
     });
     expect(asked).toEqual([a.id, a.id]);
+  });
+
+  it('is refused at a local level while an earlier try waits in another data centre', async () => {
+    const carts = { name: 'carts', replicas: { berlin: 1, paris: 1 }, conflict: 'siblings' } as const;
+    const sites = await Sites.start({ berlin: 2, paris: 1 }, { turn, keyspaces: [carts] });
+    const far = sites.membersOf('paris')[0]!;
+    const { topology } = far.node!;
+    const owners = topology.owners(topology.keyspace('carts')!, topology.partitionOf(new TextEncoder().encode('key')));
+    const forwarder = sites.membersOf('berlin').find((member) => !owners.includes(member.id))!;
+    const asked = holdWrites(sites.cluster.members);
+    const write = (more: Partial<PutRequest>) =>
+      sites.cluster.put(forwarder, 'key', 'value', { keyspace: 'carts', version: id, timeoutMs: 100, ...more });
+    expect(await write({ askFirst: far.id })).toMatchObject({ outcome: 'unknown' });
+    expect(await write({ retry: true, level: 'local-quorum' })).toMatchObject({ outcome: 'rejected' });
+    expect(asked).toEqual([far.id]);
+    await sites.cluster.close();
   });
 
   it('goes to another owner if the client marks no retries, and the first owner is down', async () => {
