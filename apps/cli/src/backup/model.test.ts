@@ -12,11 +12,11 @@ import fc from 'fast-check';
 import { findEndpoint } from '../admin/endpoint.ts';
 import { useSource } from '../testing/backup-setup.ts';
 import { restore } from '../testing/commands.ts';
-import { copyCluster } from './copy-cluster.ts';
-import { FolderTarget } from './folder-target.ts';
-import { LogFollower } from './log-follower.ts';
-import { removeOld } from './remove-old.ts';
-import { verifyBackups } from './verify-backups.ts';
+import { copyCluster } from './copying/copy-cluster.ts';
+import { FolderTarget } from './targets/folder-target.ts';
+import { LogFollower } from './following/log-follower.ts';
+import { removeOld } from './copying/remove-old.ts';
+import { verifyBackups } from './copying/verify-backups.ts';
 
 const source = useSource({ nodes: 3 });
 

@@ -6,11 +6,11 @@ import { connect } from '@kv/client-sdk';
 import { TestCluster } from '@kv/node/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { findEndpoint } from '../admin/endpoint.ts';
-import { listDocuments } from '../backup/backup-document.ts';
-import { copyCluster } from '../backup/copy-cluster.ts';
-import { FolderTarget } from '../backup/folder-target.ts';
-import { LogFollower } from '../backup/log-follower.ts';
-import { readStatus } from '../backup/members.ts';
+import { listDocuments } from '../backup/targets/backup-document.ts';
+import { copyCluster } from '../backup/copying/copy-cluster.ts';
+import { FolderTarget } from '../backup/targets/folder-target.ts';
+import { LogFollower } from '../backup/following/log-follower.ts';
+import { readStatus } from '../backup/copying/members.ts';
 import { useFolder, useSource } from '../testing/backup-setup.ts';
 import { backup, restore } from '../testing/commands.ts';
 

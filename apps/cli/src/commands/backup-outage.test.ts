@@ -2,7 +2,7 @@
 // @module-tag thorough
 import { expect, it, vi } from 'vitest';
 import { findEndpoint } from '../admin/endpoint.ts';
-import { readStatus } from '../backup/members.ts';
+import { readStatus } from '../backup/copying/members.ts';
 import { runCommand } from '../main.ts';
 import { useFolder, useSource } from '../testing/backup-setup.ts';
 import { backup, restore } from '../testing/commands.ts';

@@ -13,11 +13,11 @@ import { noSiblings, type SiblingSet, writeSibling } from '@kv/quorum';
 import { encodeDataKey, encodeSiblings, type SiblingValue } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { findEndpoint } from '../admin/endpoint.ts';
-import { askEach } from '../backup/ask-members.ts';
-import { copyAtOnce } from '../backup/copy-at-once.ts';
-import { FolderTarget } from '../backup/folder-target.ts';
-import { restoreKeyspace } from '../backup/restore-keyspace.ts';
-import { RestoreState } from '../backup/restore-state.ts';
+import { askEach } from '../backup/copying/ask-members.ts';
+import { copyAtOnce } from '../backup/copying/copy-at-once.ts';
+import { FolderTarget } from '../backup/targets/folder-target.ts';
+import { restoreKeyspace } from '../backup/restoring/restore-keyspace.ts';
+import { RestoreState } from '../backup/restoring/restore-state.ts';
 import { backup, restore } from '../testing/commands.ts';
 
 let folder: string;

@@ -1,8 +1,8 @@
 /** `kv backup list`: shows the backups in a target. It reads only their descriptions. */
-import { listDocuments, originOf, readDocuments } from '../../backup/backup-document.ts';
-import { type BackupSpan, readSpan } from '../../backup/backup-log.ts';
-import { viewBackup } from '../../backup/backup-report.ts';
-import { openTarget, type TargetOptions } from '../../backup/target.ts';
+import { listDocuments, originOf, readDocuments } from '../../backup/targets/backup-document.ts';
+import { type BackupSpan, readSpan } from '../../backup/targets/backup-log.ts';
+import { viewBackup } from '../../backup/copying/backup-report.ts';
+import { openTarget, type TargetOptions } from '../../backup/targets/target.ts';
 import type { Invocation, Report } from '../../command-line/command.ts';
 import { usageError } from '../../terminal/command-error.ts';
 import { formatTable } from '../../terminal/format-table.ts';

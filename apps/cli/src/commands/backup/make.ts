@@ -1,13 +1,13 @@
 /** `kv backup`: copies a running cluster as it is in one moment, and goes on to copy what is written if it is to. */
 import { findEndpoint } from '../../admin/endpoint.ts';
-import { checkBackupName, checkNameIsFree } from '../../backup/backup-document.ts';
-import { checkCovered, describeBackup, nameOf, warnWaiting } from '../../backup/backup-report.ts';
-import { copyCluster } from '../../backup/copy-cluster.ts';
-import { Encryption, warningOfPlainBackup } from '../../backup/encryption.ts';
-import { followUntilStopped } from '../../backup/follow-steps.ts';
-import { removeOld } from '../../backup/remove-old.ts';
-import { openTarget, type TargetOptions } from '../../backup/target.ts';
-import { verifyBackups } from '../../backup/verify-backups.ts';
+import { checkBackupName, checkNameIsFree } from '../../backup/targets/backup-document.ts';
+import { checkCovered, describeBackup, nameOf, warnWaiting } from '../../backup/copying/backup-report.ts';
+import { copyCluster } from '../../backup/copying/copy-cluster.ts';
+import { Encryption, warningOfPlainBackup } from '../../backup/targets/encryption.ts';
+import { followUntilStopped } from '../../backup/following/follow-steps.ts';
+import { removeOld } from '../../backup/copying/remove-old.ts';
+import { openTarget, type TargetOptions } from '../../backup/targets/target.ts';
+import { verifyBackups } from '../../backup/copying/verify-backups.ts';
 import type { Invocation, Outcome } from '../../command-line/command.ts';
 import { CommandError, usageError } from '../../terminal/command-error.ts';
 import { warn } from '../../terminal/say.ts';

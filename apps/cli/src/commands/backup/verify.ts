@@ -1,7 +1,7 @@
 /** `kv backup verify`: reads the backups in a target, and says which of them are good. */
-import { PrivateKeys } from '../../backup/encryption.ts';
-import { openTarget, type TargetOptions } from '../../backup/target.ts';
-import { verifyBackups } from '../../backup/verify-backups.ts';
+import { PrivateKeys } from '../../backup/targets/encryption.ts';
+import { openTarget, type TargetOptions } from '../../backup/targets/target.ts';
+import { verifyBackups } from '../../backup/copying/verify-backups.ts';
 import type { Invocation, Report } from '../../command-line/command.ts';
 import { usageError } from '../../terminal/command-error.ts';
 import { untilStopped } from '../../terminal/until-stopped.ts';

@@ -1,0 +1,69 @@
+/** Sends a request of a backup to several members at once. */
+import { askMember } from '../../admin/ask.ts';
+import type { Endpoint } from '../../admin/endpoint.ts';
+import type { CommandError } from '../../terminal/command-error.ts';
+import type { Member } from './members.ts';
+
+/** A member may have to flush its memtables before it answers. */
+const answerTimeoutMs = 120_000;
+/** How long a notice waits for a member that has just failed to answer. */
+const briefTimeoutMs = 1000;
+
+/** The addresses whose last request got no answer. */
+const silent = new Set<string>();
+
+async function ask(endpoint: Endpoint, address: string, request: Parameters<typeof askMember>[2]): Promise<unknown> {
+  silent.delete(address);
+  try {
+    return await askMember(endpoint, address, request);
+  } catch (error) {
+    if ((error as CommandError).code === 'UNREACHABLE') silent.add(address);
+    throw error;
+  }
+}
+
+/** @throws CommandError if one of them refuses */
+export async function askEach(
+  endpoint: Endpoint,
+  members: readonly Member[],
+  method: string,
+  path: string,
+): Promise<unknown[]> {
+  const answers = members.map(({ address }) => ask(endpoint, address, { method, path, timeoutMs: answerTimeoutMs }));
+  // A request that is still on its way would overtake the caller's clean-up, and leave a copy that blocks the next backup.
+  await Promise.allSettled(answers);
+  return Promise.all(answers);
+}
+
+/** Returns the error of each member that does not answer a simple request, by its id. It waits far less than {@link askEach}. */
+export async function findSilent(endpoint: Endpoint, members: readonly Member[]): Promise<Map<string, CommandError>> {
+  const found = new Map<string, CommandError>();
+  const probe = ({ id, address }: Member): Promise<unknown> =>
+    ask(endpoint, address, { method: 'GET', path: '/v1/cluster/status' }).catch((error: CommandError) => {
+      if (error.code === 'UNREACHABLE') found.set(id, error);
+    });
+  await Promise.all(members.map(probe));
+  return found;
+}
+
+/** Sends a request whose failure does no harm. */
+async function notify(endpoint: Endpoint, members: readonly Member[], method: string, path: string): Promise<void> {
+  const send = ({ address }: Member): Promise<unknown> =>
+    ask(endpoint, address, { method, path, timeoutMs: silent.has(address) ? briefTimeoutMs : undefined });
+  await Promise.allSettled(members.map(send));
+}
+
+/** Makes the members remove their copies for a backup. Copies that cannot be removed expire. */
+export function discardCopies(endpoint: Endpoint, members: readonly Member[], path: string): Promise<void> {
+  return notify(endpoint, members, 'DELETE', path);
+}
+
+/** Tells the members the latest moment that the backup can restore, for their metric. The backup is good also if they miss it. */
+export function reportStored(
+  endpoint: Endpoint,
+  members: readonly Member[],
+  path: string,
+  moment: Date,
+): Promise<void> {
+  return notify(endpoint, members, 'POST', `${path}/stored?momentMs=${moment.getTime()}`);
+}

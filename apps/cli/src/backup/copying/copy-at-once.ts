@@ -1,0 +1,166 @@
+/** Makes all members copy their storage at the same moment. */
+import { randomUUID } from 'node:crypto';
+import { Agent } from 'node:http';
+import { Agent as TlsAgent } from 'node:https';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Endpoint } from '../../admin/endpoint.ts';
+import { CommandError } from '../../terminal/command-error.ts';
+import { askEach, discardCopies, findSilent } from './ask-members.ts';
+import type { BackupDocument } from '../targets/backup-document.ts';
+import { checkHandovers, type Member, type Members, readMembers, readStatus, unsettled } from './members.ts';
+
+interface Moment extends Pick<BackupDocument, 'partitions'> {
+  readonly epoch: number;
+  /** Milliseconds since 1970: nothing in the copy has a later stamp. */
+  readonly nowMs: number;
+}
+
+/** The copies of one moment, at the members. */
+export interface Copies extends Members, Pick<BackupDocument, 'partitions' | 'created'> {
+  /** The path of requests for them. */
+  readonly path: string;
+}
+
+export interface CopyAtOnceOptions {
+  /** Makes a backup of this data centre. Default: of all. */
+  readonly dataCentre?: string | undefined;
+  /** If true, the members keep their log from now on. */
+  readonly follows?: boolean;
+  /** The id of the previous backup, for which they also keep their log. */
+  readonly beside?: string | undefined;
+  readonly stopped?: AbortSignal | undefined;
+  /** How long to wait for a rebalance. Default: ten minutes. */
+  readonly timeoutMs?: number;
+  /** Called once if the wait takes more than a few seconds. */
+  readonly waiting?: ((reason: string) => void) | undefined;
+}
+
+const busy = 'MEMBERS_BUSY';
+/** Each try holds up all writes for two seconds if the members are busy. */
+const maxBusyTries = 5;
+const firstPauseMs = 50;
+const longestPauseMs = 3200;
+
+/** Tries again while ranges are handed over. @throws CommandError */
+export async function copyAtOnce(endpoint: Endpoint, options: CopyAtOnceOptions): Promise<Copies> {
+  const { stopped, timeoutMs = 600_000, waiting } = options;
+  const deadline = performance.now() + timeoutMs;
+  let busyTries = 0;
+  const silent = new Set<string>();
+  for (let pauseMs = firstPauseMs; ; pauseMs *= 2) {
+    stopped?.throwIfAborted();
+    // On a busy node a TLS handshake takes longer than the request, so none may be needed while writes wait.
+    const agent = new (endpoint.tls === undefined ? Agent : TlsAgent)({ keepAlive: true });
+    try {
+      const connected = { ...endpoint, agent };
+      return await tryOnce(connected, await reachMembers(connected, options.dataCentre, silent), options);
+    } catch (error) {
+      const { code, message } = error as CommandError;
+      if (code === busy) busyTries += 1;
+      else if (code !== unsettled) throw error;
+      if (busyTries >= maxBusyTries || performance.now() >= deadline)
+        throw new CommandError(`${message}. Try again later`, code);
+      if (pauseMs === longestPauseMs) waiting?.(message);
+    } finally {
+      agent.destroy();
+    }
+    await pause(Math.min(pauseMs, longestPauseMs), undefined, { signal: stopped }).catch(() => undefined);
+  }
+}
+
+/**
+ * Returns the members, once all that must hold writes have answered. So a data centre that has just gone dark costs one short
+ * timeout, and is not asked again until the cluster has judged it.
+ * @param silent the ids of the members that did not answer in earlier tries. This function adds to them.
+ */
+async function reachMembers(endpoint: Endpoint, dataCentre: string | undefined, silent: Set<string>): Promise<Members> {
+  const members = await readMembers(endpoint, dataCentre);
+  const doubtful = holdersIn(members).filter(
+    (member) => member.state === 'suspect' && (silent.has(member.id) || !members.present.includes(member)),
+  );
+  if (doubtful.length > 0)
+    throw new CommandError(`${doubtful.map(({ name }) => name).join(', ')} did not answer lately`, unsettled);
+  const failures = await findSilent(endpoint, holdersIn(members));
+  const [failure] = failures.values();
+  if (failure === undefined) return members;
+  for (const id of failures.keys()) silent.add(id);
+  // Waiting does not help if the cluster hears a member that this command cannot reach, unless it is joining or leaving.
+  const steady = (await readStatus(endpoint)).members.filter(({ state, change }) => state === 'alive' && !change);
+  const lasting = steady.map(({ id }) => failures.get(id)).find((error) => error !== undefined);
+  throw lasting ?? new CommandError(failure.message, unsettled);
+}
+
+/**
+ * Writes wait from before the first copy until after the last one: so the copies are of one moment. They wait for three
+ * requests that each member answers from memory. Whatever needs the disk comes before or after those.
+ *
+ * Members of other data centres hold their writes too, unless they are down, because these reach the copied members.
+ */
+async function tryOnce(
+  endpoint: Endpoint,
+  first: Members,
+  { follows = false, beside = '', dataCentre }: CopyAtOnceOptions,
+): Promise<Copies> {
+  const { present, epoch: firstEpoch } = first;
+  const others = first.centre?.others ?? [];
+  const path = `/v1/backups/${randomUUID()}`;
+  const askAll = (method: string, step = ''): Promise<unknown[]> => askEach(endpoint, present, method, path + step);
+  const notAtOnce = 'the nodes could not be copied in the same moment';
+  const moved = new CommandError(`${notAtOnce}: ranges are being handed over`, unsettled);
+  try {
+    const notHolding = await prepare(endpoint, holdersIn(first), path);
+    if (follows) await askAll('POST', `/log?beside=${beside}`);
+    // The steps above take longest, and a move begins a new epoch at least once a second. So the epoch counts only from here.
+    const members = await readMembers(endpoint, dataCentre);
+    if (idsOf(holdersIn(members)) !== idsOf(holdersIn(first))) throw moved;
+    if (members.centre !== undefined && members.centre.epoch !== members.epoch) throw moved;
+    await askEach(endpoint, notHolding, 'PUT', path);
+    const moments = (await askAll('POST', '/files')) as Moment[];
+    const released = (await askEach(endpoint, holdersIn(first), 'POST', `${path}/release`)) as {
+      readonly held: boolean;
+    }[];
+    if (!released.every(({ held }) => held)) throw new CommandError(`${notAtOnce}: they are very busy`, busy);
+    // In another epoch a member may have given data to one that was copied before.
+    if (moments.some(({ epoch }) => epoch !== members.epoch)) throw moved;
+    await checkHandovers(endpoint, members);
+    const created = new Date(Math.max(...moments.map(({ nowMs }) => nowMs))).toISOString();
+    return { ...members, path, created, partitions: moments[0]?.partitions ?? 1 };
+  } catch (error) {
+    await discardCopies(endpoint, present, path);
+    await discardCopies(endpoint, present, `${path}/log`);
+    const { code, message } = error as CommandError;
+    if (code === busy || code === unsettled) throw error;
+    // A member that has just joined may not serve yet, and one that has just left has stopped.
+    const isPassing = code === 'NOT_READY' || (await readStatus(endpoint)).epoch !== firstEpoch;
+    throw isPassing && code !== 'BACKUP_UNDER_WAY' ? new CommandError(message, unsettled) : error;
+  } finally {
+    await discardCopies(endpoint, others, path);
+  }
+}
+
+/** The members that hold their writes. */
+function holdersIn({ present, centre }: Members): Member[] {
+  return [...present, ...(centre?.others ?? [])];
+}
+
+/** Returns the members that do not hold writes yet. A node before release 0.7.0 can only prepare and hold in one step. */
+async function prepare(endpoint: Endpoint, members: readonly Member[], path: string): Promise<Member[]> {
+  const answers = members.map(async (member) => {
+    try {
+      await askEach(endpoint, [member], 'POST', `${path}/prepare`);
+      return true;
+    } catch (error) {
+      if ((error as CommandError).code !== 'NOT_FOUND') throw error;
+      return false;
+    }
+  });
+  await Promise.allSettled(answers);
+  const isPrepared = await Promise.all(answers);
+  const older = members.filter((_, index) => isPrepared[index] === false);
+  await askEach(endpoint, older, 'PUT', path);
+  return members.filter((member) => !older.includes(member));
+}
+
+function idsOf(members: Members['present']): string {
+  return members.map(({ id }) => id).join();
+}

@@ -1,0 +1,147 @@
+/** Makes a backup: brings the copies of all members to a target, verifies them, and writes the description. */
+import { setTimeout as pause } from 'node:timers/promises';
+import type { CopiedStorage } from '@kv/node/formats';
+import type { Endpoint } from '../../admin/endpoint.ts';
+import { askEach, discardCopies, reportStored } from './ask-members.ts';
+import {
+  type Backup,
+  type BackupDocument,
+  checkNameIsFree,
+  removeDocument,
+  writeDocument,
+} from '../targets/backup-document.ts';
+import { type Copies, copyAtOnce, type CopyAtOnceOptions } from './copy-at-once.ts';
+import type { Encryption } from '../targets/encryption.ts';
+import { findLeavers, throughMembers } from './members.ts';
+import { removeFilesOf } from './remove-old.ts';
+import type { StoredFiles } from '../targets/stored-files.ts';
+import type { Target } from '../targets/target.ts';
+import { Transfer } from './transfer.ts';
+import { readRecentlyVerified } from './verified-files.ts';
+
+export interface CopiedCluster extends Backup, Copies {
+  /** Files that the target did not have intact. */
+  readonly newFiles: number;
+  readonly newBytes: number;
+  /** A sentence for each damaged file that was found in the target or on a member. The backup can be restored nevertheless. */
+  readonly warnings: readonly string[];
+  /** Files that were not read, because they were verified recently. */
+  readonly skippedFiles: number;
+  /** Knows the files that this command has read in the target. */
+  readonly verified: StoredFiles;
+}
+
+export interface CopyOptions extends CopyAtOnceOptions {
+  readonly name: string;
+  /** Called every ten seconds while files are copied, which may take hours. */
+  readonly meanwhile?: ((copies: Copies) => Promise<unknown>) | undefined;
+  /** Called before the backup begins again with new copies, because a member has left. */
+  readonly restarting?: (() => Promise<void>) | undefined;
+  readonly everyMs?: number;
+  /** Files that were verified within this time are not read again. Default: 0. */
+  readonly skipVerifiedMs?: number;
+  readonly encryption?: Encryption | undefined;
+}
+
+/**
+ * A member that leaves takes its copy along, and no member waits for a backup. The backup then begins again at a later moment,
+ * and copies only the files that are new since.
+ * @throws CommandError: then the target has no description of this backup
+ */
+export async function copyCluster(endpoint: Endpoint, target: Target, options: CopyOptions): Promise<CopiedCluster> {
+  /** Whether each leaver had left at the last failure. It excuses one failure while it leaves, and one when it has left. */
+  const leavers = new Map<string, boolean>();
+  let transfer: Transfer | undefined;
+  for (let asked = endpoint; ; ) {
+    const copies = await copyAtOnce(asked, options);
+    asked = throughMembers(endpoint, copies.present);
+    transfer = new Transfer(asked, target, copies, options, transfer);
+    try {
+      const copied = await storeCopies(asked, target, copies, transfer, options);
+      // If this fails, the files only take space.
+      await removeFilesOf(target, [...leavers.keys()]).catch(() => undefined);
+      return copied;
+    } catch (error) {
+      const found = options.stopped?.aborted ? [] : await findLeavers(asked, copies.present);
+      if (found.every(({ id, hasLeft }) => leavers.get(id) === hasLeft)) throw error;
+      for (const { id, hasLeft } of found) leavers.set(id, hasLeft);
+      await options.restarting?.();
+    }
+  }
+}
+
+async function storeCopies(
+  endpoint: Endpoint,
+  target: Target,
+  copies: Copies,
+  transfer: Transfer,
+  options: CopyOptions,
+): Promise<CopiedCluster> {
+  const { name, follows = false, encryption, meanwhile, everyMs = 10_000, skipVerifiedMs = 0 } = options;
+  const { path, present, absent, created, clusterId, founding, partitions, keyspaces, centre } = copies;
+  let isWritten = false;
+  const listFiles = async (): Promise<CopiedStorage[]> =>
+    (await askEach(endpoint, present, 'GET', `${path}/files`)) as CopiedStorage[];
+  const storeAll = async (): Promise<BackupDocument> => {
+    const copied = await listFiles();
+    transfer.skip(copied, await readRecentlyVerified(target, present, skipVerifiedMs));
+    const version =
+      encryption === undefined
+        ? { version: 1 as const }
+        : { version: 2 as const, encryptedFor: [...encryption.publicKeys] };
+    const scope = centre && { version: 3 as const, dataCentre: centre.name, uncovered: [...centre.uncovered] };
+    const header = { format: 'kv-backup', ...version, ...scope, created, clusterId, founding, follows } as const;
+    const contents = { ...header, partitions, keyspaces, absent: absent.length };
+    const [first] = await Promise.all([transfer.storeAll(copied), transfer.verifySources()]);
+    // The files may have taken hours: another command may have used the name meanwhile.
+    await checkNameIsFree(target, name);
+    isWritten = true;
+    for (let members = first; ; ) {
+      const document = { ...contents, members: members.map((member) => transfer.withVerifiedTimes(member)) };
+      await writeDocument(target, name, document);
+      // Until there was a description, another command may have removed files that only older backups had.
+      const before = transfer.newFiles;
+      members = await transfer.storeAll(copied);
+      if (transfer.newFiles === before) return document;
+    }
+  };
+  // Members keep their copies only while this command asks for them. So it goes on asking while it fetches a log.
+  const storeKept = (): Promise<BackupDocument> => repeatDuring(storeAll, listFiles, everyMs);
+  try {
+    const document = await repeatDuring(storeKept, async () => meanwhile?.(copies), everyMs);
+    if (!centre?.uncovered.length) await reportStored(endpoint, present, path, new Date(created));
+    const { newFiles, newBytes, skippedFiles, warnings, files: verified } = transfer;
+    return { ...copies, name, document, newFiles, newBytes, skippedFiles, warnings, verified };
+  } catch (error) {
+    transfer.abort(error);
+    // The description may lack files. If this command has not written it, it belongs to another backup.
+    if (isWritten) await removeDocument(target, name).catch(() => undefined);
+    await discardCopies(endpoint, present, `${path}/log`);
+    throw error;
+  } finally {
+    await discardCopies(endpoint, present, path);
+  }
+}
+
+/** Calls `again` periodically until `work` has ended. Failures of `again` are ignored. */
+async function repeatDuring<Result>(
+  work: () => Promise<Result>,
+  again: () => Promise<unknown>,
+  everyMs: number,
+): Promise<Result> {
+  const over = new AbortController();
+  const repeat = async (): Promise<void> => {
+    for (;;) {
+      await pause(everyMs, undefined, { signal: over.signal }).catch(() => undefined);
+      if (over.signal.aborted) return;
+      await again().catch(() => undefined);
+    }
+  };
+  const repeated = repeat();
+  try {
+    return await work();
+  } finally {
+    over.abort();
+    await repeated;
+  }
+}

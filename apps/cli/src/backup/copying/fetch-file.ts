@@ -1,0 +1,116 @@
+/**
+ * Fetches files from members. Each file comes with its digest, so that a file that was damaged in transit is not kept.
+ */
+import { createHash } from 'node:crypto';
+import { createWriteStream } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { Agent, type IncomingMessage, request as requestPlain } from 'node:http';
+import { request as requestTls, Agent as TlsAgent } from 'node:https';
+import { pipeline } from 'node:stream/promises';
+import { cachedLookup as lookup } from '@kv/client-sdk/internal/dns';
+import { splitAddress } from '@kv/node/formats';
+import { authOf, type Endpoint } from '../../admin/endpoint.ts';
+import { CommandError } from '../../terminal/command-error.ts';
+import type { Encryption } from '../targets/encryption.ts';
+import type { Target } from '../targets/target.ts';
+
+export interface MemberFile {
+  readonly member: { readonly name: string; readonly address: string };
+  /** The path of the request. */
+  readonly path: string;
+  readonly name: string;
+  readonly bytes: number;
+  /** The member counts as gone after this much silence. Default: a minute. */
+  readonly silentMs?: number;
+  /** Ends the fetch. */
+  readonly stopped?: AbortSignal;
+  readonly encryption?: Encryption | undefined;
+}
+
+export interface FetchedFile {
+  /** The local path of the file. */
+  readonly path: string;
+  /** The hash of the local file, which may be encrypted, in hexadecimal digits. */
+  readonly sha256: string;
+}
+
+/** A node closes an idle connection after about a minute. This side closes it long before, so that no request is lost. */
+const idleMs = 5000;
+
+/**
+ * Returns an agent that fetches the files of a member one after the other, over one connection. So a busy member serves one
+ * request of a backup at a time, and makes no TLS handshake for each file. The caller destroys it.
+ */
+export function oneConnection({ tls }: Endpoint): Agent {
+  return new (tls === undefined ? Agent : TlsAgent)({ keepAlive: true, maxSockets: 1, timeout: idleMs });
+}
+
+/** A failure leaves no local file. @throws CommandError */
+export async function fetchFile(endpoint: Endpoint, file: MemberFile, target: Target): Promise<FetchedFile> {
+  const local = await target.newFile();
+  try {
+    return await fetchTo(local, endpoint, file);
+  } catch (error) {
+    await rm(local, { force: true });
+    throw error;
+  }
+}
+
+async function fetchTo(local: string, endpoint: Endpoint, file: MemberFile): Promise<FetchedFile> {
+  const { member, name, bytes, stopped, encryption } = file;
+  const response = await getFrom(endpoint, file);
+  const hash = createHash('sha256');
+  const rest: Buffer[] = [];
+  let left = bytes;
+  /** Writes the file, and keeps what follows it: its digest at the node. */
+  const split = async function* (pieces: AsyncIterable<Buffer>): AsyncGenerator<Buffer, undefined> {
+    for await (const piece of pieces) {
+      const part = piece.subarray(0, left);
+      left -= part.length;
+      hash.update(part);
+      yield part;
+      // An empty part would keep the whole piece in memory.
+      if (part.length < piece.length) rest.push(piece.subarray(part.length));
+    }
+    return undefined;
+  };
+  const encryptedHash = createHash('sha256');
+  /** Encrypts on the way, because the local file may be in the target already. */
+  const toLocal = async function* (pieces: AsyncIterable<Buffer>): AsyncGenerator<Uint8Array, void> {
+    if (encryption === undefined) return yield* split(pieces);
+    for await (const piece of encryption.encrypt(split(pieces))) {
+      encryptedHash.update(piece);
+      yield piece;
+    }
+  };
+  await pipeline(response, toLocal, createWriteStream(local)).catch(({ code, message }: NodeJS.ErrnoException) => {
+    stopped?.throwIfAborted();
+    const isFull = code === 'ENOSPC' || code === 'EDQUOT';
+    const what = isFull ? 'this machine has no disk space for' : `${member.name} was cut off while it sent`;
+    throw new CommandError(`${what} ${name} (${message})`, code);
+  });
+  const digest = hash.digest();
+  if (!digest.equals(Buffer.concat(rest))) throw new CommandError(`${name} of ${member.name} was corrupted in transit`);
+  return { path: local, sha256: (encryption === undefined ? digest : encryptedHash.digest()).toString('hex') };
+}
+
+/** @throws CommandError */
+async function getFrom(
+  endpoint: Endpoint,
+  { member: { address }, path, silentMs: timeout = 60_000, stopped }: MemberFile,
+): Promise<IncomingMessage> {
+  const { tls, headers } = authOf(endpoint);
+  const { agent = false } = endpoint;
+  const options = { ...splitAddress(address), lookup, path, headers, timeout, signal: stopped, agent, ...tls };
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    const request = (tls === undefined ? requestPlain : requestTls)(options, resolve);
+    request.on('timeout', () => request.destroy(new Error(`it sent nothing for ${timeout} ms`)));
+    request.on('error', reject).end();
+  }).catch(({ message }: Error) => {
+    stopped?.throwIfAborted();
+    throw new CommandError(`${address} does not answer: ${message}`, 'UNREACHABLE');
+  });
+  if (response.statusCode === 200) return response;
+  response.destroy();
+  throw new CommandError(`${address} answered ${response.statusCode} when asked for ${path}`);
+}

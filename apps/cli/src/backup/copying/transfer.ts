@@ -1,0 +1,209 @@
+/** Brings the files of one backup from the members to the target, and verifies them in both places. */
+import { setMaxListeners } from 'node:events';
+import { basename } from 'node:path/posix';
+import type { CopiedStorage } from '@kv/node/formats';
+import { askMember } from '../../admin/ask.ts';
+import type { Endpoint } from '../../admin/endpoint.ts';
+import { CommandError } from '../../terminal/command-error.ts';
+import { type BackedUpMember, folderOf } from '../targets/backup-document.ts';
+import type { Copies } from './copy-at-once.ts';
+import type { Encryption } from '../targets/encryption.ts';
+import { fetchFile, oneConnection } from './fetch-file.ts';
+import { inParallel } from '../targets/in-parallel.ts';
+import { areTooFewLeft, type Member } from './members.ts';
+import { splitStoredName, stemOf, StoredFiles } from '../targets/stored-files.ts';
+import type { Target } from '../targets/target.ts';
+
+interface TransferOptions {
+  readonly stopped?: AbortSignal | undefined;
+  readonly encryption?: Encryption | undefined;
+}
+
+type CopiedFile = CopiedStorage['files'][number];
+
+interface SkippedFile {
+  /** Its name in the target. */
+  readonly stored: string;
+  readonly verifiedMs: number;
+}
+
+export class Transfer {
+  readonly files: StoredFiles;
+  readonly warnings: string[] = [];
+  newFiles: number;
+  newBytes: number;
+  skippedFiles = 0;
+  readonly #endpoint: Endpoint;
+  readonly #target: Target;
+  readonly #copies: Copies;
+  readonly #encryption: Encryption | undefined;
+  readonly #failed = new AbortController();
+  readonly #over: AbortSignal;
+  readonly #startMs = Date.now();
+  /** By member id, and by the name of the file on the node. */
+  readonly #skipped = new Map<string, Map<string, SkippedFile>>();
+  /** The ids of the members that found no corruption. */
+  readonly #intactMembers = new Set<string>();
+
+  /** @param before an earlier try of the same backup */
+  constructor(
+    endpoint: Endpoint,
+    target: Target,
+    copies: Copies,
+    { stopped, encryption }: TransferOptions,
+    before?: Transfer,
+  ) {
+    this.files = before?.files ?? new StoredFiles(target);
+    this.newFiles = before?.newFiles ?? 0;
+    this.newBytes = before?.newBytes ?? 0;
+    this.#endpoint = endpoint;
+    this.#target = target;
+    this.#copies = copies;
+    this.#encryption = encryption;
+    this.#over = AbortSignal.any([this.#failed.signal, ...(stopped === undefined ? [] : [stopped])]);
+    // Node.js warns of a leak if more than ten requests wait for the same signal.
+    setMaxListeners(Infinity, this.#over);
+  }
+
+  /** Ends all requests: otherwise the process would wait until the other members have sent their files. */
+  abort(reason: unknown): void {
+    this.#failed.abort(reason);
+  }
+
+  /** Excludes files from verification. @param recent the times of their last verification, by path in the target */
+  skip(copied: readonly CopiedStorage[], recent: ReadonlyMap<string, number>): void {
+    const byStem = new Map<string, SkippedFile>();
+    for (const [path, verifiedMs] of recent)
+      byStem.set(splitStoredName(path).stem, { stored: basename(path), verifiedMs });
+    for (const [index, member] of this.#copies.present.entries()) {
+      const skipped = new Map<string, SkippedFile>();
+      for (const file of copied[index]?.files ?? []) {
+        const found = byStem.get(`${folderOf(member)}/${stemOf(file, this.#encryption)}`);
+        if (found !== undefined) skipped.set(file.name, found);
+      }
+      this.#skipped.set(member.id, skipped);
+      this.skippedFiles += skipped.size;
+    }
+  }
+
+  /** A skipped file keeps its time. A member with corruption gets no times, so the next backup reads all its files. */
+  withVerifiedTimes(member: BackedUpMember): BackedUpMember {
+    if (!this.#intactMembers.has(member.id)) return member;
+    const verifiedMs: Record<string, number> = {};
+    for (const [name, stored] of Object.entries(member.files)) {
+      const skipped = this.#skipped.get(member.id)?.get(name);
+      if (skipped === undefined) verifiedMs[name] = this.#startMs;
+      else if (skipped.stored === stored) verifiedMs[name] = skipped.verifiedMs;
+    }
+    return { ...member, verifiedMs };
+  }
+
+  /** Fetches every file that the target does not have intact. @param copied in the order of the members */
+  storeAll(copied: readonly CopiedStorage[]): Promise<BackedUpMember[]> {
+    return this.#forEachMember((member, index) => this.#store(member, copied[index] as CopiedStorage));
+  }
+
+  /** @throws CommandError if so many members have damaged files that some keys may have no intact copy */
+  async verifySources(): Promise<void> {
+    const { absent, keyspaces, centre } = this.#copies;
+    const found = await this.#forEachMember((member) => this.#damageAt(member));
+    const damaged = found.filter((damage) => damage.length > 0).length;
+    const centres = centre === undefined ? [] : [centre.name, ...centre.also];
+    const endangered = keyspaces.find((each) => areTooFewLeft(each, { damaged, absent: absent.length }, centres));
+    this.warnings.push(...found.flat());
+    if (endangered === undefined) return;
+    const verdict = `no backup is made: keyspace ${endangered.name} may have too few intact replicas`;
+    throw new CommandError([...found.flat(), `${verdict}. The nodes now repair what they can: try again`].join('\n'));
+  }
+
+  async #forEachMember<Result>(work: (member: Member, index: number) => Promise<Result>): Promise<Result[]> {
+    try {
+      return await Promise.all(this.#copies.present.map((each, index) => work(each, index)));
+    } catch (error) {
+      this.abort(error);
+      // A member that was aborted may end before the one that failed, and with another error.
+      throw this.#failed.signal.reason;
+    }
+  }
+
+  /** While the member sends one file, the target stores and verifies the earlier ones. */
+  async #store(member: Member, { sequence, files }: CopiedStorage): Promise<BackedUpMember> {
+    const folder = folderOf(member);
+    const known = new Map<string, string[]>();
+    for (const stored of await this.#target.list(folder)) {
+      const { stem } = splitStoredName(stored);
+      known.set(stem, [...(known.get(stem) ?? []), stored]);
+    }
+    const endpoint = { ...this.#endpoint, agent: oneConnection(this.#endpoint) };
+    const storeFile = async (file: CopiedFile): Promise<[name: string, stored: string]> => {
+      this.#over.throwIfAborted();
+      const candidates = known.get(stemOf(file, this.#encryption)) ?? [];
+      const skipped = this.#skipped.get(member.id)?.get(file.name);
+      const intact =
+        candidates.find((name) => name === skipped?.stored) ?? (await this.#firstIntact(folder, candidates));
+      return [file.name, intact ?? (await this.#fetch(endpoint, member, file))];
+    };
+    // Otherwise each request that waits for the connection of a silent member would get its own timeout.
+    const abort = (error: unknown): never => {
+      this.abort(error);
+      throw error;
+    };
+    const names = inParallel(
+      files,
+      (file) => storeFile(file).catch(abort),
+      ({ bytes }) => bytes,
+    );
+    const stored = Object.fromEntries(await names.finally(() => endpoint.agent.destroy()));
+    const { id, name, dataCentre = '' } = member;
+    return { id, name, ...(this.#copies.centre?.also.includes(dataCentre) && { dataCentre }), sequence, files: stored };
+  }
+
+  async #firstIntact(folder: string, names: readonly string[]): Promise<string | undefined> {
+    const damages: string[] = [];
+    for (const name of names) {
+      const damage = await this.files.damageOfFile(`${folder}/${name}`, this.#over);
+      if (damage === undefined) return name;
+      damages.push(`${damage} in ${this.#target.name}, and was copied again`);
+    }
+    this.warnings.push(...damages);
+    return undefined;
+  }
+
+  /** @returns the name of the file in the member's folder */
+  async #fetch(endpoint: Endpoint, member: Member, file: CopiedFile): Promise<string> {
+    const stopped = this.#over;
+    const asked = {
+      member,
+      path: `${this.#copies.path}/files/${file.name}`,
+      ...file,
+      stopped,
+      encryption: this.#encryption,
+    };
+    const { path, sha256 } = await fetchFile(endpoint, asked, this.#target);
+    const stored = stemOf(file, this.#encryption) + sha256;
+    const damage = await this.files.keep(path, `${folderOf(member)}/${stored}`, stopped);
+    if (damage !== undefined)
+      throw new CommandError(`${this.#target.name} does not keep what it is given: ${damage}`, 'BACKUP_DAMAGED');
+    this.newFiles += 1;
+    this.newBytes += file.bytes;
+    return stored;
+  }
+
+  async #damageAt({ id, name, address }: Member): Promise<string[]> {
+    const skip = [...(this.#skipped.get(id)?.keys() ?? [])];
+    // Nodes before release 0.6.0 ignore the body, and verify all files.
+    const body = skip.length === 0 ? undefined : { skip };
+    const request = { method: 'POST', path: `${this.#copies.path}/verify`, body, timeoutMs: 60_000 };
+    for (;;) {
+      this.#over.throwIfAborted();
+      const { done, damage } = (await askMember(this.#endpoint, address, request).catch((error: CommandError) => {
+        // Nodes of release 0.2.0 cannot verify their files.
+        if (error.code === 'NOT_FOUND') return { done: true, damage: [] };
+        throw error;
+      })) as { readonly done: boolean; readonly damage: readonly string[] };
+      if (!done) continue;
+      if (damage.length === 0) this.#intactMembers.add(id);
+      return damage.map((each) => `the disk of ${name} is corrupted: ${each}`);
+    }
+  }
+}

@@ -1,0 +1,59 @@
+import { expect, it } from 'vitest';
+import type { BackedUpKeyspace } from '../targets/backup-document.ts';
+import { keyspacesAt, KeyspaceTimeline } from './keyspace-timeline.ts';
+import type { Members } from '../copying/members.ts';
+
+/** The first letter of a name gives the id. */
+const named = (...names: string[]) => names.map((name) => ({ id: name.charCodeAt(0), name }) as BackedUpKeyspace);
+const iso = (seconds: number): string => new Date(seconds * 1000).toISOString();
+const document = { created: iso(0), epoch: 1, keyspaces: named('a', 'b') };
+const change = (epoch: number, seconds: number, ...names: string[]) => ({
+  ...{ epoch, atMs: seconds * 1000 },
+  keyspaces: named(...names) as never,
+});
+
+function at({ found }: Pick<KeyspaceTimeline, 'found'>, seconds: number): string {
+  const marks = [10, 60].map((each) => ({ until: iso(each), absent: 0, ends: {} }));
+  const { keyspaces, doubt } = keyspacesAt(document, { found, marks }, new Date(iso(seconds)));
+  return [keyspaces.map(({ name }) => name).join(), ...(doubt === undefined ? [] : [doubt])].join(': ');
+}
+
+it('a change has the time of the member that learned of it first', () => {
+  const timeline = new KeyspaceTimeline(document);
+  const late = { epoch: 3, changes: [change(2, 50, 'a', 'b', 'c'), change(3, 51, 'a')] };
+  const early = { epoch: 3, changes: [change(2, 5, 'a', 'b', 'c'), change(3, 20, 'a')] };
+  timeline.advance({ epoch: 3, keyspaces: named('a') }, 60_000, [late, early]);
+  expect([4, 5, 19, 20].map((seconds) => at(timeline, seconds))).toEqual(['a,b', 'a,b,c', 'a,b,c', 'a']);
+});
+
+it('if no member knows the time, a restore within the period names the changes', () => {
+  const timeline = new KeyspaceTimeline(document);
+  timeline.advance(document, 10_000, []);
+  timeline.advance({ epoch: 4, keyspaces: named('a2', 'c') }, 20_000, []);
+  expect([at(timeline, 10), at(timeline, 20)]).toEqual(['a,b', 'a2,c']);
+  expect(at(timeline, 11)).toContain('a was renamed to a2, keyspace b was dropped, keyspace c was created');
+  expect(at(timeline, 11)).toContain(`--at ${iso(20)}`);
+});
+
+it('a long period without a history is in doubt even if it ends with the same keyspaces', () => {
+  const timeline = new KeyspaceTimeline(document);
+  timeline.advance({ ...document, epoch: 2 }, 10_000, []);
+  timeline.advance({ ...document, epoch: 4 }, 60_000, []);
+  expect([at(timeline, 5), at(timeline, 30)]).toEqual(['a,b', expect.stringContaining('both created and dropped')]);
+});
+
+it('a backup of a data centre claims no keyspace whose coverage it has never seen', () => {
+  const timeline = new KeyspaceTimeline(document);
+  const centre = { uncovered: [] as readonly string[] } as Members['centre'];
+  const changes = [change(2, 3, 'a', 'b', 'c'), change(3, 6, 'a', 'b')];
+  timeline.advance({ ...document, epoch: 3, centre }, 10_000, [{ epoch: 3, changes }]);
+  expect(at(timeline, 4)).toMatch(/^a,b: .*both created and dropped/);
+});
+
+it('in an index of an earlier release, a change is in doubt since the copy before it', () => {
+  const found = [
+    { at: iso(10), keyspaces: named('a', 'b') },
+    { at: iso(60), keyspaces: named('a', 'b', 'c') },
+  ];
+  expect([at({ found }, 5), at({ found }, 30)]).toEqual(['a,b', expect.stringContaining('keyspace c was created')]);
+});

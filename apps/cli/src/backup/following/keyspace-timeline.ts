@@ -1,0 +1,116 @@
+/** Tells which keyspaces a cluster had at each moment of a backup's log, and for which moments that is not known. */
+import { isRestoring } from '@kv/cluster-node';
+import { areSameKeyspaces, type KeyspaceChanges } from '@kv/cluster-node/internal';
+import type { BackedUpKeyspace, BackupDocument } from '../targets/backup-document.ts';
+import type { LogIndex } from '../targets/log-index.ts';
+import type { Members } from '../copying/members.ts';
+
+type Keyspaces = readonly BackedUpKeyspace[];
+type Seen = Pick<Members, 'epoch' | 'keyspaces' | 'centre'>;
+
+/** After a longer time without a look at the cluster, a keyspace may have been created and dropped unseen. */
+const blindAfterMs = 30_000;
+
+export class KeyspaceTimeline {
+  /** For the index of the log. */
+  readonly found: LogIndex['found'] = [];
+  #epoch: number;
+  #keyspaces: Keyspaces;
+  /** The keyspaces are known until then, in milliseconds since 1970. */
+  #knownMs: number;
+
+  constructor({ epoch, keyspaces, created }: Seen & Pick<BackupDocument, 'created'>) {
+    this.#epoch = epoch;
+    this.#keyspaces = keyspaces;
+    this.#knownMs = Date.parse(created);
+  }
+
+  /** The timeline has the changes up to this epoch. */
+  get epoch(): number {
+    return this.#epoch;
+  }
+
+  /**
+   * @param seen the status of the cluster shortly before `untilMs`
+   * @param histories of the members that know all changes after {@link epoch}
+   */
+  advance(seen: Seen, untilMs: number, histories: readonly KeyspaceChanges[]): void {
+    const epoch = Math.max(...histories.map((history) => history.epoch));
+    const changes = earliestOf(histories).map(({ atMs, keyspaces }) => ({
+      atMs,
+      keyspaces: keyspaces.filter(({ name }) => !seen.centre?.uncovered.includes(name)),
+    }));
+    // The coverage of a data centre is known only for the keyspaces that a status has shown.
+    const shown = new Set([...this.#keyspaces, ...seen.keyspaces].map(({ id }) => id));
+    const isCovered = (keyspace: BackedUpKeyspace): boolean =>
+      seen.centre === undefined || shown.has(keyspace.id) || isRestoring(keyspace);
+    const areCovered = changes.every(({ keyspaces }) => keyspaces.every(isCovered));
+    if (epoch >= seen.epoch && areCovered) {
+      for (const { atMs, keyspaces } of changes) {
+        // The clocks of the members differ, and timestamps may be ahead of them all.
+        const ms = Math.max(this.#knownMs + 1, Math.min(atMs, untilMs));
+        this.#add(keyspaces, ms, ms);
+      }
+      this.#epoch = Math.max(this.#epoch, epoch);
+    } else if (seen.epoch > this.#epoch) {
+      const mayHaveMissed = !areCovered || untilMs - this.#knownMs > blindAfterMs;
+      if (mayHaveMissed || !areSameKeyspaces(seen.keyspaces, this.#keyspaces))
+        this.#add(seen.keyspaces, this.#knownMs, Math.max(this.#knownMs, untilMs));
+      this.#epoch = seen.epoch;
+    }
+    this.#knownMs = Math.max(this.#knownMs, untilMs);
+  }
+
+  #add(keyspaces: Keyspaces, afterMs: number, atMs: number): void {
+    const [after, at] = [new Date(afterMs).toISOString(), new Date(atMs).toISOString()];
+    this.found.push({ at, after, keyspaces: [...keyspaces] });
+    this.#keyspaces = keyspaces;
+    // Several changes may share a millisecond.
+    this.#knownMs = Math.max(this.#knownMs, atMs - 1);
+  }
+}
+
+/** Each change with the time of the member that learned of it first, in the order of the epochs. */
+function earliestOf(histories: readonly KeyspaceChanges[]): KeyspaceChanges['changes'] {
+  const all = histories.flatMap(({ changes }) => changes).sort((a, b) => a.epoch - b.epoch || a.atMs - b.atMs);
+  return all.filter(({ epoch }, index) => epoch !== all[index - 1]?.epoch);
+}
+
+export interface KeyspacesAt {
+  readonly keyspaces: BackedUpKeyspace[];
+  /** A sentence for the user if the cluster may have had other keyspaces at that moment. */
+  readonly doubt: string | undefined;
+}
+
+export function keyspacesAt(
+  document: Pick<BackupDocument, 'created' | 'keyspaces'>,
+  { found, marks = [] }: Omit<LogIndex, 'until'>,
+  moment: Date,
+): KeyspacesAt {
+  const { keyspaces } = found.findLast(({ at }) => new Date(at) <= moment) ?? document;
+  const next = found.find(({ at }) => new Date(at) > moment);
+  if (next === undefined) return { keyspaces, doubt: undefined };
+  // Earlier releases noted a change at the next copy of the log, however late that was.
+  const after = next.after ?? marks.findLast(({ until }) => until < next.at)?.until ?? document.created;
+  const changes = describeChanges(keyspaces, next.keyspaces);
+  if (new Date(after) >= moment || (next.after === undefined && changes.length === 0))
+    return { keyspaces, doubt: undefined };
+  const period = `between ${after} and ${next.at}`;
+  const doubt =
+    changes.length === 0
+      ? `the backup lacks any keyspace that was both created and dropped ${period}`
+      : `the backup cannot tell when ${period} ${changes.join(', ')}. This restore is of the keyspaces before that; --at ${next.at} has those after it`;
+  return { keyspaces, doubt };
+}
+
+function describeChanges(before: Keyspaces, after: Keyspaces): string[] {
+  const [old = [], next = []] = [before, after].map((all) => all.filter((keyspace) => !isRestoring(keyspace)));
+  const created = next.filter(({ id }) => !old.some((keyspace) => keyspace.id === id));
+  const changed = old.flatMap((keyspace) => {
+    const later = next.find(({ id }) => id === keyspace.id);
+    if (later === undefined) return `keyspace ${keyspace.name} was dropped`;
+    if (later.name !== keyspace.name) return `keyspace ${keyspace.name} was renamed to ${later.name}`;
+    return areSameKeyspaces([keyspace], [later]) ? [] : `keyspace ${keyspace.name} was changed`;
+  });
+  return [...changed, ...created.map(({ name }) => `keyspace ${name} was created`)];
+}

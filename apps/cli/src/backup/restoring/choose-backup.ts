@@ -1,0 +1,120 @@
+/** Chooses the backup and the moment that `kv restore` restores. */
+import { CommandError } from '../../terminal/command-error.ts';
+import { type Backup, type BackupDocument, centresIn, findBackups, originOf } from '../targets/backup-document.ts';
+import { type BackupSpan, readSpan } from '../targets/backup-log.ts';
+import { keyspacesAt } from '../following/keyspace-timeline.ts';
+import type { Departure, LogMark } from '../targets/log-index.ts';
+import { areTooFewLeft } from '../copying/members.ts';
+import type { RestoreSource } from './restore-state.ts';
+import type { Target } from '../targets/target.ts';
+
+/** The description has the keyspaces that there were at the chosen moment. */
+export interface ChosenBackup extends Backup {
+  /** Undefined if the chosen moment is that of the backup itself. */
+  readonly log?: { readonly until: Date; readonly marks: readonly LogMark[] | undefined } | undefined;
+  /** Sentences about the keyspaces and writes of that moment that the log may lack. */
+  readonly doubts?: readonly string[];
+}
+
+export interface Choice {
+  readonly backup: ChosenBackup;
+  /** Sentences about files that may hide a later moment, or end before the chosen one. */
+  readonly warnings: readonly string[];
+}
+
+/**
+ * Like {@link chooseBackup}. But the options of an interrupted restore select its backup and moment again, even if the
+ * target has later ones by now. @throws CommandError
+ */
+export async function chooseSource(
+  target: Target,
+  requested: RestoreSource['requested'],
+  interrupted: RestoreSource | undefined,
+): Promise<Choice & { readonly source: RestoreSource }> {
+  const { name, at } = requested;
+  const isRepeated =
+    interrupted !== undefined && interrupted.requested.name === name && interrupted.requested.at === at;
+  const choice = isRepeated
+    ? await chooseAgain(target, interrupted)
+    : await chooseBackup(target, name, at === undefined ? undefined : new Date(at));
+  const { name: backup, document, log } = choice.backup;
+  const until = log?.until.toISOString() ?? document.created;
+  return { ...choice, source: { backup, created: document.created, until, requested } };
+}
+
+async function chooseAgain(target: Target, { backup, until }: RestoreSource): Promise<Choice> {
+  try {
+    return await chooseBackup(target, backup, new Date(until));
+  } catch (cause) {
+    if (!(cause instanceof CommandError)) throw cause;
+    const problem = `the unfinished restore of backup ${backup} cannot be resumed: ${cause.message}`;
+    const remedy = 'to begin anew, give another --name or --at, or drop the keyspaces named restoring.*';
+    throw new CommandError(`${problem}\n${remedy}`, cause.code, { cause });
+  }
+}
+
+/** Returns the backup that has the moment `at`, or else the latest moment. @throws CommandError */
+export async function chooseBackup(target: Target, name: string | undefined, at: Date | undefined): Promise<Choice> {
+  const { backups, damaged } = await findBackups(target, name);
+  const spans: BackupSpan[] = [];
+  for (const backup of backups) spans.push(await readSpan(target, backup));
+  const warnings = [...damaged.map(({ message }) => message), ...spans.flatMap(({ indexDamage }) => indexDamage ?? [])];
+  const refuse = (code: string, ...reason: string[]): CommandError =>
+    new CommandError([...warnings, ...reason].join('\n'), code);
+  if (spans.length === 0) throw refuse('BACKUP_DAMAGED');
+  // For a given moment the newest backup is best: it has the shortest log to replay.
+  const candidates =
+    at === undefined
+      ? spans.toSorted((a, b) => b.latest.getTime() - a.latest.getTime())
+      : spans.filter(({ created, latest }) => created <= at && at <= latest);
+  const [best] = candidates;
+  if (best === undefined)
+    throw refuse('NO_BACKUP', `${at?.toISOString()} is not in ${target.name}, which has ${timesIn(spans)}`);
+  const newest = [...new Map(candidates.toReversed().map((span) => [originOf(span.document), span])).values()];
+  if (newest.length > 1) throw refuse('BACKUP_AMBIGUOUS', askForName(target, newest));
+  const backup = asOf(best, at ?? best.latest);
+  if (backup.log !== undefined && backup.log.marks === undefined) {
+    warnings.push(
+      'release 0.2.0 copied this log, and did not list its segments: if the last ones are lost, it ends earlier',
+    );
+  }
+  return { backup, warnings };
+}
+
+function asOf({ name, document, created, index }: BackupSpan, until: Date): ChosenBackup {
+  if (index === undefined || until <= created) return { name, document };
+  const { keyspaces, doubt } = keyspacesAt(document, index, until);
+  const marks = index.marks?.slice(0, index.marks.findIndex((mark) => new Date(mark.until) >= until) + 1);
+  const then = { ...document, keyspaces };
+  const departure = index.departures?.find(({ after, at }) => new Date(after) < until && until < new Date(at));
+  const doubts = [doubt, departure && doubtAbout(departure, then, marks?.at(-1))].filter((each) => each !== undefined);
+  return { name, document: then, log: { until, marks }, doubts };
+}
+
+/** A member that leaves hands over only the newest version of each key. So the logs of the others may lack the versions before it. */
+function doubtAbout({ after, at, members }: Departure, document: BackupDocument, mark?: LogMark): string | undefined {
+  const lacking = { damaged: members, absent: document.absent + (mark?.absent ?? 0) };
+  const names = document.keyspaces
+    .filter((each) => areTooFewLeft(each, lacking, centresIn(document)))
+    .map(({ name }) => name);
+  if (names.length === 0) return undefined;
+  const cause = `nodes left between ${after} and ${at}, before their last writes were copied`;
+  return `${cause}: keys of ${names.join(', ')} may get older values. With --at ${after} or --at ${at} all are exact`;
+}
+
+function timesIn(spans: readonly BackupSpan[]): string {
+  const followed = spans.filter(({ created, latest }) => latest > created);
+  const times = followed.map(({ created, latest }) => `${created.toISOString()} to ${latest.toISOString()}`);
+  return times.join(', ') || 'no time: kv backup --follow makes such backups';
+}
+
+function askForName(target: Target, newest: readonly BackupSpan[]): string {
+  const names = newest.map(({ name, latest }) => `${name} (until ${latest.toISOString()})`).join(', ');
+  const isRefounded = new Set(newest.map(({ document }) => document.clusterId)).size < newest.length;
+  return [
+    `${target.name} has backups of ${newest.length} clusters: choose one with --name. The newest of each are ${names}`,
+    ...(isRefounded
+      ? ['a cluster was bootstrapped again on empty directories: its later backups lack the data from before']
+      : []),
+  ].join('\n');
+}

@@ -1,0 +1,33 @@
+import { expect, it } from 'vitest';
+import type { BackedUpKeyspace } from '../targets/backup-document.ts';
+import { copiesFor } from './keyspace-copies.ts';
+
+const orders = { name: 'orders', replicas: 9, dataCentres: { berlin: 5, paris: 4 } } as unknown as BackedUpKeyspace;
+const clusterIn = (...centres: (string | undefined)[]) => ({
+  members: centres.map((dataCentre) => ({ dataCentre })),
+  keyspaces: [],
+});
+
+it('a smaller cluster gets as many copies in each data centre as it has servers there', () => {
+  const copies = copiesFor(orders, clusterIn('berlin', 'berlin', 'paris', 'rome'));
+  expect(copies).toEqual({ replicas: { berlin: 2, paris: 1 }, count: 3, lacking: [] });
+});
+
+it('the copies of a data centre that is gone do not go to another one', () => {
+  const copies = copiesFor(orders, clusterIn('berlin', 'rome', 'rome'));
+  expect(copies).toEqual({ replicas: { berlin: 1 }, count: 1, lacking: ['paris'] });
+});
+
+it('a cluster with none of the data centres gets at most seven copies', () => {
+  const copies = copiesFor(orders, clusterIn(...Array.from({ length: 9 }, () => undefined)));
+  expect(copies).toEqual({ replicas: 7, count: 7, lacking: ['berlin', 'paris'] });
+});
+
+it('a witness keeps its copy of a keyspace that is replaced, and gets a new one only as the third of a strong keyspace', () => {
+  const accounts = { name: 'accounts', replicas: 3 } as unknown as BackedUpKeyspace;
+  const members = [{ dataCentre: 'berlin' }, { dataCentre: 'paris' }, { dataCentre: 'rome', weight: 0.01 }];
+  expect([[accounts], []].map((keyspaces) => copiesFor(accounts, { members, keyspaces }).replicas)).toEqual([3, 2]);
+  const strongOn = (servers: typeof members) =>
+    copiesFor({ ...accounts, mode: 'strong' }, { members: servers, keyspaces: [] });
+  expect([strongOn(members).replicas, strongOn(members.slice(1)).replicas]).toEqual([3, 1]);
+});

@@ -1,0 +1,211 @@
+/** Opens the copy of each member in a backup. A damaged part of a copy is skipped if enough other copies have it. */
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { storedDataCentres, type StoredKeyspace } from '@kv/cluster-node';
+import { openStorage, type StorageEngine, StorageError } from '@kv/lsm-storage';
+import { CommandError } from '../../terminal/command-error.ts';
+import { type BackedUpKeyspace, type BackedUpMember, centresIn, folderOf } from '../targets/backup-document.ts';
+import { IncompleteLog, replayLog } from '../targets/backup-log.ts';
+import type { ChosenBackup } from './choose-backup.ts';
+import { digestOfFile } from '../targets/digest.ts';
+import type { PrivateKeys } from '../targets/encryption.ts';
+import { inParallel } from '../targets/in-parallel.ts';
+import { areTooFewLeft } from '../copying/members.ts';
+import { openWithRemoteValues, type ReadRange } from './remote-values.ts';
+import { splitStoredName } from '../targets/stored-files.ts';
+import type { Target } from '../targets/target.ts';
+
+interface Copy {
+  readonly member: string;
+  /** Undefined: it cannot be read at all. */
+  readonly store: StorageEngine | undefined;
+  /** The first damage that was found. */
+  damage: StorageError | undefined;
+  /** If only its log is incomplete: how many marks, from the oldest on, it can serve. */
+  readonly intactMarks?: number;
+}
+
+export interface OpenCopiesOptions {
+  /** For temporary files. */
+  readonly folder: string;
+  readonly stopped: AbortSignal;
+  /** Undefined if the backup is not encrypted. */
+  readonly keys?: PrivateKeys | undefined;
+}
+
+const mebibyte = 1024 * 1024;
+/** Bytes for all stores together, as much as a node has by default: a backup may be restored in a small container. */
+const memoryForAll = 256 * mebibyte;
+
+/** Bytes for the store of each member, and for the store with the writes from their logs. */
+export function memoryForEach(members: number): number {
+  return Math.max(mebibyte, Math.floor(memoryForAll / (members + 1)));
+}
+
+export class OpenCopies {
+  readonly #copies: Copy[] = [];
+  readonly #backup: ChosenBackup;
+  /** Holds the writes from the logs. */
+  #later: StorageEngine | undefined;
+
+  private constructor(backup: ChosenBackup) {
+    this.#backup = backup;
+  }
+
+  static async open(
+    target: Target,
+    backup: ChosenBackup,
+    { folder, ...options }: OpenCopiesOptions,
+  ): Promise<OpenCopies> {
+    const { name, document, log } = backup;
+    const opened = new OpenCopies(backup);
+    const memoryBudget = memoryForEach(document.members.length);
+    try {
+      opened.#later = log && (await openStorage(join(folder, 'later'), { durability: 'none', memoryBudget }));
+      for (const member of document.members) {
+        const copy = await openCopy(target, member, { folder: join(folder, member.id), ...options, memoryBudget });
+        opened.#copies.push(copy);
+        if (log === undefined || opened.#later === undefined) continue;
+        const replay = { ...log, into: opened.#later, folder: join(folder, `log-${member.id}`), ...options };
+        const damage = await damageIn(() => replayLog(target, name, member, replay));
+        if (damage === undefined || copy.store === undefined) continue;
+        await copy.store.close();
+        const intactMarks = damage instanceof IncompleteLog ? damage.intactMarks : 0;
+        opened.#copies.splice(-1, 1, { member: member.name, store: undefined, damage, intactMarks });
+      }
+      return opened;
+    } catch (error) {
+      await opened.close();
+      throw error;
+    }
+  }
+
+  /** The copies that can be read, and the store with the writes from their logs. */
+  get stores(): StorageEngine[] {
+    return [...this.#copies.map(({ store }) => store), this.#later].filter((store) => store !== undefined);
+  }
+
+  /** One line for each copy that is damaged. */
+  get damages(): string[] {
+    return this.#copies.flatMap(({ member, damage }) =>
+      damage === undefined ? [] : [`the copy of ${member} is corrupted: ${damage.message}`],
+    );
+  }
+
+  /** Descriptions of release 0.2.0 name no data centres, but the members had stored them. */
+  withDataCentres(keyspace: BackedUpKeyspace): BackedUpKeyspace {
+    if (keyspace.dataCentres !== undefined) return keyspace;
+    for (const { store } of this.#copies) {
+      try {
+        const dataCentres = store && storedDataCentres(store, keyspace);
+        if (dataCentres !== undefined) return { ...keyspace, dataCentres };
+      } catch (error) {
+        if (!isDamage(error)) throw error;
+      }
+    }
+    return keyspace;
+  }
+
+  /** The copies from which a keyspace is read. @throws CommandError if they lack a part of it */
+  copiesOf(keyspace: BackedUpKeyspace): {
+    readonly stores: readonly StorageEngine[];
+    readonly unreadable: StoredKeyspace['unreadable'];
+  } {
+    const open = this.#copies.filter(({ store }) => store !== undefined);
+    const closed = this.#copies.length - open.length;
+    const { document, log } = this.#backup;
+    const absent = document.absent + (log?.marks?.at(-1)?.absent ?? 0);
+    const isTooMuch = (damaged: number): boolean => areTooFewLeft(keyspace, { damaged, absent }, centresIn(document));
+    const tooFew = 'too few replicas of it can be read';
+    if (isTooMuch(closed))
+      throw new CommandError(
+        `keyspace ${keyspace.name} is not restored: ${tooFew}. ${this.#remedy(keyspace)}`,
+        'BACKUP_DAMAGED',
+      );
+    // By partition of the founding. After a split its parts may have other owners, so this errs towards refusing.
+    const damagedIn = new Map<number, Set<number>>();
+    return {
+      stores: this.stores,
+      unreadable: ({ store, partition, error, isRecovered }) => {
+        const copy = open[store];
+        if (copy === undefined || !isDamage(error)) throw error;
+        copy.damage ??= error;
+        if (isRecovered) return;
+        const damaged = damagedIn.get(partition) ?? new Set();
+        damagedIn.set(partition, damaged.add(store));
+        if (isTooMuch(closed + damaged.size)) throw new CommandError(tooFew, 'BACKUP_DAMAGED');
+      },
+    };
+  }
+
+  /** Names the latest moment that enough copies still have. */
+  #remedy(keyspace: BackedUpKeyspace): string {
+    const { document, log } = this.#backup;
+    const hasMarks = (count: number, absent: number): boolean => {
+      const damaged = this.#copies.filter(({ store, intactMarks = -1 }) => store === undefined && intactMarks < count);
+      return !areTooFewLeft(
+        keyspace,
+        { damaged: damaged.length, absent: document.absent + absent },
+        centresIn(document),
+      );
+    };
+    if (!hasMarks(0, 0)) return 'Find a good backup with kv backup verify, and choose it with --name';
+    const latest = log?.marks?.findLast(
+      ({ until, absent }, index) => until > document.created && hasMarks(index + 1, absent),
+    );
+    return `To do without what was written later, add --at ${latest?.until ?? document.created}`;
+  }
+
+  /** Ignores errors: the stores are temporary, and only this command used them. */
+  async close(): Promise<void> {
+    const stores = [this.#later, ...this.#copies.map(({ store }) => store)];
+    await Promise.allSettled(stores.map(async (store) => store?.close()));
+  }
+}
+
+async function openCopy(
+  target: Target,
+  member: BackedUpMember,
+  { folder, stopped, keys, memoryBudget }: OpenCopiesOptions & { readonly memoryBudget: number },
+): Promise<Copy> {
+  await mkdir(folder);
+  const remote = new Map<string, ReadRange>();
+  let store: StorageEngine | undefined;
+  const damage = await damageIn(async () => {
+    await inParallel(Object.entries(member.files), async ([name, stored]) => {
+      stopped.throwIfAborted();
+      const path = `${folderOf(member)}/${stored}`;
+      if (keys === undefined && target.readRange !== undefined && name.endsWith('.values')) {
+        remote.set(name, target.readRange.bind(target, path));
+        return;
+      }
+      await target.fetch(path, join(folder, name));
+      // Plain runs and value files have a checksum for each block, so that their intact parts can be used. The other files must be exact.
+      if (keys === undefined && /\.(run|values)$/.test(name)) return;
+      if ((await digestOfFile(join(folder, name), stopped)) !== splitStoredName(stored).sha256) {
+        throw new StorageError('CORRUPTION', `${path} is missing, or does not match its checksum`);
+      }
+      await keys?.decrypt(join(folder, name), stopped);
+    });
+    store =
+      remote.size === 0
+        ? await openStorage(folder, { readOnly: true, memoryBudget })
+        : await openWithRemoteValues(folder, remote, memoryBudget);
+  });
+  return { member: member.name, store, damage };
+}
+
+/** Returns the damage that `read` finds, and rethrows other errors. */
+async function damageIn(read: () => Promise<void>): Promise<StorageError | undefined> {
+  try {
+    await read();
+    return undefined;
+  } catch (error) {
+    if (isDamage(error)) return error;
+    throw error;
+  }
+}
+
+function isDamage(error: unknown): error is StorageError {
+  return error instanceof StorageError && !['DISK_FULL', 'TOO_MANY_FILES'].includes(error.code);
+}

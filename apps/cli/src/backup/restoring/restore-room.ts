@@ -1,0 +1,127 @@
+/** Keeps a restore from filling a disk: it is checked before it begins, and it pauses while a member has no room. */
+import { setTimeout as pause } from 'node:timers/promises';
+import { type StorageEngine, StorageError } from '@kv/lsm-storage';
+import type { roomSchema } from '@kv/node/formats';
+import { acceptorRange, dataRange } from '@kv/wire';
+import type { z } from 'zod';
+import { askAny } from '../../admin/ask.ts';
+import type { Endpoint } from '../../admin/endpoint.ts';
+import { describeUnchecked } from '../../admin/plan.ts';
+import { CommandError } from '../../terminal/command-error.ts';
+import { describeBytes } from '../../terminal/units.ts';
+import type { BackedUpKeyspace } from '../targets/backup-document.ts';
+import type { KeyspaceCopies } from './keyspace-copies.ts';
+
+/** The bytes that each member can still take, by name. Members that did not say are missing. */
+export type ReadRoom = () => Promise<ReadonlyMap<string, number>>;
+
+export interface PlannedKeyspace extends Pick<KeyspaceCopies, 'replicas'> {
+  /** The size of one copy. */
+  readonly bytes: number;
+}
+
+interface Member {
+  readonly name: string;
+  readonly weight: number;
+  readonly dataCentre?: string | undefined;
+}
+
+/** Clients write too, so an answer about room is used for at most this long. */
+const freshMs = 5000;
+const pollMs = 1000;
+
+export function roomAt(endpoint: Endpoint): ReadRoom {
+  return async () => {
+    const answer = await askAny(endpoint, 'GET', '/v1/cluster/room').catch((error: CommandError) => {
+      // Earlier releases lack the route.
+      if (error.code === 'NOT_FOUND') return { members: [] };
+      throw error;
+    });
+    const { members } = answer as z.output<typeof roomSchema>;
+    return new Map(members.flatMap(({ name, spareBytes }) => (spareBytes === undefined ? [] : [[name, spareBytes]])));
+  };
+}
+
+/**
+ * Estimates the size of one copy of a keyspace.
+ * @param partitions the number at the founding
+ */
+export async function sizeOf(
+  stores: readonly Pick<StorageEngine, 'estimateBytes'>[],
+  { id, mode, replicas }: Pick<BackedUpKeyspace, 'id' | 'mode' | 'replicas'>,
+  partitions: number,
+): Promise<number> {
+  let bytes = 0;
+  for (let partition = 0; partition < partitions; partition += 1) {
+    const { gte, lt } = (mode === 'strong' ? acceptorRange : dataRange)(partition, id);
+    const sizes = await Promise.all(stores.map((store) => store.estimateBytes(gte, lt).catch(unknown)));
+    // The mean is too low if an owner is missing. The largest is too low after a split: each member may have only a part.
+    bytes += Math.max(...sizes, sizes.reduce((sum, size) => sum + size, 0) / replicas);
+  }
+  return bytes;
+}
+
+/** The restore itself reports damage, and does without that copy if it can. */
+function unknown(error: unknown): number {
+  if (error instanceof StorageError) return 0;
+  throw error;
+}
+
+/** Returns the bytes that each member gets, by name. Members that get no copy are missing. */
+export function bytesByMember(keyspaces: readonly PlannedKeyspace[], members: readonly Member[]): Map<string, number> {
+  const needed = new Map<string, number>();
+  for (const { bytes, replicas } of keyspaces) {
+    const groups = typeof replicas === 'number' ? [[undefined, replicas] as const] : Object.entries(replicas);
+    for (const [centre, copies] of groups) {
+      const there = members.filter(({ dataCentre }) => centre === undefined || dataCentre === centre);
+      const weights = there.reduce((sum, { weight }) => sum + weight, 0);
+      for (const { name, weight } of there) {
+        const share = copies >= there.length ? 1 : Math.min(1, (copies * weight) / weights);
+        needed.set(name, (needed.get(name) ?? 0) + share * bytes);
+      }
+    }
+  }
+  return needed;
+}
+
+/** @returns a warning if the room of some members is not known @throws CommandError NO_ROOM */
+export function checkDisks(needed: ReadonlyMap<string, number>, room: ReadonlyMap<string, number>): string | undefined {
+  const short = [...needed].flatMap(([name, bytes]) => {
+    const spare = room.get(name) ?? Number.POSITIVE_INFINITY;
+    return bytes > spare
+      ? [`${name} would get about ${describeBytes(bytes)}, and has space for ${describeBytes(spare)}`]
+      : [];
+  });
+  if (short.length > 0) {
+    const remedy = 'add a server first, free some space, or restore fewer keyspaces. --ignore-room skips this check';
+    throw new CommandError(`nothing is restored: ${short.join('; ')}: ${remedy}`, 'NO_ROOM');
+  }
+  const unchecked = [...needed.keys()].filter((name) => !room.has(name));
+  return unchecked.length === 0 ? undefined : describeUnchecked(unchecked);
+}
+
+/** Returns a function to call before each write, with its size. It resolves when all these members have room. */
+export function pauseForRoom(
+  names: readonly string[],
+  readRoom: ReadRoom,
+  { stopped, warn }: { readonly stopped: AbortSignal; readonly warn: (line: string) => void },
+): (bytes: number) => Promise<void> {
+  let allowed = { bytes: 0, until: 0 };
+  return async (bytes) => {
+    allowed.bytes -= bytes;
+    for (let hasWarned = false; allowed.bytes < 0 || performance.now() > allowed.until; hasWarned = true) {
+      // If no node answers, the write fails and says why.
+      const room = await readRoom().catch(() => new Map<string, number>());
+      const full = names.filter((name) => room.get(name) === 0);
+      if (full.length === 0) {
+        // A write takes room twice for a while: in the log and in a sorted run.
+        const least = Math.min(...names.map((name) => room.get(name) ?? Number.POSITIVE_INFINITY));
+        allowed = { bytes: least / 2 - bytes, until: performance.now() + freshMs };
+        return;
+      }
+      if (!hasWarned) warn(`paused until there is disk space on ${full.join(', ')}: free some space, or press Ctrl-C`);
+      await pause(pollMs);
+      stopped.throwIfAborted();
+    }
+  };
+}

@@ -1,0 +1,177 @@
+/**
+ * Writes the values of a backup to a temporary keyspace, in steps of several buckets. It saves a checkpoint before the
+ * first write of each step, so an interrupted restore repeats only that step.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Keyspace, KvError } from '@kv/client-sdk';
+import type { BucketReader, StoredEntry } from '@kv/cluster-node/internal';
+import { InFlight } from '../../data/in-flight.ts';
+import { CommandError } from '../../terminal/command-error.ts';
+import type { BackedUpKeyspace } from '../targets/backup-document.ts';
+import { type Checkpoint, type RestoreState, timeoutMs } from './restore-state.ts';
+
+export interface KeyspaceSource {
+  readonly keyspace: BackedUpKeyspace;
+  readonly reader: BucketReader;
+  /** The estimated size of one replica. */
+  readonly bytes: number;
+  readonly stopped: AbortSignal;
+  /** Gets the number of values so far, and the completed fraction of the keyspace. */
+  readonly onProgress?: (values: number, fraction: number) => void;
+  /** Resolves when the cluster has disk space for this many bytes. */
+  readonly awaitRoom?: ((bytes: number) => Promise<void>) | undefined;
+}
+
+/** The keys of one bucket have the same replicas, so a single bucket would leave the other nodes idle. */
+const concurrentBuckets = 4;
+/** A checkpoint waits for all writes in flight. With steps of this size, that takes little of the time. */
+const stepBytes = 32 * 2 ** 20;
+const minSteps = 16;
+const overloadPauseMs = 500;
+
+/** Reads all values that a restore would write, and returns their number. */
+export async function countValues({ reader, stopped, onProgress }: KeyspaceSource): Promise<number> {
+  let count = 0;
+  for (let bucket = 0; bucket < reader.buckets; bucket += 1) {
+    for await (const entries of reader.read(bucket)) {
+      stopped.throwIfAborted();
+      for (const { values } of entries) count += values.length;
+      onProgress?.(count, bucket / reader.buckets);
+    }
+  }
+  return count;
+}
+
+export class RestoreWriter {
+  readonly #source: KeyspaceSource;
+  readonly #destination: Keyspace<Uint8Array>;
+  readonly #state: RestoreState;
+  readonly #position: Checkpoint;
+  readonly #inFlight = new InFlight();
+  #failure: Error | undefined;
+
+  constructor(source: KeyspaceSource, destination: Keyspace<Uint8Array>, state: RestoreState, from: Checkpoint) {
+    this.#source = source;
+    this.#destination = destination;
+    this.#state = state;
+    this.#position = structuredClone(from);
+  }
+
+  /** Returns the last checkpoint, which says that all buckets are complete. */
+  async run(): Promise<Checkpoint> {
+    const { keyspace, reader, bytes } = this.#source;
+    const position = this.#position;
+    const steps = Math.max(minSteps, bytes / stepBytes);
+    const bucketsPerStep = concurrentBuckets * Math.ceil(reader.buckets / steps / concurrentBuckets);
+    await this.#writeStep({ isRepeated: true });
+    while (position.start < reader.buckets) {
+      position.end = Math.min(position.start + bucketsPerStep, reader.buckets);
+      await this.#writeStep({ isRepeated: false });
+    }
+    await this.#state.save(keyspace.id, position);
+    return position;
+  }
+
+  async #writeStep({ isRepeated }: { readonly isRepeated: boolean }): Promise<void> {
+    const { keyspace, reader, bytes, onProgress } = this.#source;
+    const position = this.#position;
+    const startFraction = position.start / reader.buckets;
+    const endFraction = position.end / reader.buckets;
+    let isSaved = isRepeated;
+    let readBytes = 0;
+    try {
+      for await (const entries of readInterleaved(reader, position)) {
+        if (!isSaved) await this.#state.save(keyspace.id, position);
+        isSaved = true;
+        for (const entry of entries) {
+          await this.#startWrite(entry, isRepeated);
+          readBytes += entry.storedBytes;
+        }
+        onProgress?.(position.written, Math.min(endFraction, startFraction + readBytes / Math.max(1, bytes)));
+      }
+    } finally {
+      await this.#inFlight.untilEmpty();
+    }
+    this.#throwIfFailed();
+    position.start = position.end;
+  }
+
+  async #startWrite(entry: StoredEntry, isRepeated: boolean): Promise<void> {
+    const bytes = entry.values.reduce((sum, { value }) => sum + value.length, entry.key.length);
+    if (this.#inFlight.isFull) await this.#inFlight.untilRoom();
+    await this.#source.awaitRoom?.(bytes);
+    this.#throwIfFailed();
+    await this.#state.ensureLocked();
+    const fail = (error: Error): void => void (this.#failure ??= error);
+    this.#inFlight.start(entry, bytes, () => this.#write(entry, isRepeated).catch(fail));
+  }
+
+  async #write({ key, values }: StoredEntry, isRepeated: boolean): Promise<void> {
+    const { mode, conflict } = this.#source.keyspace;
+    // A strong keyspace accepts no level.
+    const level = mode === 'strong' ? undefined : 'quorum';
+    // With the same context, each sibling replaces the writes of the interrupted command, and none replaces another.
+    const context = isRepeated && conflict === 'siblings' ? await this.#readContext(key) : undefined;
+    for (const { value, contentType, deadline: expiresAt } of values) {
+      // Without a deadline, 0 overrides the time to live of the keyspace.
+      const ttlMs = expiresAt === undefined ? 0 : undefined;
+      try {
+        const options = { contentType, expiresAt, ttlMs, context, level, timeoutMs } as const;
+        await this.#whenAccepted(() => this.#destination.set(key, value, options));
+        this.#position.written += 1;
+      } catch (error) {
+        if ((error as KvError).code !== 'TOO_MANY_SIBLINGS') throw error;
+        this.#position.refused += 1;
+        this.#position.crowded.push(Buffer.from(key).toString());
+      }
+    }
+  }
+
+  /** A restore takes hours, so it waits out an overload. A rejected write was not applied, and duplicates no sibling. */
+  async #whenAccepted(write: () => Promise<unknown>): Promise<unknown> {
+    for (;;) {
+      try {
+        return await write();
+      } catch (error) {
+        const { code, outcome } = error as KvError;
+        if (code !== 'BUSY' || outcome !== 'rejected') throw error;
+        await sleep(overloadPauseMs);
+        this.#throwIfFailed();
+        if (!this.#state.isLocked) throw error;
+      }
+    }
+  }
+
+  /** Reads all replicas, because an unacknowledged write may have reached only one. */
+  async #readContext(key: Uint8Array): Promise<string | undefined> {
+    try {
+      return (await this.#destination.getSiblings(key, { level: 'all', timeoutMs })).context;
+    } catch (cause) {
+      const { message, code } = cause as KvError;
+      throw new CommandError(`all replicas must be up to resume a keyspace with siblings: ${message}`, code, { cause });
+    }
+  }
+
+  #throwIfFailed(): void {
+    if (this.#failure !== undefined) throw this.#failure;
+    this.#source.stopped.throwIfAborted();
+  }
+}
+
+/** Yields batches from several buckets in turn, and reads one batch of each ahead. */
+async function* readInterleaved(reader: BucketReader, { start, end }: Checkpoint): AsyncGenerator<StoredEntry[]> {
+  const readAhead = (bucket: ReturnType<BucketReader['read']>) => {
+    const batch = bucket.next();
+    // A failure is thrown when its turn comes, and must not count as unhandled until then.
+    batch.catch(() => undefined);
+    return { bucket, batch };
+  };
+  const waiting = Array.from({ length: end - start }, (_, index) => reader.read(start + index));
+  const reads = waiting.splice(0, concurrentBuckets).map(readAhead);
+  for (let read = reads.shift(); read !== undefined; read = reads.shift()) {
+    const { value: entries } = await read.batch;
+    const next = entries === undefined ? waiting.shift() : read.bucket;
+    if (next !== undefined) reads.push(readAhead(next));
+    if (entries !== undefined) yield entries;
+  }
+}
