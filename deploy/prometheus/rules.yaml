@@ -210,7 +210,7 @@ groups:
         expr: kv_hints_oldest_seconds > 7200
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} soon drops writes that it keeps for {{ $labels.owner }}: start {{ $labels.owner }}'
+          summary: '{{ $labels.instance }} soon drops writes that it keeps for {{ $labels.owner }}: bring {{ $labels.owner }} back'
           runbook: docs/operations/failure-modes.md#an-owner-is-down-for-hours
       - alert: KvRepairBehind
         expr: kv_repair_debt_seconds > 3600

@@ -142,5 +142,5 @@ export class TopologyFollower {
 function tooFewVoters({ length }: readonly string[], answers: number): RequestError | undefined {
   if (2 * answers > length) return undefined;
   const text = `this node does not know the keyspace, and only ${answers} of ${length} voters answered`;
-  return new RequestError('TOO_FEW_VOTERS', `${text}: start a majority of them`);
+  return new RequestError('TOO_FEW_VOTERS', `${text}: bring a majority of them back`);
 }

@@ -32,7 +32,10 @@ function keyspaceReply(result: TopologyChangeResult, { addresses }: HandlerParts
     return behind.length === 0 ? { type: 'topology', ...topology } : { type: 'topology-behind', topology, behind };
   }
   if (result.outcome === 'unavailable') {
-    return refusal('TOO_FEW_VOTERS', 'too few voters can be reached; nothing was changed: start a majority of them');
+    return refusal(
+      'TOO_FEW_VOTERS',
+      'too few voters can be reached; nothing was changed: bring a majority of them back',
+    );
   }
   const found = 'the change may have been made, or may still be made';
   return refusal('CHANGE_UNKNOWN', `${found}: look at the keyspaces to find out`);

@@ -62,6 +62,22 @@ describe('a member that stays down', () => {
     expect(first.node?.topology.epoch).toBe(1);
   });
 
+  it.each([
+    [4, [4], [], /^check its disk: the node still runs.* kv remove node-4/],
+    [3, [3], [], /^check its disk: the node still runs.* add a server/],
+    [3, [3], [2], /voters answer: check the disk of node-3, and start or reconnect node-2, or see kv recover/],
+    [5, [4, 5], [], /could be lost\. First check the disk of node-4, node-5, or run kv invite/],
+  ])(
+    'is not to be started if it runs: of %i, the disks of %j hang and %j are dead',
+    async (members, hung, dead, advice) => {
+      const [first] = await start({ members, partitions: 32, options: { repairIntervalMs: 3_600_000 } });
+      for (const number of hung) cluster.members[number - 1]!.stalls.hang('all');
+      for (const number of dead) await cluster.kill(cluster.members[number - 1]!);
+      await cluster.elapseUntil(() => holdsAt(first).length === hung.length + dead.length);
+      for (const { because } of holdsAt(first)) expect(because).toMatch(advice);
+    },
+  );
+
   it('waits for a new server if three members have three copies', async () => {
     const [first, , third] = await start({ members: 3 });
     await cluster.put(first, 'key', 'value');

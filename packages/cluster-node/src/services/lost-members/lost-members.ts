@@ -24,6 +24,7 @@ import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { TopologyChanger, TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
 import type { Service } from '../../cluster/service.ts';
+import type { Health } from '../../cluster/health/health.ts';
 import { changeOf } from '../../cluster/topology/places.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
 import { awaitedAt } from '../../cluster/topology/removed-members.ts';
@@ -36,18 +37,20 @@ import { Absences } from './absences.ts';
 import { maxMaintenanceMs, withHealingParts, withMaintenance } from './healing-part.ts';
 import {
   byMachine,
+  firstAid,
   type HealingRules,
   type Hold,
   type Lost,
   placementHold,
+  remedyAmong,
   type Situation,
-  startItAgain,
 } from './rules.ts';
 
 interface LostMembersParts extends Uses<'clock' | 'log' | 'options' | 'ready' | 'self'> {
   readonly agree: TopologyChanger['agree'];
   readonly corrected: Clock;
   readonly handshake: Handshake;
+  readonly health: Pick<Health, 'of'>;
   readonly leader: () => string | undefined;
   readonly losses: Losses;
   readonly peers: PeerRequests;
@@ -164,6 +167,7 @@ export class LostMembers implements Service {
     return {
       topology,
       isUp: (member) => this.#parts.stateOf(member) === 'alive' && (answers?.has(member) ?? true),
+      healthOf: (member) => this.#parts.health.of(member),
       hasDamage: (member, range) => reportsDamage(answers?.get(member), range),
       damaged: [...(answers?.values() ?? [])].flatMap(({ damaged = [] }) => damaged),
     };
@@ -174,15 +178,17 @@ export class LostMembers implements Service {
   }
 
   /** The rules that stop all healing. While one of them applies, the time that a member is down does not count. */
-  #clusterHold({ topology: { state }, isUp }: Situation): Hold | undefined {
+  #clusterHold(situation: Situation): Hold | undefined {
+    const { state } = situation.topology;
     const maintenanceMs = this.#maintenanceMs(state);
     if (maintenanceMs > 0) {
       return { rule: 'maintenance', because: `maintenance is announced for another ${describeMs(maintenanceMs)}` };
     }
-    const { length } = state.voters.filter(isUp);
+    const { length } = state.voters.filter(situation.isUp);
     if (length >= majority(state.voters.length)) return undefined;
     const found = `only ${length} of the ${state.voters.length} voters answer`;
-    return { rule: 'too-few-voters', because: `${found}: start the others, or see kv recover --help` };
+    const advice = `${remedyAmong(state.voters, situation)}, or see kv recover --help`;
+    return { rule: 'too-few-voters', because: `${found}: ${advice}` };
   }
 
   #ruleAgainst(lost: Lost, situation: Situation): Hold | undefined {
@@ -193,12 +199,13 @@ export class LostMembers implements Service {
   #holdOf(lost: Lost): Hold {
     const { clock, options, topology } = this.#parts;
     const [{ id, name }] = lost;
-    const hold = this.#ruleAgainst(lost, this.#situation(topology()));
+    const situation = this.#situation(topology());
+    const hold = this.#ruleAgainst(lost, situation);
     if (hold !== undefined) return hold;
     const verdict = this.#verdicts.get(id);
     if (verdict !== undefined && clock.monotonicMs() - verdict.at < freshMs) return verdict.hold;
     if (Number.isFinite(options.removeDownAfterMs)) return asking;
-    const advice = `${startItAgain} run kv remove ${name}`;
+    const advice = `${firstAid(lost, situation)} run kv remove ${name}`;
     return { rule: 'off', because: `${advice}: without --heal-after nothing restores its replicas` };
   }
 

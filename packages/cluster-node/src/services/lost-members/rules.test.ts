@@ -26,6 +26,7 @@ function judge(state: TopologyState, down: number[], damaged: number[] = [], par
   const situation = {
     topology: new RingTopology(state),
     isUp,
+    healthOf: () => undefined,
     damaged: damaged.flatMap((number) => (partitionOf ? { partition: partitionOf(idOf(number)), keyspaceId: 1 } : [])),
     hasDamage: (id: string, { partition }: { partition: number }) =>
       damaged.map(idOf).includes(id) && partition === (partitionOf?.(id) ?? partition),

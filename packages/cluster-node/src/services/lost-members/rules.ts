@@ -5,6 +5,8 @@
 import { majority } from '@kv/quorum';
 import type { TopologyMember, TopologyState } from '@kv/wire';
 import type { Range } from '../../base/range.ts';
+import { hasSteppedBack } from '../../cluster/health/member-health.ts';
+import { type HealthOf, remedyFor } from '../../cluster/health/remedy.ts';
 import { serversFor } from '../../cluster/topology/automatic-placement.ts';
 import { centresOf } from '../../cluster/topology/data-centres.ts';
 import { distinctRanges } from '../../cluster/topology/distinct-ranges.ts';
@@ -23,6 +25,7 @@ export interface Situation {
   readonly topology: PlacedTopology;
   /** True if the member answers. */
   readonly isUp: (member: string) => boolean;
+  readonly healthOf: HealthOf;
   /** True if the member has lost keys of the range. Only ranges of the lost members are asked for. */
   readonly hasDamage: (member: string, range: Range) => boolean;
   /** The ranges in which members have reported damage. In all others, a member has damage everywhere or nowhere. */
@@ -37,8 +40,21 @@ export interface Hold {
   readonly because: string;
 }
 
-/** A status gives its advice from the first second of an outage, and most members that are down only restart. */
-export const startItAgain = 'start it again. If it is gone for good,';
+/**
+ * The first half of the advice for a machine, which a last resort completes. A status gives its advice from the first second of an
+ * outage, and most members that are down only restart, or wait for their disk.
+ */
+export function firstAid(lost: Lost, { healthOf }: Situation): string {
+  return lost.some(({ id }) => hasSteppedBack(healthOf(id)))
+    ? 'check its disk: the node still runs, and returns once the disk works. If the disk is broken,'
+    : 'start it again. If it is gone for good,';
+}
+
+/** The advice for all of these members that do not answer. */
+export function remedyAmong(ids: readonly (string | undefined)[], { topology, isUp, healthOf }: Situation): string {
+  const away = topology.state.members.filter(({ id }) => ids.includes(id) && !isUp(id));
+  return remedyFor(away, healthOf);
+}
 
 /** Returns why the members must stay, or undefined if this rule lets them go. */
 type Rule = (lost: Lost, situation: Situation) => string | undefined;
@@ -116,7 +132,8 @@ function failureDomain([member]: Lost, { topology: { state }, isUp }: Situation)
   return `all machines of the rack ${member.rack} are down: ${advice()}`;
 }
 
-function liveOwners(lost: Lost, { topology, isUp, damaged = [], hasDamage }: Situation): string | undefined {
+function liveOwners(lost: Lost, situation: Situation): string | undefined {
+  const { topology, isUp, damaged = [], hasDamage } = situation;
   const isLost = (member: string | undefined): boolean => lost.some(({ id }) => id === member);
   for (const range of [...distinctRanges(topology), ...damaged]) {
     const owners = ownersIn(topology, range);
@@ -130,19 +147,21 @@ function liveOwners(lost: Lost, { topology, isUp, damaged = [], hasDamage }: Sit
     const damage = harmed[0] === undefined ? '' : `, and ${topology.member(harmed[0])?.name} has corrupted data`;
     const keyspace = topology.keyspaceById(range.keyspaceId)?.name;
     const found = `${live.length} of the ${owners.length} replicas of some keys of keyspace ${keyspace} answer`;
-    const advice = `Start the others, or run kv invite --replace ${lost[0].name}`;
+    const advice = `First ${remedyAmong([...holders, lost[0].id], situation)}, or run kv invite --replace ${lost[0].name}`;
     return `only ${found}${damage}: acknowledged writes could be lost. ${advice}`;
   }
   return undefined;
 }
 
-function enoughMembers([member]: Lost, { topology: { state }, isUp }: Situation): string | undefined {
+function enoughMembers(lost: Lost, situation: Situation): string | undefined {
+  const { topology, isUp } = situation;
+  const { state } = topology;
   const left = stayingOwners(state, () => true).filter(({ id }) => isUp(id));
-  const centre = dataCentreOf(member);
+  const centre = dataCentreOf(lost[0]);
   const near = left.filter((other) => dataCentreOf(other) === centre);
   for (const keyspace of state.keyspaces) {
     const tooFew = (members: number, copies: number, where = ''): string =>
-      `${startItAgain} add a server: ${members} nodes are left${where}, and keyspace ${keyspace.name} has ${copies} replicas`;
+      `${firstAid(lost, situation)} add a server: ${members} nodes are left${where}, and keyspace ${keyspace.name} has ${copies} replicas`;
     const copies = copiesWanted(state, keyspace);
     const copiesNear = centresOf(state, keyspace)?.[centre] ?? 0;
     if (near.length < copiesNear) return tooFew(near.length, copiesNear, ` in ${centre}`);

@@ -30,8 +30,8 @@ export function dataLoss(
   });
   const tooFew = `without ${names} too few replicas are left of these partitions to know all that was acknowledged`;
   const reasons = [describeRisks(risks), ranges.length > 0 ? `${tooFew}: ${ranges.join('; ')}` : ''];
-  const start = risks.some(({ needsConsent }) => needsConsent) ? 'the nodes that are down' : names;
-  const remedy = `Start ${start} again, or accept the loss with --accept-data-loss, or with KV_ACCEPT_DATA_LOSS=true for kv join`;
+  const away = risks.some(({ needsConsent }) => needsConsent) ? 'the nodes that are down' : names;
+  const remedy = `Bring ${away} back, or accept the loss with --accept-data-loss, or with KV_ACCEPT_DATA_LOSS=true for kv join`;
   const whole = keyspaces.filter((keyspace) => !broken.includes(keyspace));
   return new DataLoss({ reason: reasons.filter(Boolean).join('; and '), remedy, broken, whole });
 }

@@ -8,6 +8,7 @@ import type { TopologyChanger } from '../../cluster/consensus/topology-changer.t
 import { placedCentresOf } from '../../cluster/topology/data-centres.ts';
 import { distinctRanges } from '../../cluster/topology/distinct-ranges.ts';
 import { checkMoveCount } from '../../cluster/topology/move-checks.ts';
+import type { Health } from '../../cluster/health/health.ts';
 import { emptyElastic, growRing, withRing } from '../../cluster/topology/next-ring.ts';
 import { copiesWanted, hasWholeCopy } from '../../cluster/topology/places.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
@@ -64,6 +65,7 @@ export interface MemberPlan {
 export type PlanChange = 'pause' | 'resume' | 'call-off';
 
 interface MovePlansParts extends ProposeMembersParts, Uses<'engine' | 'options' | 'self'> {
+  readonly health: Pick<Health, 'of'>;
   readonly rebalancer: Rebalancer;
 }
 type Done = Parameters<TopologyChanger['agree']>[2];
@@ -175,11 +177,17 @@ export class MovePlans {
   }
 
   #stallOf({ state, waitingFor, waitingForRoom }: MovePlan): MovePlan['stalled'] {
-    const { clock, rebalancer, stateOf, topology } = this.#parts;
+    const { clock, health, rebalancer, stateOf, topology } = this.#parts;
     const ms = clock.monotonicMs() - this.#progress.ms;
     if (state !== 'moving' || ms < stalledAfterMs) return undefined;
     const isUp = (member: string): boolean => stateOf(member) === 'alive';
-    const facts: StallFacts = { isUp, waitingFor, waitingForRoom, failureOf: (range) => rebalancer.failureOf(range) };
+    const facts: StallFacts = {
+      isUp,
+      healthOf: (member) => health.of(member),
+      waitingFor,
+      waitingForRoom,
+      failureOf: (range) => rebalancer.failureOf(range),
+    };
     const because = explainStall(topology(), facts);
     return { seconds: Math.round(ms / 1000), because };
   }

@@ -21,14 +21,17 @@ const waiting = {
 
 it.each<[RegExp, TopologyState, number[], string[]]>([
   [/^a majority of the voters .* no answer from m2, m3$/, leaving, [2, 3], ['m2']],
-  [/^there is no answer from m2: start, replace or remove/, leaving, [2], ['m2']],
+  [/^there is no answer from m2: start or reconnect m2, or replace or remove/, leaving, [2], ['m2']],
+  [/^there is no answer from m4: check the disk of m4, or replace/, leaving, [4], ['m4']],
   [/^too few owners .* no answer from m4$/, waiting, [4], []],
   [/^too few nodes would hold the replicas without m4/, leaving, [], []],
-  [/^m4 may still keep hints .* start or remove it$/, emptied, [4], []],
+  [/^m4 may still keep hints .* check the disk of m4, or remove it$/, emptied, [4], []],
   [/^m4 is a voter/, { ...emptied, voters: [1, 2, 4].map(idOf) }, [3], []],
   [/^m4 is still handing over the hints/, emptied, [], []],
   [/or its journals: .* journal-handover-failed$/, { ...emptied, journals: [] }, [], []],
 ])('explains a stall as %s', (sentence, state, down, waitingFor) => {
   const isUp = (member: string): boolean => !down.map(idOf).includes(member);
-  expect(explainStall(new RingTopology(state), { isUp, waitingFor, failureOf: () => undefined })).toMatch(sentence);
+  const healthOf = (member: string) => (member === idOf(4) ? { problems: ['cannot-sync' as const] } : undefined);
+  const facts = { isUp, healthOf, waitingFor, failureOf: () => undefined };
+  expect(explainStall(new RingTopology(state), facts)).toMatch(sentence);
 });

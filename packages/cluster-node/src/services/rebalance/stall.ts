@@ -3,6 +3,7 @@
  * members.
  */
 import type { MoveStep, MovingRange } from '@kv/wire';
+import { type HealthOf, remedyFor } from '../../cluster/health/remedy.ts';
 import { emptyElastic } from '../../cluster/topology/next-ring.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { votersOf } from '../../cluster/topology/voters.ts';
@@ -12,6 +13,7 @@ export const stalledAfterMs = 30_000;
 
 export interface StallFacts {
   readonly isUp: (member: string) => boolean;
+  readonly healthOf: HealthOf;
   /** The names of unreachable members that take part in a move. */
   readonly waitingFor: readonly string[];
   readonly waitingForRoom?: { readonly because: string } | undefined;
@@ -23,13 +25,16 @@ export interface StallFacts {
 export function explainStall(topology: PlacedTopology, facts: StallFacts): string {
   const { state } = topology;
   const { elastic = emptyElastic, members, owners } = state;
-  const { isUp, waitingFor } = facts;
+  const { isUp, healthOf, waitingFor } = facts;
   const short = votersOf(state).find((voters) => 2 * voters.filter(isUp).length <= voters.length);
   if (short !== undefined) {
     const silent = short.filter((voter) => !isUp(voter)).map((voter) => topology.member(voter)?.name ?? voter);
     return `a majority of the voters must agree on each step, but there is no answer from ${silent.join(', ')}`;
   }
-  if (waitingFor.length > 0) return `there is no answer from ${waitingFor.join(', ')}: start, replace or remove them`;
+  if (waitingFor.length > 0) {
+    const awaited = members.filter(({ name }) => waitingFor.includes(name));
+    return `there is no answer from ${waitingFor.join(', ')}: ${remedyFor(awaited, healthOf)}, or replace or remove them`;
+  }
   if (facts.waitingForRoom !== undefined) return facts.waitingForRoom.because;
   if (elastic.moving.length > 0) return explainSteps(topology, facts);
   const [leaver = 0] = elastic.leaving.toSorted((a, b) => Number(owners.includes(b)) - Number(owners.includes(a)));
@@ -37,7 +42,10 @@ export function explainStall(topology: PlacedTopology, facts: StallFacts): strin
   if (owners.includes(leaver)) {
     return `too few nodes would hold the replicas without ${name}: add a server, or lower the number of replicas`;
   }
-  if (!isUp(id)) return `${name} may still keep hints for other nodes, and does not answer: start or remove it`;
+  if (!isUp(id)) {
+    const advice = `${remedyFor([{ id, name }], healthOf)}, or remove it`;
+    return `${name} may still keep hints for other nodes, and does not answer: ${advice}`;
+  }
   if (state.voters.includes(id)) return `${name} is a voter, and too few other nodes answer to take its vote`;
   const hints = `${name} is still handing over the hints that it keeps for other nodes`;
   if (state.journals === undefined) return hints;

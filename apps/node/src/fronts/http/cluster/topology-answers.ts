@@ -23,7 +23,7 @@ export function requireDecided(
     case 'unavailable':
       throw new Problem(
         'TOO_FEW_VOTERS',
-        `${votersNeeded(topology)} can be reached; nothing was changed: start a majority of them`,
+        `${votersNeeded(topology)} can be reached; nothing was changed: bring a majority of them back`,
         withOutcome('rejected'),
       );
     case 'unknown':
