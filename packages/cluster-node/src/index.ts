@@ -42,7 +42,8 @@ export type { TopologyChangeResult } from './cluster/consensus/topology-changer.
 export type { Refreshed } from './cluster/consensus/topology-follower.ts';
 export type { KeyspaceChangeRequest } from './cluster/consensus/topology-service.ts';
 export { maxKeyspaces, rememberedId } from './cluster/topology/change-keyspace.ts';
-export { type CopiesByCentre, type KeyspaceView, viewKeyspace } from './cluster/topology/data-centres.ts';
+export { type KeyspaceView, viewKeyspace } from './cluster/topology/data-centres.ts';
+export type { CopiesByCentre } from './cluster/topology/spread.ts';
 export type { NamedKeyspace } from './cluster/topology/keyspace-settings.ts';
 export type { PlacedTopology } from './cluster/topology/topology.ts';
 export { keyspaceNameForm } from './cluster/topology/keyspace-settings.ts';

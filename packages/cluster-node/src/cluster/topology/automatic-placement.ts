@@ -6,12 +6,10 @@
 import type { Copies } from '@kv/hash-ring';
 import type { Elastic, TopologyMember, TopologyState } from '@kv/wire';
 import { withoutWitnesses } from '@kv/wire/internal';
-import { type CopiesByCentre, copiesOf, countCopies, isAutomatic, nameOfCopies, withCentres } from './data-centres.ts';
+import { copiesOf, countCopies, nameOfCopies } from './data-centres.ts';
 import { lowestBy, rackOf } from './failure-domains.ts';
 import { copiesWanted, stayingOwners } from './places.ts';
-
-/** The most pairs of keyspace and data centre that a topology can list. */
-export const maxNamedCentres = 1024;
+import { type CopiesByCentre, countEntries, isAutomatic, maxNamedCentres, withCentres } from './spread.ts';
 
 type Members = readonly TopologyMember[];
 
@@ -72,7 +70,9 @@ export function placeCopies(
 /** Records the cluster's choice for a keyspace with a plain number. If the list is full, the ring places the copies. */
 export function withPlaced(elastic: Elastic, keyspaceId: number, placed: Copies): Elastic {
   const next = withCentres(elastic, keyspaceId, placed, 'automatic');
-  return next.spread.length <= maxNamedCentres ? next : withCentres(elastic, keyspaceId, countCopies(placed));
+  return countEntries({ elastic: next }) <= maxNamedCentres
+    ? next
+    : withCentres(elastic, keyspaceId, countCopies(placed));
 }
 
 /**

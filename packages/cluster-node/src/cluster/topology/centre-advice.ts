@@ -3,12 +3,13 @@ import type { TopologyKeyspace, TopologyMember, TopologyState } from '@kv/wire';
 import { withoutWitnesses } from '@kv/wire/internal';
 import { atOnce } from '../../base/time-slices.ts';
 import { spansCentres } from './automatic-placement.ts';
-import { centresOf, countCopies, type MemberLocations, placedCentresOf } from './data-centres.ts';
+import { centresOf, countCopies, type MemberLocations } from './data-centres.ts';
 import { dataCentreOf, largestShare } from './failure-domains.ts';
 import { firstTopology } from './first-topology.ts';
 import { maxAutomaticCopies } from './next-ring.ts';
 import { ownerSetsOf } from './owner-sets.ts';
 import { copiesWanted, stayingOwners } from './places.ts';
+import { placedCentresOf } from './spread.ts';
 import type { TopologyConfig } from './topology-config.ts';
 import type { PlacedTopology } from './topology.ts';
 

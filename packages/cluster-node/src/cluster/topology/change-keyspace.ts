@@ -13,8 +13,8 @@ import {
 } from '@kv/wire';
 import { placesFor } from '@kv/wire/internal';
 import { RequestError } from '../../base/errors.ts';
-import { maxNamedCentres, placeCopies, withPlaced } from './automatic-placement.ts';
-import { centresOf, copiesOf, isAutomatic, nameOfCopies, withCentres } from './data-centres.ts';
+import { placeCopies, withPlaced } from './automatic-placement.ts';
+import { centresOf, copiesOf, nameOfCopies } from './data-centres.ts';
 import { withJournal } from './journal-settings.ts';
 import { keyspaceOf, keyspaceProblems, type NamedKeyspace, ownersOnly } from './keyspace-settings.ts';
 import { newMachineProblem } from './machines.ts';
@@ -22,6 +22,7 @@ import { emptyElastic, startResizing } from './next-ring.ts';
 import { copiesWanted, stayingOwners } from './places.ts';
 import { maxRanges, maxRangesOfMember, roomForRanges } from './range-limit.ts';
 import { isRestoring } from './restoring-name.ts';
+import { countEntries, isAutomatic, maxNamedCentres, withCentres, withoutCountsOf } from './spread.ts';
 
 /** Every topology lists all keyspaces, and a member that has crashed looks into each of their ranges. */
 export const maxKeyspaces = 256;
@@ -90,7 +91,7 @@ export function changeKeyspace(
 function checked(state: TopologyState, next: TopologyState): TopologyState {
   const problem = newMachineProblem(state, next);
   if (problem !== undefined) refuseProblems([problem.message]);
-  if ((next.elastic?.spread.length ?? 0) > maxNamedCentres) {
+  if (countEntries(next) > maxNamedCentres) {
     const found = `all keyspaces together name at most ${maxNamedCentres} data centres`;
     throw new RequestError('TOO_MANY_KEYSPACES', `${found}: drop one first`);
   }
@@ -108,8 +109,7 @@ function withKeyspaces(before: TopologyState, keyspaces: readonly TopologyKeyspa
   const next = dropped.reduce((state, { id }) => withJournal(state, id, 0), before);
   const { elastic } = next;
   if (elastic === undefined) return { ...next, keyspaces };
-  const spread = elastic.spread.filter(({ keyspaceId }) => !dropped.some(({ id }) => id === keyspaceId));
-  return { ...next, keyspaces, elastic: { ...elastic, spread } };
+  return { ...next, keyspaces, elastic: withoutCountsOf(elastic, dropped) };
 }
 
 /**

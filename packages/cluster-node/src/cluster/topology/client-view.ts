@@ -4,8 +4,8 @@
  */
 import { type ConsistencyLevel, majority } from '@kv/quorum';
 import type { TopologyKeyspace, TopologyState } from '@kv/wire';
-import { isAutomatic } from './data-centres.ts';
 import { emptyElastic } from './next-ring.ts';
+import { countsOfUsers } from './spread.ts';
 
 /**
  * Leaves out the parts that older clients cannot read. While copies of a partition move, its owner is the one before the move: clients send
@@ -32,7 +32,7 @@ export function clientView({
 
 /** The {@link clientView} plus the copies per data centre that users have set, for clients that request them. */
 export function clientViewWithSpread(state: TopologyState): TopologyState {
-  const spread = state.elastic?.spread.filter(({ keyspaceId: id }) => !isAutomatic(state, { id })) ?? [];
+  const spread = countsOfUsers(state);
   if (spread.length === 0) return clientView(state);
   return { ...clientView(state), elastic: { ...emptyElastic, spread } };
 }

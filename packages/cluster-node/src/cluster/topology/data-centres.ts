@@ -1,12 +1,10 @@
 /** Supports keyspaces that set their number of copies per data centre, instead of one total. */
 import type { Copies } from '@kv/hash-ring';
-import type { DataCentreCopies, Elastic, TopologyKeyspace, TopologyState } from '@kv/wire';
+import type { TopologyKeyspace, TopologyState } from '@kv/wire';
 import { copiesWanted, isVacant } from './places.ts';
 import { journalOf } from './journal-settings.ts';
+import { type CopiesByCentre, isAutomatic, placedCentresOf } from './spread.ts';
 import type { PlacedTopology, Topology } from './topology.ts';
-
-/** The number of copies, by the name of the data centre. */
-export type CopiesByCentre = Exclude<Copies, number>;
 
 export type MemberLocations = readonly { readonly dataCentre?: string | undefined }[];
 
@@ -26,24 +24,6 @@ export function centresOf(state: TopologyState, keyspace: Pick<TopologyKeyspace,
   return isAutomatic(state, keyspace) ? undefined : placedCentresOf(state, keyspace);
 }
 
-/**
- * True if the keyspace has a plain number of copies, which the cluster has divided among data centres. An entry with 0
- * copies marks such counts. The next entry names the same data centre and overrides it, so releases before 0.8.0 place
- * the copies alike.
- */
-export function isAutomatic({ elastic }: TopologyState, { id }: Pick<TopologyKeyspace, 'id'>): boolean {
-  return elastic?.spread.some(({ keyspaceId, copies }) => keyspaceId === id && copies === 0) === true;
-}
-
-/** Like {@link centresOf}, but it also returns counts that the cluster has chosen. */
-export function placedCentresOf(
-  { elastic }: TopologyState,
-  { id }: Pick<TopologyKeyspace, 'id'>,
-): CopiesByCentre | undefined {
-  const own = elastic?.spread.filter(({ keyspaceId }) => keyspaceId === id) ?? [];
-  return own.length === 0 ? undefined : Object.fromEntries(own.map(({ dataCentre, copies }) => [dataCentre, copies]));
-}
-
 /** Returns the keyspace's target number of copies, as the ring places them. */
 export function copiesOf(state: TopologyState, keyspace: TopologyKeyspace): Copies {
   return placedCentresOf(state, keyspace) ?? copiesWanted(state, keyspace);
@@ -61,14 +41,6 @@ export function maxCopiesOf(all: readonly Copies[]): Copies {
 /** Returns a map key that is equal for equal settings. */
 export function nameOfCopies(copies: Copies): number | string {
   return typeof copies === 'number' ? copies : JSON.stringify(Object.entries(copies).sort());
-}
-
-export function withCentres(elastic: Elastic, keyspaceId: number, copies: Copies, origin?: 'automatic'): Elastic {
-  const others = elastic.spread.filter((each) => each.keyspaceId !== keyspaceId);
-  const own = Object.entries(typeof copies === 'number' ? {} : copies);
-  const named = own.map(([dataCentre, count]): DataCentreCopies => ({ keyspaceId, dataCentre, copies: count }));
-  const mark = origin === 'automatic' ? named.slice(0, 1).map((first) => ({ ...first, copies: 0 })) : [];
-  return { ...elastic, spread: [...others, ...mark, ...named] };
 }
 
 export function viewKeyspace(state: TopologyState, keyspace: TopologyKeyspace): KeyspaceView {

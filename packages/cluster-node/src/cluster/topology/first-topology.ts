@@ -5,10 +5,11 @@
 import { allocate, type Copies } from '@kv/hash-ring';
 import type { TopologyMember, TopologyState } from '@kv/wire';
 import { placeCopies, withPlaced } from './automatic-placement.ts';
-import { isAutomatic, maxCopiesOf, withCentres } from './data-centres.ts';
+import { maxCopiesOf } from './data-centres.ts';
 import { withJournal } from './journal-settings.ts';
 import { keyspaceOf } from './keyspace-settings.ts';
 import { emptyElastic, maxAutomaticCopies, ownerTable } from './next-ring.ts';
+import { countEntries, isAutomatic, withCentres } from './spread.ts';
 import type { MemberConfig, TopologyConfig } from './topology-config.ts';
 import { maxVoters } from './voters.ts';
 
@@ -43,7 +44,7 @@ export function firstTopology(config: TopologyConfig): TopologyState {
     voters,
     changes: [],
     ...(access !== undefined && { access }),
-    ...(elastic.spread.length > 0 && { elastic }),
+    ...(countEntries({ elastic }) > 0 && { elastic }),
   };
   const topology = keyspaces.reduce((state, { id, changesKeptMs }) => withJournal(state, id, changesKeptMs), bare);
   cache.set(config, topology);

@@ -12,9 +12,10 @@ import { placesFor, withoutWitnesses } from '@kv/wire/internal';
 import { RequestError } from '../../base/errors.ts';
 import type { Steps } from '../../base/time-slices.ts';
 import { fittedTo, placeCopies, withPlaced } from './automatic-placement.ts';
-import { centresOf, countCopies, isAutomatic, maxCopiesOf, placedCentresOf, withCentres } from './data-centres.ts';
+import { centresOf, countCopies, maxCopiesOf } from './data-centres.ts';
 import { copiesWanted, stayingOwners } from './places.ts';
 import { RingTopology } from './ring-topology.ts';
+import { isAutomatic, placedCentresOf, withCentres } from './spread.ts';
 
 /** The rebalance part of a topology in which nothing has ever moved. */
 export const emptyElastic: Elastic = {

@@ -2,9 +2,10 @@
 import { tokenOf } from '@kv/hash-ring';
 import type { TopologyKeyspace, TopologyMember, TopologyState } from '@kv/wire';
 import { numberOfRange, type Range } from '../../base/range.ts';
-import { centresOf, type CopiesByCentre, copiesOf, countCopies, placedCentresOf } from './data-centres.ts';
+import { centresOf, copiesOf, countCopies } from './data-centres.ts';
 import { type Placement, Placements } from './placements.ts';
 import { haveSameCopies, placedRanges } from './places.ts';
+import { type CopiesByCentre, placedCentresOf } from './spread.ts';
 import type { PlacedRange, PlacedTopology } from './topology.ts';
 
 export class RingTopology implements PlacedTopology {

@@ -1,14 +1,11 @@
-/**
- * The autoscaler's settings that the voters agree on. Releases before 0.9.0 refuse a topology with a new part, and so
- * could neither run beside this one nor be rolled back to. The settings are therefore entries of `elastic.spread` for a
- * keyspace that cannot exist, which these releases ignore. See docs/formats/topology.md.
- */
-import { crc32, type DataCentreCopies, type TopologyState } from '@kv/wire';
+/** The autoscaler's settings that the voters agree on. The topology holds them as texts: see spread.ts. */
+import { crc32, type TopologyState } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import type { FloorStep, ScalingBounds } from '../../base/scaling-ports.ts';
 import { dataCentreOf } from './failure-domains.ts';
 import { emptyElastic } from './next-ring.ts';
 import { isLeaving } from './places.ts';
+import { roomForSettings, settingTextsOf, withSettingTexts } from './spread.ts';
 
 export interface ScalingSettings {
   /** An operator's bounds, which override those of the nodes' options. */
@@ -19,16 +16,10 @@ export interface ScalingSettings {
   readonly floor: readonly FloorStep[];
 }
 
-const noKeyspace = 0;
-const maxEntries = 1024;
 const prefix = 'autoscaler:';
 
-function isScalingSetting({ keyspaceId }: DataCentreCopies): boolean {
-  return keyspaceId === noKeyspace;
-}
-
 export function scalingSettingsOf(state: TopologyState): ScalingSettings {
-  const texts = (state.elastic?.spread ?? []).filter(isScalingSetting).map(({ dataCentre }) => dataCentre);
+  const texts = settingTextsOf(state);
   const valuesOf = (name: string): string[] =>
     texts.flatMap((text) => (text.startsWith(`${prefix}${name}=`) ? [text.slice(text.indexOf('=') + 1)] : []));
   const [min, max] = valuesOf('bounds')[0]?.split('..').map(Number) ?? [];
@@ -62,8 +53,7 @@ function readStep(text: string, state: TopologyState): FloorStep | undefined {
 export function withScalingSettings(state: TopologyState, changed: Partial<ScalingSettings>): TopologyState {
   const { elastic = emptyElastic } = state;
   const { bounds, paused, automaticLeaves, floor } = { ...scalingSettingsOf(state), ...changed };
-  const others = elastic.spread.filter((entry) => !isScalingSetting(entry));
-  const room = maxEntries - others.length;
+  const room = roomForSettings(state);
   const required = [
     ...(bounds === undefined ? [] : [`bounds=${bounds.min}..${bounds.max}`]),
     ...(paused ? ['paused=true'] : []),
@@ -74,10 +64,7 @@ export function withScalingSettings(state: TopologyState, changed: Partial<Scali
     throw new RequestError('NOT_SUPPORTED', `${found}: drop a keyspace`);
   }
   const steps = floor.map((step) => `floor=${step.members},${Math.ceil(step.untilMs)},${tagOf(step.dataCentre)}`);
-  const entries = [...required, ...steps]
-    .slice(0, room)
-    .map((text) => ({ keyspaceId: noKeyspace, dataCentre: prefix + text, copies: 0 }));
-  const textOf = (list: readonly DataCentreCopies[]): string => list.map(({ dataCentre }) => dataCentre).join();
-  if (textOf(entries) === textOf(elastic.spread.filter(isScalingSetting))) return state;
-  return { ...state, elastic: { ...elastic, spread: [...others, ...entries] } };
+  const texts = [...required, ...steps].slice(0, room).map((text) => prefix + text);
+  if (texts.join() === settingTextsOf(state).join()) return state;
+  return { ...state, elastic: withSettingTexts(elastic, texts) };
 }

@@ -25,7 +25,8 @@ import { committedRecord, committedVersionIn, pendingIntentIn } from '../../base
 import { kindOf } from '../../base/keyspace-kind.ts';
 import { countBuckets } from '../../base/partitioning.ts';
 import { openRecord, type StoredRecord, type WrittenValue } from '../../base/record.ts';
-import { centresOf, type CopiesByCentre } from '../../cluster/topology/data-centres.ts';
+import { centresOf } from '../../cluster/topology/data-centres.ts';
+import type { CopiesByCentre } from '../../cluster/topology/spread.ts';
 import { foundIn } from '../../coordinator/siblings/stored-set.ts';
 import { type RangeRecords, registers, versionedRecords } from '../../replica/ranges/range-records.ts';
 import {

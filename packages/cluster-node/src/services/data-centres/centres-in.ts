@@ -1,7 +1,8 @@
 /** Lists the data centres of a topology, and says which keyspaces they hold. */
 import type { TopologyKeyspace } from '@kv/wire';
 import { withoutWitnesses } from '@kv/wire/internal';
-import { placedCentresOf, wholeCopiesIn } from '../../cluster/topology/data-centres.ts';
+import { wholeCopiesIn } from '../../cluster/topology/data-centres.ts';
+import { placedCentresOf } from '../../cluster/topology/spread.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 
 /** A data centre in one epoch. */

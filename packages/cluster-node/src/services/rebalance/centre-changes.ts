@@ -3,11 +3,12 @@ import type { TopologyKeyspace, TopologyMember, TopologyState } from '@kv/wire';
 import { withoutWitnesses } from '@kv/wire/internal';
 import { RequestError } from '../../base/errors.ts';
 import { placeCopies, withPlaced } from '../../cluster/topology/automatic-placement.ts';
-import { type CopiesByCentre, copiesOf, nameOfCopies } from '../../cluster/topology/data-centres.ts';
+import { copiesOf, nameOfCopies } from '../../cluster/topology/data-centres.ts';
 import { memberOf } from '../../cluster/topology/first-topology.ts';
 import { emptyElastic, maxAutomaticCopies, withRing } from '../../cluster/topology/next-ring.ts';
 import { copiesWanted, stayingOwners } from '../../cluster/topology/places.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
+import { type CopiesByCentre, keyspaceWithCentreTwice, withCentresRenamed } from '../../cluster/topology/spread.ts';
 import { memberNamed } from './removal.ts';
 
 export interface CentreNaming {
@@ -62,18 +63,15 @@ function renamed(state: TopologyState, chosen: readonly TopologyMember[], dataCe
     chosen.some((member) => member.dataCentre === name) && !hasCentre({ members }, name);
   const follow = <Each extends { readonly dataCentre?: string | undefined }>(each: Each): Each =>
     isGone(each.dataCentre) ? { ...each, dataCentre } : each;
-  const spread = elastic.spread.map(follow);
-  const merged = spread.find(
-    ({ keyspaceId, dataCentre: name, copies }, index) =>
-      copies > 0 && spread.findLastIndex((each) => each.keyspaceId === keyspaceId && each.dataCentre === name) > index,
-  );
+  const next = withCentresRenamed(elastic, (name) => (isGone(name) ? dataCentre : name));
+  const merged = keyspaceWithCentreTwice(next);
   if (merged !== undefined) {
-    const keyspace = state.keyspaces.find(({ id }) => id === merged.keyspaceId)?.name;
+    const keyspace = state.keyspaces.find(({ id }) => id === merged)?.name;
     const found = `keyspace ${keyspace} has replicas in two data centres that would both be ${dataCentre}`;
     throw new RequestError('NOT_SUPPORTED', `${found}: choose another name`);
   }
   const removed = healing && { healing: { ...healing, removed: healing.removed.map(follow) } };
-  return { ...state, members, elastic: { ...elastic, spread }, ...removed };
+  return { ...state, members, elastic: next, ...removed };
 }
 
 export function hasCentre({ members }: Pick<TopologyState, 'members'>, dataCentre: string | undefined): boolean {

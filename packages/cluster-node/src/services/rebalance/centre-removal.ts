@@ -9,17 +9,11 @@ import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import type { Steps } from '../../base/time-slices.ts';
 import { placeCopies, withPlaced } from '../../cluster/topology/automatic-placement.ts';
-import {
-  centresOf,
-  isAutomatic,
-  placedCentresOf,
-  countCopies,
-  nameOfCopies,
-  withCentres,
-} from '../../cluster/topology/data-centres.ts';
+import { centresOf, countCopies, nameOfCopies } from '../../cluster/topology/data-centres.ts';
 import { maxReplicas } from '../../cluster/topology/keyspace-settings.ts';
 import { emptyElastic, finishResizing } from '../../cluster/topology/next-ring.ts';
 import { copiesWanted } from '../../cluster/topology/places.ts';
+import { hasCountFor, isAutomatic, placedCentresOf, withCentres } from '../../cluster/topology/spread.ts';
 import { answers, beforeLargeRemoval, needsRecovery, type RemovalOptions, withoutDead } from './removal.ts';
 
 /** The changes that the removal of data centres makes. */
@@ -65,7 +59,7 @@ export function* withoutCentres(
     const found = `${alive.name} in ${alive.dataCentre} answers`;
     throw new RequestError('MEMBER_ALIVE', `${found}: stop all nodes there, and wait until the status calls them down`);
   }
-  if (lost.length === 0 && !state.elastic?.spread.some(({ dataCentre }) => dataCentres.includes(dataCentre))) {
+  if (lost.length === 0 && !dataCentres.some((name) => hasCountFor(state, name))) {
     checkNoneIsDark(state, dataCentres, stateOf);
     return state;
   }

@@ -5,7 +5,6 @@ import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { Range } from '../../base/range.ts';
 import type { TopologyChanger } from '../../cluster/consensus/topology-changer.ts';
-import { placedCentresOf } from '../../cluster/topology/data-centres.ts';
 import { distinctRanges } from '../../cluster/topology/distinct-ranges.ts';
 import { checkMoveCount } from '../../cluster/topology/move-checks.ts';
 import type { Health } from '../../cluster/health/health.ts';
@@ -13,6 +12,7 @@ import { emptyElastic, growRing, withRing } from '../../cluster/topology/next-ri
 import { copiesWanted, hasWholeCopy } from '../../cluster/topology/places.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import { withScalingSettings } from '../../cluster/topology/scaling-settings.ts';
+import { placedCentresOf, withSpreadOf } from '../../cluster/topology/spread.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { RoomCheck } from '../room/room.ts';
 import { partitionsForBalance, withSplit } from '../split/split.ts';
@@ -274,10 +274,10 @@ function calledOff(state: TopologyState, elastic: Elastic): TopologyState {
  */
 function ringBefore(topology: PlacedTopology, last: PlacedTopology | undefined): PlacedTopology {
   const { elastic = emptyElastic, ...state } = topology.state;
-  const { ringBefore: owners, spread } = elastic;
+  const owners = elastic.ringBefore;
   return owners.length === 0
     ? topology
-    : new RingTopology({ ...state, owners, elastic: { ...emptyElastic, spread } }, last);
+    : new RingTopology({ ...state, owners, elastic: withSpreadOf(elastic, emptyElastic) }, last);
 }
 
 /** Counts the copies that must still be made or dropped, and collects the members that send or receive one. */

@@ -10,6 +10,7 @@ import type { MemberState, StateOf } from '../../base/member-state.ts';
 import type { Steps } from '../../base/time-slices.ts';
 import { withoutLostJournals } from '../../cluster/topology/journal-keepers.ts';
 import { emptyElastic, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
+import { withCountsLimited } from '../../cluster/topology/spread.ts';
 import { epochsAhead, votersFor, votersOf } from '../../cluster/topology/voters.ts';
 import { dataLoss, describeRisks } from './data-loss.ts';
 import { type Places, withoutMember } from './next-places.ts';
@@ -163,11 +164,8 @@ function* ringWithout(
   const leaving = [...new Set([...elastic.leaving, ...dead])];
   const staying = state.members.filter((_, member) => !leaving.includes(member));
   const keyspaces = state.keyspaces.map((one) => ({ ...one, replicas: Math.min(one.replicas, staying.length) }));
-  const spread = elastic.spread.flatMap((each) => {
-    const there = staying.filter(({ dataCentre }) => dataCentre === each.dataCentre).length;
-    return there === 0 ? [] : [{ ...each, copies: Math.min(each.copies, there) }];
-  });
-  const left = { ...state, keyspaces, elastic: { ...elastic, leaving, spread } };
+  const serversIn = (name: string): number => staying.filter(({ dataCentre }) => dataCentre === name).length;
+  const left = { ...state, keyspaces, elastic: withCountsLimited({ ...elastic, leaving }, serversIn) };
   const ring = yield* ownersInSteps(left, isAlive);
   return ring.some((owner) => dead.includes(owner)) ? yield* ownersInSteps(left) : ring;
 }
