@@ -55,7 +55,7 @@ export const maxHedgeDelayMs = 1000;
 /** A node that alone ignores a ping is unresponsive after this many hedge delays. */
 const delaysIfAlone = 3;
 /** The node also gets this multiple of the next node's delay: if all nodes are starved, the next one may answer first by chance. */
-const witnessFactor = 4;
+const starvedFactor = 4;
 const maxStarvedMs = 2 * maxHedgeDelayMs;
 const never = Number.POSITIVE_INFINITY;
 
@@ -71,7 +71,7 @@ export class Hedge {
   #delayMs = 0;
   #pingedAt = never;
   /** The other session that was pinged. */
-  #witness: Session | undefined;
+  #other: Session | undefined;
   #silentNodes = 0;
 
   constructor(dependencies: HedgeDependencies, request: Request<unknown>, attempts: Attempts) {
@@ -93,7 +93,7 @@ export class Hedge {
     this.#attempt = { request: this.#request, attempts: this.#attempts, session, askedAt: now };
     this.#kind = kind;
     this.#pingedAt = this.#lateCheckAt = never;
-    this.#witness = undefined;
+    this.#other = undefined;
     // The delay ignores the call's timeout, because a signal may abort at any time. It doubles with each unresponsive node, because the
     // request itself may be slow.
     this.#delayMs = Math.min(maxHedgeDelayMs, (minHedgeDelayMs + 2 * session.distanceMs) * 2 ** this.#silentNodes);
@@ -134,8 +134,8 @@ export class Hedge {
     const isCostly = this.#request.rules?.isCostly === true;
     if (isEarly && (this.#lateCheckAt !== never || isKnownSlow || isCostly || !hedges.take())) {
       const next = this.#attempts.best();
-      this.#witness = next === undefined ? undefined : peers.at(next).connect();
-      this.#witness?.ping();
+      this.#other = next === undefined ? undefined : peers.at(next).connect();
+      this.#other?.ping();
       session.ping();
       this.#pingedAt = now;
       this.#silenceCheckAt = now + (delaysIfAlone - 1) * this.#delayMs;
@@ -155,16 +155,16 @@ export class Hedge {
   /** How long the node may be silent, once it has had its ping. */
   #limitMs({ session, askedAt }: WatchedAttempt, now: number): number {
     const { peers, queue } = this.#dependencies;
-    const witness = this.#witness?.isOpen === true ? this.#witness : undefined;
-    const isAlone = this.#ignoresPing(session) && Math.max(peers.heardAt, witness?.heardAt ?? 0) >= this.#pingedAt;
-    const isWitnessSilent = witness !== undefined && witness.heardAt < this.#pingedAt;
+    const other = this.#other?.isOpen === true ? this.#other : undefined;
+    const isAlone = this.#ignoresPing(session) && Math.max(peers.heardAt, other?.heardAt ?? 0) >= this.#pingedAt;
+    const isOtherSilent = other !== undefined && other.heardAt < this.#pingedAt;
     // A late request has not hedged because the spare has a queue too. Leaving early would add to an overload of all nodes.
     const isLate = this.#lateCheckAt <= nextHedgeCheck(askedAt, now);
-    const usualMs = isAlone && !isWitnessSilent && !isLate ? delaysIfAlone * this.#delayMs : maxHedgeDelayMs;
+    const usualMs = isAlone && !isOtherSilent && !isLate ? delaysIfAlone * this.#delayMs : maxHedgeDelayMs;
     const ownDelayMs = queue.isOverloaded(now) && !isAlone ? maxStarvedMs : session.delayMs;
     // Only a costly request waits for a node that alone is starved. A cheap one would just miss its deadline there.
     const isCostly = this.#request.rules?.isCostly === true;
-    const starvedMs = witnessFactor * Math.max((witness ?? session).delayMs, isCostly ? ownDelayMs : 0);
+    const starvedMs = starvedFactor * Math.max((other ?? session).delayMs, isCostly ? ownDelayMs : 0);
     return Math.min(maxHedgeDelayMs, usualMs) + Math.min(maxStarvedMs, starvedMs);
   }
 }
