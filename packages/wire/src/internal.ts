@@ -15,6 +15,7 @@ export { type AbsenceReply, type HandBackProgress, maxDamagedRanges, maxReported
 export { describeFullDisks, failedForDiskSpace } from './messages/full-disks.ts';
 export type { HealthProblem, HealthReport } from './messages/health.ts';
 export type { RedisAddress } from './messages/redis-address.ts';
+export { releaseOf, thisRelease } from './connection/negotiate.ts';
 export type { Tenant } from './frames/frame.ts';
 export { maxQueriedKeys, type QueriedRegister, type RegisterQueryMany } from './messages/register-batch.ts';
 export type { RegisterConfirm, RegisterConfirmReply } from './messages/register.ts';

@@ -41,6 +41,7 @@ const otherFeatures = {
   founding: 1_048_576,
   integers: 4_194_304,
   release9: 268_435_456,
+  release10: 536_870_912,
 } as const;
 
 /**
@@ -73,12 +74,21 @@ const otherFeatures = {
  * - `release7` knows all that release 0.7.0 added.
  * - `release8` knows all that release 0.8.0 added.
  * - `release9` knows all that release 0.9.0 added.
+ * - `release10` knows all that release 0.10.0 added, and names its release in `highestProtocol`. So later releases need no bit.
  */
 export const features: typeof webFeatures & typeof otherFeatures = /* @__PURE__ */ Object.assign(
   {},
   webFeatures,
   otherFeatures,
 );
+
+/** The number of this release in a node's hello. Each release that adds a message or a field raises it by one. */
+export const thisRelease = 10;
+
+/** The release that a hello names: 10 for 0.10.0. It is 0 for earlier releases, which have only feature bits. */
+export function releaseOf(hello: Pick<Hello, 'features' | 'highestProtocol'>): number {
+  return (hello.features & otherFeatures.release10) === 0 ? 0 : hello.highestProtocol;
+}
 
 /** The negotiated fields of a hello. */
 export type Offer = Pick<Hello, 'lowestProtocol' | 'highestProtocol' | 'features' | 'codecs'>;

@@ -45,7 +45,7 @@ const magic: Layout<undefined> = {
 };
 
 /**
- * This layout is the same in every protocol version, or versions could not be negotiated. Additions go into `features`.
+ * This layout is the same in every protocol version, or versions could not be negotiated. A later release raises `highestProtocol`.
  */
 const hello = struct<Hello & { readonly magic?: undefined }>({
   magic,

@@ -45,6 +45,25 @@ describe('beside members of earlier releases', () => {
     expect(handshake.hasGreeted(idOf(2))).toBe(true);
   });
 
+  it('a member knows the release that its last hello names, and all earlier ones', () => {
+    const handshake = handshakeOf(1);
+    const knownAfter = (hello: Hello) => {
+      handshake.check(hello, new RingTopology(first));
+      return [10, 11, 12].filter((release) => handshake.knowsRelease(idOf(2), release));
+    };
+    expect(handshake.knowsRelease(idOf(2), 10)).toBe(false);
+    expect(knownAfter({ ...helloWithout(0), highestProtocol: 11 })).toEqual([10, 11]);
+    expect(knownAfter(helloWithout(0))).toEqual([10]);
+    expect(knownAfter({ ...helloWithout(features.release10), highestProtocol: 11 })).toEqual([]);
+  });
+
+  it('the highest feature bit works like the others', () => {
+    const handshake = handshakeOf(1);
+    const hello = helloWithout(0);
+    handshake.check({ ...hello, features: hello.features + 2 ** 31 }, new RingTopology(first));
+    expect([2 ** 31, 2 ** 30].map((bit) => handshake.knowsFeature(idOf(2), bit))).toEqual([true, false]);
+  });
+
   it('a server that does not name its release may join only beside a member of release 0.4.0', () => {
     const handshake = handshakeOf(1);
     const check = () => handshake.checkOlderServer(first);

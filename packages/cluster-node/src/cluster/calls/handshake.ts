@@ -8,6 +8,7 @@ import {
   features,
   type Hello,
   type Identity,
+  lowestProtocol,
   negotiate,
   type TopologyMember,
   type TopologyState,
@@ -15,12 +16,11 @@ import {
   uuidToBytes,
   WireError,
 } from '@kv/wire';
+import { releaseOf, thisRelease } from '@kv/wire/internal';
 import { ClusterNodeError, RequestError } from '../../base/errors.ts';
 import { mayRejoin } from '../topology/places.ts';
 import type { Topology } from '../topology/topology.ts';
 
-/** The only protocol version so far. */
-const protocol = 1;
 /** This release knows all features. */
 const known = Object.values(features).reduce((bits, feature) => bits | feature, 0);
 
@@ -38,6 +38,8 @@ export class Handshake {
   readonly #codec: Codec;
   /** The features that each member named last. This member is included. */
   readonly #features = new Map<string, number>();
+  /** Likewise the release, see `releaseOf`. */
+  readonly #releases = new Map<string, number>();
   #isUpgraded: boolean;
 
   constructor({ version, ...identity }: Identity, codec: Codec, founding?: string) {
@@ -46,6 +48,7 @@ export class Handshake {
     this.#founding = founding;
     this.#codec = codec;
     this.#features.set(identity.nodeId, known);
+    this.#releases.set(identity.nodeId, thisRelease);
   }
 
   /** Undefined while this member does not know the founding id. */
@@ -56,8 +59,8 @@ export class Handshake {
   hello(role: Hello['role']): Hello {
     return {
       type: 'hello',
-      lowestProtocol: protocol,
-      highestProtocol: protocol,
+      lowestProtocol,
+      highestProtocol: thisRelease,
       features: known,
       codecs: this.#codec.id === 0 ? [] : [this.#codec.id],
       ...this.identity,
@@ -87,7 +90,7 @@ export class Handshake {
     const member = topology.member(nodeId);
     const needed = features.release4 | featuresToRead(state);
     const wouldRejoin = mayRejoin(state, nodeId);
-    const canRead = (theirs.features & needed) === needed;
+    const canRead = hasAll(theirs.features, needed);
     // A removed member must be upgraded first. Otherwise it would join again, and fail to read the topology that admits it.
     if (member === undefined && (canRead || !wouldRejoin)) {
       // A later epoch tells the node that it has left and may delete its folder. If no member ever left, the node may
@@ -105,6 +108,7 @@ export class Handshake {
       throw new WireError('UNSUPPORTED_VERSION', `${found}: install the version that the other nodes run`);
     }
     this.#features.set(nodeId, theirs.features);
+    this.#releases.set(nodeId, releaseOf(theirs));
     this.#foundings.set(nodeId, foundingIn(theirs));
   }
 
@@ -130,7 +134,15 @@ export class Handshake {
    * @returns false for a member that has not said hello yet
    */
   knowsFeature(member: string, feature: number): boolean {
-    return ((this.#features.get(member) ?? 0) & feature) === feature;
+    return hasAll(this.#features.get(member) ?? 0, feature);
+  }
+
+  /**
+   * True if the member runs this release or a later one, and false if it has not said hello yet.
+   * @param release at least 10. Earlier releases have only features
+   */
+  knowsRelease(member: string, release: number): boolean {
+    return (this.#releases.get(member) ?? 0) >= release;
   }
 
   /** Returns the members for which {@link knowsFeature} is false. */
@@ -210,6 +222,11 @@ export class Handshake {
 /** Returns the founding id in the hello of a node, or undefined if the hello has none. */
 export function foundingIn({ features: known, authentication }: Hello): string | undefined {
   return (known & features.founding) !== 0 && authentication.length === 16 ? uuidFromBytes(authentication) : undefined;
+}
+
+/** Bit operations have signed results, so comparing one with `needed` would fail for the highest bit. */
+function hasAll(bits: number, needed: number): boolean {
+  return (needed & ~bits) === 0;
 }
 
 /** Returns the `features` that this topology asks of a member, beyond those of release 0.4.0. */
