@@ -3,6 +3,9 @@
  * bytes are those of the first layout, which every version reads.
  *
  * A part is `u8 tag · u32 length · bytes`. Tags ascend, and the message or record ends with the last part.
+ *
+ * A topology with an unknown part is refused, unless the part's tag is 128 or higher. Such a part is kept and written back, so a later
+ * release can store things that this one may ignore without preventing a rollback. Releases before 0.10.0 refuse these tags too.
  */
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { ByteWriter } from '../bytes/byte-writer.ts';
@@ -21,6 +24,11 @@ import {
   type RequiredFeatures,
   type Splits,
 } from './member-parts.ts';
+
+interface EncodedPart {
+  readonly tag: number;
+  readonly bytes: Uint8Array;
+}
 
 export interface TopologyParts {
   /** Absent until the first token is created. At most 256. */
@@ -41,17 +49,25 @@ export interface TopologyParts {
   readonly keepers?: readonly JournalKeeper[] | undefined;
   /** Absent until members run with healing. */
   readonly awaited?: readonly AwaitedMember[] | undefined;
+  /** The parts with tags from 128 that a later release has written, if any. Every change of the topology must pass them on as they are. */
+  readonly unknownParts?: readonly EncodedPart[] | undefined;
 }
 
+type KnownName = Exclude<keyof TopologyParts, 'unknownParts'>;
+
 type PartLayouts = {
-  readonly [Name in keyof TopologyParts]-?: readonly [number, Layout<NonNullable<TopologyParts[Name]>>];
+  readonly [Name in KnownName]: readonly [number, Layout<NonNullable<TopologyParts[Name]>>];
 };
+
+const firstIgnorableTag = 128;
 
 /** The tag and layout of each part. Frozen: never change or reuse a tag. */
 const layouts: PartLayouts = { elastic: [2, elastic], journals: [3, keyspaceJournals], ...memberParts };
-const parts = Object.entries<readonly [number, unknown]>(layouts)
-  .map(([name, [tag, layout]]) => ({ name: name as keyof TopologyParts, tag, layout: layout as Layout<unknown> }))
-  .sort((a, b) => a.tag - b.tag);
+const parts = Object.entries<readonly [number, unknown]>(layouts).map(([name, [tag, layout]]) => ({
+  name: name as KnownName,
+  tag,
+  layout: layout as Layout<unknown>,
+}));
 
 /** A separate writer, because the length of a part precedes its bytes. */
 const partWriter = /* @__PURE__ */ new ByteWriter();
@@ -65,30 +81,25 @@ export const topologyParts: Layout<TopologyParts> = {
   minSize: 0,
   write(writer, value) {
     if (!isForMembers) throw malformed('a client writes no topology');
-    for (const { name, tag, layout } of parts) {
-      const part = value[name];
-      if (part === undefined) continue;
-      let bytes = written.get(part);
-      if (bytes === undefined) {
-        partWriter.begin();
-        layout.write(partWriter, part);
-        bytes = partWriter.copy();
-        written.set(part, bytes);
-      }
+    for (const { tag, bytes } of encodedParts(value)) {
       writer.u8(tag);
       writer.u32(bytes.length);
       writer.bytes(bytes);
     }
   },
   read(reader) {
-    const value: { -readonly [Name in keyof TopologyParts]?: unknown } = {};
+    const value: { [Name in KnownName]?: unknown } & { unknownParts?: EncodedPart[] } = {};
     for (let before = 0; reader.remaining > 0; ) {
       const tag = reader.u8();
       if (tag <= before) throw malformed(`needed parts in the order of their tags, got ${tag} behind ${before}`);
       before = tag;
       const part = parts.find((each) => each.tag === tag);
-      if (part === undefined) throw unknownPart(tag);
+      if (part === undefined && tag < firstIgnorableTag) throw unknownPart(tag);
       const bytes = copyBytes(reader.bytes(reader.u32()));
+      if (part === undefined) {
+        (value.unknownParts ??= []).push({ tag, bytes });
+        continue;
+      }
       const content = new ByteReader(bytes);
       const its = part.layout.read(content) as object;
       checkEnd(content);
@@ -99,9 +110,33 @@ export const topologyParts: Layout<TopologyParts> = {
   },
 };
 
+/** Returns the known and the unknown parts in the order of their tags. */
+function encodedParts(value: TopologyParts): EncodedPart[] {
+  const known = parts.flatMap(({ name, tag, layout }) => {
+    const part = value[name];
+    return part === undefined ? [] : { tag, bytes: written.get(part) ?? encodePart(layout, part) };
+  });
+  const all = [...known, ...(value.unknownParts ?? [])].sort((a, b) => a.tag - b.tag);
+  // Nobody could read such a topology again.
+  const wrong = all.find(
+    (part, index) => part.tag === all[index + 1]?.tag || (part.tag < firstIgnorableTag && !known.includes(part)),
+  );
+  if (wrong !== undefined)
+    throw malformed(`needed unknown parts with distinct tags from ${firstIgnorableTag}, got ${wrong.tag}`);
+  return all;
+}
+
+function encodePart(layout: Layout<unknown>, part: object): Uint8Array {
+  partWriter.begin();
+  layout.write(partWriter, part);
+  const bytes = partWriter.copy();
+  written.set(part, bytes);
+  return bytes;
+}
+
 /** True if the topology has parts, so that programs which do not know them cannot read it. */
 export function hasParts(value: TopologyParts): boolean {
-  return parts.some(({ name }) => value[name] !== undefined);
+  return parts.some(({ name }) => value[name] !== undefined) || (value.unknownParts?.length ?? 0) > 0;
 }
 
 function unknownPart(tag: number): WireError {

@@ -107,9 +107,25 @@ describe('the parts of a topology', () => {
 
   it('that are not known are named, and none is there twice', () => {
     const withPart = (tag: string): Uint8Array => Buffer.from(`02${first.slice(2)}${tag}00000000`, 'hex');
-    expect(() => decodeTopologyRecord(withPart('ff'))).toThrow('a part that this version does not know (255)');
-    expect(codeOf(withPart('ff'))).toBe('UNSUPPORTED_VERSION');
+    expect(() => decodeTopologyRecord(withPart('7f'))).toThrow('a part that this version does not know (127)');
+    expect(codeOf(withPart('7f'))).toBe('UNSUPPORTED_VERSION');
     expect(codeOf(withPart('00'))).toBe('MALFORMED');
+    expect(codeOf(withPart('800000000080'))).toBe('MALFORMED');
+  });
+
+  it('with a tag from 128 are kept, and written back behind the known ones', () => {
+    const later = '80' + '00000002' + 'abcd' + 'ff' + '00000000';
+    const record = Buffer.from(`02${first.slice(2)}${later}`, 'hex');
+    const state = decodeTopologyRecord(record);
+    expect(Buffer.from(encodeTopologyRecord(state))).toEqual(record);
+    record.fill(0);
+    const changed = Buffer.from(encodeTopologyRecord({ ...state, elastic: still })).toString('hex');
+    expect(changed).toBe('02' + first.slice(2) + '02' + '0000001c' + '00'.repeat(28) + later);
+  });
+
+  it.each([[[127]], [[2]], [[128, 128]]])('are not written with the unknown tags %j', (tags) => {
+    const unknownParts = tags.map((tag) => ({ tag, bytes: new Uint8Array(0) }));
+    expect(() => encodeTopologyRecord({ ...bare, unknownParts })).toThrow('distinct tags from 128');
   });
 
   it('name no member and no partition that is not there', () => {

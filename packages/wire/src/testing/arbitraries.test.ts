@@ -178,7 +178,14 @@ const topology: Arbitrary<Extract<Message, { type: 'topology' }>> = record({
     }),
     { nil: undefined },
   ),
-}).map(({ seeds, moves: moving, access, required, healing, ...rest }) => {
+  unknownParts: fc.uniqueArray(
+    record({ tag: fc.integer({ min: 128, max: 255 }), bytes: fc.uint8Array({ maxLength: 40 }) }),
+    {
+      maxLength: 3,
+      selector: ({ tag }) => tag,
+    },
+  ),
+}).map(({ seeds, moves: moving, access, required, healing, unknownParts, ...rest }) => {
   const memberAt = (seed: number): number => seed % rest.members.length;
   const partitions = seeds.length;
   return {
@@ -189,13 +196,14 @@ const topology: Arbitrary<Extract<Message, { type: 'topology' }>> = record({
     ...(access && { access }),
     ...(required && { required }),
     ...(healing && { healing }),
+    ...(unknownParts.length > 0 && { unknownParts: unknownParts.toSorted((a, b) => a.tag - b.tag) }),
     ...(moving && { elastic: elasticOf(moving, partitions, memberAt) }),
   };
 });
 
 /** The parts that clients are not told. */
 const bareTopology = topology.map(
-  ({ type: _, elastic: __, access: ___, required: ____, healing: _____, ...rest }) => rest,
+  ({ type: _, elastic: __, access: ___, required: ____, healing: _____, unknownParts: ______, ...rest }) => rest,
 );
 
 export const topologyState: Arbitrary<TopologyState> = topology.map(({ type: _, ...rest }) => rest);

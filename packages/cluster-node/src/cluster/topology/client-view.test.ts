@@ -23,6 +23,7 @@ describe('the topology for clients', () => {
     const owners = first.owners.map((owner, partition) => (partition === 2 ? ringBefore[2] : owner));
     expect(seen).toEqual({ ...first, owners });
     expect(Object.keys(clientView({ ...first, access: [] }))).not.toContain('access');
+    expect(clientView({ ...first, unknownParts: [{ tag: 128, bytes: Uint8Array.of(1) }] })).toEqual(first);
   });
 
   it('adds only the copies by data centre for a client that asks for them', () => {

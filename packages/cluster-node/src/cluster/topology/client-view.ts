@@ -21,6 +21,7 @@ export function clientView({
   splits: _splits,
   keepers: _keepers,
   awaited: _awaited,
+  unknownParts: _unknownParts,
   ...state
 }: TopologyState): TopologyState {
   if (elastic === undefined || elastic.ringBefore.length === 0) return state;
