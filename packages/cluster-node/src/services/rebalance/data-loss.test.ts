@@ -157,7 +157,7 @@ it('a refusal names no moment for a keyspace that loses a whole range', () => {
       throw withMoment(error, 0);
     }
   };
-  expect(refuse(spreading)).toThrow('Some keys of orders have no replica left. Start');
+  expect(refuse(spreading)).toThrow('Some keys of orders have no replica left. Bring');
   const keyspaces = [...spreading.keyspaces, { ...first.keyspaces[0]!, id: 2, name: 'everywhere', replicas: 6 }];
   expect(refuse({ ...spreading, keyspaces })).toThrow(
     'The remaining replicas of everywhere are known to be complete up to 1970',
