@@ -156,7 +156,9 @@ async function writeCode(name, target, bundled) {
     // Otherwise a spread in a layout that only members use counts as a side effect, and keeps the fields that it copies.
     const treeshake = { propertyReadSideEffects: /** @type {const} */ (false) };
     const forWeb = await rolldown({ ...shared, transform: oldestNode, plugins, treeshake, input: variants });
-    await forWeb.write({ dir: target });
+    // A minifier finds more in a second pass, so this one saves a page 1 % of its download. Names and lines stay readable.
+    const minify = { compress: oldestNode, mangle: false, codegen: { removeWhitespace: false } };
+    await forWeb.write({ dir: target, minify });
   }
 
   const tsconfig = join(root, 'packages', name, 'tsconfig.lib.json');
@@ -169,13 +171,23 @@ async function writeCode(name, target, bundled) {
   for (const chunk of output) {
     if (chunk.type !== 'chunk' || !chunk.fileName.endsWith('.d.ts')) continue;
     // The types use `AsyncDisposable`. Without this line, TypeScript knows it only if the option `lib` names the library.
-    const text = `/// <reference lib="esnext.disposable" />\n${chunk.code}`;
+    const text = `/// <reference lib="esnext.disposable" />\n${withoutPrivateMarks(name, chunk.code)}`;
     for (const folder of [modulesOf(name), 'cjs']) writeFileSync(join(target, folder, chunk.fileName), text);
   }
   const specifiers = written.flatMap((each) =>
     each.type === 'chunk' ? [...each.imports, ...each.dynamicImports] : [],
   );
   return new Set(specifiers.map((each) => /^(@[^/]+\/)?[^/]+/.exec(each)?.[0]));
+}
+
+/**
+ * TypeScript compares a class that has `#private` by its declaration. But `kv` has a copy of each bundled library, in two
+ * formats, and the objects of one copy must fit the types of the others.
+ *
+ * @param {string} name @param {string} types
+ */
+function withoutPrivateMarks(name, types) {
+  return bundledLibraries.includes(name) ? types.replace(/^\s*#private;\n/gm, '') : types;
 }
 
 /** @param {string} name @param {string} target @param {Record<string, string>} dependencies */

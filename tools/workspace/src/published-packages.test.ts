@@ -12,6 +12,7 @@ import { bundledLibraries, publishedFolder, smallLibraries } from '../commands/b
 import { bundlePackages } from '../commands/bundle-packages.mjs';
 import { neededWith, stageTarball } from '../commands/pack-packages.mjs';
 import { programOf } from '../tools.mjs';
+import { mixedPackages } from './mixed-packages.ts';
 import { relativeLinks } from './markdown-links.ts';
 import { listFiles, listPackages, root } from './repository.ts';
 import { typeErrors } from './type-errors.ts';
@@ -149,6 +150,13 @@ describe('kv', () => {
   it('has types that need no option of TypeScript', () => {
     const program = `export * from '${join(root, publishedFolder('client-sdk'), 'node.js')}';`;
     expect(typeErrors(new Map([['program.ts', program]]), { types: [], skipDefaultLibCheck: true })).toEqual([]);
+  });
+
+  it('has clients, keyspaces, errors and collections that fit the types of the libraries, and the reverse', () => {
+    const names = ['kv', '@kv/client-sdk', '@kv/collections', '@kv/embedded'];
+    const files = Object.fromEntries(names.map((name) => [name, join(tarballs, packed.get(name)!.filename)]));
+    const options = { strict: true, exactOptionalPropertyTypes: true, module: 'nodenext', types: ['node'] };
+    expect(typeErrors(mixedPackages, { ...options, skipDefaultLibCheck: true }, files)).toEqual([]);
   });
 
   it('has types for ES modules and for CommonJS', async () => {

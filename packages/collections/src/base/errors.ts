@@ -23,6 +23,8 @@ interface Details {
   readonly cause?: unknown;
 }
 
+const brand = Symbol.for('kv.CollectionError');
+
 /** A call that throws this error has changed nothing. */
 export class CollectionError extends Error {
   override readonly name = 'CollectionError';
@@ -35,11 +37,16 @@ export class CollectionError extends Error {
   /** The schema's complaints. They may quote the value, so logs do not show them. */
   declare readonly issues: readonly SchemaIssue[] | undefined;
 
+  /** A program may load this package twice, as `kv/collections` and `@kv/collections`. `instanceof` accepts the errors of both. */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    return this === CollectionError ? brand in Object(value) : super[Symbol.hasInstance](value);
+  }
+
   constructor(code: CollectionErrorCode, message: string, { cause, issues, ...names }: Details = {}) {
     super(message, cause === undefined ? {} : { cause });
     this.code = code;
     Object.assign(this, names);
-    Object.defineProperty(this, 'issues', { value: issues });
+    Object.defineProperties(this, { issues: { value: issues }, [brand]: {} });
   }
 }
 
