@@ -63,7 +63,8 @@ export function answersNeeded({ name, number, level }: RequestedQuorum, n: numbe
 export function checkedQuorum(name: string, requested: number | undefined, n: number): number {
   const needed = requested ?? majority(n);
   if (Number.isInteger(needed) && needed >= 1 && needed <= n) return needed;
-  const message = `${name} must be an integer from 1 to ${n} (the number of replicas), got ${needed}`;
+  const found = typeof needed === 'number' ? needed : typeof needed;
+  const message = `${name} must be an integer from 1 to ${n} (the number of replicas), got ${found}`;
   throw new QuorumError('INVALID_QUORUM', message);
 }
 

@@ -10,6 +10,7 @@ import type { ClientPorts } from '../transport/ports.ts';
 import { type ConnectOptions, parseTarget } from '../transport/target.ts';
 import { isWebSocketUrl } from '../transport/web-socket-url.ts';
 import { isPlain } from '../values/json-flaw.ts';
+import type { Key } from '../values/key.ts';
 import { checkFunction, checkKeyspaceName, checkOptions, optionNames } from '../values/option-names.ts';
 import { checkTimeout } from '../values/options.ts';
 import type { SchemaInput, SchemaOutput, StandardSchema } from '../values/standard-schema.ts';
@@ -48,29 +49,35 @@ export class KvClient implements AsyncDisposable {
   }
 
   /** Opens a keyspace whose reads return the stored bytes, whatever their content type says. */
-  keyspace<Value extends Uint8Array = Uint8Array>(
+  keyspace<Value extends Uint8Array = Uint8Array, ListedKey extends Key = Key>(
     name: string,
     options: PlainKeyspaceOptions<Value> & { readonly raw: true },
-  ): Keyspace<Value>;
+  ): Keyspace<Value, Value, ListedKey>;
   /**
    * Opens a keyspace whose values change their type in storage: a Date is read back as text, for example. The client
    * does not check the values.
    */
-  keyspace<Value>(
+  keyspace<Value, ListedKey extends Key = Key>(
     this: IsAltered<Value> extends true ? KvClient : never,
     name?: string,
     options?: PlainKeyspaceOptions<Stored<Value>>,
-  ): Keyspace<Stored<Value>, Value | Stored<Value>>;
-  /** Opens a keyspace. The client trusts the type and does not check the values. */
-  keyspace<Value = unknown>(name?: string, options?: PlainKeyspaceOptions<Value>): Keyspace<Value>;
+  ): Keyspace<Stored<Value>, Value | Stored<Value>, ListedKey>;
+  /**
+   * Opens a keyspace. If all its keys are text, `keyspace<Value, string>` lists them as strings. The client trusts both
+   * types and checks neither.
+   */
+  keyspace<Value = unknown, ListedKey extends Key = Key>(
+    name?: string,
+    options?: PlainKeyspaceOptions<Value>,
+  ): Keyspace<Value, Value, ListedKey>;
   /**
    * Opens a keyspace whose values a schema checks. A valid value is stored as it was given. Reads run the schema again,
    * with its defaults and transformations.
    */
-  keyspace<Schema extends StandardSchema>(
+  keyspace<Schema extends StandardSchema, ListedKey extends Key = Key>(
     name: string,
     options: KeyspaceOptions<SchemaOutput<Schema>> & { readonly schema: Schema },
-  ): Keyspace<SchemaOutput<Schema>, SchemaInput<Schema>>;
+  ): Keyspace<SchemaOutput<Schema>, SchemaInput<Schema>, ListedKey>;
   keyspace(name = 'default', options: KeyspaceOptions<unknown> = {}): Keyspace {
     checkKeyspaceName(name);
     const cluster: ClusterView = this.#cluster;

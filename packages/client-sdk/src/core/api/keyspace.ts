@@ -38,13 +38,25 @@ import {
 } from '../values/options.ts';
 import type { WriteResult } from '../values/receipt.ts';
 import type { SiblingsEntry } from '../values/siblings.ts';
+import { isEqual } from '../values/stored-form.ts';
 import type { EncodedValue } from '../values/value.ts';
 import { AtomicChange } from './atomic-change.ts';
 import { getAtomically, type GetManyOptions } from './atomic-read.ts';
 import { type ClusterView, PreparedCalls, viewForLocks } from './calls.ts';
 import type { KeyspaceOptions, UpdateOptions } from './keyspace-options.ts';
 
-export class Keyspace<Value = unknown, Input = Value> {
+/**
+ * What the function of `update` may return. `NoInfer` hides `undefined` from the compiler's rule for functions without a
+ * `return`, so that they get the type `void` and select the deprecated overload. It works only if the union has an object type, so the last
+ * member adds one for numbers and text.
+ */
+type Returned<Input> = NoInfer<Input | undefined | (Input & { readonly _?: never })>;
+
+const changedInPlace =
+  'the function of update changed its argument and returned undefined, which deletes the key. To keep it, return the value.';
+
+/** @typeParam ListedKey the type of the keys that `scan`, `scanPage` and `changes` return: `string` if all keys are text */
+export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Key> {
   readonly name: string;
   readonly #cluster: ClusterView;
   readonly #calls: PreparedCalls;
@@ -133,7 +145,7 @@ export class Keyspace<Value = unknown, Input = Value> {
 
   /**
    * Reads the value, calls `change` with it, and writes the result. `undefined` means "no value", as the argument and
-   * as the result. If `change` throws, nothing is changed.
+   * as the result: a function that returns nothing deletes the key. If `change` throws, nothing is changed.
    *
    * In a strong keyspace, a concurrent write makes it call `change` again with the new value. With a condition it
    * throws `CONFLICT` instead. In a keyspace with siblings, it resolves them first, and the result replaces them all.
@@ -141,13 +153,30 @@ export class Keyspace<Value = unknown, Input = Value> {
    * @throws KvError `NOT_SUPPORTED` in any other keyspace, `TIMEOUT` if other writers won until the deadline,
    *   `SIBLINGS` and `RESOLVE` as `get`, `WRITE_UNKNOWN` if the last write may have been made, `SCHEMA` if a change reads back altered
    */
-  async update(
+  update(
+    key: Key,
+    change: (current: Value | undefined) => Returned<Input> | Promise<Returned<Input>>,
+    options?: UpdateOptions,
+  ): Promise<UpdateResult<Value>>;
+  /** @deprecated This function returns nothing, which deletes the key. Return the new value, or write `return undefined` to delete. */
+  update(
+    key: Key,
+    change: (current: Value | undefined) => Input | void | Promise<Input | void>,
+    options?: UpdateOptions,
+  ): Promise<UpdateResult<Value>>;
+  // `Parameters` and the mocks of test runners see only the last overload.
+  update(
     key: Key,
     change: (current: Value | undefined) => Input | undefined | Promise<Input | undefined>,
+    options?: UpdateOptions,
+  ): Promise<UpdateResult<Value>>;
+  async update(
+    key: Key,
+    change: (current: Value | undefined) => unknown,
     options: UpdateOptions = {},
-  ): Promise<UpdateResult> {
+  ): Promise<UpdateResult<Value>> {
     let thrown: unknown;
-    const noted = async (current: Value | undefined): Promise<Input | undefined> => {
+    const noted = async (current: Value | undefined): Promise<unknown> => {
       try {
         return await change(current);
       } catch (error) {
@@ -247,11 +276,14 @@ export class Keyspace<Value = unknown, Input = Value> {
    * appear.
    * @throws KvError during the iteration
    */
-  scan(options: ScanOptions & { readonly values: false }): AsyncGenerator<ScanEntry<undefined>, void, undefined>;
-  scan(options?: ScanOptions): AsyncGenerator<ScanEntry<Value>, void, undefined>;
+  scan(
+    options: ScanOptions & { readonly values: false },
+  ): AsyncGenerator<ScanEntry<undefined, ListedKey>, void, undefined>;
+  scan(options?: ScanOptions): AsyncGenerator<ScanEntry<Value, ListedKey>, void, undefined>;
   scan(options?: ScanOptions): AsyncGenerator<ScanEntry<Value | undefined>, void, undefined> {
-    const { limit, pageSize, ...rest } = options ?? {};
-    const fetch = (pageLimit: number, cursor: string | undefined): Promise<FetchedPage<Value | undefined>> =>
+    const { limit, pageSize, cursor: first, ...rest } = options ?? {};
+    // An empty cursor, as from a form, means the beginning.
+    const fetch = (pageLimit: number, cursor = first || undefined): Promise<FetchedPage<Value | undefined>> =>
       this.#fetchPage({ ...rest, limit: pageLimit, cursor });
     return new ScanWalk(fetch, { limit, pageSize });
   }
@@ -278,6 +310,7 @@ export class Keyspace<Value = unknown, Input = Value> {
    * says `reset` and lists the keys again.
    * @throws KvError during the iteration: `CHANGES_NOT_KEPT`, `INVALID_CURSOR`, and as `watch`
    */
+  changes(options?: ChangesOptions): AsyncGenerator<Change<Value, ListedKey>, void, undefined>;
   changes(options: ChangesOptions = {}): AsyncGenerator<Change<Value>, void, undefined> {
     return stoppable((follow) => {
       checkOptions(options, optionNames.changes);
@@ -289,8 +322,8 @@ export class Keyspace<Value = unknown, Input = Value> {
    * Returns one page of a scan, and a cursor from which any client can continue.
    * @throws KvError
    */
-  scanPage(options: PageOptions & { readonly values: false }): Promise<ScanPage<undefined>>;
-  scanPage(options?: PageOptions): Promise<ScanPage<Value>>;
+  scanPage(options: PageOptions & { readonly values: false }): Promise<ScanPage<undefined, ListedKey>>;
+  scanPage(options?: PageOptions): Promise<ScanPage<Value, ListedKey>>;
   async scanPage(options: PageOptions = {}): Promise<ScanPage<Value | undefined>> {
     const page = await this.#fetchPage(options);
     return { entries: await page.entries(0, page.count), cursor: page.cursor };
@@ -379,14 +412,20 @@ export class Keyspace<Value = unknown, Input = Value> {
     };
   }
 
-  #update(
+  async #update(
     key: Key,
-    change: (current: Value | undefined) => Promise<Input | undefined>,
+    change: (current: Value | undefined) => Promise<unknown>,
     options: UpdateOptions,
-  ): Promise<UpdateResult> {
+  ): Promise<UpdateResult<Value>> {
+    let value: Value | undefined;
     const changed = async (current: Value | undefined, from: readonly StoredValue[]) => {
+      const before = this.#values.snapshotOf(current);
       const next = await change(current);
-      return next === undefined ? undefined : this.#values.encodeUpdate(next, from, options.contentType);
+      const encoded = next === undefined ? next : await this.#values.encodeUpdate(next, from, options.contentType);
+      if (!encoded && !isEqual(before, this.#values.snapshotOf(current)))
+        this.#cluster.warn('KV_UPDATE_DELETES', changedInPlace);
+      value = encoded && (await this.#values.readBack(encoded));
+      return encoded;
     };
     const ofValue = async (current: CurrentValue): Promise<EncodedValue | undefined> =>
       changed(current && (await this.#values.decode(key, current)), current ? [current] : []);
@@ -394,13 +433,14 @@ export class Keyspace<Value = unknown, Input = Value> {
       const entry = await this.#reader.resolvedOf(key, read);
       return changed(valueIn(entry), read.siblings);
     };
-    return this.#calls.write('update', { key, options }, (bytes) => {
+    const result = await this.#calls.write('update', { key, options }, (bytes) => {
       const job = { key: bytes, options };
       return (call) =>
         call.conflict === 'siblings'
           ? call.updateSiblings({ ...job, next: ofSiblings })
           : call.update({ ...job, next: ofValue });
     })();
+    return { ...result, value };
   }
 }
 

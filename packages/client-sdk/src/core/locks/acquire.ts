@@ -5,7 +5,7 @@ import { abortError } from '../routing/call-context.ts';
 import { onAbort } from '../routing/signals.ts';
 import { atCaller, closedError, KvError, messageOf } from '../values/errors.ts';
 import { type Key, ownKey } from '../values/key.ts';
-import { checkOptions, optionNames } from '../values/option-names.ts';
+import { checkOptions, optionNames, wrongNumber } from '../values/option-names.ts';
 import { checkTimeout } from '../values/options.ts';
 import { HeldLock, type Lock } from './held-lock.ts';
 import { type LockDependencies, LockKey, type LockStore } from './lock-key.ts';
@@ -133,9 +133,6 @@ function checkLockOptions(options: LockOptions): void {
   if (timeoutMs !== undefined) checkTimeout(timeoutMs);
   if (typeof holder !== 'string') throw new KvError('INVALID_OPTION', `holder is text, got ${typeof holder}`);
   if (!(Number.isInteger(ttlMs) && ttlMs >= minTtlMs && ttlMs <= maxTtlMs)) {
-    throw new KvError(
-      'INVALID_TTL',
-      `the ttlMs of a lock is a whole number from ${minTtlMs} to ${maxTtlMs}, got ${ttlMs}`,
-    );
+    throw wrongNumber(`the ttlMs of a lock is a whole number from ${minTtlMs} to ${maxTtlMs}`, ttlMs, 'INVALID_TTL');
   }
 }

@@ -3,6 +3,7 @@ import { formatVersion } from '@kv/quorum';
 import { hasBounds, needsStrongKeyspace } from '@kv/wire/internal';
 import { AdditionNotSupported } from '../transport/older-nodes.ts';
 import { KvError } from '../values/errors.ts';
+import { wrongNumber } from '../values/option-names.ts';
 import { type CallOptions, checkedTtl } from '../values/options.ts';
 import { decodeValue, encodeValue } from '../values/value.ts';
 import type { ChangeAnswer } from './change.ts';
@@ -54,10 +55,10 @@ export async function increment(
 export function additionOf(by: number, { ttlMs, min, max }: IncrementOptions): Addition {
   return {
     type: 'add',
-    by: finite('can be added', by),
+    by: finite('the amount', by),
     ...(ttlMs !== undefined && { ttlMs: checkedTtl(ttlMs) }),
-    ...(min !== undefined && { min: finite('can be min', min) }),
-    ...(max !== undefined && { max: finite('can be max', max) }),
+    ...(min !== undefined && { min: finite('min', min) }),
+    ...(max !== undefined && { max: finite('max', max) }),
   };
 }
 
@@ -65,9 +66,9 @@ export function unreadableSum(keyspace: string): string {
   return `increment stored a sum that does not fit the schema of ${keyspace}`;
 }
 
-function finite(use: string, given: number): number {
+function finite(name: string, given: number): number {
   if (Number.isFinite(given)) return given;
-  throw new KvError('INVALID_VALUE', `a finite number ${use}, got ${typeof given === 'number' ? given : typeof given}`);
+  throw wrongNumber(`${name} is a finite number`, given, 'INVALID_VALUE');
 }
 
 function sumIn(answer: ChangeAnswer, addition: Addition): number {

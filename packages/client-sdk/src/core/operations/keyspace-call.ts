@@ -105,6 +105,11 @@ export class KeyspaceCall {
     return run(this);
   }
 
+  /** As {@link ClientPorts.warn}. */
+  warn(code: string, message: string): void {
+    this.#dependencies.ports.warn?.(code, message);
+  }
+
   /** As {@link Ticket.run}. @param send must not throw synchronously */
   inOrder<Result>(terms: OrderTerms, send: () => Promise<Result>): Promise<Result> {
     return this.ticket?.run(this.#callContext, terms, send) ?? send();

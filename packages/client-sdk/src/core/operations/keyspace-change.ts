@@ -36,7 +36,7 @@ function checkSettings(settings: object): void {
     if (type === undefined) {
       throw invalid(`there is no setting ${name}; there is ${Object.keys(settingTypes).join(', ')}`);
     }
-    if (value !== undefined && typeof value !== type) throw invalid(`${name} is a ${type}, got ${String(value)}`);
+    if (value !== undefined && typeof value !== type) throw invalid(`${name} is a ${type}, got ${typeof value}`);
   }
 }
 

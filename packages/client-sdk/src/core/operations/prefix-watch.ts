@@ -30,11 +30,16 @@ interface Resumable {
   readonly cursor: string;
 }
 
-export type Change<Value> = Resumable &
+export type Change<Value, ListedKey extends Key = Key> = Resumable &
   (
-    | ({ readonly type: 'set' } & ScanEntry<Value>)
+    | ({ readonly type: 'set' } & ScanEntry<Value, ListedKey>)
     /** The key was deleted or has expired. `version` is that of the deletion or of the expired value, if it is still known. */
-    | { readonly type: 'delete'; readonly key: Key; readonly value?: undefined; readonly version: string | undefined }
+    | {
+        readonly type: 'delete';
+        readonly key: ListedKey;
+        readonly value?: undefined;
+        readonly version: string | undefined;
+      }
     /**
      * `reset`: changes may be missing. All keys are listed again, and keys that the listing lacks are gone.
      * `synced`: a listing is complete.

@@ -285,3 +285,20 @@ describe('cursors and keys as text', () => {
     expect(decodeKey(bytesOf('\uFEFFa'))).toBe('\uFEFFa');
   });
 });
+
+describe('scanPage', () => {
+  it.each<[object, number]>([
+    [{ pageSize: 5 }, 5],
+    [{ pageSize: '5' }, 5],
+    [{ pageSize: 5, limit: 7 }, 7],
+    [{ pageSize: 5000 }, 1024],
+    [{ pageSize: 2.5 }, 2],
+    [{ pageSize: 0 }, 100],
+    [{ pageSize: null }, 100],
+    [{ pageSize: 'all' }, 100],
+  ])('with %j asks for %i entries', async (options, limit) => {
+    cluster.everywhere(pagesOf(1));
+    await cluster.settle(kv.keyspace().scanPage(options));
+    expect(asked()).toMatchObject([{ limit }]);
+  });
+});

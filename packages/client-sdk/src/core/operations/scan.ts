@@ -5,7 +5,7 @@ import { maxScanCursorBytes } from '@kv/wire/internal';
 import { fromBase64url } from '../values/base64url.ts';
 import { KvError } from '../values/errors.ts';
 import { decodeKey, encodeKey, encodePrefix, type Key } from '../values/key.ts';
-import { checkOptions, optionNames } from '../values/option-names.ts';
+import { checkOptions, optionNames, wrongNumber } from '../values/option-names.ts';
 import type { ReadOptions } from '../values/options.ts';
 import type { Sibling } from '../values/siblings.ts';
 
@@ -35,18 +35,22 @@ export interface ScanOptions extends ScanBounds, ReadOptions {
   readonly limit?: number | undefined;
   /** Entries that are fetched at once, at most 1024. Default: 100, and 1024 from the second page on. */
   readonly pageSize?: number | undefined;
+  /** The cursor of a page with the same prefix, range and order. The scan continues after that page. Default: from the beginning. */
+  readonly cursor?: string | undefined;
 }
 
 export interface PageOptions extends ScanBounds, ReadOptions {
-  /** The maximum number of entries, 1 to 1024. Default 100. */
+  /** The maximum number of entries, 1 to 1024. Default: `pageSize`, or 100. */
   readonly limit?: number | undefined;
+  /** The maximum number of entries if there is no `limit`, so that one object of options serves `scan` too. */
+  readonly pageSize?: number | undefined;
   /** The cursor of the previous page, which must have the same prefix, range and order. Default: from the beginning. */
   readonly cursor?: string | undefined;
 }
 
-export interface ScanEntry<Value> {
+export interface ScanEntry<Value, ListedKey extends Key = Key> {
   /** Text if the key is valid UTF-8, else bytes. */
-  readonly key: Key;
+  readonly key: ListedKey;
   /** Undefined with `values: false`. */
   readonly value: Value;
   /** Identifies the write that stored the value. */
@@ -66,9 +70,9 @@ export interface ScanEntry<Value> {
   readonly context?: string | undefined;
 }
 
-export interface ScanPage<Value> {
+export interface ScanPage<Value, ListedKey extends Key = Key> {
   /** May be empty even if more pages follow. */
-  readonly entries: readonly ScanEntry<Value>[];
+  readonly entries: readonly ScanEntry<Value, ListedKey>[];
   /** The start of the next page, or undefined at the end. */
   readonly cursor: string | undefined;
 }
@@ -84,7 +88,9 @@ export function scanMessage({
   prefix = '',
   range = {},
   values = true,
-  limit = defaultLimit,
+  pageSize = 0,
+  // Programs may pass a `pageSize` that is meant for something else, so no value of it is refused.
+  limit = pageSize >= 1 ? Math.min(Math.floor(Number(pageSize)), maxScanEntries) : defaultLimit,
   cursor,
   order,
 }: PageOptions): Scan {
@@ -96,7 +102,7 @@ export function scanMessage({
     throw new KvError('INVALID_OPTION', `order is 'ascending' or 'descending', got ${String(order).slice(0, 40)}`);
   }
   if (!(Number.isInteger(limit) && limit >= 1 && limit <= maxScanEntries)) {
-    throw new KvError('INVALID_LIMIT', `a page has 1 to ${maxScanEntries} entries, got ${limit}`);
+    throw wrongNumber(`the size of a page is a whole number from 1 to ${maxScanEntries}`, limit, 'INVALID_LIMIT');
   }
   return {
     type: 'scan',

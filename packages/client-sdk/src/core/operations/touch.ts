@@ -9,7 +9,7 @@ import type { KeyspaceCall } from './keyspace-call.ts';
 import type { CurrentValue } from './update.ts';
 
 export interface TouchOptions extends Omit<ReadOptions & WriteOptions, 'context'>, Conditions {
-  /** How long the value lives, in milliseconds from now; 0: for ever. Default: the keyspace's. */
+  /** How long the value lives, in milliseconds from now; 0: for ever. Default: the keyspace's, or for ever if it has none. */
   readonly ttlMs?: number | undefined;
 }
 
@@ -23,8 +23,10 @@ export async function touch(call: KeyspaceCall, key: Uint8Array, options: TouchO
   }
   const { mode, ttlMs = 0 } = call.rules;
   if (mode === 'strong') {
-    const same = async (current: CurrentValue): Promise<EncodedValue | undefined> =>
-      current && { contentType: current.contentType, bytes: current.bytes };
+    const same = async (current: CurrentValue): Promise<EncodedValue | undefined> => {
+      warnIfExpiryIsLost(call, current, options);
+      return current && { contentType: current.contentType, bytes: current.bytes };
+    };
     const { outcome } = await call.update({
       key,
       next: same,
@@ -52,12 +54,21 @@ async function touchEventual(
   for (let tries = 0; ; tries += 1) {
     const found = await call.read(key, isExplicit && tries === 0 ? options : careful);
     if (!found.found) return false;
+    warnIfExpiryIsLost(call, found, options);
     // A concurrent touch has set a deadline as good as ours. Without this check, many touches of one key would compete for ever.
     const { deadline = Infinity } = found;
     if (tries > 0 && deadline >= earliest && deadline <= call.deadlineAfter(wantedMs)) return true;
     // If another write won, its time to live started before this call's. So the loop touches that value too.
     if ((await call.rewrite(key, found, options)).outcome === 'applied') return true;
   }
+}
+
+function warnIfExpiryIsLost(call: KeyspaceCall, current: CurrentValue, { ttlMs }: TouchOptions): void {
+  if (current?.deadline === undefined || ttlMs !== undefined || call.rules.ttlMs) return;
+  call.warn(
+    'KV_TOUCH_REMOVES_TTL',
+    'touch without ttlMs makes the value live for ever, because the keyspace has no default. Pass ttlMs, or 0 for ever.',
+  );
 }
 
 /** Reads from at least a majority, because a single stale replica could return an old value. */

@@ -16,11 +16,14 @@ import { type ChangeAnswer, writtenBy } from './change.ts';
 import type { KeyspaceCall } from './keyspace-call.ts';
 import type { SiblingsAnswer, VersionedValue } from './verdict.ts';
 
-export interface UpdateResult {
+// oxlint-disable-next-line typescript/no-explicit-any -- A plain `UpdateResult` must fit the result of every keyspace.
+export interface UpdateResult<Value = any> {
   /** `unchanged`: the key had no value, and the function returned none. */
   readonly outcome: 'applied' | 'unchanged';
   /** The version that was written. If `unchanged`: the version that means "still has no value", or undefined with siblings. */
   readonly version: string | undefined;
+  /** The new value, as `get` would return it. Undefined if the key has none now, or if `get` could not read it. */
+  readonly value?: Value | undefined;
   readonly receipt: Receipt;
 }
 

@@ -5,7 +5,7 @@
 import type { Tracer } from '../telemetry/tracing.ts';
 import { KvError } from '../values/errors.ts';
 import { checkOptions, optionNames, wrongType } from '../values/option-names.ts';
-import { isTimeout } from '../values/options.ts';
+import { checkTimeout } from '../values/options.ts';
 import { hasToken, redacted } from '../values/redact.ts';
 import { readTls, type TlsOptions } from './tls-options.ts';
 import { isWebSocketUrl, readWebSocketUrl } from './web-socket-url.ts';
@@ -136,7 +136,7 @@ export function splitAddress(address: string): { readonly host: string; readonly
 function checkedTarget({ nodes, timeoutMs, tls = false, token, tracer }: ConnectOptions): Target {
   if (!Array.isArray(nodes)) throw invalid(`nodes is a list such as ['127.0.0.1:7400'], got ${quote(String(nodes))}`);
   if (nodes.length === 0) throw invalid('needed the address of at least one node, got none');
-  if (timeoutMs !== undefined && !isTimeout(timeoutMs)) throw invalid(`a timeout is 1 to 2^31-1 ms, got ${timeoutMs}`);
+  if (timeoutMs !== undefined) checkTimeout(timeoutMs, 'INVALID_TARGET');
   const addresses = nodes.map((node: unknown) => {
     if (typeof node !== 'string') throw invalid(`a node's address is text, got ${quote(String(node))}`);
     refuseCredentials(node);

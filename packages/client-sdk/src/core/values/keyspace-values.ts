@@ -79,6 +79,24 @@ export class KeyspaceValues<Value> {
     throw new KvError('SCHEMA', `update cannot change ${path.join('.') || 'the value'}, because ${advice}`);
   }
 
+  /** Records the content of an object, to detect a change in place. Undefined for other values, and if it cannot be stored. */
+  snapshotOf(value: unknown): EncodedValue | undefined {
+    try {
+      return typeof value === 'object' ? encodeValue(value, this.#options) : undefined;
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** Returns the value that a read would give, or undefined if the read would fail. */
+  async readBack(encoded: StoredValue): Promise<Value | undefined> {
+    try {
+      return await this.decode('', encoded);
+    } catch {
+      return undefined;
+    }
+  }
+
   /**
    * Returns a promise only if the schema is asynchronous. @throws KvError SCHEMA, UNDECODABLE_VALUE, with the key and
    * the bytes

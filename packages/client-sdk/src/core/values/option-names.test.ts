@@ -81,6 +81,30 @@ describe('an option that there is not', () => {
   });
 });
 
+describe('a refused number', () => {
+  const calls: [string, (given: never) => Promise<unknown>][] = [
+    ['ttlMs', (ttlMs) => values.set('a', 1, { ttlMs })],
+    ['expiresAt', (expiresAt) => values.set('a', 1, { expiresAt })],
+    ['r', (r) => values.get('a', { r })],
+    ['the limit of a page', (limit) => values.scanPage({ limit })],
+    ['the ttlMs of a lock', (ttlMs) => values.tryLock('a', { ttlMs })],
+    ['the ttlMs of a keyspace', (ttlMs) => kv.keyspaces.create('a', { ttlMs })],
+  ];
+
+  it.each(calls)('for %s is told that it must be whole', async (_name, call) => {
+    expect((await cluster.failure(call(2.5 as never))).message).toMatch(/(whole number|integer) .*got 2\.5$/);
+  });
+
+  it.each<(typeof calls)[number]>([
+    ...calls,
+    ['timeoutMs', (timeoutMs) => values.get('a', { timeoutMs })],
+    ['the timeoutMs of a client', (timeoutMs) => connectWith(cluster.ports, { nodes: ['a'], timeoutMs })],
+  ])('for %s is told that it is text or a BigInt', async (_name, call) => {
+    expect((await cluster.failure(call('2' as never))).message).toMatch(/(number|integer).*got string$/);
+    expect((await cluster.failure(call(2n as never))).message).toMatch(/got bigint$/);
+  });
+});
+
 describe('connect', () => {
   const connect = (target: unknown): Promise<KvClient> => connectWith(cluster.ports, target as string);
   it.each([

@@ -103,6 +103,11 @@ export function wrongType(rule: string, given: unknown, code: KvErrorCode = 'INV
   return new KvError(code, `${rule}, got ${kindOf(given)}`);
 }
 
+/** Shows the type of what is no number, because the text "5" would look like a valid one. */
+export function wrongNumber(rule: string, given: unknown, code: KvErrorCode): KvError {
+  return typeof given === 'number' ? new KvError(code, `${rule}, got ${given}`) : wrongType(rule, given, code);
+}
+
 /** Messages give only the type, because a misplaced argument may be a value or a secret. */
 function kindOf(given: unknown): string {
   return given === null ? 'null' : typeof given;

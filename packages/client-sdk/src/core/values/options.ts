@@ -1,7 +1,8 @@
 /** The options of calls. Strong keyspaces refuse `r`, `w` and `level`: there a majority always answers. */
 
 import type { ConsistencyLevel } from '@kv/quorum';
-import { KvError } from './errors.ts';
+import { KvError, type KvErrorCode } from './errors.ts';
+import { wrongNumber } from './option-names.ts';
 
 export interface CallOptions {
   /** Milliseconds until the call fails if it is not answered, 1 to 2^31-1. Default: the client's timeout, which waiting can extend. */
@@ -57,19 +58,16 @@ export interface SetOptions extends WriteOptions, Conditions {
 /** The limit of `setTimeout`. */
 const maxTimeoutMs = 2 ** 31 - 1;
 
-export function isTimeout(timeoutMs: number): boolean {
-  return typeof timeoutMs === 'number' && timeoutMs >= 1 && timeoutMs <= maxTimeoutMs;
-}
-
-/** @throws KvError INVALID_TIMEOUT */
-export function checkTimeout(timeoutMs: number): void {
-  if (!isTimeout(timeoutMs)) throw new KvError('INVALID_TIMEOUT', `a timeout is 1 to 2^31-1 ms, got ${timeoutMs}`);
+/** @throws KvError with this code */
+export function checkTimeout(timeoutMs: number, code: KvErrorCode = 'INVALID_TIMEOUT'): void {
+  if (typeof timeoutMs === 'number' && timeoutMs >= 1 && timeoutMs <= maxTimeoutMs) return;
+  throw wrongNumber('a timeout is a number from 1 to 2^31-1 ms', timeoutMs, code);
 }
 
 /** @throws KvError INVALID_TTL */
 export function checkedTtl(ttlMs: number): number {
   if (Number.isInteger(ttlMs) && ttlMs >= 0 && ttlMs < 2 ** 48) return ttlMs;
-  throw new KvError('INVALID_TTL', `a time to live is 1 to 2^48-1 ms, or 0 for ever, got ${ttlMs}`);
+  throw wrongNumber('a time to live is a whole number from 1 to 2^48-1 ms, or 0 for ever', ttlMs, 'INVALID_TTL');
 }
 
 /** Returns `expiresAt` in milliseconds since 1970. @throws KvError INVALID_TTL */
@@ -78,7 +76,9 @@ export function expiresAtMs({ expiresAt, ttlMs }: SetOptions): number | undefine
   if (ttlMs !== undefined) throw new KvError('INVALID_TTL', 'a write has ttlMs or expiresAt, got both');
   const ms = isDate(expiresAt) ? expiresAt.getTime() : expiresAt;
   if (Number.isInteger(ms) && ms > 0 && ms < 2 ** 48) return ms;
-  throw new KvError('INVALID_TTL', `expiresAt is 1 to 2^48-1 ms since 1970, or such a Date, got ${String(expiresAt)}`);
+  const rule = 'expiresAt is a whole number from 1 to 2^48-1 ms since 1970, or such a Date';
+  if (isDate(expiresAt)) throw new KvError('INVALID_TTL', `${rule}, got ${String(expiresAt)}`);
+  throw wrongNumber(rule, ms, 'INVALID_TTL');
 }
 
 /** `instanceof` misses the dates of another realm, such as those of Jest, and of faked timers. */

@@ -1,0 +1,95 @@
+// @module-tag thorough
+import { join } from 'node:path';
+import ts from 'typescript';
+import { describe, expect, it } from 'vitest';
+import { root } from './repository.ts';
+
+const prelude = `
+import type { Keyspace, KvClient, UpdateResult } from '@kv/client-sdk/core';
+interface User { visits: number; role: 'admin' | 'guest' }
+declare const kv: KvClient;
+declare const result: UpdateResult;
+declare const schema: import('@kv/client-sdk/core').StandardSchema<User, User>;
+const users = kv.keyspace<User>('users');
+`;
+
+const path = join(root, 'user.mts');
+const options = {
+  ...{ strict: true, module: ts.ModuleKind.NodeNext, target: ts.ScriptTarget.ESNext, types: [] },
+  ...{ allowImportingTsExtensions: true, noEmit: true, customConditions: ['@kv/source'] },
+};
+let text = '';
+const editor = ts.createLanguageService({
+  getCompilationSettings: () => options,
+  getCurrentDirectory: () => root,
+  getDefaultLibFileName: ts.getDefaultLibFilePath,
+  getScriptFileNames: () => [path],
+  getScriptVersion: (file) => (file === path ? text : ''),
+  getScriptSnapshot: (file) => ts.ScriptSnapshot.fromString(file === path ? text : (ts.sys.readFile(file) ?? '')),
+  fileExists: (file) => ts.sys.fileExists(file),
+  readFile: (file) => ts.sys.readFile(file),
+  realpath: (file) => ts.sys.realpath?.(file) ?? file,
+});
+
+/** The errors and the deprecations that an editor shows. */
+function marksOf(code: string): string[] {
+  text = prelude + code;
+  return [
+    ...editor.getSemanticDiagnostics(path).map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, ' ')),
+    ...editor
+      .getSuggestionDiagnostics(path)
+      .flatMap(({ reportsDeprecated }) => (reportsDeprecated ? ['deprecated'] : [])),
+  ];
+}
+
+describe('the function of an update', () => {
+  it.each([
+    "users.update('a', (user) => { if (user) user.visits++; });",
+    "users.update('a', async (user) => { if (!user) return; user.visits++; });",
+    "kv.keyspace<number>().update('a', (count = 0) => { count++; });",
+    "kv.keyspace('users', { schema }).update('a', (user) => { if (user) user.visits++; });",
+  ])('is marked if it returns nothing: %s', (code) => {
+    expect(marksOf(code)).toEqual(['deprecated']);
+  });
+
+  it('is not marked if it returns a value or undefined, and keeps the types of its literals and promises', () => {
+    const code = `
+      users.update('a', () => undefined);
+      users.update('a', async (user) => { await user; return undefined; });
+      users.update('a', (user) => { if (user && --user.visits > 0) return user; });
+      users.update('a', async () => ({ visits: 1, role: 'admin' }));
+      users.update('a', (user) => new Promise((resolve) => resolve(user)));
+      users.update('a', async (user) => await new Promise((resolve) => resolve(user)));
+      users.update('a', () => JSON.parse(''));
+      const visits: number | undefined = (await users.update('a', (user) => user)).value?.visits;
+      const wrap = <T,>(all: Keyspace<T>, change: (value?: T) => T | undefined) => all.update('a', change);
+      const forward = <T,>(all: Keyspace<T>, ...given: Parameters<Keyspace<T>['update']>) => all.update(...given);
+      const fake: Pick<Keyspace<User>, 'update'> = {
+        async update(key, change) {
+          const next = await change(undefined);
+          if (next !== undefined) await users.set(key, next);
+          return result;
+        },
+      };
+      const dated: Keyspace<{ at: string }> = kv.keyspace<{ at: Date }>();`;
+    expect(marksOf(code)).toEqual([]);
+  });
+});
+
+describe('the keys of a listing', () => {
+  it.each(['User', '{ at: Date }', 'typeof schema', 'Uint8Array'])('are text if the keyspace of %s says so', (type) => {
+    const given = { 'typeof schema': '{ schema }', Uint8Array: '{ raw: true }' }[type] ?? '{}';
+    const code = `
+      const all = kv.keyspace<${type}, string>('users', ${given});
+      const keys: string[] = (await all.scanPage()).entries.map(({ key }) => key);
+      for await (const { key } of all.scan({ values: false })) keys.push(key);
+      for await (const { key } of all.changes()) if (key !== undefined) keys.push(key);
+      const general: Keyspace<any> = all;`;
+    expect(marksOf(code)).toEqual([]);
+  });
+
+  it('may otherwise be bytes, also behind a prefix of text', () => {
+    const code = "for await (const { key } of users.scan({ prefix: 'a' })) key satisfies string;";
+    expect(marksOf(code)).toEqual([expect.stringContaining('Uint8Array')]);
+  });
+});
