@@ -19,14 +19,13 @@ const depConstraints = [
   { sourceTag: 'layer:collections', onlyDependOnLibsWithTags: ['pkg:client-sdk', 'layer:embedded'] },
   { sourceTag: 'layer:member', onlyDependOnLibsWithTags: ['layer:core', 'layer:protocol'] },
   { sourceTag: 'layer:host', onlyDependOnLibsWithTags: ['layer:core', 'layer:member'] },
-  // `serve` uses the fronts of a node.
-  { sourceTag: 'layer:embedded', onlyDependOnLibsWithTags: [...libraries, 'pkg:node'] },
+  { sourceTag: 'layer:embedded', onlyDependOnLibsWithTags: libraries },
   {
     sourceTag: 'layer:simulation',
     onlyDependOnLibsWithTags: ['layer:core', 'layer:protocol', 'layer:member', 'layer:client', 'layer:collections'],
   },
   { sourceTag: 'layer:app', onlyDependOnLibsWithTags: [...libraries, 'layer:front'] },
-  { sourceTag: 'layer:command', onlyDependOnLibsWithTags: [...libraries, 'layer:app', 'pkg:local-cluster'] },
+  { sourceTag: 'layer:command', onlyDependOnLibsWithTags: [...libraries, 'pkg:local-cluster'] },
   {
     sourceTag: 'layer:outside',
     onlyDependOnLibsWithTags: [
@@ -38,6 +37,20 @@ const depConstraints = [
     ],
   },
 ];
+
+/** @param {string[]} allowed patterns of the imports that the rule does not check */
+const boundaries = (...allowed) => ({
+  '@nx/enforce-module-boundaries': [
+    'error',
+    {
+      enforceBuildableLibDependency: true,
+      banTransitiveDependencies: true,
+      // The command and the node find their package.json by this name, in a checkout and in the installed package.
+      allow: ['#manifest', ...allowed],
+      depConstraints,
+    },
+  ],
+});
 
 /** The layers inside a project, lowest first, as folders below `src`. Imports may only point downwards. */
 const layersOf = {
@@ -142,21 +155,10 @@ export default tseslint.config(
     // No rule here looks up global names, so the parser need not declare those of a library for each file.
     languageOptions: { parser: tseslint.parser, parserOptions: { tsconfigRootDir: import.meta.dirname, lib: [] } },
     plugins: { '@nx': nx, kv: { rules: { layers } } },
-    rules: {
-      '@nx/enforce-module-boundaries': [
-        'error',
-        {
-          enforceBuildableLibDependency: true,
-          banTransitiveDependencies: true,
-          // The command and the node find their package.json by this name, in a checkout and in the installed package.
-          allow: ['#manifest'],
-          depConstraints,
-          // The command loads the node's program lazily, and imports the package's small entries statically.
-          checkDynamicDependenciesExceptions: ['^@kv/node'],
-        },
-      ],
-    },
+    rules: boundaries(),
   },
+  // Nx refuses every import of an application. These projects use parts of the node.
+  { files: ['{apps/cli,apps/dashboard,packages/embedded}/**/*.{ts,tsx}'], rules: boundaries('^@kv/node(/|$)') },
   // Without layers the rule refuses only circles between folders.
   {
     files: ['{packages,apps}/*/src/**/*.{ts,tsx}'],

@@ -1,4 +1,5 @@
 // @module-tag thorough
+import { readCachedProjectGraph } from '@nx/devkit';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { lintText, prepareLint } from './lint-text.ts';
 
@@ -8,6 +9,14 @@ async function complaints(path: string, specifier: string): Promise<string[]> {
   const found = await lintText(path, `import * as other from '${specifier}';\nexport const it = other;\n`);
   return found.filter(({ rule }) => rule === '@nx/enforce-module-boundaries').map(({ message }) => message);
 }
+
+it('Nx knows the applications, and can serve a node and run the cluster tests', () => {
+  const { nodes } = readCachedProjectGraph();
+  const apps = Object.values(nodes).filter(({ data }) => data.root.startsWith('apps/'));
+  expect(new Set(apps.map(({ type }) => type))).toEqual(new Set(['app']));
+  expect(nodes['node']?.data.targets).toHaveProperty('serve.continuous', true);
+  expect(nodes['test-e2e']).toMatchObject({ type: 'e2e', data: { targets: { e2e: { dependsOn: ['build'] } } } });
+});
 
 describe('who may import whom', () => {
   it.each([
@@ -25,6 +34,8 @@ describe('who may import whom', () => {
     ['the simulation an app', 'packages/simulation/src/index.ts', '@kv/node'],
     ['an end-to-end test an app', 'test-e2e/src/index.ts', '@kv/node'],
     ['an app the simulation', 'apps/node/src/index.ts', '@kv/simulation'],
+    ['the dashboard the command', 'apps/dashboard/src/index.ts', '@kv/cli/testing'],
+    ['the command the simulation', 'apps/cli/src/index.ts', '@kv/simulation'],
     ['an app a tool', 'apps/node/src/index.ts', '@kv/local-cluster'],
     ['a package a tool', 'packages/cluster-node/src/index.ts', '@kv/workspace'],
   ])('not %s', async (_what, path, specifier) => {
@@ -41,6 +52,8 @@ describe('who may import whom', () => {
     ['the SDK the ring', 'packages/client-sdk/src/index.ts', '@kv/hash-ring'],
     ['the simulation the member', 'packages/simulation/src/index.ts', '@kv/cluster-node'],
     ['an app the member', 'apps/node/src/index.ts', '@kv/cluster-node'],
+    ['the command the node', 'apps/cli/src/index.ts', '@kv/node/formats'],
+    ['the embedded store the node', 'packages/embedded/src/index.ts', '@kv/node'],
   ])('but %s', async (_what, path, specifier) => {
     expect(await complaints(path, specifier)).toEqual([]);
   });
