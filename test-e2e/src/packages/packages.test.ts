@@ -345,7 +345,13 @@ describe('the libraries that npm installs from the registry', () => {
   });
 });
 
-it('the installed kv runs the first example of its README', () => expectFirstExample(installedKv, 'kv'));
+it('the tarballs that the README installs run its first example', { timeout: 900_000 }, async () => {
+  const readme = await readFile(join(installedKv, 'node_modules/kv/README.md'), 'utf8');
+  const tarballs = [...readme.matchAll(/^npm install CLONE(\S+)$/gm)].map(([, path = '']) =>
+    join(maintainer.clone, path),
+  );
+  await expectFirstExample(await packed.install('readme', tarballs), 'kv');
+});
 
 it('the installed kv runs the embedded program of the README as it is printed', { timeout: 900_000 }, async () => {
   const home = installedKv;
