@@ -20,9 +20,10 @@ it.each([
   ['0.6.0', 51],
   ['0.7.0', 51],
   ['0.8.0', 52],
+  ['0.9.0', 56],
 ])('has every command and option of release %s', (release, count) => {
   const [, section = ''] =
-    /^\[kv\]\n([^[]+)/m.exec(read(`../../../tools/workspace/release-${release}/names.txt`)) ?? [];
+    /^\[kv\]\n([^[]+)/m.exec(read(`../../../tools/workspace/released/names-${release}.txt`)) ?? [];
   const released = [...section.matchAll(/^kv (.+):(.*)$/gm)];
   expect(released).toHaveLength(count);
   for (const [, name, flags = ''] of released) {

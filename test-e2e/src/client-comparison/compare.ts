@@ -6,7 +6,7 @@ import { unpackRelease } from '../upgrade/release.ts';
 import { bestOf, type Comparison, type Figures, measures, rounded } from './judge.ts';
 import { runSituation, type Situation } from './run-situation.ts';
 
-export const comparedVersions: readonly string[] = ['0.5.0', '0.6.0', '0.7.0', '0.8.0'];
+export const comparedVersions: readonly string[] = ['0.5.0', '0.6.0', '0.7.0', '0.8.0', '0.9.0'];
 
 /** By version. */
 export type ReleasedClients = ReadonlyMap<string, typeof connectWith>;

@@ -19,8 +19,8 @@ let clients: ReleasedClients;
 
 beforeAll(async () => {
   const folder = await makeTemporaryFolder();
-  // The client of 0.8.0 has passed this comparison with 0.7.0.
-  const versions = comparedVersions.filter((version) => isSoak || version !== '0.7.0');
+  // The client of 0.9.0 has passed this comparison with 0.7.0 and 0.8.0.
+  const versions = comparedVersions.filter((version) => isSoak || !['0.7.0', '0.8.0'].includes(version));
   clients = await loadReleasedClients(folder.path, versions);
   return () => folder[Symbol.asyncDispose]();
 });

@@ -10,7 +10,7 @@ import { run, write } from './cluster/processes.ts';
 /** Also the tag of its image, and the folder with its copy of `deploy/`. */
 export type ReleaseName = 'earlier' | 'present';
 
-export const lastRelease = { version: '0.8.0', commit: 'e3791d4' } as const;
+export const lastRelease = { version: '0.9.0', commit: 'e052c93' } as const;
 
 export function imageOf(release: ReleaseName): string {
   return `localhost/kv:${release}`;

@@ -43,5 +43,5 @@ export async function readAnswer(keyspaces: string, path: string, query = ''): P
   return { path, status: answer.status, headers: Object.fromEntries(headers), body };
 }
 
-/** Only the soak opens the samples of 0.7.0, because 0.6.0 and 0.8.0 have the same formats. */
-export const soakRelease = '104652a';
+/** Only the soak opens the samples of 0.7.0 and 0.8.0, because 0.6.0 and 0.9.0 have the same formats. */
+export const soakReleases: readonly string[] = ['104652a', 'e3791d4'];

@@ -10,15 +10,15 @@ import { describe, expect, it } from 'vitest';
 import { kvScript, workspace } from '../bundled-command.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { checkAllData, connectRedis, keyspaces } from './application.ts';
-import { soakRelease } from './kept-answers.ts';
+import { soakReleases } from './kept-answers.ts';
 
 const samples = join(workspace, 'test-e2e/testdata/application');
 const ports = { port: 'free', redis: 'free' } as const;
 
 const title = 'the application of %s';
-const releases = (await readdir(samples)).filter((release) => release !== soakRelease);
+const releases = (await readdir(samples)).filter((release) => !soakReleases.includes(release));
 describe.each(releases)(title, { timeout: 120_000 }, testApplication);
-describe.each([soakRelease])(title, { timeout: 120_000, tags: 'soak' }, testApplication);
+describe.each(soakReleases)(title, { timeout: 120_000, tags: 'soak' }, testApplication);
 
 function testApplication(release: string): void {
   it('finds its data in the folders of a cluster that has split', async () => {

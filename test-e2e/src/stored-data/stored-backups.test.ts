@@ -9,7 +9,7 @@ import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import { bundleCommand, workspace } from '../bundled-command.ts';
 import { type RunningCluster, startCluster } from '../running-cluster.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
-import { type KeptAnswer, readAnswers, sampleFile, soakRelease } from './kept-answers.ts';
+import { type KeptAnswer, readAnswers, sampleFile, soakReleases } from './kept-answers.ts';
 import { type BackupAnswers, backupsFolder } from './write-backup-sample.ts';
 
 const samples = join(workspace, 'test-e2e/testdata/backups');
@@ -33,9 +33,9 @@ afterEach(async () => {
 });
 
 const title = 'restores the backups that %s made';
-const releases = (await readdir(samples)).filter((release) => release !== soakRelease);
+const releases = (await readdir(samples)).filter((release) => !soakReleases.includes(release));
 it.each(releases)(title, { timeout: 120_000 }, expectBackupsRestore);
-it.each([soakRelease])(title, { timeout: 120_000, tags: 'soak' }, expectBackupsRestore);
+it.each(soakReleases)(title, { timeout: 120_000, tags: 'soak' }, expectBackupsRestore);
 
 async function expectBackupsRestore(release: string): Promise<void> {
   await using folder = await makeTemporaryFolder();

@@ -3,13 +3,13 @@
 import { cp, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { fetchDataCentres } from '@kv/admin-client';
+import { askNode, fetchDataCentres } from '@kv/admin-client';
 import { LocalCluster } from '@kv/local-cluster';
 import { expect, it } from 'vitest';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { presentProgram, unpackRelease } from '../upgrade/release.ts';
-import { type KeptAnswer, readAnswer, sampleFile, soakRelease } from './kept-answers.ts';
-import { writeSample } from './write-sample.ts';
+import { type KeptAnswer, readAnswer, sampleFile, soakReleases } from './kept-answers.ts';
+import { sampleBounds, writeSample } from './write-sample.ts';
 
 const samples = fileURLToPath(new URL('../../testdata/stored-data', import.meta.url));
 const commits = (await readdir(samples, { withFileTypes: true })).flatMap((entry) =>
@@ -18,7 +18,9 @@ const commits = (await readdir(samples, { withFileTypes: true })).flatMap((entry
 
 /** These samples are of commits between two releases. */
 const unreleased = ['2403dd3', '4e3c795', 'c5f790e'];
-const inSoak = [...unreleased, soakRelease];
+const inSoak = [...unreleased, ...soakReleases];
+/** These samples have the autoscaler's bounds, which releases before 0.9.0 do not store. */
+const withBounds = ['e052c93'];
 
 const title = 'opens what a cluster of %s stored';
 it.each(commits.filter((commit) => !inSoak.includes(commit)))(title, expectSampleOpens);
@@ -34,10 +36,10 @@ it('release 0.6.0 opens what a cluster of this release stored', async () => {
 async function expectSampleOpens(commit: string): Promise<void> {
   await using folder = await makeTemporaryFolder();
   await cp(join(samples, commit), folder.path, { recursive: true });
-  await expectAnswers(folder.path, presentProgram);
+  await expectAnswers(folder.path, presentProgram, withBounds.includes(commit));
 }
 
-async function expectAnswers(data: string, program: string): Promise<void> {
+async function expectAnswers(data: string, program: string, hasBounds = false): Promise<void> {
   const kept = JSON.parse(await readFile(join(data, sampleFile), 'utf8')) as KeptAnswer[];
   expect(kept.length).toBeGreaterThan(20);
   await using cluster = await LocalCluster.start({ data, port: 'free', program });
@@ -46,6 +48,8 @@ async function expectAnswers(data: string, program: string): Promise<void> {
     // Without the stored moment, a node would know none for a minute.
     const centres = (await fetchDataCentres(node.address)) ?? [];
     expect(centres.filter(({ completeUntil }) => completeUntil === undefined)).toEqual([]);
+    if (hasBounds)
+      expect(await askNode(node.address, '/v1/cluster/autoscaler')).toMatchObject({ bounds: sampleBounds });
     const keyspaces = `http://${node.address}/v1/keyspaces`;
     for (const answer of kept) {
       // Hints soon bring a member the writes that it missed.

@@ -6,13 +6,15 @@ import { randomBytes } from 'node:crypto';
 import { readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fetchDataCentres } from '@kv/admin-client';
+import { fetchDataCentres, requestJson } from '@kv/admin-client';
 import { LocalCluster, type LocalClusterOptions, type NodeLaunch } from '@kv/local-cluster';
 import { type KeptAnswer, readAnswer, readAnswers, sampleFile } from './kept-answers.ts';
 
 /** Longer than any test runs after the sample was made. */
 const century = '36500d';
 const context = 'KV-Context';
+
+export const sampleBounds = { min: 3, max: 7 } as const;
 
 /** Either way there are three nodes, and each has every key. */
 export function layoutOf(hasCentres: boolean): Pick<LocalClusterOptions, 'nodes' | 'dataCentres'> {
@@ -30,6 +32,7 @@ export async function writeSample(program: string, folder: string, hasCentres = 
     await cluster.waitReady();
     const keyspaces = `http://${cluster.node(1).address}/v1/keyspaces`;
     await writeEverything(keyspaces);
+    await setBounds(cluster);
     if (hasCentres) await waitUntilComplete(cluster);
     await fillMemtables(cluster, `${keyspaces}/default/keys/replaced-often`);
     // What one member misses is kept as hints for it, and is still there when all of them have stopped.
@@ -99,6 +102,13 @@ async function beginAtomicChange(keyspaces: string): Promise<KeptAnswer[]> {
   // All keys have the same value and version. Reading each would give the members time to release them.
   const first = await readAnswer(keyspaces, 'strong/keys/atomic-0');
   return keys.filter((_, index) => index % 11 === 0).map((key) => ({ ...first, path: `strong/keys/${key}` }));
+}
+
+/** The topology holds the autoscaler's bounds. Releases before 0.9.0 lack the route. */
+async function setBounds(cluster: LocalCluster): Promise<void> {
+  const request = { method: 'PATCH', path: '/v1/cluster/autoscaler', body: { bounds: sampleBounds } };
+  const { status, body } = await requestJson(cluster.node(1).address, request);
+  if (![200, 404, 405].includes(status)) throw new Error(`the bounds were not set: ${JSON.stringify(body)}`);
 }
 
 /** A node stores the moment up to which all data centres are complete. It knows the first one after a minute or two. */

@@ -6,7 +6,7 @@ import { LocalCluster, type LocalNode } from '@kv/local-cluster';
 import { expect, it } from 'vitest';
 import { MixedLoad } from '../load/mixed-load.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
-import { install, presentProgram, unpackRelease } from './release.ts';
+import { install, isBefore, presentProgram, unpackRelease } from './release.ts';
 
 interface Scaling {
   readonly members: number;
@@ -21,7 +21,7 @@ const patiently = { timeout: 300_000, interval: 500 };
 
 const title = 'upgrades %s under load with the autoscaler on, grows meanwhile, shrinks afterwards, and no call fails';
 
-it.each(['0.8.0', '0.7.0'])(title, { timeout: 900_000 }, async (version) => {
+it.each(['0.9.0', '0.8.0', '0.7.0'])(title, { timeout: 900_000 }, async (version) => {
   await using folder = await makeTemporaryFolder();
   const release = await unpackRelease(version, folder.path);
   const program = join(folder.path, 'node.js');
@@ -67,7 +67,7 @@ it.each(['0.8.0', '0.7.0'])(title, { timeout: 900_000 }, async (version) => {
 
   await upgrade(leader);
   await expectAllSay({ members: 4, wanted: 5, decidedBy, decision: { rule: 'operations' } });
-  expect((await limitTo(4)).body).toMatchObject({ code: 'MEMBERS_TOO_OLD' });
+  if (isBefore(version, '0.9.0')) expect((await limitTo(4)).body).toMatchObject({ code: 'MEMBERS_TOO_OLD' });
   const last = await cluster.join();
   // These restarts interrupt the moves to the last node.
   for (const node of [second, newcomer]) await upgrade(node);

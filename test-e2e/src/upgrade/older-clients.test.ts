@@ -11,11 +11,11 @@ import { startCluster } from '../running-cluster.ts';
 import { isSoak } from '../soak.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { expectNewCallsWork } from './new-calls.ts';
-import { unpackRelease } from './release.ts';
+import { isBefore, unpackRelease } from './release.ts';
 
-const versions = ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0'];
+const versions = ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0'];
 
-it('serves the clients of 0.1.0 to 0.7.0, and restores what their commands back up', { timeout: 300_000 }, async () => {
+it('serves the clients of 0.1.0 to 0.8.0, and restores what their commands back up', { timeout: 300_000 }, async () => {
   await using folder = await makeTemporaryFolder();
   await using running = await startCluster();
   const env = { ...process.env, KV_URL: running.connection };
@@ -27,14 +27,14 @@ it('serves the clients of 0.1.0 to 0.7.0, and restores what their commands back 
       await mkdir(join(folder.path, name));
       const { connect, command } = await unpackRelease(name, join(folder.path, name));
       clients.push({ name, client: await connect(`${running.connection}?timeout=60000ms`) });
-      // The upgrade test restores a backup of 0.8.0, whose format 0.7.0 shares.
-      if (name !== '0.1.0' && (isSoak || name !== '0.7.0')) commands.push(command);
+      // The upgrade test restores a backup of 0.9.0, whose format 0.7.0 and 0.8.0 share.
+      if (name !== '0.1.0' && (isSoak || isBefore(name, '0.7.0'))) commands.push(command);
     }
     await using load = new MixedLoad(clients);
     await load.start();
     await expect.poll(() => load.done, { timeout: 120_000 }).toBeGreaterThan(isSoak ? 600 : 350);
     await load.stop();
-    for (const { name, client } of clients) if (name >= '0.3.0') await expectNewCallsWork(client);
+    for (const { name, client } of clients) if (!isBefore(name, '0.3.0')) await expectNewCallsWork(client);
     await load.readBack();
     for (const command of commands) {
       const target = `${command}.backups`;

@@ -25,6 +25,11 @@ export interface Release {
   readonly loadCollections: () => Promise<typeof collections>;
 }
 
+/** Compares two versions by their numbers. As text, 0.10.0 would come before 0.9.0. */
+export function isBefore(version: string, other: string): boolean {
+  return version.localeCompare(other, 'en', { numeric: true }) < 0;
+}
+
 function commandScript(version: string): string {
   const words = version === '0.2.0' ? 'process.argv[2], process.argv.slice(3)' : 'process.argv.slice(2)';
   return `#!/usr/bin/env node\nimport { main } from './setup.js';\nprocess.exitCode = await main(${words}, 'kv');\n`;

@@ -1,4 +1,4 @@
-/** This release has no stored format that 0.7.0 or 0.8.0 lacks, so a cluster can return to them after the upgrade has ended. */
+/** This release has no stored format that 0.7.0 to 0.9.0 lack, so a cluster can return to them after the upgrade has ended. */
 // @module-tag thorough
 import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
@@ -14,8 +14,8 @@ import { expectNewCallsWork } from './new-calls.ts';
 import { install, presentProgram, unpackRelease } from './release.ts';
 
 const title = 'rolls a cluster of this release back to %s under load, which restores what this release backs up';
-it.each(['0.8.0'])(title, { timeout: 300_000 }, rollBackTo);
-it.each(['0.7.0'])(title, { timeout: 300_000, tags: 'soak' }, rollBackTo);
+it.each(['0.9.0'])(title, { timeout: 300_000 }, rollBackTo);
+it.each(['0.8.0', '0.7.0'])(title, { timeout: 300_000, tags: 'soak' }, rollBackTo);
 
 async function rollBackTo(version: string): Promise<void> {
   await using folder = await makeTemporaryFolder();

@@ -10,7 +10,7 @@ import { install, presentProgram, unpackRelease } from './release.ts';
 
 const title = 'upgrades %s in two data centres under load, moves no replica, and rolls back, and no call fails';
 
-it.each(['0.8.0', '0.7.0'])(title, { timeout: 600_000 }, async (version) => {
+it.each(['0.9.0', '0.8.0', '0.7.0'])(title, { timeout: 600_000 }, async (version) => {
   await using folder = await makeTemporaryFolder();
   const release = await unpackRelease(version, folder.path);
   const program = join(folder.path, 'node.js');

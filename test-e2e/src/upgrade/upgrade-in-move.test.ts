@@ -13,11 +13,11 @@ const keys = Array.from({ length: 100 }, (_, number) => `key-${number}`);
 const counters = Array.from({ length: 20 }, (_, number) => `counter-${number}`);
 const patiently = { timeout: 120_000, interval: 100 };
 
-it('opens folders of 0.8.0 in the middle of a move, and moves copies to and from its nodes', {
+it('opens folders of 0.9.0 in the middle of a move, and moves copies to and from its nodes', {
   timeout: 300_000,
 }, async () => {
   await using folder = await makeTemporaryFolder();
-  const release = await unpackRelease('0.8.0', folder.path);
+  const release = await unpackRelease('0.9.0', folder.path);
   const program = join(folder.path, 'node.js');
   await install(release.program, program);
   await using cluster = await LocalCluster.start({

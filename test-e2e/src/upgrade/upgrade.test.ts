@@ -11,12 +11,12 @@ import { kvScript } from '../bundled-command.ts';
 import { kinds, MixedLoad } from '../load/mixed-load.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { expectCallsWithoutLocksWork, expectNewCallsWork } from './new-calls.ts';
-import { install, presentProgram, unpackRelease } from './release.ts';
+import { install, isBefore, presentProgram, unpackRelease } from './release.ts';
 
 const title = 'upgrades %s under load, rolls a node back before the last one is upgraded, and no call fails';
-// The stored formats changed after 0.5.0, and are the same in 0.6.0 to 0.8.0.
-it.each(['0.8.0', '0.5.0'])(title, { timeout: 300_000 }, upgradeFrom);
-it.each(['0.7.0', '0.6.0', '0.4.0'])(title, { timeout: 300_000, tags: 'soak' }, upgradeFrom);
+// The stored formats changed after 0.5.0, and are the same in 0.6.0 to 0.9.0.
+it.each(['0.9.0', '0.5.0'])(title, { timeout: 300_000 }, upgradeFrom);
+it.each(['0.8.0', '0.7.0', '0.6.0', '0.4.0'])(title, { timeout: 300_000, tags: 'soak' }, upgradeFrom);
 
 async function upgradeFrom(version: string): Promise<void> {
   await using folder = await makeTemporaryFolder();
@@ -57,7 +57,7 @@ async function upgradeFrom(version: string): Promise<void> {
   await load.readBack();
   expect(load.complaints).toEqual([]);
   await expectCallsWithoutLocksWork(now);
-  if (version < '0.6.0') {
+  if (isBefore(version, '0.6.0')) {
     await expect(restartAs(1, release.program)).rejects.toThrow('needed an identity file of version 1, got 2');
   }
 }

@@ -7,7 +7,7 @@ import { listFiles, root } from './repository.ts';
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 
-const releases = ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0'];
+const releases = ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0', '0.9.0'];
 
 /** Programs get objects of these types from the packages, and build none. So these types may gain required members. */
 const madeByPackages = ['Counters', 'Queue', 'QueueInTransaction'];
@@ -48,7 +48,7 @@ function routes(): Names {
 function released(release: string): Map<string, Names> {
   const sections = new Map<string, Record<string, string>>();
   let names: Record<string, string> = {};
-  for (const line of read(`tools/workspace/release-${release}/names.txt`).split('\n')) {
+  for (const line of read(`tools/workspace/released/names-${release}.txt`).split('\n')) {
     const title = /^\[(.+)\]$/.exec(line)?.[1];
     const [, name, words] = /^(\w[^:]*): (.+)$/.exec(line) ?? [];
     if (title !== undefined) sections.set(title, (names = {}));
@@ -66,7 +66,7 @@ function missing(before: Names, now: Names | undefined): string[] {
 }
 
 describe('a program written for an earlier release', () => {
-  const packages = new PublishedPackages(root, read('tools/workspace/release-0.1.0/program.txt'));
+  const packages = new PublishedPackages(root, read('tools/workspace/released/program-0.1.0.txt'));
   const now = new Map(Object.entries({ commands: commands(), HTTP: routes(), ...packages.exportedNames() }));
 
   describe.each(releases)('%s', (release) => {

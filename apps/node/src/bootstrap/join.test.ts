@@ -46,13 +46,15 @@ it('a cluster that divides replicas among data centres refuses founders and new 
   expect(await requestJson(address, { ...founding, headers: { 'user-agent': 'kv-node/0.8.0' } })).toMatchObject({
     status: 200,
   });
-  const joining = await requestJson(address, {
-    method: 'PUT',
-    path: '/v1/cluster/members/00000000-0000-4000-8000-000000000099',
-    headers: { 'user-agent': 'kv-node/0.7.0' },
-    body: { address: '127.0.0.1:1' },
-  });
-  expect(joining).toMatchObject(refusal);
+  const joinAs = (release: string) =>
+    requestJson(address, {
+      method: 'PUT',
+      path: '/v1/cluster/members/00000000-0000-4000-8000-000000000099?dry=true',
+      headers: { 'user-agent': `kv-node/${release}` },
+      body: { address: '127.0.0.1:1' },
+    });
+  expect(await joinAs('0.7.0')).toMatchObject(refusal);
+  for (const later of ['0.9.0', '0.10.0', '0.50.0']) expect(await joinAs(later)).toMatchObject({ status: 200 });
 });
 
 describe('a node that joins', () => {
