@@ -77,7 +77,7 @@ describe('a member that moves', () => {
 });
 
 describe('a member that is down', () => {
-  function witnessOfExpiry(): Gossiper {
+  function observerOfExpiry(): Gossiper {
     const a = newGossiper({ downRetentionMs: 10_000 });
     a.receive('b', tell(stateOf('b')), 0);
     expect(tickThrough(a, 0, 15).at(-1)).toMatchObject({ type: 'member-down' });
@@ -93,14 +93,14 @@ describe('a member that is down', () => {
   });
 
   it('expires, and returns by a later heartbeat but not by old gossip', () => {
-    const a = witnessOfExpiry();
+    const a = observerOfExpiry();
     expect(a.forgotten).toEqual([]);
     expect(a.receive('c', tell(stateOf('b')), 20_000)).toEqual([]);
     expect(a.receive('c', tell(stateOf('b', { heartbeat: 2 })), 20_000)).toMatchObject([{ type: 'member-joined' }]);
   });
 
   it('can be forgotten for good after it has expired', () => {
-    const a = witnessOfExpiry();
+    const a = observerOfExpiry();
     a.forget('b');
     expect(a.receive('c', tell(stateOf('b', { heartbeat: 2 })), 20_000)).toEqual([]);
     expect(a.tick(21_000)).toEqual([]);

@@ -73,7 +73,7 @@ describe('leave', () => {
 });
 
 describe('a member that left', () => {
-  function witness(): Gossiper {
+  function observer(): Gossiper {
     const a = newGossiper('a', { leftRetentionMs: 5000 });
     a.receive('b', tell(stateOf('b')), 0);
     a.receive('c', tell(left), 1000);
@@ -90,7 +90,7 @@ describe('a member that left', () => {
   });
 
   it('is shown for a while, then gone', () => {
-    const a = witness();
+    const a = observer();
     expect(a.tick(5999)).toEqual([]);
     expect(a.member('b')?.status).toBe('left');
     expect(a.tick(6000)).toEqual([{ type: 'member-forgotten', id: 'b', generation: 1 }]);
@@ -99,7 +99,7 @@ describe('a member that left', () => {
   });
 
   it('comes back by no old gossip, neither before it is gone nor after', () => {
-    const a = witness();
+    const a = observer();
     for (const now of [2000, 9000]) {
       a.tick(now);
       expect(a.receive('c', tell(stateOf('b', { heartbeat: 8 })), now)).toEqual([]);
@@ -111,7 +111,7 @@ describe('a member that left', () => {
   });
 
   it('is told as left to those who missed it, long after', () => {
-    const a = witness();
+    const a = observer();
     a.tick(9000);
     const [answer] = a.receive('c', show(stateOf('b', { heartbeat: 7 }), stateOf('a')), 9500);
     expect(answer).toMatchObject({ message: { type: 'gossip-ack', states: [left] } });
@@ -121,7 +121,7 @@ describe('a member that left', () => {
   });
 
   it('is not passed on to those who never knew it', () => {
-    const a = witness();
+    const a = observer();
     const [answer] = a.receive('n', show(stateOf('n')), 2000);
     expect(answer).toMatchObject({ message: { states: [{ id: 'a' }] } });
     const n = newGossiper('n');
@@ -130,7 +130,7 @@ describe('a member that left', () => {
   });
 
   it('learns that it left when it starts again with the same generation', () => {
-    const a = witness();
+    const a = observer();
     a.tick(9000);
     const b = newGossiper('b', { seeds: ['a:1'] });
     const [syn] = b.tick(9000);
@@ -140,7 +140,7 @@ describe('a member that left', () => {
   });
 
   it.each([2000, 9000])('is welcome with a higher generation at %i ms', (now) => {
-    const a = witness();
+    const a = observer();
     a.tick(now);
     a.receive('b', tell(stateOf('b', { generation: 2, heartbeat: 0, status: 'joining' })), now);
     expect(a.member('b')).toMatchObject({ generation: 2, status: 'joining', liveness: 'alive' });
@@ -153,7 +153,7 @@ describe('a member that left', () => {
 });
 
 describe('forget', () => {
-  function witness(): Gossiper {
+  function observer(): Gossiper {
     const a = newGossiper('a');
     for (const id of ['b', 'c']) a.receive(id, tell(stateOf(id, { generation: 4 })), 0);
     expect(a.forget('b')).toEqual([{ type: 'member-forgotten', id: 'b', generation: 4 }]);
@@ -161,7 +161,7 @@ describe('forget', () => {
   }
 
   it('takes the member out, and no gossip up to its generation brings it back', () => {
-    const a = witness();
+    const a = observer();
     for (const generation of [1, 4]) {
       expect(a.receive('c', tell(stateOf('b', { generation, heartbeat: 10 ** 6 })), 10)).toEqual([]);
     }
@@ -171,7 +171,7 @@ describe('forget', () => {
   });
 
   it('refuses to talk with it until it shows a higher generation', () => {
-    const a = witness();
+    const a = observer();
     const refusal = [{ type: 'refused', from: 'b', reason: 'forgotten-sender', detail: 'from' }];
     expect(a.receive('b', show(stateOf('b', { generation: 4, heartbeat: 50 })), 10)).toEqual(refusal);
     expect(a.receive('b', tell(stateOf('d')), 20)).toEqual(refusal);
@@ -183,7 +183,7 @@ describe('forget', () => {
   });
 
   it('outlives this run when the caller keeps what is forgotten', () => {
-    const again = newGossiper('a', { generation: 2, forgotten: witness().forgotten });
+    const again = newGossiper('a', { generation: 2, forgotten: observer().forgotten });
     expect(again.receive('c', tell(stateOf('b', { generation: 4 }), stateOf('c')), 0)).toMatchObject([
       { type: 'member-joined', member: { id: 'c' } },
     ]);

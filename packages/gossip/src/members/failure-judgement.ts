@@ -70,10 +70,10 @@ function suspicionBounds(
   { suspicionMinMs, suspicionMaxMs, confirmations }: ResolvedOptions,
 ): SuspicionBounds {
   const scale = Math.max(1, Math.log10(others.length + 1));
-  const witnesses = others.filter((record) => record !== suspect && record.liveness.liveness !== 'down').length;
+  const confirmers = others.filter((record) => record !== suspect && record.liveness.liveness !== 'down').length;
   return {
     minMs: suspicionMinMs * scale,
     maxMs: suspicionMaxMs * scale,
-    expectedConfirmations: Math.min(confirmations, witnesses),
+    expectedConfirmations: Math.min(confirmations, confirmers),
   };
 }
