@@ -1,6 +1,10 @@
 /**
  * Finds the acknowledged writes that a removal may lose although most owners remain: those at `local-quorum`, and those of
  * sloppy quorums. Other members that are down count as lost too, because they may never return either.
+ *
+ * A call may choose its own level, and the cluster does not record which levels were used. So each rule asks which writes may have
+ * been acknowledged, and the keyspace's default level matters only where a rule says so. `losesNothing` in removal.ts judges the
+ * writes that a majority of all owners acknowledged.
  */
 import type { MovingRange, TopologyKeyspace, TopologyMember, TopologyState } from '@kv/wire';
 import { kindOf } from '../../base/keyspace-kind.ts';
@@ -34,9 +38,7 @@ export interface Risk {
 export function writesAtRisk(state: TopologyState, ranges: readonly MovingRange[], removal: Removal): Risk[] {
   const outage = new Outage(state, removal);
   const local = spansCentres(state.members) ? localRisks(state, ranges, removal, outage) : [];
-  // Any two machines can make a sloppy quorum, even if they own nothing. A call may choose it in every plain keyspace.
-  const sloppy = outage.machinesIn() > 1 ? state.keyspaces.filter((keyspace) => kindOf(keyspace) === 'plain') : [];
-  return [...local, ...sloppy.map((keyspace) => ({ keyspace, needsConsent: !outage.isRoutine }))];
+  return [...local, ...sloppyRisks(state, outage)];
 }
 
 /** Returns the keyspaces in which some keys have no whole copy that answers. */
@@ -52,21 +54,32 @@ export function brokenKeyspaces(state: TopologyState, isDown: Removal['isDown'])
   );
 }
 
-/** The machines that are down. */
+/**
+ * The machines that are down. The members of one machine fail together, so they count once.
+ *
+ * A server counts if it may have stored a write: it owns partitions, or it is leaving. A leaving server may own nothing any more, and
+ * still hold hints that it has not passed on. A server that has never started, such as a replacement, has taken no write.
+ */
 class Outage {
-  /** False if several machines have failed in a data centre that may have gone on alone. */
+  /**
+   * True if the risks of sloppy quorums and of departures only warn.
+   *
+   * They need consent if several machines are down in the data centre of the removed members, and there is another data centre. These
+   * machines may have been cut off together, and have acknowledged writes for a long time that no other machine has.
+   *
+   * Healing and replacements run without an operator who could consent, so they only warn. The exception is a replacement in a data
+   * centre that is down as a whole: that is no routine repair.
+   */
   readonly isRoutine: boolean;
   readonly #machines: readonly { readonly machine: string; readonly dataCentre: string | undefined }[];
 
   constructor(state: TopologyState, { by, gone, isDown }: Removal) {
     const [machineOf, onRing] = [machinesOf(state), new Set(state.owners)];
-    // A server that has never started, such as the replacement, has taken no write.
     const servers = state.members.filter((_, index) => onRing.has(index) || state.elastic?.leaving.includes(index));
     const isLost = ({ id }: TopologyMember): boolean => isDown(id);
     this.#machines = servers.filter(isLost).map((each) => ({ machine: machineOf(each), dataCentre: each.dataCentre }));
     const centres = servers.filter(({ id }) => gone.includes(id)).map(({ dataCentre }) => dataCentre);
     const isDark = servers.filter(({ dataCentre }) => centres.includes(dataCentre)).every(isLost);
-    // Servers are healed and replaced without an operator who could consent.
     const isUnattended = by === 'healing' || (by === 'replacement' && !isDark);
     this.isRoutine = isUnattended || this.machinesIn(centres) <= 1 || !spansCentres(state.members);
   }
@@ -78,55 +91,86 @@ class Outage {
   }
 }
 
-function localRisks(
-  state: TopologyState,
-  ranges: readonly MovingRange[],
-  { by, gone, isDown }: Removal,
-  outage: Outage,
-): Risk[] {
+/**
+ * A sloppy write is acknowledged once two machines have it. Fallbacks count, so these may be any two machines, even if they own
+ * nothing. One lost machine therefore loses no such write, and two may lose writes of every keyspace that allows sloppy calls: each
+ * eventual one without siblings, whatever its default is.
+ */
+function sloppyRisks(state: TopologyState, outage: Outage): Risk[] {
+  if (outage.machinesIn() <= 1) return [];
+  const plain = state.keyspaces.filter((keyspace) => kindOf(keyspace) === 'plain');
+  return plain.map((keyspace) => ({ keyspace, needsConsent: !outage.isRoutine }));
+}
+
+/** What the rules for `local-quorum` judge. */
+interface Judged {
+  readonly topology: RingTopology;
+  readonly keyspace: TopologyKeyspace;
+  readonly range: Range;
+  readonly removal: Removal;
+  readonly outage: Outage;
+}
+
+/** Strong keyspaces have no local levels. */
+function localRisks(state: TopologyState, ranges: readonly MovingRange[], removal: Removal, outage: Outage): Risk[] {
   const topology = new RingTopology(state);
-  const centreOf = (member: string): string | undefined => topology.member(member)?.dataCentre;
-
-  const ofMajorities = (keyspace: TopologyKeyspace, range: Range): Risk[] => {
-    const { partition } = range;
-    const { step } = topology.moveOf(range) ?? {};
-    // During a handover the writes of a place are still with its sender, if it has one.
-    const holdersOf = (owner: string): (string | undefined)[] =>
-      step?.phase === 'handing-over' && step.to === owner ? [owner, step.from] : [owner];
-    const isLost = (owner: string): boolean =>
-      isVacant(owner) || holdersOf(owner).some((holder) => holder === undefined || isDown(holder));
-    const isRemoved = (owner: string): boolean => holdersOf(owner).some((holder = '') => gone.includes(holder));
-    const places = topology.owners(keyspace, partition).length;
-    return localMajoritiesAmong({ topology, keyspace, partition }, isLost).flatMap(({ dataCentre, replicas }) => {
-      // A majority of the only data centre is a majority of all owners, which `losesNothing` judges.
-      if (replicas.length === places || !replicas.some(isRemoved)) return [];
-      // Otherwise a keyspace with 2 + 1 replicas could never heal, although few calls choose a local level there.
-      const isTolerated =
-        replicas.length === 1 && !isLocalLevel(keyspace.writeLevel) && outage.machinesIn([dataCentre]) === 1;
-      return { keyspace, dataCentre, needsConsent: !isTolerated || by === 'give-up' };
-    });
-  };
-
-  /** While a data centre loses replicas, the topology no longer says which majority took their writes. */
-  const ofDepartures = (keyspace: TopologyKeyspace, range: Range): Risk[] => {
-    const { owners = [], step } = topology.moveOf(range) ?? {};
-    const holders = [...new Set([...owners, step?.from ?? []].flat())].filter((member) => member !== step?.to);
-    const centres = holders.flatMap((member) => (gone.includes(member) && centreOf(member)) || []);
-    return centres.flatMap((dataCentre) => {
-      const isThere = (member: string): boolean => centreOf(member) === dataCentre;
-      const there = holders.filter(isThere);
-      const wanted = centresOf(state, keyspace) && topology.targetOwners(keyspace, range.partition).filter(isThere);
-      const isAtRisk = there.length > (wanted?.length ?? 0) && 2 * there.filter(isDown).length > there.length;
-      return isAtRisk ? { keyspace, dataCentre, needsConsent: !outage.isRoutine } : [];
-    });
-  };
-
   // Most ranges have the same owners as many others.
   const distinct = new Map(
     ranges.map((range) => [JSON.stringify([range.keyspaceId, range.owners, range.step]), range]),
   );
   return [...distinct.values()].flatMap((range) => {
     const keyspace = topology.keyspaceById(range.keyspaceId);
-    return keyspace?.mode === 'eventual' ? [...ofMajorities(keyspace, range), ...ofDepartures(keyspace, range)] : [];
+    if (keyspace?.mode !== 'eventual') return [];
+    const judged = { topology, keyspace, range, removal, outage };
+    return [...majorityRisks(judged), ...departureRisks(judged)];
+  });
+}
+
+/**
+ * A write at `local-quorum` may be only on a majority of the owners in one data centre. It is at risk if such a majority is lost, and a
+ * removed member is part of it. A vacant place counts as lost. So does a place that is being handed over, unless both its sender and
+ * its receiver are up: its writes are still with the sender.
+ *
+ * This needs consent, with one exception: the data centre has a single copy, only one machine is down there, and the keyspace's write
+ * level is not local. Otherwise a keyspace with 2 + 1 replicas could never heal, although few calls choose a local level there. The
+ * exception does not apply when an operator gives up the data centre.
+ */
+function majorityRisks({ topology, keyspace, range, removal: { by, gone, isDown }, outage }: Judged): Risk[] {
+  const { partition } = range;
+  const { step } = topology.moveOf(range) ?? {};
+  const holdersOf = (owner: string): (string | undefined)[] =>
+    step?.phase === 'handing-over' && step.to === owner ? [owner, step.from] : [owner];
+  const isLost = (owner: string): boolean =>
+    isVacant(owner) || holdersOf(owner).some((holder) => holder === undefined || isDown(holder));
+  const isRemoved = (owner: string): boolean => holdersOf(owner).some((holder = '') => gone.includes(holder));
+  const places = topology.owners(keyspace, partition).length;
+  return localMajoritiesAmong({ topology, keyspace, partition }, isLost).flatMap(({ dataCentre, replicas }) => {
+    // A majority of the only data centre is a majority of all owners, which `losesNothing` judges.
+    if (replicas.length === places || !replicas.some(isRemoved)) return [];
+    const isTolerated =
+      replicas.length === 1 && !isLocalLevel(keyspace.writeLevel) && outage.machinesIn([dataCentre]) === 1;
+    return { keyspace, dataCentre, needsConsent: !isTolerated || by === 'give-up' };
+  });
+}
+
+/**
+ * While a keyspace gives up copies in a data centre, the topology names only its new counts. It no longer says which majority took the
+ * earlier writes there, so {@link majorityRisks} would miss them.
+ *
+ * This rule counts the members that still hold the range in the data centre of a removed member. Writes are at risk if these are more
+ * than the keyspace wants there, and most of them are down.
+ */
+function departureRisks({ topology, keyspace, range, removal: { gone, isDown }, outage }: Judged): Risk[] {
+  const centreOf = (member: string): string | undefined => topology.member(member)?.dataCentre;
+  const { owners = [], step } = topology.moveOf(range) ?? {};
+  const holders = [...new Set([...owners, step?.from ?? []].flat())].filter((member) => member !== step?.to);
+  const centres = holders.flatMap((member) => (gone.includes(member) && centreOf(member)) || []);
+  return centres.flatMap((dataCentre) => {
+    const isThere = (member: string): boolean => centreOf(member) === dataCentre;
+    const there = holders.filter(isThere);
+    const wanted =
+      centresOf(topology.state, keyspace) && topology.targetOwners(keyspace, range.partition).filter(isThere);
+    const isAtRisk = there.length > (wanted?.length ?? 0) && 2 * there.filter(isDown).length > there.length;
+    return isAtRisk ? { keyspace, dataCentre, needsConsent: !outage.isRoutine } : [];
   });
 }
