@@ -58,10 +58,10 @@ it('tells how far copies are that move, and whom they wait for', async () => {
     bytesLeft: 1_234_000_000,
     waitingFor: ['node-2'],
   };
-  expect(await said({}, moving)).toEqual(['copies move: 120 of 192 left, about 1.2 GB; waiting for node-2']);
+  expect(await said({}, moving)).toEqual(['replicas move: 120 of 192 left, about 1.2 GB; waiting for node-2']);
   server.close();
   const timed = { ...moving, secondsLeft: 150, waitingFor: [] };
-  expect(await said({}, timed)).toEqual(['copies move: 120 of 192 left, about 1.2 GB and 3 minutes']);
+  expect(await said({}, timed)).toEqual(['replicas move: 120 of 192 left, about 1.2 GB and 3 minutes']);
   server.close();
   const paused = { state: 'paused', copies: { left: 1, moved: 0 }, waitingFor: [] };
   expect(await said({}, paused)).toEqual(['the move of replicas is paused: 1 of 1 left']);

@@ -157,7 +157,7 @@ export function describePlan(plan: Plan): string[] {
   ];
   const size = about.length === 0 ? '' : `, about ${about.join(' and ')}`;
   const waiting = waitingFor.length === 0 ? '' : `; waiting for ${waitingFor.join(', ')}`;
-  const what = state === 'paused' ? 'the move of replicas is paused' : 'copies move';
+  const what = state === 'paused' ? 'the move of replicas is paused' : 'replicas move';
   const stall =
     stalled === undefined ? [] : [`no progress for ${describeSeconds(stalled.seconds)}: ${stalled.because}`];
   const isNews = waitingForRoom !== undefined && waitingForRoom.because !== stalled?.because;

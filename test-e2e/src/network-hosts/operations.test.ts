@@ -287,7 +287,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
     const isWhole = async (): Promise<void> => {
       const told = await type(servers[0], status);
       expect(told.match(/ alive /g)).toHaveLength(3);
-      expect(told).not.toMatch(/ down |copies move/);
+      expect(told).not.toMatch(/ down |replicas move/);
     };
     await vi.waitFor(isWhole, { interval: 1000 });
     const variables = /^export .*$/m.exec(printed)?.[0] ?? '';
@@ -355,7 +355,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
       /** Each member has its part of the data, and there are so many. */
       const haveAll = (members: number) => (told: string) => {
         expect(told.match(/ alive /g)).toHaveLength(members);
-        expect(told).not.toMatch(/ down | 0\.0 %|copies move/);
+        expect(told).not.toMatch(/ down | 0\.0 %|replicas move/);
       };
       await start(singleMachine, 'kv start', 'cluster ready');
       await type(singleMachine, `curl --silent --fail -X PUT ${key} -d hello`);

@@ -12,5 +12,5 @@ it('a dry run says if the partitions would split', () => {
 
 it('the plan names the number of partitions, unless the node is of an earlier release', () => {
   expect(reportPlan({ ...plan, state: 'moving', partitions: 512 }).text).toContain('the cluster has 512 partitions');
-  expect(reportPlan(plan).text).toBe('no copies move');
+  expect(reportPlan(plan).text).toBe('no replicas move');
 });

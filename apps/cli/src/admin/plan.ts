@@ -24,7 +24,7 @@ export async function readPlan(endpoint: Endpoint): Promise<Plan> {
 
 export function reportPlan(plan: Plan): Report {
   const partitions = plan.partitions === undefined ? [] : [`the cluster has ${plan.partitions} partitions`];
-  if (plan.state === 'still') return { text: [...partitions, 'no copies move'].join('\n'), json: plan };
+  if (plan.state === 'still') return { text: [...partitions, 'no replicas move'].join('\n'), json: plan };
   const { left, moved } = plan.copies;
   const bar = isTerminal(process.stdout) ? [formatProgress({ ...progressOf(plan), text: '' })] : [];
   const lines = describePlan(plan).map((line) => printable(line));
@@ -61,7 +61,7 @@ function changeOf({ isLeaving, shareBefore, shareAfter }: Plan['members'][number
 }
 
 /**
- * The result of a command that has made copies move.
+ * The result of a command that has made replicas move.
  * @param begun says what the cluster does now
  */
 export async function reportMove(
@@ -70,7 +70,7 @@ export async function reportMove(
   { wait, kv }: { readonly wait: boolean; readonly kv: string },
 ): Promise<Report> {
   if (wait) warn(begun);
-  const message = wait ? 'all copies are in place' : `${begun}: ${kv} plan --wait shows how far it is`;
+  const message = wait ? 'all replicas are in place' : `${begun}: ${kv} plan --wait shows how far it is`;
   return { text: printable(message), json: { message, ...(wait && { plan: await awaitStill(endpoint) }) } };
 }
 

@@ -12,7 +12,7 @@ it('names running nodes and renames their data centre, and the keyspaces follow 
   expect(await kv('data-centre zürich --rename berlin')).toContain('zürich has the nodes node-1, node-2, node-3');
   expect(await kv('data-centre zürich --rename berlin')).toContain('zürich has the nodes');
   expect(await kv('keyspace list')).toContain('zürich=3');
-  expect(await kv('plan')).toContain('no copies move');
+  expect(await kv('plan')).toContain('no replicas move');
   expect(await kv('keyspace change default --spread')).toContain('keyspace default is changed');
   await expect(kv('keyspace change orders --spread')).rejects.toThrow('only a plain number can be spread');
   await expect(kv('data-centre paris node-1')).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });

@@ -51,7 +51,7 @@ it('previews a move, makes it, and waits for its end', { tags: 'thorough' }, asy
   for (const line of ['weight node-1 2 --dry-run', 'leave node-4 --dry-run', 'plan --add 127.0.0.1:1']) {
     expect(await kv(line)).toMatch(/\n[1-9]\d* replicas would move/);
   }
-  expect(await kv('plan')).toBe('the cluster has 64 partitions\nno copies move');
+  expect(await kv('plan')).toBe('the cluster has 64 partitions\nno replicas move');
   await refusal('plan pause', 'NOTHING_MOVES');
   await refusal('remove node-4', 'MEMBER_ALIVE');
   expect(await json('weight node-1 2 --wait')).toMatchObject({ plan: { state: 'still', copies: { left: 0 } } });

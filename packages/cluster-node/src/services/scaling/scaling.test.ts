@@ -89,7 +89,7 @@ describe('the wanted number of members', () => {
     expect(policy.last?.waitingFor).toBe('4 nodes are wanted, and there are 3');
     await cluster.addMember();
     await cluster.elapse(1000);
-    expect(policy.last?.waitingFor).toMatch(/node-4 is|copies move/);
+    expect(policy.last?.waitingFor).toMatch(/node-4 is|replicas move/);
     await cluster.elapse(30_000);
     expect(policy.last?.waitingFor).toBeUndefined();
     expect(cluster.members[0]!.node?.topology.state.elastic).toMatchObject({ wanted: 0, moving: [] });

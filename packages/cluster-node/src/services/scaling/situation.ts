@@ -181,5 +181,5 @@ function movesIn(
     );
   };
   if (!elastic.moving.some(canMove)) return undefined;
-  return elastic.paused ? 'the move of replicas is paused' : 'copies move';
+  return elastic.paused ? 'the move of replicas is paused' : 'replicas move';
 }
