@@ -19,6 +19,14 @@ export { releaseOf, thisRelease } from './connection/negotiate.ts';
 export type { Tenant } from './frames/frame.ts';
 export { maxQueriedKeys, type QueriedRegister, type RegisterQueryMany } from './messages/register-batch.ts';
 export type { RegisterConfirm, RegisterConfirmReply } from './messages/register.ts';
+export {
+  maxPageRawBytes,
+  maxPageRecords,
+  type PageRecord,
+  type ReplicaPage,
+  type ReplicaPageRecord,
+  type RestorePage,
+} from './messages/restore-page.ts';
 export type { ScanValues, ScanValuesReply } from './messages/replica-scan.ts';
 export { type DiskRoom, maxMeasuredRanges, type RoomReport } from './messages/room.ts';
 export {

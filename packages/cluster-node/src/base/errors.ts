@@ -51,6 +51,7 @@ export type RequestErrorCode =
   | 'INVALID_TTL'
   | 'INVALID_LIMIT'
   | 'INVALID_CURSOR'
+  | 'INVALID_PAGE'
   | 'CHANGES_NOT_KEPT'
   | 'LOCK_DELAYED'
   | 'INVALID_CONTEXT'

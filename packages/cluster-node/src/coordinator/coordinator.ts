@@ -19,7 +19,7 @@
 import { noCodec } from '@kv/lsm-storage/core';
 import { majority, type Receipt, type Version } from '@kv/quorum';
 import { type Change, features, type KeyspaceMode, type SiblingWriteRequest, unpackQuorum } from '@kv/wire';
-import type { OrderedChanges, OrderedChangesReply } from '@kv/wire/internal';
+import type { OrderedChanges, OrderedChangesReply, RestorePage } from '@kv/wire/internal';
 import { changeCounters, type RequestCounter, timeAnswer } from '../base/count-requests.ts';
 import { RequestError } from '../base/errors.ts';
 import { type KeyspaceKind, kindOf } from '../base/keyspace-kind.ts';
@@ -40,7 +40,9 @@ import { originOf } from '../base/tenants.ts';
 import { deadlineOf } from '../base/time-to-live.ts';
 import type { InboundRequest, Reply } from '../cluster/calls/handler.ts';
 import { OwnRead } from './eventual/own-read.ts';
+import { recordsOfPage } from './eventual/page-records.ts';
 import { PlainRead } from './eventual/plain-read.ts';
+import { startPage } from './eventual/start-page.ts';
 import { startWrite } from './eventual/start-write.ts';
 import type { CoordinatorDependencies } from './request/dependencies.ts';
 import { decodeOrFail, toGetResult } from './request/get-result.ts';
@@ -131,6 +133,24 @@ export class Coordinator {
     const deadline = deadlineOf(request, requestContext.plan.keyspace, requestContext.nowMs);
     const withDeadline = deadline === undefined ? done : (result: PutResult): void => done({ deadline, ...result });
     this.#write(requestContext, request, { contentType, value, deadline }, withDeadline, refused);
+  }
+
+  /** Writes a page of a restore at the level `quorum`. The callbacks and errors are those of `put`. */
+  putPage(
+    page: RestorePage,
+    options: Omit<RequestOptions, 'key'>,
+    done: (result: PutResult) => void,
+    refused: Refused,
+  ): void {
+    const { backupBarrier, clocks, topology } = this.#dependencies;
+    if (backupBarrier.delay(() => this.putPage(page, options, done, refused), refused)) return;
+    const keyspace = knownKeyspace(topology(), options.keyspace);
+    const records = recordsOfPage(this.#dependencies, page, keyspace);
+    const requestOf = (key: Uint8Array): DeleteRequest => ({ ...options, key, level: 'quorum' });
+    const requestContext = this.#writeContext(requestOf(records[0]?.key as Uint8Array), 'eventual', refused);
+    admitStamp(clocks, page.version);
+    const planOf = (key: Uint8Array): RequestPlan => this.#plan(requestOf(key), 'w', 'eventual', keyspace.id);
+    startPage(this.#dependencies, requestContext, { version: page.version, records, planOf }, done, refused);
   }
 
   /** Writes a tombstone. The callbacks and errors are those of `put`. */

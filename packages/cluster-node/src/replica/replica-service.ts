@@ -19,6 +19,7 @@ import type { Replica } from './replica.ts';
 import { replyWithRead } from './reply-with-read.ts';
 import { refusalOf } from './request-checks.ts';
 import { type ScanHandlerParts, scanHandlers } from './scan-handlers.ts';
+import { writePageHandler } from './write-page.ts';
 
 interface ReplicaServiceParts extends EraserParts, ScanHandlerParts, Uses<'dotActor'> {
   readonly acceptors: AcceptorStore;
@@ -59,6 +60,7 @@ export function replicaService(parts: ReplicaServiceParts): Service {
           replica.write(recordKey, message, reply, refusing(reply));
         },
       },
+      'replica-page': writePageHandler(parts),
       'repair-write': {
         requires: eventual,
         serve: (message, recordKey, reply) =>

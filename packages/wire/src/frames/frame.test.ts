@@ -416,6 +416,25 @@ describe('the frozen bytes', () => {
       },
       `0001 07 00000001 000000000001 0002 ${'ab'.repeat(16)} 01 02 01 000000000003`,
     ],
+    [
+      {
+        type: 'restore-page',
+        version: { ms: 1, counter: 2, actor: 'ab'.repeat(16) },
+        records: [
+          { key: Uint8Array.of(7), deadline: 3, contentType: 'a', codec: 1, rawLength: 4, value: Uint8Array.of(8) },
+        ],
+      },
+      `000000000001 0002 ${'ab'.repeat(16)} 00000001 0001 07 01 000000000003 0001 61 01 00000004 00000001 08`,
+    ],
+    [
+      {
+        type: 'replica-page',
+        partition: 2,
+        key: Uint8Array.of(7),
+        records: [{ key: Uint8Array.of(7), meta: Uint8Array.of(9), value: Uint8Array.of(8) }],
+      },
+      '0002 0001 07 00000001 0001 07 0001 09 00000001 08',
+    ],
     [{ type: 'activity-request', samples: true }, '01'],
     [{ type: 'history-request', span: '1h' }, '02'],
   ])('of $type', (message, bytes) => {

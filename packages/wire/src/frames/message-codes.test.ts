@@ -143,5 +143,7 @@ it('the codes of the message types never change', () => {
     'changes-waiting': 126,
     'attempt-query': 127,
     'attempt-reply': 128,
+    'restore-page': 130,
+    'replica-page': 131,
   });
 });

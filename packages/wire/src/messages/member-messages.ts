@@ -1,4 +1,4 @@
-/** The groups of messages that only members send. The bundle of the client has an empty table in place of this module. */
+/** The groups of messages that only members and the command `kv` send. The bundle of the client has an empty table in place of this module. */
 import type { MessageLayouts } from '../layout/composites.ts';
 import { type ActivityMessage, activityMessages } from './activity.ts';
 import { type AtomicStepMessage, atomicStepMessages } from './atomic.ts';
@@ -14,6 +14,7 @@ import { type RedisAddress, redisAddressMessages } from './redis-address.ts';
 import { type RegisterBatchMessage, registerBatchMessages } from './register-batch.ts';
 import { type RegisterMessage, registerMessages } from './register.ts';
 import { type ReplicaMessage, replicaMessages } from './replica.ts';
+import { type PageMessage, pageMessages } from './restore-page.ts';
 import { type RoomMessage, roomMessages } from './room.ts';
 import { type ScalingMessage, scalingMessages } from './scaling.ts';
 import { type ReplicaScanMessage, replicaScanMessages } from './replica-scan.ts';
@@ -30,6 +31,7 @@ export type MemberMessage =
   | HealthMessage
   | JournalMessage
   | KeptJournalMessage
+  | PageMessage
   | PurgeMessage
   | RebalanceMessage
   | RedisAddress
@@ -52,6 +54,7 @@ export const memberMessages: MessageLayouts<MemberMessage> = {
   ...healthMessages,
   ...journalMessages,
   ...keptJournalMessages,
+  ...pageMessages,
   ...purgeMessages,
   ...rebalanceMessages,
   ...redisAddressMessages,

@@ -22,6 +22,7 @@ import { activityMessages } from './activity-arbitraries.test.ts';
 import { changeMessages } from './change-arbitraries.test.ts';
 import { centreMessages } from './centre-arbitraries.test.ts';
 import { healingMessages } from './healing-arbitraries.test.ts';
+import { pageMessages } from './page-arbitraries.test.ts';
 import { roomMessages } from './room-arbitraries.test.ts';
 import { atomicMessages, atomicState } from './atomic-arbitraries.test.ts';
 import {
@@ -283,6 +284,7 @@ const foundSibling = record({ version, ...contentFields });
 export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Message, { type: Type }>> } = {
   ...activityMessages,
   ...atomicMessages,
+  ...pageMessages,
   ...roomMessages,
   ...scanValueMessages,
   ...summaryMessages(digest, state),

@@ -115,6 +115,9 @@ export class KvClient implements AsyncDisposable {
   }
 }
 
+/** For `PageWriter`. A field of the client would be public, and in every bundle. */
+export const clustersOfClients: WeakMap<KvClient, Cluster> = /* @__PURE__ */ new WeakMap();
+
 /**
  * Connects over the given ports.
  * @throws KvError INVALID_TARGET, INVALID_OPTION, UNREACHABLE
@@ -122,7 +125,9 @@ export class KvClient implements AsyncDisposable {
 export async function connectWith(ports: ClientPorts, target: string | ConnectOptions): Promise<KvClient> {
   const cluster = clusterAt(ports, target);
   await cluster.connect();
-  return new KvClient(cluster);
+  const client = new KvClient(cluster);
+  clustersOfClients.set(client, cluster);
+  return client;
 }
 
 /**

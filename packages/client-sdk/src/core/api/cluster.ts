@@ -85,7 +85,8 @@ const maxHedgeBurst = 10;
 export class Cluster implements ClusterView {
   readonly observers: Observers = new Observers();
   readonly calls: CallTracker;
-  readonly watching: WatchDependencies;
+  /** What watches need, and other requests that belong to no call of a keyspace. */
+  readonly watching: WatchDependencies & RequestDriverDependencies & { readonly clock: WriteClock };
   readonly locking: LockDependencies;
   readonly #closed: AbortController;
   /** By the name of the keyspace. */
@@ -116,7 +117,7 @@ export class Cluster implements ClusterView {
   readonly #fetching: TopologyFetchDependencies;
   readonly #contact: LazyContact;
   readonly #seeker: KeyspaceSeeker;
-  readonly #requests: RequestDriverDependencies;
+  readonly #requests: RequestDriverDependencies & { readonly clock: WriteClock };
   readonly #callDependencies: KeyspaceCallDependencies;
   readonly #lockCallDependencies: KeyspaceCallDependencies;
 

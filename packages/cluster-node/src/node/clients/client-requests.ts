@@ -11,7 +11,16 @@ import { serveAtomicRead, serveGet, serveGetSiblings, serveScan } from './read-h
 import { serveChangeKeyspace, serveTopology } from './topology-handlers.ts';
 import type { WatchEntrance } from './watch-entrance.ts';
 import type { Work } from './work-queue.ts';
-import { changeWork, readWork, scanWork, workOfChange, workOfKeys, workOfParts, writeWork } from './work.ts';
+import {
+  changeWork,
+  readWork,
+  scanWork,
+  workOfChange,
+  workOfKeys,
+  workOfPage,
+  workOfParts,
+  writeWork,
+} from './work.ts';
 import {
   serveAtomicChange,
   serveChange,
@@ -19,6 +28,7 @@ import {
   serveOrderedChanges,
   servePut,
   servePutSibling,
+  serveRestorePage,
 } from './write-handlers.ts';
 
 /** Decides how much memory a request reserves. See admission.ts. */
@@ -104,6 +114,12 @@ export const clientRequests: { readonly [Type in MessageType]?: ClientRequest<Ty
     rights: ({ key, content }, keyspace) => ({ verbs: [content === undefined ? 'delete' : 'put'], keyspace, key }),
     work: () => writeWork,
     serve: servePutSibling,
+  },
+  'restore-page': {
+    kind: 'write',
+    rights: () => admin,
+    work: ({ records }) => workOfPage(records.length),
+    serve: serveRestorePage,
   },
   'atomic-change': {
     kind: 'write',

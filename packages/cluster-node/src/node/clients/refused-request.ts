@@ -15,13 +15,14 @@ interface Subject extends Written {
   readonly prefix?: Uint8Array;
   readonly keys?: readonly Uint8Array[];
   readonly parts?: readonly (Written & { readonly key: Uint8Array })[];
+  readonly records?: Subject['parts'];
   readonly changes?: readonly Written[];
 }
 
 /** @param request a client's message, or a request to the entrance */
 export function describeRefused(request: object, work: Work, keyspaceId: number): RefusedRequest {
   const subject: Subject = request;
-  const { key, prefix, keys, parts, changes } = subject;
+  const { key, prefix, keys, records, parts = records, changes } = subject;
   const writes = parts ?? changes ?? [subject];
   return {
     operation: operationOf(work),
@@ -34,5 +35,6 @@ export function describeRefused(request: object, work: Work, keyspaceId: number)
 function operationOf({ lane, keys, isOneRound }: Work): RefusedRequest['operation'] {
   if (lane === 'scan') return 'scan';
   if (lane === 'write') return isOneRound === true ? 'write' : 'change';
+  if (lane === 'bulk' && isOneRound === true) return 'write';
   return keys === undefined ? 'read' : 'change';
 }

@@ -177,6 +177,7 @@ const operations: readonly Operation[] = [
     needs: ['scan', 'get'],
     message: { type: 'changes', ...poll, prefix: scan.prefix, expired: [] },
   },
+  { name: 'page', needs: 'admin', message: { type: 'restore-page', version, records: [{ key, ...content }] } },
   { name: 'request for the topology', needs: 'any', message: { type: 'topology-request' } },
   {
     name: 'change of a keyspace',

@@ -20,6 +20,11 @@ export function workOfKeys(count: number, keys?: readonly string[]): Work {
   return { lane, cost: Math.max(1, count), keys };
 }
 
+/** A page of a restore stays out of the lane of puts, so that the writes of applications do not wait behind it. */
+export function workOfPage(records: number): Work {
+  return { lane: 'bulk', cost: Math.max(1, records), isOneRound: true };
+}
+
 /** A change that only checks its keys holds none. */
 export function workOfParts(parts: readonly AtomicPart[], keyspaceId: number, isInDoubt = false): Work {
   const writes = parts.some(({ to }) => to !== undefined);

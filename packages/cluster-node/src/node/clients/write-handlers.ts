@@ -1,6 +1,6 @@
 /** The handlers of the requests that write keys. Each calls the coordinator, and turns its result into a reply. */
 import type { AtomicChange, Change, Delete, Put, PutSibling } from '@kv/wire';
-import type { OrderedChanges } from '@kv/wire/internal';
+import type { OrderedChanges, RestorePage } from '@kv/wire/internal';
 import type { PutResult } from '../../base/requests.ts';
 import type { AtomicChangeResult } from '../../coordinator/atomic/protocol.ts';
 import { changeReply, changeRequest, checkPlain } from '../../coordinator/strong/change-messages.ts';
@@ -38,6 +38,11 @@ export function servePut(message: Put, call: ClientCall, { coordinator, topology
     answerWrite(call),
     call.refuse,
   );
+}
+
+export function serveRestorePage(page: RestorePage, call: ClientCall, { coordinator, topology }: HandlerParts): void {
+  const { keyspace, timeoutMs, traceparent, tenant, arrivedAt } = optionsOf(call, topology(), undefined);
+  coordinator.putPage(page, { keyspace, timeoutMs, traceparent, tenant, arrivedAt }, answerWrite(call), call.refuse);
 }
 
 export function serveDelete(message: Delete, call: ClientCall, { coordinator, topology }: HandlerParts): void {
