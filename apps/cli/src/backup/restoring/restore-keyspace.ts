@@ -65,7 +65,7 @@ async function fill(
   const saved = state.checkpointOf(keyspace.id);
   // The ids differ if somebody has dropped the keyspace that the checkpoint describes.
   const from = saved?.id === id ? saved : { id, start: 0, end: 0, written: 0, refused: 0, crowded: [] };
-  const complete = await new RestoreWriter(source, client.keyspace(temporary, { raw: true }), state, from).run();
+  const complete = await new RestoreWriter(source, { client, name: temporary }, state, from).run();
   const { changesKeptMs } = keyspace;
   // Last, because watchers list the restored values and need no journal of them.
   if (changesKeptMs !== undefined) await client.keyspaces.alter(temporary, { changesKeptMs }, { timeoutMs });

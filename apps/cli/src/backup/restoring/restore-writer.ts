@@ -1,13 +1,17 @@
 /**
  * Writes the values of a backup to a temporary keyspace, in steps of several buckets. It saves a checkpoint before the
  * first write of each step, so an interrupted restore repeats only that step.
+ *
+ * A last-write-wins keyspace gets pages. Siblings, strong keys and the pages that the cluster refuses are written one by one.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Keyspace, KvError } from '@kv/client-sdk';
+import type { Keyspace, KvClient, KvError } from '@kv/client-sdk';
+import { PageWriter } from '@kv/client-sdk/internal';
 import type { BucketReader, StoredEntry } from '@kv/cluster-node/internal';
 import { InFlight } from '../../data/in-flight.ts';
 import { CommandError } from '../../terminal/command-error.ts';
 import type { BackedUpKeyspace } from '../targets/backup-document.ts';
+import { inPages, rawBytesOf } from './pages.ts';
 import { type Checkpoint, type RestoreState, timeoutMs } from './restore-state.ts';
 
 export interface KeyspaceSource {
@@ -28,6 +32,11 @@ const concurrentBuckets = 4;
 const stepBytes = 32 * 2 ** 20;
 const minSteps = 16;
 const overloadPauseMs = 500;
+/**
+ * Single puts may succeed after these refusals of a page: a node is older, cannot read the compression, or lacks the memory. Only a put
+ * looks for a keyspace that the client does not know.
+ */
+const refusalsOfPages: ReadonlySet<string> = new Set<KvError['code']>(['NOT_SUPPORTED', 'BUSY', 'UNKNOWN_KEYSPACE']);
 
 /** Reads all values that a restore would write, and returns their number. */
 export async function countValues({ reader, stopped, onProgress }: KeyspaceSource): Promise<number> {
@@ -35,7 +44,7 @@ export async function countValues({ reader, stopped, onProgress }: KeyspaceSourc
   for (let bucket = 0; bucket < reader.buckets; bucket += 1) {
     for await (const entries of reader.read(bucket)) {
       stopped.throwIfAborted();
-      for (const { values } of entries) count += values.length;
+      for (const { values } of entries) count += values.map((value) => reader.unpack(value)).length;
       onProgress?.(count, bucket / reader.buckets);
     }
   }
@@ -45,14 +54,25 @@ export async function countValues({ reader, stopped, onProgress }: KeyspaceSourc
 export class RestoreWriter {
   readonly #source: KeyspaceSource;
   readonly #destination: Keyspace<Uint8Array>;
+  /** Undefined unless the last write wins. */
+  readonly #pages: PageWriter | undefined;
   readonly #state: RestoreState;
   readonly #position: Checkpoint;
   readonly #inFlight = new InFlight();
+  /** The pages that wait to be repeated as single puts. */
+  readonly #refused: StoredEntry[][] = [];
   #failure: Error | undefined;
 
-  constructor(source: KeyspaceSource, destination: Keyspace<Uint8Array>, state: RestoreState, from: Checkpoint) {
+  constructor(
+    source: KeyspaceSource,
+    { client, name }: { readonly client: KvClient; readonly name: string },
+    state: RestoreState,
+    from: Checkpoint,
+  ) {
+    const { mode, conflict } = source.keyspace;
     this.#source = source;
-    this.#destination = destination;
+    this.#destination = client.keyspace(name, { raw: true });
+    this.#pages = mode === 'eventual' && conflict === 'last-write-wins' ? new PageWriter(client, name) : undefined;
     this.#state = state;
     this.#position = structuredClone(from);
   }
@@ -80,15 +100,18 @@ export class RestoreWriter {
     let isSaved = isRepeated;
     let readBytes = 0;
     try {
-      for await (const entries of readInterleaved(reader, position)) {
+      for await (const groups of readInterleaved((bucket) => this.#read(bucket), position)) {
         if (!isSaved) await this.#state.save(keyspace.id, position);
         isSaved = true;
-        for (const entry of entries) {
-          await this.#startWrite(entry, isRepeated);
-          readBytes += entry.storedBytes;
+        this.#throwIfFailed();
+        for (const entries of groups) {
+          await this.#startWrites(entries, isRepeated);
+          readBytes += entries.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
         }
         onProgress?.(position.written, Math.min(endFraction, startFraction + readBytes / Math.max(1, bytes)));
       }
+      await this.#inFlight.untilEmpty();
+      await this.#repeatRefused();
     } finally {
       await this.#inFlight.untilEmpty();
     }
@@ -96,14 +119,51 @@ export class RestoreWriter {
     position.start = position.end;
   }
 
-  async #startWrite(entry: StoredEntry, isRepeated: boolean): Promise<void> {
-    const bytes = entry.values.reduce((sum, { value }) => sum + value.length, entry.key.length);
+  async *#read(bucket: number): AsyncGenerator<StoredEntry[][], undefined> {
+    const pages = this.#pages;
+    const batches = this.#source.reader.read(bucket);
+    if (pages !== undefined) return yield* inPages(batches, (key) => pages.partitionOf(key));
+    for await (const entries of batches) yield [entries];
+    return undefined;
+  }
+
+  async #startWrites(entries: StoredEntry[], isRepeated: boolean): Promise<void> {
+    const pages = this.#pages;
+    if (pages === undefined) return this.#startSingly(entries, isRepeated);
+    await this.#repeatRefused();
+    const bytes = entries.reduce((sum, entry) => sum + rawBytesOf(entry), 0);
+    await this.#start(bytes, () => this.#writePage(pages, entries));
+  }
+
+  async #repeatRefused(): Promise<void> {
+    for (let page = this.#refused.shift(); page !== undefined; page = this.#refused.shift()) {
+      await this.#startSingly(page, false);
+    }
+  }
+
+  async #startSingly(entries: readonly StoredEntry[], isRepeated: boolean): Promise<void> {
+    for (const entry of entries) await this.#start(rawBytesOf(entry), () => this.#write(entry, isRepeated));
+  }
+
+  /** Resolves when the write has begun. */
+  async #start(bytes: number, write: () => Promise<void>): Promise<void> {
     if (this.#inFlight.isFull) await this.#inFlight.untilRoom();
     await this.#source.awaitRoom?.(bytes);
     this.#throwIfFailed();
     await this.#state.ensureLocked();
     const fail = (error: Error): void => void (this.#failure ??= error);
-    this.#inFlight.start(entry, bytes, () => this.#write(entry, isRepeated).catch(fail));
+    this.#inFlight.start(write, bytes, () => write().catch(fail));
+  }
+
+  async #writePage(pages: PageWriter, entries: StoredEntry[]): Promise<void> {
+    const records = entries.flatMap(({ key, values }) => values.map((value) => ({ key, ...value })));
+    try {
+      await pages.write(records, timeoutMs);
+      this.#position.written += records.length;
+    } catch (error) {
+      if (!refusalsOfPages.has((error as KvError).code)) throw error;
+      this.#refused.push(entries);
+    }
   }
 
   async #write({ key, values }: StoredEntry, isRepeated: boolean): Promise<void> {
@@ -112,7 +172,8 @@ export class RestoreWriter {
     const level = mode === 'strong' ? undefined : 'quorum';
     // With the same context, each sibling replaces the writes of the interrupted command, and none replaces another.
     const context = isRepeated && conflict === 'siblings' ? await this.#readContext(key) : undefined;
-    for (const { value, contentType, deadline: expiresAt } of values) {
+    for (const packed of values) {
+      const { value, contentType, deadline: expiresAt } = this.#source.reader.unpack(packed);
       // Without a deadline, 0 overrides the time to live of the keyspace.
       const ttlMs = expiresAt === undefined ? 0 : undefined;
       try {
@@ -159,14 +220,17 @@ export class RestoreWriter {
 }
 
 /** Yields batches from several buckets in turn, and reads one batch of each ahead. */
-async function* readInterleaved(reader: BucketReader, { start, end }: Checkpoint): AsyncGenerator<StoredEntry[]> {
-  const readAhead = (bucket: ReturnType<BucketReader['read']>) => {
+async function* readInterleaved<Batch>(
+  readBucket: (bucket: number) => AsyncGenerator<Batch, undefined>,
+  { start, end }: Checkpoint,
+): AsyncGenerator<Batch> {
+  const readAhead = (bucket: ReturnType<typeof readBucket>) => {
     const batch = bucket.next();
     // A failure is thrown when its turn comes, and must not count as unhandled until then.
     batch.catch(() => undefined);
     return { bucket, batch };
   };
-  const waiting = Array.from({ length: end - start }, (_, index) => reader.read(start + index));
+  const waiting = Array.from({ length: end - start }, (_, index) => readBucket(start + index));
   const reads = waiting.splice(0, concurrentBuckets).map(readAhead);
   for (let read = reads.shift(); read !== undefined; read = reads.shift()) {
     const { value: entries } = await read.batch;

@@ -65,7 +65,15 @@ interface Selection {
 }
 
 type KeyedRecord = FoundRecord & Pick<RecordsOfKey, 'key'>;
-type Source = AsyncGenerator<KeyedRecord, undefined>;
+type Source = AsyncGenerator<KeyedRecord[], undefined>;
+
+interface Cursor {
+  readonly source: Source;
+  /** The rest of the source's last batch, with the lowest key last. */
+  unread: KeyedRecord[];
+}
+
+const sourceBatch = { records: 256, bytes: 256 * 1024 };
 
 /** Expired records are read too: they may be newer than another copy's records. */
 export const anyDeadline = 0;
@@ -77,25 +85,60 @@ export async function* recordsByKey(
   bucket: number,
   selection: Selection = {},
 ): AsyncGenerator<RecordsOfKey, undefined> {
-  /** The next record of each source that has not ended. */
-  const heads = new Map<Source, KeyedRecord>();
-  const advance = async (source: Source): Promise<void> => {
-    const { value } = await source.next();
-    if (value === undefined) heads.delete(source);
-    else heads.set(source, value);
-  };
-  for await (const source of sourcesOf(from, bucket, selection)) await advance(source);
-  while (heads.size > 0) {
-    const { key } = [...heads.values()].reduce((a, b) => (compareKeys(b.key, a.key) < 0 ? b : a));
-    const found = [...heads].filter(([, head]) => compareKeys(head.key, key) === 0);
-    for (const [source] of found) await advance(source);
-    yield { key, records: found.map(([, record]) => record) };
+  for await (const batch of batchesByKey(from, bucket, selection)) yield* batch;
+  return undefined;
+}
+
+/** Like {@link recordsByKey}, with as many keys at a time as need no read. An `await` for each record would cost more than the merge. */
+export async function* batchesByKey(
+  from: KeyspaceStores,
+  bucket: number,
+  selection: Selection,
+): AsyncGenerator<RecordsOfKey[], undefined> {
+  let cursors: Cursor[] = [];
+  for await (const source of sourcesOf(from, bucket, selection)) cursors.push(await filled({ source, unread: [] }));
+  cursors = cursors.filter(hasRecords);
+  while (cursors.length > 0) {
+    const batch: RecordsOfKey[] = [];
+    while (cursors.every(hasRecords)) batch.push(takeLowestKey(cursors));
+    for (const cursor of cursors) await filled(cursor);
+    cursors = cursors.filter(hasRecords);
+    yield batch;
   }
   return undefined;
 }
 
+function hasRecords({ unread }: Cursor): boolean {
+  return unread.length > 0;
+}
+
+/** Afterwards the cursor has records, unless its source has ended. */
+async function filled(cursor: Cursor): Promise<Cursor> {
+  while (!hasRecords(cursor)) {
+    const { value } = await cursor.source.next();
+    if (value === undefined) break;
+    cursor.unread = value.reverse();
+  }
+  return cursor;
+}
+
+/** @param cursors at least one, and all have records */
+function takeLowestKey(cursors: readonly Cursor[]): RecordsOfKey {
+  let key: Uint8Array | undefined;
+  let lowest: Cursor[] = [];
+  for (const cursor of cursors) {
+    const next = (cursor.unread.at(-1) as KeyedRecord).key;
+    const order = key === undefined ? -1 : compareKeys(next, key);
+    if (order === 0) lowest.push(cursor);
+    if (order >= 0) continue;
+    key = next;
+    lowest = [cursor];
+  }
+  return { key: key as Uint8Array, records: lowest.map(({ unread }) => unread.pop() as KeyedRecord) };
+}
+
 /**
- * Returns a view of the store for many calls of {@link recordsByKey}. Each call looks for hints and for moving ranges, which most stores
+ * Returns a view of the store for many calls of {@link batchesByKey}. Each call looks for hints and for moving ranges, which most stores
  * do not have. The view finds that out once, and so saves three reads of the disk for each bucket.
  */
 export async function skipAbsentRecords(store: Store): Promise<Store> {
@@ -188,15 +231,22 @@ async function* recordsFrom(
   failed: (error: unknown) => void,
   isWanted: (key: Uint8Array) => boolean = () => true,
 ): Source {
+  let iterator: ReturnType<Store['iterator']> | undefined;
   try {
     const keys = narrowed(range, only === undefined ? within : { gte: only, lt: Uint8Array.of(...only, 0) });
-    const entries = store.iterator({ ...keys, values, tombstones: true, now: anyDeadline });
-    for await (const { key: storageKey, meta, value = noBytes } of entries) {
-      const key = storageKey.subarray(range.gte.length);
-      if (isWanted(key)) yield { key, storageKey, store: index, meta, value };
+    iterator = store.iterator({ ...keys, values, tombstones: true, now: anyDeadline });
+    for (;;) {
+      const entries = await iterator.takeMany(sourceBatch.records, sourceBatch.bytes);
+      if (entries.length === 0) break;
+      const records = entries.map(({ key: storageKey, meta, value = noBytes }) => {
+        return { key: storageKey.subarray(range.gte.length), storageKey, store: index, meta, value };
+      });
+      yield records.filter(({ key }) => isWanted(key));
     }
   } catch (error) {
     failed(error);
+  } finally {
+    iterator?.close();
   }
   return undefined;
 }

@@ -184,3 +184,30 @@ it.each(['default', 'strong', 'carts'])(
     expect(recovered).toEqual([false, false, false]);
   },
 );
+
+it('neighbouring values are scanned in the first store that has the newest version, and looked up if that fails', async () => {
+  const cluster = await TestCluster.start({ turn });
+  await cluster.elapse(1000);
+  const [first, second] = cluster.members as [TestMember, TestMember];
+  const keys = Array.from({ length: 10 }, (_, index) => `{tag}${index}`);
+  for (const key of keys) await cluster.put(second, key, 'old', { w: 3 });
+  await cluster.kill(first);
+  await cluster.put(second, '{tag}4', 'new');
+  await cluster.delete(second, '{tag}7');
+  await cluster.close();
+  const expected = keys.filter((key) => key !== '{tag}7').map((key) => `${key}=${key === '{tag}4' ? 'new' : 'old'}`);
+  const open = Reflect.get(StorageEngine.prototype, 'iterator');
+  const iterator = vi.spyOn(StorageEngine.prototype, 'iterator');
+  const get = vi.spyOn(StorageEngine.prototype, 'get');
+  expect(await valuesOf(cluster, 'default')).toEqual(expected);
+  expect(iterator.mock.calls.filter(([options]) => options?.passes !== undefined)).toHaveLength(1);
+  expect(get).toHaveBeenCalledOnce();
+
+  iterator.mockImplementation(function (this: StorageEngine, options) {
+    if (options?.passes !== undefined) throw new Error('corrupt');
+    return open.call(this, options);
+  });
+  get.mockClear();
+  expect(await valuesOf(cluster, 'default')).toEqual(expected);
+  expect(get).toHaveBeenCalledTimes(expected.length);
+});

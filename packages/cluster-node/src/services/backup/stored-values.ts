@@ -9,6 +9,7 @@ import {
   atomicStateIn,
   copyBytes,
   decodeHintKey,
+  decodeRecordMeta,
   decodeRegisterValue,
   decodeSiblings,
   decodeTopologyRecord,
@@ -19,17 +20,29 @@ import {
   storageKinds,
   systemKey,
   type TopologyKeyspace,
+  valueCodecs,
   versionOfMeta,
 } from '@kv/wire';
+import type { PageRecord } from '@kv/wire/internal';
 import { committedRecord, committedVersionIn, pendingIntentIn } from '../../base/intents.ts';
 import { kindOf } from '../../base/keyspace-kind.ts';
 import { countBuckets } from '../../base/partitioning.ts';
-import { openRecord, type StoredRecord, type WrittenValue } from '../../base/record.ts';
+import {
+  isGone,
+  openRecord,
+  type StoredRecord,
+  unpackValue,
+  valueBytesIn,
+  type WrittenValue,
+} from '../../base/record.ts';
 import { centresOf } from '../../cluster/topology/data-centres.ts';
 import type { CopiesByCentre } from '../../cluster/topology/spread.ts';
 import { foundIn } from '../../coordinator/siblings/stored-set.ts';
 import { type RangeRecords, registers, versionedRecords } from '../../replica/ranges/range-records.ts';
+import { scanValues } from './scanned-values.ts';
 import {
+  batchesByKey,
+  type FoundRecord,
   type KeyspaceStores,
   newestOf,
   recordsByKey,
@@ -37,7 +50,7 @@ import {
   skipAbsentRecords,
   type Store,
 } from './stored-records.ts';
-import { readWinners } from './winning-records.ts';
+import { needsValue, readWinners } from './winning-records.ts';
 
 export interface StoredKeyspace extends KeyspaceStores {
   readonly codec: Codec;
@@ -51,10 +64,13 @@ export interface StoredValue extends WrittenValue {
   readonly key: Uint8Array;
 }
 
+/** A value in the form in which it was stored, if its keyspace is last-write-wins. Other values are not compressed. */
+export type PackedContent = Omit<PageRecord, 'key'>;
+
 /** A key with its value, or with all its siblings. */
 export interface StoredEntry {
   readonly key: Uint8Array;
-  readonly values: readonly WrittenValue[];
+  readonly values: readonly PackedContent[];
   /** The approximate size of one replica on disk. */
   readonly storedBytes: number;
 }
@@ -64,17 +80,21 @@ export interface BucketReader {
   readonly buckets: number;
   /** Yields the keys that have values, in batches that may be empty. @throws StorageError for corruption */
   read(bucket: number): AsyncGenerator<StoredEntry[], undefined>;
+  /** Decompresses a value. @throws TypeError for an unknown codec */
+  unpack(content: PackedContent): WrittenValue;
 }
 
-/** The values of a batch are read concurrently, and are in memory together. */
-const keysPerBatch = 16;
+/** The values of a batch are read together, and are in memory together. The bytes count them uncompressed. */
+const maxBatch = { keys: 256, bytes: 2 ** 20 };
+/** The meta of a register or of siblings has no size, so this is assumed. */
+const unknownBytes = maxBatch.bytes / 16;
 
 /** Yields all values. Siblings follow each other under the same key. @throws StorageError for damage */
 export async function* storedValues(from: StoredKeyspace): AsyncGenerator<StoredValue, undefined> {
   const reader = await openBucketReader(from);
   for (let bucket = 0; bucket < reader.buckets; bucket += 1) {
     for await (const entries of reader.read(bucket)) {
-      for (const { key, values } of entries) yield* values.map((value) => ({ ...value, key }));
+      for (const { key, values } of entries) yield* values.map((value) => ({ ...reader.unpack(value), key }));
     }
   }
   return undefined;
@@ -83,29 +103,63 @@ export async function* storedValues(from: StoredKeyspace): AsyncGenerator<Stored
 export async function openBucketReader(given: StoredKeyspace): Promise<BucketReader> {
   const stores = await Promise.all(given.stores.map(skipAbsentRecords));
   const from = { ...given, stores, partitions: storedBuckets(stores) ?? given.partitions };
-  return { buckets: from.partitions, read: (bucket) => readBucket(from, bucket) };
+  return {
+    buckets: from.partitions,
+    read: (bucket) => readBucket(from, bucket),
+    unpack({ contentType, deadline, codec, rawLength, value: bytes }) {
+      return { contentType, value: unpackValue({ codec, rawLength, bytes }, from.codec), deadline };
+    },
+  };
 }
 
+/** It merges the keys and versions of all stores. Then it reads each winning value from the first store that has it. */
 async function* readBucket(from: StoredKeyspace, bucket: number): AsyncGenerator<StoredEntry[], undefined> {
-  const batch: RecordsOfKey[] = [];
+  const isPlain = kindOf(from.keyspace) === 'plain';
+  let batch = { keys: [] as RecordsOfKey[], wanted: [] as FoundRecord[], bytes: 0 };
   const readBatch = async (): Promise<StoredEntry[]> => {
-    const entries = await Promise.all(batch.splice(0).map((versions) => readEntry(from, bucket, versions)));
+    const { keys, wanted } = batch;
+    batch = { keys: [], wanted: [], bytes: 0 };
+    const scanned = await scanValues(from.stores, wanted);
+    const entries = await Promise.all(keys.map((versions) => readEntry(from, bucket, versions, scanned)));
     return entries.filter(({ values }) => values.length > 0);
   };
-  for await (const versions of recordsByKey(from, bucket, { values: false })) {
-    batch.push(versions);
-    if (batch.length === keysPerBatch) yield readBatch();
+  for await (const merged of batchesByKey(from, bucket, { values: false })) {
+    for (const versions of merged) {
+      const newest = isPlain ? newestOf(versions.records, versionedRecords) : undefined;
+      if (newest === undefined) batch.bytes += unknownBytes;
+      else if (needsValue(from, newest)) {
+        batch.wanted.push(newest);
+        batch.bytes += valueBytesIn(newest);
+      }
+      if (batch.keys.push(versions) === maxBatch.keys || batch.bytes >= maxBatch.bytes) yield readBatch();
+    }
   }
-  if (batch.length > 0) yield readBatch();
+  if (batch.keys.length > 0) yield readBatch();
   return undefined;
 }
 
-async function readEntry(from: StoredKeyspace, bucket: number, { key, records }: RecordsOfKey): Promise<StoredEntry> {
-  const winners = await readWinners(from, bucket, records);
+async function readEntry(
+  from: StoredKeyspace,
+  bucket: number,
+  { key, records }: RecordsOfKey,
+  scanned: ReadonlyMap<FoundRecord, Uint8Array>,
+): Promise<StoredEntry> {
+  const winners = await readWinners(from, bucket, records, scanned);
   const [newest] = winners;
   if (newest === undefined) return { key, values: [], storedBytes: 0 };
+  const storedBytes = key.length + newest.meta.length + newest.value.length;
+  if (kindOf(from.keyspace) === 'plain') return { key, values: contentsOf(newest, from.nowMs), storedBytes };
   const values = from.keyspace.mode === 'strong' ? await committedValuesIn(winners, from) : valuesIn(winners, from);
-  return { key, values, storedBytes: key.length + newest.meta.length + newest.value.length };
+  const packed = values.map((each) => ({ ...each, codec: valueCodecs.plain, rawLength: each.value.length }));
+  return { key, values: packed, storedBytes };
+}
+
+function contentsOf(record: StoredRecord, nowMs: number): PackedContent[] {
+  if (isGone(record, nowMs)) return [];
+  const meta = decodeRecordMeta(record.meta);
+  if (meta.kind !== 'value') throw new TypeError(`a ${meta.kind} is no value`);
+  const { contentType, deadline, codec, rawLength } = meta;
+  return [{ contentType, deadline, codec, rawLength, value: record.value }];
 }
 
 /**

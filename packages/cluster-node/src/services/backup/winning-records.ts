@@ -10,26 +10,36 @@ const noBytes = new Uint8Array(0);
  * Returns the newest record, or each distinct sibling set, with its value. If no replica can read a version and
  * `unreadable` does not throw, the remaining versions decide.
  * @param versions the records of one key, without values
+ * @param scanned the values that were read already
  */
 export async function readWinners(
   from: KeyspaceStores & { readonly nowMs: number },
   bucket: number,
   versions: readonly FoundRecord[],
+  scanned?: ReadonlyMap<FoundRecord, Uint8Array>,
 ): Promise<StoredRecord[]> {
   const rules = recordsIn(from.keyspace);
   const hasSiblings = kindOf(from.keyspace) === 'siblings';
-  const isLastWriteWins = !hasSiblings && !rules.areRegisters;
   const winners: StoredRecord[] = [];
   for (let remaining = versions; remaining.length > 0; ) {
     const newest = newestOf(remaining, rules);
-    if (isLastWriteWins && (isDeletion(newest.meta) || isExpired(newest, from.nowMs))) return [newest];
+    if (!needsValue(from, newest)) return [newest];
     const replicas = remaining.filter(({ meta }) => rules.compare(meta, newest.meta) === 0);
-    const record = await readFromAny(from, bucket, replicas);
+    const value = scanned?.get(newest);
+    const record = value?.length ? { meta: newest.meta, value } : await readFromAny(from, bucket, replicas);
     if (record !== undefined && !hasSiblings) return [record];
     if (record !== undefined) winners.push(record);
     remaining = remaining.filter((each) => !replicas.includes(each));
   }
   return winners;
+}
+
+/** False if the meta alone says that the key has no value. */
+export function needsValue(
+  { keyspace, nowMs }: KeyspaceStores & { readonly nowMs: number },
+  newest: FoundRecord,
+): boolean {
+  return kindOf(keyspace) !== 'plain' || !(isDeletion(newest.meta) || isExpired(newest, nowMs));
 }
 
 /** Returns undefined if every read fails. @param replicas records of the same version */

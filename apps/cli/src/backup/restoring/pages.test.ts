@@ -1,0 +1,39 @@
+import { Readable } from 'node:stream';
+import type { StoredEntry } from '@kv/cluster-node/internal';
+import { expect, it } from 'vitest';
+import { inPages } from './pages.ts';
+
+function entry(partition: number, storedBytes: number, rawLength = storedBytes): StoredEntry {
+  const values = [{ contentType: '', codec: 1, rawLength, value: new Uint8Array(0) }];
+  return { key: Uint8Array.of(partition), values, storedBytes };
+}
+
+/** For each batch and for the end: the numbers of entries in the pages that it completes. */
+async function sizesOf(...batches: StoredEntry[][]): Promise<number[][]> {
+  const sizes: number[][] = [];
+  for await (const pages of inPages(Readable.from(batches), (key) => key[0]!)) {
+    sizes.push(pages.map(({ length }) => length));
+  }
+  return sizes;
+}
+
+const times = (length: number, each: StoredEntry): StoredEntry[] => Array.from({ length }, () => each);
+
+it('a page has the keys of one partition, from several batches', async () => {
+  expect(await sizesOf([entry(0, 1), entry(1, 1)], [entry(0, 1)])).toEqual([[], [], [2, 1]]);
+});
+
+it('a page is limited in records, in stored bytes and in uncompressed bytes', async () => {
+  expect(await sizesOf(times(300, entry(0, 1)))).toEqual([[256], [44]]);
+  expect(await sizesOf(times(3, entry(0, 100_000)))).toEqual([[2], [1]]);
+  expect(await sizesOf(times(5, entry(0, 100, 1_000_000)))).toEqual([[4], [1]]);
+});
+
+it('a value that is larger than a page goes alone', async () => {
+  expect(await sizesOf([entry(0, 1), entry(0, 1_000_000), entry(0, 1)])).toEqual([[1, 1], [1]]);
+});
+
+it('the open pages of many partitions take bounded memory', async () => {
+  const batch = Array.from({ length: 50 }, (_, partition) => entry(partition, 100_000));
+  expect(await sizesOf(batch)).toEqual([new Array(50).fill(1)]);
+});

@@ -1,0 +1,78 @@
+/** A last-write-wins keyspace is restored in pages. */
+// @module-tag thorough
+import { randomBytes } from 'node:crypto';
+import { Keyspace, KvError } from '@kv/client-sdk';
+import { PageWriter } from '@kv/client-sdk/internal';
+import { afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest';
+import { useFolder, useSource } from '../../testing/backup-setup.ts';
+import { backup, restore } from '../../testing/commands.ts';
+
+const source = useSource({ nodes: 3 });
+const folder = useFolder();
+const count = 300;
+const write = Object.getOwnPropertyDescriptor(PageWriter.prototype, 'write')?.value as PageWriter['write'];
+
+const restoreCopy = (): Promise<string> => restore(['--from', folder, '-k', 'shop', '--as', 'copy', '--yes']);
+
+async function contentOf(name: string): Promise<unknown[]> {
+  const values = source.kv.keyspace(name, { raw: true });
+  const entries = await Promise.all(Array.from({ length: count }, (_, index) => values.getEntry(keyOf(index))));
+  return entries.map(
+    (entry) => entry.found && [Buffer.from(entry.value).toString('hex'), entry.contentType, entry.expiresAt],
+  );
+}
+
+/** The hash tags put many keys into one partition. */
+function keyOf(index: number): string {
+  return `{${index % 30}}${index}`;
+}
+
+function spyOnPuts(): () => number {
+  const set = vi.spyOn(Keyspace.prototype, 'set');
+  return () => set.mock.contexts.filter((keyspace) => !(keyspace as Keyspace).name.startsWith('restoring.0.')).length;
+}
+
+beforeAll(async () => {
+  await source.kv.keyspaces.create('shop', { ttlMs: 86_400_000 });
+  const values = source.kv.keyspace('shop', { raw: true });
+  const kinds = [Buffer.alloc(5000, 'text'), randomBytes(5000), Buffer.of()];
+  const writes = Array.from({ length: count }, (_, index) => {
+    const options = { contentType: `text/${index}`, ttlMs: index % 2 === 0 ? 0 : undefined, timeoutMs: 60_000 };
+    return values.set(keyOf(index), kinds[index % 3] as Uint8Array, options);
+  });
+  await Promise.all(writes);
+});
+beforeEach(async () => {
+  vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  await backup(['--to', folder]);
+});
+afterEach(() => void vi.restoreAllMocks());
+
+it('pages restore the same values, content types and deadlines', async () => {
+  const [pages, countPuts] = [vi.spyOn(PageWriter.prototype, 'write'), spyOnPuts()];
+  expect(await restoreCopy()).toMatch(/300 values$/);
+  expect(pages.mock.calls.length).toBeLessThanOrEqual(30);
+  expect(countPuts()).toBe(0);
+  expect(await contentOf('copy')).toEqual(await contentOf('shop'));
+});
+
+it.each(['NOT_SUPPORTED', 'BUSY'] as const)('pages that are refused as %s are repeated as puts', async (code) => {
+  vi.spyOn(PageWriter.prototype, 'write').mockRejectedValue(new KvError(code, 'refused', { outcome: 'rejected' }));
+  const countPuts = spyOnPuts();
+  expect(await restoreCopy()).toMatch(/300 values$/);
+  expect(countPuts()).toBe(count);
+  expect(await contentOf('copy')).toEqual(await contentOf('shop'));
+});
+
+it('a restore whose page fails resumes at its last step, and counts each value once', async () => {
+  let left = 20;
+  const pages = vi.spyOn(PageWriter.prototype, 'write').mockImplementation(function (this: PageWriter, ...call) {
+    return left-- > 0 ? write.apply(this, call) : Promise.reject(new Error('interrupted'));
+  });
+  await expect(restoreCopy()).rejects.toThrow('is not restored: interrupted\nrun the same command again to resume');
+  left = Number.POSITIVE_INFINITY;
+  pages.mockClear();
+  expect(await restoreCopy()).toMatch(/300 values$/);
+  expect(pages.mock.calls.length).toBeLessThan(20);
+  expect(await contentOf('copy')).toEqual(await contentOf('shop'));
+});
