@@ -106,6 +106,7 @@ const layersOf = {
     'overload',
     'recovery',
     'maintenance',
+    'restore',
     'centres',
     'latency',
     'scaling',

@@ -207,6 +207,10 @@ describe('runSeed', () => {
     },
   );
 
+  it.each([1, ...inSoak(2, 3, 4)])('loses no page of a restore, seed %i', { tags: 'thorough' }, async (seed) => {
+    expect((await runClean('restore', seed)).violations).toEqual([]);
+  });
+
   it.each([1, ...inSoak(2, 3, 4)])(
     'grows during a move, and cancels a leave, seed %i',
     { tags: 'thorough' },

@@ -7,6 +7,7 @@ import { type LatencyFigures, LatencyRun } from './latency/latency-run.ts';
 import { MaintenanceRun } from './maintenance/maintenance-run.ts';
 import { type LoadFigures, OverloadRun } from './overload/overload-run.ts';
 import { type RecoveryFigures, RecoveryRun } from './recovery/recovery-run.ts';
+import { RestoreRun } from './restore/restore-run.ts';
 import { ScalingRun } from './scaling/scaling-run.ts';
 import type { FaultEpisode } from './scenario/fault-plan.ts';
 import type { ScenarioOptions } from './scenario/options.ts';
@@ -100,12 +101,14 @@ function runOf(
   | OverloadRun
   | RecoveryRun
   | MaintenanceRun
+  | RestoreRun
   | LatencyRun
   | OutageRun
   | ScalingRun {
   if (settings.scenario === 'centres' && hasSiteOutages(settings.seed)) return new OutageRun(settings);
   if (settings.scenario === 'latency') return new LatencyRun(settings);
   if (settings.scenario === 'maintenance') return new MaintenanceRun(settings);
+  if (settings.scenario === 'restore') return new RestoreRun(settings);
   if (settings.scenario === 'scaling') return new ScalingRun(settings);
   if (settings.scenario === 'recovery') return new RecoveryRun(settings);
   if (settings.scenario === 'overload') return new OverloadRun(settings);

@@ -190,6 +190,7 @@ const simulations = [
   'overload',
   'recovery',
   'maintenance',
+  'restore',
   'latency',
   'scaling',
 ];

@@ -10,6 +10,7 @@ import * as mixed from './mixed-bugs.ts';
 import * as oneWrite from './one-write-bugs.ts';
 import * as order from './order-bugs.ts';
 import * as overload from './overload-bugs.ts';
+import * as pages from './page-bugs.ts';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 import { type ScenarioName, scenarios } from '../scenario/scenarios.ts';
 import * as scheduler from './scheduler-bugs.ts';
@@ -43,6 +44,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...showing('overload', order),
   ...showing('recovery', scheduler),
   ...showing('maintenance', caughtUp),
+  ...showing('restore', pages),
   ...showing('centres', centres),
   ...showing('latency', hedging),
 ].sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -68,6 +70,7 @@ export function bugsWithin(scenario: ScenarioName): readonly PlantedBug[] {
     'overload',
     'recovery',
     'maintenance',
+    'restore',
     'latency',
     'scaling',
   ].includes(scenario);

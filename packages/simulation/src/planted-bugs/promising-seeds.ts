@@ -8,6 +8,7 @@ import { needsLeaps, purgesTombstones } from '../options/purge-options.ts';
 import { drawLoad, type Load, optionsOf } from '../overload/draw.ts';
 import { drawLatency, type LatencySetup, latencyOptions } from '../latency/draw.ts';
 import { drawMaintenance } from '../maintenance/draw.ts';
+import { drawRestore } from '../restore/draw.ts';
 import { drawRecovery, type RecoveryLoad, recoveryOptions } from '../recovery/draw.ts';
 import type { FaultEpisode } from '../scenario/fault-plan.ts';
 import type { ScenarioName } from '../scenario/scenarios.ts';
@@ -319,6 +320,7 @@ export function* promisingSeeds(
     }
     if (scenario === 'overload') return { load: drawLoad(seed), options: optionsOf(seed, drawLoad(seed)), plan: [] };
     if (scenario === 'maintenance') return { options: drawMaintenance(seed).options, plan: [] };
+    if (scenario === 'restore') return { options: drawRestore(seed).options, plan: [] };
     if (scenario === 'latency') {
       const latency = drawLatency(seed);
       return { latency, options: latencyOptions(seed, latency), plan: [] };

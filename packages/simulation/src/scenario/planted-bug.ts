@@ -26,6 +26,7 @@ export interface PlantedBug extends Replacements {
     | 'overload'
     | 'recovery'
     | 'maintenance'
+    | 'restore'
     | 'latency';
   /** Makes the SDK clients of `overload` and `latency`. */
   readonly connect?: typeof connectWith;

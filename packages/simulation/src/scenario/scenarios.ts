@@ -53,6 +53,7 @@ export interface Scenario {
  * - `overload`: nodes with processors, and more work than they can do. It has its own run, see `overload/`.
  * - `recovery`: such nodes catch up or join, while they are idle and while they are overloaded. See `recovery/`.
  * - `maintenance`: the next node goes down as soon as all say that they have caught up. See `maintenance/`.
+ * - `restore`: a client sends pages while nodes fail, a server joins, and the partitions split. See `restore/`.
  * - `latency`: a light load beside one node that pauses, restarts or is slow. See `latency/`.
  * - `scaling`: the autoscaler sizes a cluster in three zones, while moves stall and its leader crashes. See `scaling/`.
  */
@@ -72,6 +73,7 @@ export const scenarioNames = [
   'overload',
   'recovery',
   'maintenance',
+  'restore',
   'latency',
   'scaling',
 ] as const;
@@ -108,6 +110,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   centres: { keyspaces: ['centres'], faults: true, hasSdk: true },
   recovery: { keyspaces: ['eventual'], faults: true },
   maintenance: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
+  restore: { keyspaces: ['eventual'], faults: true },
   latency: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
   scaling: { keyspaces: ['eventual', 'strong'], faults: true },
   overload: { keyspaces: ['eventual', 'strong'], faults: true },
