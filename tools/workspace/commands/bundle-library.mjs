@@ -65,6 +65,18 @@ const withoutMemberMessages = {
   },
 };
 
+/**
+ * The internal entry of the client sends the pages of a restore. The build for the web has no such entry.
+ * @type {import('rolldown').Plugin}
+ */
+const withPageMessages = {
+  name: 'with-page-messages',
+  load: {
+    filter: { id: /wire\/src\/messages\/member-messages\.ts$/ },
+    handler: () => "export { pageMessages as memberMessages } from './restore-page.ts';",
+  },
+};
+
 /** @type {import('rolldown').Plugin} */
 const withInstalledFolderHost = {
   name: 'with-installed-folder-host',
@@ -128,7 +140,7 @@ async function writeCode(name, target, bundled) {
     rolldown({
       ...shared,
       transform: oldestNode,
-      plugins: hasEngine ? [withInstalledFolderHost] : [withoutMemberMessages],
+      plugins: hasEngine ? [withInstalledFolderHost] : [withPageMessages, withoutMemberMessages],
       input: { ...entries, ...more },
     });
   const withWorkers = { chunkFileNames: '[name].js', codeSplitting: { groups: [engineFinder] } };
