@@ -86,11 +86,12 @@ function quietStream(...keys: string[]): Readable {
 
 it('bulkLoad reports a failed write while its stream is quiet, and destroys the stream', async () => {
   const stream = quietStream('good', 'bad');
-  expect(await cluster.failure(bulkLoad(values, stream))).toMatchObject({ code: 'SOME_FAILED', key: 'bad' });
-  expect(stream.destroyed).toBe(true);
+  const error = await cluster.failure(bulkLoad(values, stream));
+  expect(error).toMatchObject({ code: 'SOME_FAILED', key: 'bad' });
+  expect([stream.destroyed, await error.late]).toEqual([true, undefined]);
 });
 
-it('bulkLoad ends at an abort while its generator is quiet, and closes it without writing its next pair', async () => {
+it('bulkLoad ends at an abort while its generator is quiet, writes the pair that it waited for, and closes it', async () => {
   const controller = new AbortController();
   let resume = (): void => undefined;
   let isClosed = false;
@@ -110,8 +111,32 @@ it('bulkLoad ends at an abort while its generator is quiet, and closes it withou
   expect(error).toMatchObject({ code: 'SOME_FAILED', key: undefined, retryable: false, cause: { code: 'ABORTED' } });
   expect(error.message).toContain('after 2 pairs');
   resume();
-  await expect.poll(() => isClosed).toBe(true);
-  expect(puts()).toHaveLength(2);
+  expect(await cluster.settle(error.late!)).toMatchObject({ key: 'late', ok: true, result: { outcome: 'applied' } });
+  expect([isClosed, puts().length]).toEqual([true, 3]);
+});
+
+it.each([
+  [['good', 1], { key: 'good', ok: true }],
+  [['bad', 1], { key: 'bad', ok: false, error: { code: 'VALUE_TOO_LARGE' } }],
+  ['no pair', { key: undefined, ok: false, error: { code: 'INVALID_KEYS' } }],
+])('after a failed write, bulkLoad reports the late item %j, and leaves the next in the stream', async (item, late) => {
+  const stream = quietStream('bad');
+  const load = () => bulkLoad(values, stream.iterator({ destroyOnReturn: false }));
+  const error = await cluster.failure(load());
+  const rest = load();
+  for (const each of [item, ['next', 1], null]) stream.push(each);
+  await expect(error.late && cluster.settle(error.late)).resolves.toMatchObject(late);
+  expect(await cluster.settle(rest)).toBe(1);
+});
+
+it('the lock of a web stream is free once the late pair is reported', async () => {
+  const { readable, writable } = new TransformStream<[string, number], [string, number]>();
+  const writer = writable.getWriter();
+  void writer.write(['bad', 1]);
+  const error = await cluster.failure(bulkLoad(values, readable.values({ preventCancel: true })));
+  void writer.write(['late', 1]);
+  expect(await cluster.settle(error.late!)).toMatchObject({ key: 'late', ok: true });
+  expect(readable.locked).toBe(false);
 });
 
 it('bulkLoad with an aborted signal is rejected, and waits for no pair', async () => {

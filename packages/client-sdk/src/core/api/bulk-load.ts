@@ -3,7 +3,7 @@ import { checkedPair, concurrency, type Many } from '../operations/batch.ts';
 import { untilAborted, withWriteError } from '../operations/write-source.ts';
 import { abortError } from '../routing/call-context.ts';
 import { onAbort } from '../routing/signals.ts';
-import { asKvError, KvError } from '../values/errors.ts';
+import { asKvError, KvError, type Outcome } from '../values/errors.ts';
 import { type Key, keyText, ownKey } from '../values/key.ts';
 import { checkSignal, wrongType } from '../values/option-names.ts';
 import type { SetOptions } from '../values/options.ts';
@@ -22,7 +22,8 @@ interface Failure {
  * the call throws the same error, with a `writeError` if writes failed too. In all cases the writes in flight end first.
  * @returns the number of pairs
  * @throws KvError `SOME_FAILED`, with the first `key` that failed and the `outcomes` of only the failed writes. All
- * pairs before that key are stored. After an abort between writes there is no `key`, and all pairs that were read are stored
+ * pairs before that key are stored. After an abort between writes there is no `key`, and all pairs that were read are stored.
+ * A pair that it was waiting for is still written when it arrives, and `late` has its outcome
  */
 export async function bulkLoad<Value, Input>(
   keyspace: Keyspace<Value, Input>,
@@ -40,26 +41,45 @@ export async function bulkLoad<Value, Input>(
   let [count, inFlight] = [0, 0];
   let wake: (() => void) | undefined;
   const nextEnd = (): Promise<void> => new Promise((resolve) => (wake = resolve));
-  const write = async (index: number, key: Key, value: Input): Promise<void> => {
+  const write = async (key: Key, value: Input, setOptions: SetOptions): Promise<Outcome<unknown>> => {
+    const index = count++;
     inFlight += 1;
     try {
-      await keyspace.set(key, value, options);
-    } catch (error) {
-      failures.push({ index, key, error: asKvError(error) });
+      return { ok: true, result: await keyspace.set(key, value, setOptions) };
+    } catch (thrown) {
+      const error = asKvError(thrown);
+      failures.push({ index, key, error });
       stop.abort();
+      return { ok: false, error };
+    } finally {
+      inFlight -= 1;
+      wake?.();
     }
-    inFlight -= 1;
-    wake?.();
+  };
+  const writeLate = async (read: IteratorResult<readonly [Key, Input]>): Promise<Awaited<KvError['late']>> => {
+    if (read.done === true) return undefined;
+    try {
+      const [given, value] = checkedPair(read.value);
+      const key = ownKey(given);
+      // The source has given the pair away, so the aborted signal must not refuse it.
+      return { key, ...(await write(key, value, { ...options, signal: undefined })) };
+    } catch (error) {
+      return { key: undefined, ok: false, error: asKvError(error) };
+    }
+  };
+  let late: KvError['late'];
+  const onLate = (read: Promise<IteratorResult<readonly [Key, Input]>>, closed: Promise<void>): void => {
+    late = read.then(writeLate).finally(() => closed);
   };
   const isAsync = typeof entries !== 'string' && Symbol.asyncIterator in entries;
-  const source = isAsync ? untilAborted(entries, stop.signal) : entries;
+  const source = isAsync ? untilAborted(entries, stop.signal, onLate) : entries;
   if (signal?.aborted === true) stop.abort();
   const forget = onAbort(signal, () => stop.abort());
   let wasStopped: boolean;
   try {
     for await (const entry of source) {
       const [key, value] = checkedPair(entry);
-      void write(count++, ownKey(key), value);
+      void write(ownKey(key), value, options);
       if (inFlight === concurrency) await nextEnd();
       if (failures.length > 0) break;
     }
@@ -72,7 +92,7 @@ export async function bulkLoad<Value, Input>(
   }
   while (inFlight > 0) await nextEnd();
   const failure = failureOf(failures, count, wasStopped ? abortError({ signal }) : undefined);
-  if (failure !== undefined) throw failure;
+  if (failure !== undefined) throw Object.assign(failure, late && { late });
   return count;
 }
 

@@ -5,9 +5,15 @@ import type { KvError } from '../values/errors.ts';
 /**
  * Passes the items on, and ends as soon as the signal aborts, even while the source has no item. It closes the source,
  * as `break` does in a loop. It does not wait for a quiet source to close: a generator does that only after its next item.
+ * @param onLate called if the signal aborts during a read, which cannot be taken back. Neither promise rejects.
  */
-export function untilAborted<Item>(items: AsyncIterable<Item>, signal: AbortSignal): AsyncIterable<Item> {
+export function untilAborted<Item>(
+  items: AsyncIterable<Item>,
+  signal: AbortSignal,
+  onLate: (read: Promise<IteratorResult<Item>>, closed: Promise<void>) => void,
+): AsyncIterable<Item> {
   const source = items[Symbol.asyncIterator]();
+  const end = { done: true, value: undefined } as const;
   const abandon = async (): Promise<void> => {
     // This ends the wait of a Node.js stream, which would keep the process alive.
     const stream = items as { pipe?: unknown; destroy?: () => void };
@@ -15,23 +21,23 @@ export function untilAborted<Item>(items: AsyncIterable<Item>, signal: AbortSign
     await source.return?.();
   };
   const next = async (): Promise<IteratorResult<Item>> => {
+    const read = signal.aborted ? undefined : Promise.resolve(source.next());
     let forget: (() => void) | undefined;
-    try {
-      return await new Promise((resolve, reject) => {
-        const stop = (): void => {
-          resolve({ done: true, value: undefined });
-          abandon().catch(() => undefined);
-        };
-        if (signal.aborted) return stop();
-        forget = onAbort(signal, stop);
-        Promise.resolve(source.next()).then(resolve, reject);
-      });
-    } finally {
-      forget?.();
-    }
+    const first = await new Promise<IteratorResult<Item> | undefined>((resolve, reject) => {
+      if (signal.aborted) resolve(undefined);
+      else forget = onAbort(signal, () => resolve(undefined));
+      read?.then(resolve, reject);
+    }).finally(() => forget?.());
+    if (first !== undefined) return first;
+    const closed = abandon().catch(() => undefined);
+    if (read !== undefined)
+      onLate(
+        read.catch(() => end),
+        closed,
+      );
+    return end;
   };
-  const close = async (): Promise<IteratorResult<Item>> =>
-    (await source.return?.()) ?? { done: true, value: undefined };
+  const close = async (): Promise<IteratorResult<Item>> => (await source.return?.()) ?? end;
   return { [Symbol.asyncIterator]: () => ({ next, return: close }) };
 }
 

@@ -111,6 +111,11 @@ export class KvError extends Error {
   readonly context: string | undefined;
   /** After `setMany` and similar calls: the outcome of each key, in the order of the keys. */
   declare readonly outcomes: readonly Outcome<unknown>[] | undefined;
+  /**
+   * Set if `bulkLoad` stopped while it waited for a pair. It still writes that pair, and this resolves to the outcome once the
+   * source is closed, or to undefined if the source ends or fails first. It never rejects.
+   */
+  declare readonly late?: Promise<(Outcome<unknown> & { readonly key: Key | undefined }) | undefined>;
 
   /** A program may load this package twice, as an ES module and as CommonJS. `instanceof` accepts the errors of both. */
   static override [Symbol.hasInstance](value: unknown): boolean {
