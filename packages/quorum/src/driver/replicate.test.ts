@@ -256,3 +256,14 @@ it('a record with the highest possible version fails its store for that key, and
   expect(await keys.get('damaged')).toBe('true');
   expect((await keys.set('other', 'value')).outcome).toBe('applied');
 });
+
+it('a value that the stores cannot encode fails only its own write', async () => {
+  const { keys } = threeStores();
+  const ends = await Promise.allSettled(['one', 'two', 3n].map((value) => keys.set('key', value as string)));
+  expect(ends).toMatchObject([
+    { value: { outcome: 'applied' } },
+    { value: { outcome: 'applied' } },
+    { status: 'rejected' },
+  ]);
+  expect(await keys.get('key')).toBe('two');
+});

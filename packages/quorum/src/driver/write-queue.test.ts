@@ -18,6 +18,38 @@ it('a queue forgets the answered calls behind a write that hangs, and still stor
   const last = queue.add({ version: '4' }, { isAnswered: () => false });
   resume();
   expect(await last).toBe('5');
-  expect({ stored, settled }).toEqual({ stored: ['1', '5'], settled: ['1'] });
+  await new Promise((resolve) => setImmediate(resolve));
+  expect({ stored, settled }).toEqual({ stored: ['1', '5'], settled: ['1', '5'] });
   expect(onIdle).toHaveBeenCalledOnce();
+});
+
+/** Adds the versions at once to a queue whose store refuses some. Returns what each write ends with, and what the store was offered. */
+async function addAll(versions: string, refused: string, isAnswered = false) {
+  const offered: string[] = [];
+  let onIdle = (): void => undefined;
+  const idle = new Promise<void>((resolve) => (onIdle = resolve));
+  const queue = new WriteQueue(async ({ version }, onWrite) => {
+    await Promise.resolve();
+    offered.push(version);
+    onWrite();
+    if (refused.includes(version)) throw new Error('refused');
+    return '';
+  }, onIdle);
+  const ends = [...versions].map((version) =>
+    queue.add({ version }, { isAnswered: () => isAnswered }).catch(() => '!'),
+  );
+  await idle;
+  return { ends: isAnswered ? undefined : (await Promise.all(ends)).join(''), offered: offered.join('') };
+}
+
+it.each([
+  ['123', '3', '12!', '132'],
+  ['12345', '45', '123!!', '1543'],
+  ['132', '3', '1!2', '132'],
+])('of the merged writes %s, a store that refuses %s fails only those', async (versions, refused, ends, offered) => {
+  expect(await addAll(versions, refused)).toEqual({ ends, offered });
+});
+
+it('a store that refuses everything is not offered each answered write', async () => {
+  expect((await addAll('123456789', '123456789', true)).offered).toBe('19');
 });

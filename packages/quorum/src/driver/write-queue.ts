@@ -1,6 +1,7 @@
 /**
  * Orders the writes of one key to a store that has only `set`. One write is in progress, and all that arrive meanwhile
- * are merged into the next: only their newest record is stored. So a slow store is at most two writes behind.
+ * are merged into the next: only their newest record is stored. So a slow store is at most two writes behind. If the
+ * store refuses that record, its value may be the cause, so the next older one is tried.
  */
 
 export interface Versioned {
@@ -12,28 +13,26 @@ export interface Versioned {
 export interface Writer {
   /** Called before the store is asked to write. An earlier failure has changed nothing. */
   onWrite?(): void;
-  /** Once this is true, the promise of the write may never settle. The store still gets the record, or a newer one. */
+  /** Once this is true, the promise of the write may never settle. The store is still offered the record, or a newer one. */
   isAnswered(): boolean;
 }
 
 /** Stores the record unless the store has a newer one. Resolves to the version that it had before, or to empty text. */
 export type StoreNewest<Item> = (record: Item, onWrite: () => void) => Promise<string>;
 
-interface Waiting {
+interface Waiting<Item> {
+  readonly record: Item;
   readonly writer: Writer;
-  readonly resolve: (before: string) => void;
+  /** Gets the versions of the record that the store had, and of the one that it was offered. */
+  readonly resolve: (versions: readonly [string, string]) => void;
   readonly reject: (error: unknown) => void;
-}
-
-interface MergedWrite<Item> {
-  newest: Item;
-  readonly waiting: Set<Waiting>;
 }
 
 export class WriteQueue<Item extends Versioned> {
   readonly #store: StoreNewest<Item>;
   readonly #onIdle: () => void;
-  #next: MergedWrite<Item> | undefined;
+  /** Sorted by version. */
+  #next: Waiting<Item>[] = [];
   #isRunning = false;
 
   constructor(store: StoreNewest<Item>, onIdle: () => void) {
@@ -46,34 +45,49 @@ export class WriteQueue<Item extends Versioned> {
    * superseded by a later one that it was merged with.
    */
   async add(record: Item, writer: Writer): Promise<string> {
-    const next = (this.#next ??= { newest: record, waiting: new Set() });
-    if (record.version > next.newest.version) next.newest = record;
-    const { version } = next.newest;
-    // A store that hangs must not keep every call and its value in memory.
-    for (const oldest of next.waiting) {
-      if (!oldest.writer.isAnswered()) break;
-      next.waiting.delete(oldest);
-    }
-    const written = new Promise<string>((resolve, reject) => next.waiting.add({ writer, resolve, reject }));
+    const next = this.#next;
+    const place = next.findLastIndex((each) => each.record.version <= record.version) + 1;
+    const written = new Promise<readonly [string, string]>((resolve, reject) => {
+      next.splice(place, 0, { record, writer, resolve, reject });
+    });
+    const newest = (next.at(-1)?.record ?? record).version;
+    forgetAnswered(next);
     if (!this.#isRunning) void this.#run();
-    const before = await written;
+    const [before, offered] = await written;
+    const version = offered < newest ? offered : newest;
     return before > version ? before : version;
   }
 
   /** A write waits even for one that has timed out, because that one could still overwrite it. */
   async #run(): Promise<void> {
     this.#isRunning = true;
-    while (this.#next !== undefined) {
-      const { newest, waiting } = this.#next;
-      this.#next = undefined;
-      try {
-        const before = await this.#store(newest, () => waiting.forEach(({ writer }) => writer.onWrite?.()));
-        for (const { resolve } of waiting) resolve(before);
-      } catch (error) {
-        for (const { reject } of waiting) reject(error);
-      }
-    }
+    while (this.#next.length > 0) await this.#storeNewest(this.#next.splice(0));
     this.#isRunning = false;
     this.#onIdle();
   }
+
+  async #storeNewest(merged: Waiting<Item>[]): Promise<void> {
+    for (let newest = merged.pop(); newest !== undefined; newest = merged.pop()) {
+      const { record, writer } = newest;
+      let wasOffered = false;
+      try {
+        const before = await this.#store(record, () => {
+          wasOffered = true;
+          writer.onWrite?.();
+        });
+        for (const { resolve } of [...merged, newest]) resolve([before, record.version]);
+        return;
+      } catch (error) {
+        // A store that fails before it sees the record would fail for the others too.
+        for (const { reject } of wasOffered ? [newest] : [...merged.splice(0), newest]) reject(error);
+        forgetAnswered(merged);
+      }
+    }
+  }
+}
+
+/** A store that hangs or fails must not keep every call and its value. Of the oldest answered writes, only the last stays. */
+function forgetAnswered(waiting: Waiting<unknown>[]): void {
+  const open = waiting.findIndex(({ writer }) => !writer.isAnswered());
+  waiting.splice(0, (open < 0 ? waiting.length : open) - 1);
 }
