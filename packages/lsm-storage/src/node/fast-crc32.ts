@@ -10,15 +10,24 @@ let fastest: Crc32 | undefined;
 
 /** `@node-rs/crc32` uses the CPU's carry-less multiplication, and takes 1 µs for 10 kB. The zlib of Node takes 5 to 8 µs. */
 export function fastCrc32(): Crc32 {
-  return (fastest ??= load());
+  return (fastest ??= checkedCrc32(loadNative));
 }
 
-function load(): Crc32 {
+/**
+ * Returns the function that `load` gives if it works, and else that of zlib. The package has no binary for some systems, and a
+ * bundle may run without it. With `NAPI_RS_NATIVE_LIBRARY_PATH`, it loads the binary of another package.
+ */
+export function checkedCrc32(load: () => Crc32): Crc32 {
+  const [sample, seed] = [Uint8Array.of(1, 2, 3), 4];
   try {
-    const file = join(dependencyDirectory('@node-rs/crc32'), 'index.js');
-    return (requireOf(file)(file) as { readonly crc32: Crc32 }).crc32;
+    const native = load();
+    return native(sample, seed) === crc32(sample, seed) ? native : crc32;
   } catch {
-    // The package has no binary for some systems, and a bundle may run without it. The results of zlib are the same.
     return crc32;
   }
+}
+
+function loadNative(): Crc32 {
+  const file = join(dependencyDirectory('@node-rs/crc32'), 'index.js');
+  return (requireOf(file)(file) as { readonly crc32: Crc32 }).crc32;
 }
