@@ -1,5 +1,4 @@
 /** The parts that the `kv token` commands share. */
-import { existsSync, realpathSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { idOfToken } from '@kv/node/formats';
 import { checkWritable, type FileKind, writeWhole } from '../certificates/write-whole.ts';
@@ -42,12 +41,13 @@ const tokenKind: FileKind = {
   name: 'a token',
   isSecret: true,
   matches: (text) => idOfToken(text.trim()) !== undefined,
+  // A token has 55 characters, and its file may end with a line break.
+  matchesSize: (bytes) => bytes >= 55 && bytes <= 57,
 };
 
 /** Asks for a new token, and returns the `export` command that gives it to an application. @throws CommandError */
 export async function issueToken({ ca: folder, to }: Destination, path: string, body: object): Promise<Report> {
-  // An application may read the file that a link points to.
-  const file = to ? { path: existsSync(to) ? realpathSync(to) : to, kind: tokenKind } : undefined;
+  const file = to ? { path: to, kind: tokenKind } : undefined;
   if (file !== undefined) checkWritable(file);
   const endpoint = findTlsEndpoint(folder);
   const { token } = (await askAny(endpoint, 'POST', path, body)) as { readonly token: string };

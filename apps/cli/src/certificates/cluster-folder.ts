@@ -6,6 +6,7 @@
  *       ca.pem, ca.key          what signs certificates; only commands that sign read the key
  *       node-1.invitation       for `kv join`, one for each member
  *       admin.pem, admin.key    the certificate of a client that may do everything
+ *       .client-keys            the hashes of the clients' keys
  *       servers.json            the servers that `kv scale` has started
  */
 import { X509Certificate } from 'node:crypto';
@@ -18,6 +19,7 @@ import { clientNamePattern, holderOf } from '@kv/node/formats';
 import { CommandError } from '../terminal/command-error.ts';
 import { exportCommand } from '../terminal/export-command.ts';
 import { warn } from '../terminal/say.ts';
+import { emptyKeyList, writeClientFiles } from './client-keys.ts';
 import { type Cluster, currentMembers, readClusterIn, readIn } from './cluster-description.ts';
 import { hostOf, isShared } from './typed-server.ts';
 import { gitIgnore, ignoreEverything, privateKey } from './file-kinds.ts';
@@ -100,6 +102,7 @@ export class ClusterFolder {
       // The command often runs in the folder of a project, which git may keep.
       { path: join(path, '.gitignore'), kind: gitIgnore, text: ignoreEverything },
       list,
+      emptyKeyList(path),
       { path: join(path, 'ca.pem'), kind: unusedAuthority(wasInterrupted), text: authority.certificate },
       { path: join(path, 'ca.key'), kind: privateKey('an authority', false), text: authority.key },
     ];
@@ -241,12 +244,7 @@ export class ClusterFolder {
     const credential = await certify(this.#signer(), { type: 'client', clusterId, name });
     const [certificate, key] = [join(this.path, `${name}.pem`), join(this.path, `${name}.key`)];
     const kind = clientCertificate(clusterId);
-    const isRenewal = isOfKind({ path: certificate, kind });
-    // The certificate comes first, so that the command can be repeated after an interruption.
-    writeWhole([
-      { path: certificate, kind, text: credential.certificate },
-      { path: key, kind: privateKey('a client of this cluster', isRenewal), text: credential.key },
-    ]);
+    writeClientFiles({ path: certificate, kind, text: credential.certificate }, key, credential.key);
     const expires = new Date(new X509Certificate(credential.certificate).validTo);
     // A token that is already in the environment would take precedence.
     const command = this.export({ KV_CLIENT_CERTIFICATE: certificate, KV_CLIENT_KEY: key, KV_TOKEN: '' });
@@ -291,7 +289,11 @@ function clientCertificate(clusterId: string): FileKind {
     const holder = holderOf(new X509Certificate(text));
     return holder?.type === 'client' && holder.clusterId === clusterId;
   };
-  return { name: 'the certificate of a client of this cluster', matches };
+  return {
+    name: 'the certificate of a client of this cluster',
+    matches,
+    matchesSize: (bytes) => bytes > 600 && bytes < 1100,
+  };
 }
 
 function unusedAuthority(wasInterrupted: boolean): FileKind {

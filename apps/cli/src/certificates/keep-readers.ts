@@ -1,5 +1,6 @@
 /** Gives a new file the permissions of the file that it replaces, because a service may read it as another user. */
-import { chmodSync, chownSync, closeSync, openSync, statSync } from 'node:fs';
+import childProcess from 'node:child_process';
+import { chmodSync, chownSync, closeSync, existsSync, openSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 
@@ -12,42 +13,85 @@ interface ExtendedAttributes {
 /** Linux keeps the ACL of a file in this extended attribute. */
 const aclAttribute = 'system.posix_acl_access';
 
+/** The tags of two entries of an ACL. An entry has a tag and the permissions of two bytes each, and an id of four. */
+const [groupTag, otherTag] = [0x04, 0x20];
+
+const remedy = "if a service needs it, give it to that service's user or group";
+
+export interface OldFile {
+  readonly isSecret: boolean;
+  readonly isEmpty: boolean;
+}
+
 /**
- * Copies the owner, the group, the mode and the ACL. A secret never becomes readable for everybody, or for another group.
- * @returns who can no longer read the file, if anybody
+ * Copies the owner, the group, the mode and the ACL. A secret never becomes readable for everybody, or for another group. Nor does the
+ * user's default group get one through an empty file: `touch` grants that access unasked, and on macOS all users are in that group.
+ * @returns warnings about who can read the file, to follow its name
  */
-export function keepReaders(from: string, to: string, isSecret: boolean): string | undefined {
-  const before = statSync(from, { throwIfNoEntry: false });
-  if (before === undefined) return undefined;
-  const made = statSync(to);
+export function keepReaders(from: string, to: string, { isSecret, isEmpty }: OldFile): string[] {
+  if (!existsSync(from)) return [];
+  const [before, made] = [statSync(from), statSync(to)];
+  const isFirstSecret = isSecret && isEmpty;
+  const admitsGroup = !isFirstSecret || ![process.getegid?.(), Number(process.env['SUDO_GID'])].includes(before.gid);
   const hasGroup = made.gid === before.gid || succeeds(() => chownSync(to, -1, before.gid));
+  let acl: Acl | undefined;
   // With an ACL, the group's bits of the mode are the ACL's mask. Without that ACL, they would admit other users.
-  const keepsGroup = hasGroup && succeeds(() => copyAcl(from, to));
-  const allowed = isSecret ? (keepsGroup ? 0o770 : 0o700) : 0o777;
+  const keepsBits =
+    hasGroup && succeeds(() => (acl = copyAcl(from, to, admitsGroup))) && (admitsGroup || acl !== undefined);
+  const allowed = isSecret ? (keepsBits ? 0o770 : 0o700) : 0o777;
   // Some file systems have no modes. The mode comes before the owner, because only the owner may set it.
   succeeds(() => chmodSync(to, (before.mode & allowed) | 0o400));
   const keepsOwner = made.uid === before.uid || succeeds(() => chownSync(to, before.uid, -1));
   const { mode } = statSync(to);
-  if ((mode & 0o004) !== 0) return undefined;
-  if ((before.mode & 0o004) !== 0) return 'was readable for all users, and is not any more';
-  if (!keepsOwner) return `no longer belongs to user ${before.uid}`;
-  const groupLost = (before.mode & 0o040) !== 0 && !(keepsGroup && (mode & 0o040) !== 0);
-  return groupLost ? `is no longer readable for group ${before.gid}` : undefined;
+  if ((mode & 0o004) !== 0) return [];
+  const groupCouldRead = (before.mode & 0o040) !== 0 && acl?.groupCouldRead !== false;
+  const groupCanRead = groupCouldRead && admitsGroup && keepsBits && (mode & 0o040) !== 0;
+  const loss = [
+    (before.mode & 0o004) !== 0 && 'was readable for all users, and is not any more',
+    !keepsOwner && `no longer belongs to user ${before.uid}`,
+    groupCouldRead && !groupCanRead && `is no longer readable for group ${before.gid}`,
+    process.platform === 'darwin' &&
+      aclOnMac(from).some((entry) => !aclOnMac(to).includes(entry)) &&
+      'has lost its ACL',
+  ].find((each) => each !== false);
+  return [
+    ...(loss === undefined ? [] : [`${loss}: ${remedy}`]),
+    ...(isFirstSecret && groupCanRead ? [`holds a secret now, and group ${before.gid} can read it`] : []),
+  ];
 }
 
-/** Also removes an ACL that the new file has inherited from its directory. It grants nothing to "other" users: the mode does that. */
-function copyAcl(from: string, to: string): void {
-  if (process.platform !== 'linux') return;
+interface Acl {
+  readonly groupCouldRead: boolean;
+}
+
+/**
+ * Also removes an ACL that the new file has inherited from its directory. It grants nothing to "other" users: the mode does that.
+ * @returns undefined if the old file has no ACL
+ */
+function copyAcl(from: string, to: string, admitsGroup: boolean): Acl | undefined {
+  if (process.platform !== 'linux') return undefined;
   const acl = withFile(from, readAcl);
-  withFile(to, (descriptor) => {
-    if (acl !== null) {
-      // The last entry is that of other users: a tag and the permissions of two bytes each, and an id of four.
-      new DataView(acl).setUint16(acl.byteLength - 6, 0);
-      attributes().setAttrSync(descriptor, aclAttribute, acl, 0, acl.byteLength);
-    } else if (readAcl(descriptor) !== null) {
-      attributes().removeAttrSync(descriptor, aclAttribute);
+  return withFile(to, (descriptor) => {
+    if (acl === null) {
+      if (readAcl(descriptor) !== null) attributes().removeAttrSync(descriptor, aclAttribute);
+      return undefined;
     }
+    const entries = new DataView(acl);
+    let groupCouldRead = false;
+    for (let at = 4; at < acl.byteLength; at += 8) {
+      const tag = entries.getUint16(at, true);
+      if (tag === groupTag) groupCouldRead = (entries.getUint16(at + 2, true) & 4) !== 0;
+      if (tag === otherTag || (tag === groupTag && !admitsGroup)) entries.setUint16(at + 2, 0);
+    }
+    attributes().setAttrSync(descriptor, aclAttribute, acl, 0, acl.byteLength);
+    return { groupCouldRead };
   });
+}
+
+/** Node has no call for the ACLs of macOS. Its `ls` prints one numbered line for each entry. */
+function aclOnMac(path: string): string[] {
+  const { stdout } = childProcess.spawnSync('/bin/ls', ['-ldeL', '--', path], { encoding: 'utf8' });
+  return (stdout as string | null)?.match(/(?<=^ *\d+: ).*/gm) ?? [];
 }
 
 function readAcl(descriptor: number): ArrayBuffer | null {
@@ -75,7 +119,7 @@ function withFile<Result>(path: string, use: (descriptor: number) => Result): Re
   }
 }
 
-function succeeds(change: () => void): boolean {
+function succeeds(change: () => unknown): boolean {
   try {
     change();
     return true;

@@ -1,13 +1,16 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import childProcess, { execFileSync, spawnSync } from 'node:child_process';
 import {
   chmodSync,
   chownSync,
+  lchownSync,
+  lstatSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -27,6 +30,7 @@ beforeEach(() => {
 });
 afterEach(() => {
   vi.restoreAllMocks();
+  vi.unstubAllEnvs();
   rmSync(folder, { recursive: true, force: true });
 });
 
@@ -103,15 +107,110 @@ it.runIf(process.getuid?.() === 0).each([
   chownSync(folder, 1234, 0);
   chownSync(path, uid, gid);
   chmodSync(path, before);
-  // That user may be unable to enter the directories above this one.
+  writeAs(1234, kind);
+  expect([mode(), warnings]).toEqual([gid === 0 ? 0o660 : 0o600, [expect.stringContaining(warning)]]);
+});
+
+/** Writes the text 2. That user may be unable to enter the directories above this one. */
+function writeAs(user: number, ofKind: FileKind): void {
   const cwd = process.cwd();
   process.chdir(folder);
-  process.seteuid?.(1234);
+  process.seteuid?.(user);
   try {
-    writeWhole([{ path: 'file', kind, text: '2' }]);
+    writeWhole([{ path: 'file', kind: ofKind, text: '2' }]);
   } finally {
     process.seteuid?.(0);
     process.chdir(cwd);
   }
-  expect([mode(), warnings]).toEqual([gid === 0 ? 0o660 : 0o600, [expect.stringContaining(warning)]]);
+}
+
+const isRoot = process.getuid?.() === 0;
+
+it.runIf(isRoot)('a file that cannot be read is replaced only if its size matches (needs root)', () => {
+  write('1');
+  chownSync(folder, 1234, 0);
+  expect(() => writeAs(1234, { ...kind, matchesSize: (bytes) => bytes === 2 })).toThrow('cannot be read (EACCES)');
+  writeAs(1234, { ...kind, matchesSize: (bytes) => bytes === 1 });
+  expect([readFileSync(path, 'utf8'), warnings]).toEqual(['2', [expect.stringContaining('no longer belongs')]]);
+});
+
+/** Makes an empty file of this group. */
+function touch(fileMode: number, group = process.getegid?.() ?? 0): void {
+  writeFileSync(path, '');
+  chownSync(path, -1, group);
+  chmodSync(path, fileMode);
+}
+
+it.each([
+  [0o664, 'was readable for all users'],
+  [0o640, 'is no longer readable for group'],
+])("a secret in an empty file with the mode %d is not readable for the user's default group", (before, warning) => {
+  touch(before);
+  write('1');
+  expect([mode(), warnings]).toEqual([0o600, [expect.stringContaining(warning)]]);
+});
+
+it.runIf(isRoot)('another group of an empty file keeps its access, unless sudo names it (needs root)', () => {
+  touch(0o640, 1235);
+  write('1');
+  expect([mode(), warnings]).toEqual([0o640, [expect.stringContaining('group 1235 can read it')]]);
+  vi.stubEnv('SUDO_GID', '1235');
+  touch(0o640, 1235);
+  write('1');
+  expect(mode()).toBe(0o600);
+});
+
+it.runIf(hasAclTools)('an empty file keeps its ACL, but for the default group (needs setfacl)', () => {
+  touch(0o644);
+  run('setfacl', ['-m', 'user:1234:r', path]);
+  write('1');
+  expect(acl()).toEqual(['user::rw-', 'user:1234:r--', 'group::---', 'mask::r--', 'other::---']);
+});
+
+it('on macOS, a warning says that an ACL is lost, unless the new file inherits it', () => {
+  write('1');
+  vi.spyOn(process, 'platform', 'get').mockReturnValue('darwin');
+  let entry = 'user:web inherited allow read';
+  const ls = (_: string, [, , file]: string[]) => ({
+    stdout: `-rw-------+ 1 ada  staff  1 Jan  4 12:00 ${file}\n 0: ${file === path ? entry : 'user:web inherited allow read'}\n`,
+  });
+  vi.spyOn(childProcess, 'spawnSync').mockImplementation(ls as never);
+  write('2');
+  expect(warnings).toEqual([]);
+  entry = 'user:backup allow read';
+  write('3');
+  expect(warnings).toEqual([expect.stringContaining('has lost its ACL')]);
+});
+
+it('a chain of links stays, and its target is made and then replaced', () => {
+  mkdirSync(join(folder, 'app/secrets'), { recursive: true });
+  symlinkSync('app/secrets', join(folder, 'short'));
+  symlinkSync('short/../link', path);
+  symlinkSync('secrets/target', join(folder, 'app/link'));
+  for (const text of ['1', '2']) {
+    checkWritable({ path, kind });
+    write(text);
+    expect(readFileSync(join(folder, 'app/secrets/target'), 'utf8')).toBe(text);
+  }
+  expect([lstatSync(path).isSymbolicLink(), mode(), warnings]).toEqual([true, 0o600, []]);
+});
+
+it('a link to a file of another kind is refused', () => {
+  writeFileSync(join(folder, 'key'), 'a key');
+  symlinkSync('key', path);
+  expect(() => write('1')).toThrow('is not a number');
+});
+
+it.each(['missing/target', 'file'])('a link to %s, which cannot be written, is replaced with a warning', (target) => {
+  symlinkSync(target, path);
+  checkWritable({ path, kind });
+  write('1');
+  expect([lstatSync(path).isFile(), warnings]).toEqual([true, [expect.stringContaining(`was a link to ${target},`)]]);
+});
+
+it.runIf(isRoot)("root makes no file in root's directory through the link of another user (needs root)", () => {
+  symlinkSync('target', path);
+  lchownSync(path, 1234, 1234);
+  write('1');
+  expect([readdirSync(folder), warnings]).toEqual([['file'], [expect.stringContaining('belongs to another user')]]);
 });

@@ -1,14 +1,24 @@
 /**
  * Writes the files that users keep: keys, certificates, invitations, tokens and configuration. A file replaces only an empty file or
- * one of its own kind, because a lost key cannot be made again.
+ * one of its own kind, because a lost key cannot be made again. A symbolic link stays, and its target is written.
  */
 import { randomUUID } from 'node:crypto';
-import { existsSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  readFileSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  type Stats,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { syncFolderNow } from '@kv/member-host/internal';
 import { decodeSavedAscii } from '@kv/node/system';
 import { CommandError } from '../terminal/command-error.ts';
 import { warn } from '../terminal/say.ts';
+import { followLinks, isLink } from './follow-links.ts';
 import { keepReaders } from './keep-readers.ts';
 
 export interface FileKind {
@@ -18,6 +28,8 @@ export interface FileKind {
   readonly isSecret?: boolean;
   /** True if a file with this text may be replaced. A test that throws counts as false. */
   readonly matches: (text: string) => boolean;
+  /** True if a file of this size may be replaced although it cannot be read, as after it was given to a service. Default: never. */
+  readonly matchesSize?: (bytes: number) => boolean;
 }
 
 export interface FileOfKind {
@@ -38,6 +50,8 @@ export interface Refusal {
 const moveAway: Refusal = { remedy: 'move it away, or choose another name', code: 'FILE_IN_USE' };
 /** No file of ours is larger, so a larger one is not read. */
 const maxBytes = 16 * 1024 * 1024;
+/** In place of the text of a file that this user may not read, and whose size matches its kind. */
+const unreadable = Symbol('unreadable');
 
 /**
  * Checks all files, and then writes them in order. If the disk is full or the power fails, each has its old text or its new one. A file
@@ -46,14 +60,14 @@ const maxBytes = 16 * 1024 * 1024;
  */
 export function writeWhole(files: readonly WholeFile[], refusal: Refusal = moveAway): void {
   checkKinds(files, refusal);
-  for (const file of files) if (textOf(file.path) !== file.text) replace(file);
+  for (const file of files) if (textOf(file) !== file.text) replace(file);
 }
 
 /** @throws CommandError if one of these files exists, is not empty, and is of another kind or cannot be read */
 export function checkKinds(files: readonly FileOfKind[], { remedy, code }: Refusal = moveAway): void {
-  for (const { path, kind } of files) {
-    const text = textOf(path);
-    if (text !== undefined && (text.trim() === '' || matches(kind, text))) continue;
+  for (const file of files) {
+    if (isEmpty(file) || isOfKind(file)) continue;
+    const { path, kind } = file;
     throw new CommandError(`${path} is not ${kind.name}, so it is not replaced: ${remedy}`, code);
   }
 }
@@ -62,13 +76,18 @@ export function checkKinds(files: readonly FileOfKind[], { remedy, code }: Refus
 export function checkWritable(file: FileOfKind): void {
   checkKinds([file]);
   // An empty file would also fit on a full disk.
-  withTemporary({ ...file, text: '\n' }, () => undefined);
+  atTarget(file, (path) => withTemporary({ ...file, path, text: '\n' }, () => undefined));
 }
 
 /** True if the file exists, and is of this kind. @throws CommandError if it cannot be read */
-export function isOfKind({ path, kind }: FileOfKind): boolean {
-  const text = textOf(path);
-  return text !== undefined && matches(kind, text);
+export function isOfKind(file: FileOfKind): boolean {
+  const text = textOf(file);
+  return text === unreadable || (text !== undefined && matches(file.kind, text));
+}
+
+function isEmpty(file: FileOfKind): boolean {
+  const text = textOf(file);
+  return typeof text === 'string' && text.trim() === '';
 }
 
 function matches(kind: FileKind, text: string): boolean {
@@ -80,26 +99,62 @@ function matches(kind: FileKind, text: string): boolean {
 }
 
 /** Returns '' if there is no such file, and undefined for a directory, a device or a very large file. */
-function textOf(path: string): string | undefined {
+function textOf({ path, kind }: FileOfKind): string | typeof unreadable | undefined {
+  let found: Stats | undefined;
   try {
-    const found = statSync(path);
+    found = statSync(path);
     if (!found.isFile() || found.size > maxBytes) return undefined;
     return found.size === 0 ? '' : decodeSavedAscii(readFileSync(path));
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException;
-    if (code === 'ENOENT' || code === 'ENOTDIR') return '';
+    // If the target of a link cannot be reached, only the link is replaced.
+    if (code === 'ENOENT' || code === 'ENOTDIR' || (found === undefined && isLink(path))) return '';
+    if (code === 'EACCES' && found !== undefined && kind.matchesSize?.(found.size) === true) return unreadable;
     throw new CommandError(`${path} cannot be read (${code}), so it is not replaced`, code, { cause });
   }
 }
 
 function replace(file: WholeFile): void {
-  withTemporary(file, (temporary) => {
-    const loss = keepReaders(file.path, temporary, file.kind.isSecret === true);
-    renameSync(temporary, file.path);
-    syncFolderNow(dirname(file.path));
-    if (loss !== undefined)
-      warn(`${file.path} ${loss}: if a service needs it, give it to that service's user or group`);
+  const old = { isSecret: file.kind.isSecret === true, isEmpty: isEmpty(file) };
+  const obstacle = atTarget(file, (path) => {
+    withTemporary({ ...file, path }, (temporary) => {
+      const changes = keepReaders(path, temporary, old);
+      renameSync(temporary, path);
+      syncFolderNow(dirname(path));
+      for (const change of changes) warn(`${file.path} ${change}`);
+    });
   });
+  if (obstacle !== undefined) warn(`${file.path} is now a file: it was a link to ${obstacle}`);
+}
+
+/**
+ * Calls `write` with the target of a link. If that fails, or the file is no link, it calls `write` with the file's own path.
+ * @returns the target that failed, and why
+ * @throws CommandError
+ */
+function atTarget(file: FileOfKind, write: (path: string) => void): string | undefined {
+  let obstacle: string | undefined;
+  if (isLink(file.path)) {
+    try {
+      // Some kinds that are not secret match any text.
+      write(followLinks(file.path, file.kind.isSecret === true && !isEmpty(file)));
+      return undefined;
+    } catch (cause) {
+      obstacle = `${readlinkSync(file.path)}, which cannot be written (${reasonOf(cause)})`;
+    }
+  }
+  try {
+    write(file.path);
+    return obstacle;
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException;
+    throw new CommandError(`cannot write ${file.path}: ${reasonOf(cause)}`, code, { cause });
+  }
+}
+
+/** Leaves out the system call and the path of the temporary file. */
+function reasonOf(error: unknown): string {
+  return (error as Error).message.split(',')[0] ?? '';
 }
 
 function withTemporary({ path, text, kind }: WholeFile, use: (temporary: string) => void): void {
@@ -107,9 +162,6 @@ function withTemporary({ path, text, kind }: WholeFile, use: (temporary: string)
   try {
     writeFileSync(temporary, text, { flag: 'wx', mode: kind.isSecret ? 0o600 : 0o666, flush: true });
     use(temporary);
-  } catch (cause) {
-    const { code, message } = cause as NodeJS.ErrnoException;
-    throw new CommandError(`cannot write ${path}: ${message.split(',')[0]}`, code, { cause });
   } finally {
     if (existsSync(temporary)) rmSync(temporary);
   }

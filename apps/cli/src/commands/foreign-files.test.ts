@@ -1,8 +1,18 @@
 /** No command replaces a file of another kind, or writes other files before it refuses. */
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { certificate, init, invite, join as kvJoin } from '../testing/commands.ts';
 
 const top = mkdtempSync(join(tmpdir(), 'kv-foreign-'));
@@ -78,4 +88,45 @@ it('kv join writes its own topology again if that is corrupted', async () => {
     await commands.join(folder);
     expect(readFileSync(file, 'utf8')).toBe(whole);
   }
+});
+
+it('kv certificate renews its own key after the certificate has moved', async () => {
+  const renew = async (): Promise<string> => {
+    await certificate(['moved', '--ca', ours]);
+    rmSync(join(ours, 'moved.pem'));
+    return readFileSync(join(ours, 'moved.key'), 'utf8');
+  };
+  expect(await renew()).not.toBe(await renew());
+  expect(readdirSync(ours).filter((name) => name.startsWith('moved'))).toEqual(['moved.key']);
+});
+
+it('kv certificate keeps a copy of a key that an earlier release may have written', async () => {
+  const folder = mkdtempSync(join(top, 'case-'));
+  cpSync(ours, folder, { recursive: true });
+  const old = readFileSync(join(folder, 'admin.key'), 'utf8');
+  const warned = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  rmSync(join(folder, '.client-keys'));
+  for (let time = 0; time < 2; time += 1) {
+    rmSync(join(folder, 'admin.pem'));
+    await certificate(['admin', '--ca', folder]);
+  }
+  expect(contentOf(folder).filter(([name]) => name?.endsWith('.old'))).toEqual([[expect.any(String), old]]);
+  expect(warned).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('the old key is kept'), expect.anything());
+  cpSync(join(theirs, 'age.key'), join(folder, 'backup.key'));
+  await expect(commands.certificate(folder)).rejects.toMatchObject({ code: 'FILE_IN_USE' });
+});
+
+it.runIf(process.getuid?.() === 0)('kv certificate renews files that it gave to a service (needs root)', async () => {
+  const folder = mkdtempSync(join(top, 'case-'));
+  cpSync(ours, folder, { recursive: true });
+  await certificate(['web', '--ca', folder]);
+  chmodSync(top, 0o711);
+  for (const name of ['', ...readdirSync(folder)])
+    chownSync(join(folder, name), name.startsWith('web.') ? 1235 : 1234, 0);
+  chmodSync(join(folder, 'web.pem'), 0o600);
+  const old = readFileSync(join(folder, 'web.key'), 'utf8');
+  vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  process.seteuid?.(1234);
+  await certificate(['web', '--ca', folder]).finally(() => process.seteuid?.(0));
+  expect(readFileSync(join(folder, 'web.key'), 'utf8')).not.toBe(old);
 });
