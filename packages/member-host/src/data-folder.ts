@@ -14,9 +14,9 @@ import { syncFolderNow } from './sync.ts';
 
 export const clusterFileName = 'cluster.json';
 
-/** Files that an interrupted first start leaves behind. `readCluster` reports node folders without `cluster.json`. */
+/** Files that a start leaves behind. `readCluster` reports node folders without `cluster.json`. */
 const ownNames =
-  /^((starter|embedded)\.lock|topology\.json|node-\d+(\.pid)?|\.probe-\d+|.+\.json\.\d+\.tmp|node-\d+\.pid\.\d+\.tmp)$/;
+  /^((starter|embedded)\.lock|starter\.url|redis-port|heal-after|topology\.json|node-\d+(\.pid|\.hang)?|\.probe-\d+|.+\.json\.\d+\.tmp|node-\d+\.pid\.\d+\.tmp)$/;
 
 /** Operating systems put these into folders that are otherwise empty. */
 const systemNames = new Set(['lost+found', '.DS_Store']);

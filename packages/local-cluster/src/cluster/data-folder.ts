@@ -114,16 +114,6 @@ export class DataFolder {
     this.#withHint(() => prepareDataFolder(this.path));
   }
 
-  /** A first start writes `cluster.json` before the topology, so a topology that is there earlier is somebody else's. */
-  refuseForeignTopology(): void {
-    if (!readIfAny(this.topologyFile)?.trim()) return;
-    const found = `${this.topologyFile} belongs to no cluster in this directory, so it is not replaced`;
-    throw new LocalClusterError(
-      'DATA_FOREIGN',
-      `${found}: choose a new or empty directory: ${this.commands.startElsewhere()}`,
-    );
-  }
-
   /** Returns undefined if the folder has never held a cluster. */
   readCluster(): RememberedCluster | undefined {
     return this.#withHint(() => readCluster(this.path));

@@ -13,6 +13,7 @@ import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { inventCluster, topologyOf } from '@kv/member-host';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { LocalCluster, type LocalClusterOptions } from './local-cluster.ts';
 import { openLocalNode } from './open-node.ts';
@@ -116,6 +117,14 @@ describe('a local cluster', () => {
     const greetings = readFileSync(join(folder, 'node.log'), 'utf8').match(/.* from .*/g);
     expect(greetings).toEqual(pids.map((pid) => `node-2 in ${folder} from ${pid}`));
     expect(readFileSync(join(data, 'node-1', 'node.log'), 'utf8')).not.toContain('from');
+  });
+
+  it('starts anew after cluster.json and the directories of the nodes were deleted', async () => {
+    const first = await start({ nodes: 2, redis: 'free', healAfter: '30m' });
+    await first.join();
+    await first.stop();
+    for (const name of ['cluster.json', 'node-1', 'node-2', 'node-3']) rmSync(join(data, name), { recursive: true });
+    expect((await start({ nodes: 1 })).node(1).id).not.toBe(first.node(1).id);
   });
 
   it('tells each node how many share the memory of the machine', async () => {
@@ -330,11 +339,15 @@ describe('a start that is refused leaves nothing running', () => {
     expect(readdirSync(data).sort()).toEqual(['package.json', 'src']);
   });
 
-  it('when the folder has a topology of somebody else, which stays', async () => {
-    writeFileSync(join(data, 'topology.json'), '{"members":[]}');
-    await expect(start()).rejects.toMatchObject({ code: 'DATA_FOREIGN' });
-    expect([readdirSync(data), readJson('topology.json')]).toEqual([['topology.json'], { members: [] }]);
-  });
+  const onTwoMachines = topologyOf(inventCluster(2), (index) => `10.0.0.${index + 1}:7400`);
+  it.each([{ members: [] }, onTwoMachines])(
+    'when the folder has a topology of somebody else, which stays',
+    async (topology) => {
+      writeFileSync(join(data, 'topology.json'), `${JSON.stringify(topology, undefined, 2)}\n`);
+      await expect(start()).rejects.toMatchObject({ code: 'DATA_FOREIGN' });
+      expect([readdirSync(data), readJson('topology.json')]).toEqual([['topology.json'], topology]);
+    },
+  );
 
   it('when the folder has no name', async () => {
     await expect(start({ data: '' })).rejects.toMatchObject({

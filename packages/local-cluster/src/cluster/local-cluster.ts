@@ -15,7 +15,7 @@ import { findNodeProgram, nextNumber, openNewNode, unknownNode } from './open-no
 import { findFreePorts, requireFreePorts, row } from './ports.ts';
 import { claim, release } from './process-file.ts';
 import { chooseRedisPorts } from './redis-ports.ts';
-import { readTopology, writeTopology } from './topology-file.ts';
+import { readTopology, refuseForeignTopology, writeTopology } from './topology-file.ts';
 import { whyNotReady } from './why-not-ready.ts';
 
 /** The part of a node's status that names the removed members for which the cluster waits. */
@@ -128,7 +128,7 @@ export class LocalCluster implements AsyncDisposable {
 
   static async #startClaimed(folder: DataFolder, program: string, options: LocalClusterOptions): Promise<LocalCluster> {
     const remembered = folder.readCluster();
-    if (remembered === undefined) folder.refuseForeignTopology();
+    if (remembered === undefined) refuseForeignTopology(folder);
     const founders = foundersOf(options);
     const settled = remembered ?? inventCluster(founders.nodes, founders.dataCentres);
     if (options.dataCentres !== undefined) requireSameCentres(folder, settled.members, options.dataCentres);

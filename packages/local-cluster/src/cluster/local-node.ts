@@ -181,6 +181,11 @@ export class LocalNode {
   async restart(): Promise<void> {
     await this.stop();
     await this.start();
+    await this.waitReady();
+  }
+
+  /** Waits until the latest process is ready, which takes a majority of the nodes. Throws `NODE_FAILED` if it ends before. */
+  async waitReady(): Promise<void> {
     const running = this.#latest();
     if (!(await running.ready)) throw await this.#failure(running);
   }

@@ -1,6 +1,6 @@
 /** Finds out which ports on the loopback address are free. */
 import { randomInt } from 'node:crypto';
-import { createServer } from 'node:net';
+import { connect, createServer } from 'node:net';
 import type { CommandLines } from './command-lines.ts';
 import { LocalClusterError } from './errors.ts';
 
@@ -39,8 +39,26 @@ export async function findFreePorts(count: number): Promise<readonly number[]> {
   );
 }
 
-/** True if a server could listen on the port at this moment. */
-export function isFree(port: number): Promise<boolean> {
+/**
+ * True if a server could listen on the port at this moment, and no other answers there. macOS lets a server listen on 127.0.0.1 beside
+ * one that listens on all addresses, and then gives it the local clients of that one.
+ */
+export async function isFree(port: number): Promise<boolean> {
+  return (await canListen(port)) && !(await answers(port));
+}
+
+function answers(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect({ host, port }, () => {
+      // A socket can connect to itself if the system gives it this very port.
+      resolve(socket.localPort !== port);
+      socket.destroy();
+    });
+    socket.on('error', () => resolve(false));
+  });
+}
+
+function canListen(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();
     server.once('error', () => resolve(false));
