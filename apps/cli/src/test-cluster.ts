@@ -5,14 +5,19 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import { LocalCluster, LocalClusterError, type LocalNode } from '@kv/local-cluster';
 import { nodeProgram } from './command-line/installation.ts';
+
+const pollMs = 50;
 
 export interface TestClusterOptions {
   /** The number of nodes. Default: 3. */
   readonly nodes?: number;
   /** In place of `nodes`: the number of nodes in each data centre, such as `{ berlin: 3, paris: 3 }`. */
   readonly dataCentres?: Readonly<Record<string, number>>;
+  /** The port of the first node. The others take the following ones. Default, also for 0: free ports. */
+  readonly port?: number | undefined;
 }
 
 export interface TestNode {
@@ -20,7 +25,10 @@ export interface TestNode {
   readonly address: string;
   /** Ends the process with SIGKILL, and resolves when it has exited. Its data stays. */
   kill(): Promise<void>;
-  /** Stops the node if it runs, starts it on its data, and resolves when it serves. */
+  /**
+   * Stops the node if it runs, starts it on its data, and resolves when it serves. That takes a majority of the nodes. If too many are
+   * stopped, it resolves when the node runs, and the restart that brings a majority back waits for this node too.
+   */
   restart(): Promise<void>;
 }
 
@@ -42,18 +50,29 @@ export interface TestCluster extends AsyncDisposable {
 }
 
 /**
- * Starts nodes on free ports of the loopback address, in a temporary directory, and resolves when all serve. The nodes
- * also stop if this process dies. After a failed start the directory stays, because the error names the logs in it.
+ * Starts nodes on the loopback address, in a temporary directory, and resolves when all serve. The nodes
+ * also stop if this process dies. If a node fails to start, the directory stays, because the error names the logs in it.
  */
 export async function startCluster(options?: TestClusterOptions): Promise<TestCluster> {
-  const { dataCentres } = options ?? {};
+  const { dataCentres, port = 0 } = options ?? {};
   const nodes = options?.nodes ?? (dataCentres === undefined ? 3 : undefined);
-  if (typeof (options ?? {}) !== 'object' || typeof (nodes ?? 0) !== 'number') {
-    throw new LocalClusterError('INVALID_OPTION', 'startCluster takes options such as { nodes: 3 }');
+  if (typeof (options ?? {}) !== 'object' || typeof (nodes ?? 0) !== 'number' || typeof port !== 'number') {
+    throw new LocalClusterError('INVALID_OPTION', 'startCluster takes options such as { nodes: 3, port: 7500 }');
   }
   const data = await mkdtemp(join(tmpdir(), 'kv-test-'));
   const size = { ...(nodes !== undefined && { nodes }), ...(dataCentres !== undefined && { dataCentres }) };
-  const cluster = await LocalCluster.start({ ...size, data, port: 'free', program: nodeProgram() });
+  const cluster = await LocalCluster.start({
+    ...size,
+    data,
+    port: port === 0 ? 'free' : port,
+    program: nodeProgram(),
+  }).catch(async (error: LocalClusterError) => {
+    if (error.code !== 'NODE_FAILED') await rm(data, { recursive: true, force: true });
+    // The advice of this error is a command line.
+    if (error.code !== 'PORT_TAKEN') throw error;
+    throw new LocalClusterError(error.code, error.message.replace(/, for example: .*/, ''));
+  });
+  const restarts = new Restarts(cluster.nodes);
   try {
     await cluster.waitReady();
   } catch (error) {
@@ -66,8 +85,8 @@ export async function startCluster(options?: TestClusterOptions): Promise<TestCl
   };
   return {
     url: urlOf(cluster.nodes),
-    node: (number) => testNodeOf(cluster.node(number)),
-    dataCentre: (name) => testDataCentreOf(name, cluster.nodes),
+    node: (number) => testNodeOf(cluster.node(number), restarts),
+    dataCentre: (name) => testDataCentreOf(name, cluster.nodes, restarts),
     close,
     [Symbol.asyncDispose]: close,
   };
@@ -77,11 +96,11 @@ function urlOf(nodes: readonly LocalNode[]): string {
   return `kv://${nodes.map(({ address }) => address).join(',')}`;
 }
 
-function testDataCentreOf(name: string, all: readonly LocalNode[]): TestDataCentre {
+function testDataCentreOf(name: string, all: readonly LocalNode[], restarts: Restarts): TestDataCentre {
   const own = all.filter(({ dataCentre }) => dataCentre === name);
   if (own.length === 0)
     throw new LocalClusterError('UNKNOWN_NODE', `no node is in the data centre ${JSON.stringify(name)}`);
-  const nodes = own.map(testNodeOf);
+  const nodes = own.map((node) => testNodeOf(node, restarts));
   return {
     url: urlOf([...own, ...all.filter((node) => !own.includes(node))]),
     kill: async () => void (await Promise.all(nodes.map((node) => node.kill()))),
@@ -89,13 +108,48 @@ function testDataCentreOf(name: string, all: readonly LocalNode[]): TestDataCent
   };
 }
 
-function testNodeOf(node: LocalNode): TestNode {
+function testNodeOf(node: LocalNode, restarts: Restarts): TestNode {
   return {
     address: node.address,
     async kill() {
       node.kill('SIGKILL');
       await node.exited;
     },
-    restart: () => node.restart(),
+    restart: () => restarts.restart(node),
   };
+}
+
+/** A restarted node is ready only when a majority runs, so a restart must not wait for that while the test keeps too many stopped. */
+class Restarts {
+  readonly #nodes: readonly LocalNode[];
+  /** The nodes between the call of `restart` and their new process. */
+  readonly #starting = new Set<LocalNode>();
+  /** The nodes whose restart has ended before they were ready. */
+  readonly #unready = new Set<LocalNode>();
+
+  constructor(nodes: readonly LocalNode[]) {
+    this.#nodes = nodes;
+  }
+
+  async restart(node: LocalNode): Promise<void> {
+    this.#starting.add(node);
+    this.#unready.delete(node);
+    try {
+      await node.stop();
+      await node.start();
+    } finally {
+      this.#starting.delete(node);
+    }
+    const ready = Promise.all([node.waitReady(), ...[...this.#unready].map((other) => other.ready)]).then(() => true);
+    // The test may kill other nodes meanwhile.
+    while (!(await Promise.race([ready, pause(pollMs, false)]))) {
+      if (!(await this.#hasMajority())) return void this.#unready.add(node);
+    }
+  }
+
+  async #hasMajority(): Promise<boolean> {
+    const stopped = this.#nodes.filter((node) => !node.running && !this.#starting.has(node));
+    const haveLeft = await Promise.all(stopped.map((node) => node.hasLeft()));
+    return this.#nodes.length - stopped.length > haveLeft.filter((hasLeft) => !hasLeft).length;
+  }
 }
