@@ -1,4 +1,5 @@
 /** Finds the command for a command line in the table, runs it, and prints its result. */
+import { leaveDeletedDirectory } from '@kv/node/system';
 import type { Outcome } from './command-line/command.ts';
 import { findCommand } from './command-line/find-command.ts';
 import { commandHelp, groupHelp, overview, usageOf } from './command-line/help.ts';
@@ -6,7 +7,7 @@ import { readVersion } from './command-line/installation.ts';
 import { hasOption, parseCommandLine } from './command-line/parse.ts';
 import { commands, sections } from './table.ts';
 import { CommandError } from './terminal/command-error.ts';
-import { OutputClosed, sayError, sayResult, speakJson, toJson } from './terminal/say.ts';
+import { OutputClosed, sayError, sayResult, speakJson, toJson, warn } from './terminal/say.ts';
 
 /**
  * @param script the path by which this program was started
@@ -17,9 +18,17 @@ export async function main(argv: readonly string[], script: string): Promise<num
   if (commands.some(({ name, showsArguments }) => name.split(' ')[0] === argv[0] && !showsArguments)) {
     process.title = `kv ${argv[0]}`;
   }
-  speakJson(hasOption(argv, '--json'));
+  const json = hasOption(argv, '--json');
+  speakJson(json);
+  const isDirectoryDeleted = leaveDeletedDirectory();
+  const exitCode = await runAndPrint(argv, programName(script, process.env));
+  if (isDirectoryDeleted && exitCode && !json) warn('the current directory was deleted, so only absolute paths work');
+  return exitCode;
+}
+
+async function runAndPrint(argv: readonly string[], kv: string): Promise<number | undefined> {
   try {
-    const outcome = await runCommand(argv, programName(script, process.env));
+    const outcome = await runCommand(argv, kv);
     if (typeof outcome !== 'string') return outcome;
     if (outcome !== '') sayResult(outcome);
     return 0;

@@ -3,9 +3,11 @@
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
+import { leaveDeletedDirectory } from './system/deleted-directory.ts';
 import { keepTicksFast } from './system/keep-ticks-fast.ts';
 import { asError } from './system/systemd.ts';
 
+leaveDeletedDirectory();
 await keepTicksFast();
 
 // `import` opens hundreds of modules at once, which exceeds the open file limit on some systems. `require` reads them

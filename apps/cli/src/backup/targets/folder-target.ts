@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, stat, symlink } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { StorageError } from '@kv/lsm-storage';
+import { makeFolder } from '@kv/member-host';
 import { syncFile, syncFolder } from '@kv/member-host/internal';
 import { digestOfFile } from './digest.ts';
 import type { Target } from './target.ts';
@@ -34,7 +35,7 @@ export class FolderTarget implements Target {
 
   async newFile(): Promise<string> {
     this.#isWritten = true;
-    await mkdir(dirname(this.#path), { recursive: true });
+    makeFolder(this.#path);
     await mkdir(this.#unfinished, onlyForOwner);
     return join(this.#unfinished, randomUUID());
   }
