@@ -9,6 +9,7 @@ import { dnsCache } from '@kv/client-sdk/internal/dns';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { certify, createAuthority } from './security/certificates.ts';
 import { FakeDns } from './testing/fake-dns.ts';
+import { secondLoopback } from './testing/second-loopback.ts';
 import { clusterId } from './testing/test-certificates.ts';
 import { memberId } from './testing/test-cluster.ts';
 
@@ -59,7 +60,7 @@ it('a signal ends a request that waits for DNS', async () => {
 
 it('both try the next address of a name if the first refuses', async () => {
   const port = await listenAs(dns.host);
-  dns.answer('::1', '127.0.0.2', '127.0.0.1');
+  dns.answer('::1', secondLoopback, '127.0.0.1');
   expect(await request(port)).toMatchObject({ status: 418 });
   await expect(connectTo(port)).rejects.toThrow('answered 418');
 });
@@ -97,8 +98,8 @@ describe('a name has moved, and DNS is slow', { tags: 'thorough' }, () => {
     const connected = vi.fn();
     const former = createRawServer(connected);
     onTestFinished(() => void former.close());
-    await once(former.listen(port, '127.0.0.2'), 'listening');
-    await cacheAndHang('127.0.0.2');
+    await once(former.listen(port, secondLoopback), 'listening');
+    await cacheAndHang(secondLoopback);
     const reached = reach(port).then(String, String);
     await pause(300);
     dns.answer('127.0.0.1');
@@ -111,8 +112,8 @@ it('the SDK leaves a cached address that is silent as soon as DNS has a new one'
   const port = await listenAs(dns.host);
   const silent = createRawServer();
   onTestFinished(() => void silent.close());
-  await once(silent.listen(port, '127.0.0.2'), 'listening');
-  await cacheAndHang('127.0.0.2');
+  await once(silent.listen(port, secondLoopback), 'listening');
+  await cacheAndHang(secondLoopback);
   const connecting = connectTo(port);
   await once(silent, 'connection');
   dns.answer('127.0.0.1');

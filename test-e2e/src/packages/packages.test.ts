@@ -135,7 +135,7 @@ interface Manifest {
 const manifestIn = (...path: string[]) => JSON.parse(readFileSync(join(...path, 'package.json'), 'utf8')) as Manifest;
 
 const libraries = readdirSync(join(workspace, 'packages')).filter(
-  (name) => !manifestIn(workspace, 'packages', name).private,
+  (name) => !name.startsWith('.') && !manifestIn(workspace, 'packages', name).private,
 );
 const libraryNames = libraries.map((name) => `@kv/${name}`);
 const kvByAlias = 'kv@npm:@acme/kv';

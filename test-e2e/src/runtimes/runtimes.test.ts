@@ -1,13 +1,12 @@
 /** The packed client in Node, Bun, Deno, Chromium and workerd. They run at the same time, against one cluster. */
 // @module-tag thorough
-import { execFile } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { createServer, type Server } from 'node:tls';
 import { promisify } from 'node:util';
-import { gzipSync } from 'node:zlib';
 import { connect } from '@kv/client-sdk';
 import type { Browser } from 'playwright-core';
 import { transformWithOxc } from 'vite';
@@ -161,12 +160,17 @@ describe.skipIf(findProgram('openssl') === undefined)('a certificate for another
   }
 });
 
+/** The result of `node:zlib` would depend on the library that this Node links, and on the CPU. */
+function gzipBytes(code: string): number {
+  return execFileSync('gzip', ['-6n'], { input: code }).length;
+}
+
 describe('a bundle', () => {
   it.each(['kv', '@kv/client-sdk'])(
     'of %s for browsers has at most 60 kB with gzip, and nothing of Node',
     async (name) => {
       const code = await bundle(home, 'all', `export { connect, createClient, fromEnv, KvError } from '${name}';`);
-      expect(gzipSync(code).length).toBeLessThan(60_000);
+      expect(gzipBytes(code)).toBeLessThan(60_000);
       expect(code).not.toMatch(/["'`]node:|\b(process|Buffer|require)\s*[.(]/);
     },
   );

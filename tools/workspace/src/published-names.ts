@@ -1,7 +1,8 @@
 /** What the packages let programs use, by name, read by the compiler from their sources. */
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import ts from 'typescript';
+import { listPackageFolders } from './repository.ts';
 
 /** What is known of something by its name, as words. */
 export type Names = Readonly<Record<string, string>>;
@@ -72,7 +73,7 @@ export class PublishedPackages {
 
 function entriesOf(root: string): Map<string, string> {
   const found = new Map<string, string>();
-  for (const folder of readdirSync(join(root, 'packages')).sort()) {
+  for (const folder of listPackageFolders(root)) {
     const at = join(root, 'packages', folder);
     const { name, exports } = JSON.parse(readFileSync(join(at, 'package.json'), 'utf8')) as Manifest;
     for (const [entry, conditions] of Object.entries(exports)) {

@@ -1,6 +1,6 @@
 /** Where the workspace is and what is in it, for the tests of its rules. */
 import { execFileSync } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -23,8 +23,13 @@ export const corePackages = [
 export function listPackages(): string[] {
   const isPrivate = (name: string): boolean =>
     'private' in JSON.parse(readFileSync(join(root, 'packages', name, 'package.json'), 'utf8'));
-  return readdirSync(join(root, 'packages'))
-    .filter((name) => !isPrivate(name))
+  return listPackageFolders(root).filter((name) => !isPrivate(name));
+}
+
+/** The names of all folders in `packages/` that have a package. Finder, for one, puts a file `.DS_Store` there. */
+export function listPackageFolders(workspace: string): string[] {
+  return readdirSync(join(workspace, 'packages'))
+    .filter((name) => existsSync(join(workspace, 'packages', name, 'package.json')))
     .sort();
 }
 

@@ -55,8 +55,9 @@ it('a node changes to TLS with certificates that kv init made', async () => {
   expect(await readWith(options.split(/\s+/), made)).toBe('as it was');
 });
 
-const hasOpenssl = spawnSync('openssl', ['version']).status === 0;
-it.skipIf(!hasOpenssl)('a node changes to TLS with certificates that OpenSSL made (needs openssl)', async () => {
+// The `openssl` of macOS is LibreSSL, which lacks options of the manual's commands.
+const hasOpenssl = /^OpenSSL [3-9]/.test(String(spawnSync('openssl', ['version']).stdout));
+it.skipIf(!hasOpenssl)('a node changes to TLS with certificates that OpenSSL made (needs OpenSSL 3)', async () => {
   const commands = blockBehind('With OpenSSL 3').replaceAll('10.0.0.1', '127.0.0.1');
   execFileSync('sh', ['-ec', commands], { cwd: cluster.folder, stdio: 'pipe' });
   // Python checks in this way from version 3.13 on.
