@@ -111,16 +111,17 @@ export function sumBothRuns(quick, long) {
 }
 
 /**
- * What the run on the newest Node adds to the result of CI. Its user is not root and has few tools, so it may skip the tests that say what
- * they need. The other runs must have them.
+ * What a run adds to the result of CI that repeats tests with less: without root and tools, or with one loopback address. It may skip
+ * the tests that say what they need. The quick and the long run must have them.
  *
+ * @param {string} label
  * @param {Results | undefined} results undefined if the run ended without saving them
  * @returns {Results}
  */
-export function readNewestNodeRun(results) {
+export function readRepeatedRun(label, results) {
   const { passed, failures, skipped } = results ?? readCheck('npm test ended without results', 1, '');
   const all = sumResults([{ passed, failures, skipped: skipped.filter((name) => !need.test(name)) }], true);
-  return { ...all, failures: all.failures.map(({ name, output }) => ({ name: `newest Node: ${name}`, output })) };
+  return { ...all, failures: all.failures.map(({ name, output }) => ({ name: `${label}: ${name}`, output })) };
 }
 
 /** A full name may list two needs: the suite's, then the test's. The test's is the more exact one. */

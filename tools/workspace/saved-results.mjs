@@ -2,27 +2,31 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readJson, scratch } from './places.mjs';
-import { describeResults, readNewestNodeRun, sumBothRuns, sumResults } from './results.mjs';
+import { describeResults, readRepeatedRun, sumBothRuns, sumResults } from './results.mjs';
 
 /** @typedef {'quick' | 'long' | 'all'} Selection which tests a run of `npm test` has */
 
-/** @typedef {Selection | 'newest-node'} Run `.ci/newest-node` brings the results of that run from its copy of the workspace */
+/** @typedef {Selection | 'newest-node' | 'one-loopback'} Run `.ci/newest-node` brings the results of that run from its copy of the workspace */
 
 /** @param {Run} run */
 const fileOf = (run) => join(scratch, `results-${run}.json`);
 
 /**
- * @param {Selection} selection
- * @param {import('./results.mjs').RunResults} results
+ * @param {Run} run
+ * @param {import('./results.mjs').Results | import('./results.mjs').RunResults} results
  */
-export function saveResults(selection, results) {
-  writeFileSync(fileOf(selection), JSON.stringify(results));
+export function saveResults(run, results) {
+  writeFileSync(fileOf(run), JSON.stringify(results));
 }
 
 /** @returns {number} the exit code */
 export function reportAllRuns() {
   const read = (/** @type {Run} */ run) => (existsSync(fileOf(run)) ? readJson(fileOf(run)) : undefined);
-  const total = sumResults([sumBothRuns(read('quick'), read('long')), readNewestNodeRun(read('newest-node'))], true);
+  const repeated = [
+    readRepeatedRun('one loopback address', read('one-loopback')),
+    readRepeatedRun('newest Node', read('newest-node')),
+  ];
+  const total = sumResults([sumBothRuns(read('quick'), read('long')), ...repeated], true);
   for (const line of ['', 'all runs together:', ...describeResults(total)]) console.log(line);
   return total.failures.length === 0 ? 0 : 1;
 }

@@ -20,6 +20,14 @@ export function listLongFiles(folder) {
   return listMatching(folder, /^\/\/ @module-tag (thorough|soak)$/m);
 }
 
+/**
+ * @param {string} folder of a project
+ * @returns {string[]} the files that name a loopback address which macOS lacks, relative to the folder
+ */
+export function listLoopbackFiles(folder) {
+  return listMatching(folder, /127\.0\.0\.(?![01]\b)[\d$]|secondLoopback/);
+}
+
 /** @param {string} folder @param {RegExp} pattern */
 function listMatching(folder, pattern) {
   return readdirSync(join(root, folder, 'src'), { recursive: true, encoding: 'utf8' })

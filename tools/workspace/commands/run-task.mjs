@@ -49,6 +49,7 @@ const tasks = {
   // `main` has done it.
   install: () => Promise.resolve(0),
   count: () => Promise.resolve(reportAllRuns()),
+  'one-loopback': async () => (await import('./run-tests.mjs')).runLoopbackTests(),
   soak,
   pack: packPackages,
   format: () => showTool('biome', ['format', '--write', '.']),

@@ -23,7 +23,7 @@ import {
 } from '../results.mjs';
 import { saveResults } from '../saved-results.mjs';
 import { planParts, runParts } from '../schedule.mjs';
-import { listLongFiles, listTaggedFiles } from '../tagged-files.mjs';
+import { listLongFiles, listLoopbackFiles, listTaggedFiles } from '../tagged-files.mjs';
 import { runTool } from '../tools.mjs';
 import { bundlePackages } from './bundle-packages.mjs';
 
@@ -73,6 +73,19 @@ export async function main(argv) {
   const builds = isLongOnly ? { ...built, passed: 0 } : built;
   const total = sumResults([builds, await rules, ...tests], argv.includes('--no-skips'));
   return report(selection, total, tests);
+}
+
+/** For `.ci/one-loopback`. @returns {Promise<number>} the exit code */
+export async function runLoopbackTests() {
+  const tests = [];
+  for (const { name, folder } of listProjects()) {
+    const part = { name: `one-loopback-${name}`, folder, filter: listLoopbackFiles(folder), isBackground: false };
+    if (part.filter.length > 0) tests.push(await show(`tests of ${part.name}`, () => runTests(part, true, 'all')));
+  }
+  const total = sumResults(tests, false);
+  saveResults('one-loopback', total);
+  for (const line of describeResults(total)) progress.line(line);
+  return total.failures.length === 0 ? 0 : 1;
 }
 
 /**

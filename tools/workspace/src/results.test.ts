@@ -6,7 +6,7 @@ import {
   describeSlowest,
   describeWarnings,
   readCheck,
-  readNewestNodeRun,
+  readRepeatedRun,
   readVitestResults,
   sumBothRuns,
   sumResults,
@@ -157,7 +157,9 @@ describe('the run on the newest Node', () => {
   const run = { passed: 2, failures: [], skipped: [] };
 
   it('may skip a test that says what it needs', () => {
-    expect(describeCount(readNewestNodeRun({ ...run, skipped: ['a (needs root) b'] }))).toBe('2 passed, 0 failed');
+    expect(describeCount(readRepeatedRun('newest Node', { ...run, skipped: ['a (needs root) b'] }))).toBe(
+      '2 passed, 0 failed',
+    );
   });
 
   it.each([
@@ -165,7 +167,7 @@ describe('the run on the newest Node', () => {
     ['b', { ...run, skipped: ['b'] }],
     ['npm test ended without results', undefined],
   ])('fails with: %s', (name, results) => {
-    expect(readNewestNodeRun(results).failures).toMatchObject([{ name: `newest Node: ${name}` }]);
+    expect(readRepeatedRun('newest Node', results).failures).toMatchObject([{ name: `newest Node: ${name}` }]);
   });
 });
 
