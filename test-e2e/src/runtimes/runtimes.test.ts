@@ -162,7 +162,9 @@ describe.skipIf(findProgram('openssl') === undefined)('a certificate for another
 
 /** The result of `node:zlib` would depend on the library that this Node links, and on the CPU. */
 function gzipBytes(code: string): number {
-  return execFileSync('gzip', ['-6n'], { input: code }).length;
+  // GNU gzip makes about 100 bytes less of the client than zlib, which web servers and the gzip of macOS use.
+  const isGnu = execFileSync('gzip', ['--version'], { stdio: 'pipe' }).includes('Free Software Foundation');
+  return execFileSync('gzip', ['-6n'], { input: code }).length + (isGnu ? 100 : 0);
 }
 
 describe('a bundle', () => {
