@@ -11,6 +11,7 @@ export type {
   Clock,
   ClusterNodePorts,
   DiskSpace,
+  LinkTrouble,
   Log,
   LogFields,
   Random,
@@ -87,7 +88,7 @@ export {
   Takings,
 } from './node/deprecated.ts';
 export type { ClusterNodeConfig } from './node/open-parts.ts';
-export type { MemberStatus, NodeStatus } from './node/status.ts';
+export type { BrokenLinkStatus, MemberStatus, NodeStatus } from './node/status.ts';
 export { defaultStrategies, type Strategies } from './node/strategies.ts';
 export { IncomingRanges } from './replica/ranges/incoming-ranges.ts';
 export { Losses } from './replica/ranges/losses.ts';

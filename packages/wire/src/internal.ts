@@ -13,8 +13,9 @@ export type {
 export type { CatchUpStage, CentreBacklog, CentreReport, CentreState, MissedWrites } from './messages/centres.ts';
 export { type AbsenceReply, type HandBackProgress, maxDamagedRanges, maxReportedFolders } from './messages/healing.ts';
 export { describeFullDisks, failedForDiskSpace } from './messages/full-disks.ts';
-export type { HealthProblem, HealthReport } from './messages/health.ts';
+export type { BrokenLink, BrokenLinksReport, HealthProblem, HealthReport } from './messages/health.ts';
 export type { RedisAddress } from './messages/redis-address.ts';
+export { encodeLinkAck, linkAckModulus, LinkAckReader } from './connection/link-ack.ts';
 export { releaseOf, thisRelease } from './connection/negotiate.ts';
 export type { Tenant } from './frames/frame.ts';
 export { maxQueriedKeys, type QueriedRegister, type RegisterQueryMany } from './messages/register-batch.ts';

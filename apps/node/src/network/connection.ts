@@ -16,7 +16,7 @@ import {
   type TakeFrame,
   WireError,
 } from '@kv/wire';
-import { pageMemoryFrom } from '@kv/wire/internal';
+import { encodeLinkAck, LinkAckReader, pageMemoryFrom } from '@kv/wire/internal';
 
 export interface ConnectionHandlers {
   /** Throws to refuse the other end, which then receives the error's code and message. */
@@ -25,6 +25,10 @@ export interface ConnectionHandlers {
   opened(hello: Hello): void;
   /** A complete frame after the hello. */
   frame(bytes: Uint8Array): void;
+  /** Bytes have arrived after the hello, before their frames are handled. */
+  readonly read?: (bytes: number) => void;
+  /** The other end has called {@link Connection.acknowledge}. Without this handler, an acknowledgement is a malformed frame. */
+  readonly acknowledged?: (count: number) => void;
   /** Called once, whichever end closed the connection. */
   closed(error: Error | undefined): void;
 }
@@ -49,10 +53,13 @@ export class Connection {
   readonly #socket: Duplex;
   readonly #handlers: ConnectionHandlers;
   readonly #cutter = new FrameCutter(maxHelloBytes);
+  readonly #acks = new LinkAckReader();
   readonly #outbox: Outbox;
   readonly #helloTimer: NodeJS.Timeout;
   #state: 'greeting' | 'open' | 'closed' = 'greeting';
   #failure: Error | undefined;
+  /** While the hello is awaited: the bytes that have arrived. */
+  #greetingBytes = 0;
   #sentBytes = 0;
   /** The part of `#sentBytes` that had left at the last check. */
   #leftBytes = 0;
@@ -95,6 +102,11 @@ export class Connection {
     this.#outbox.send(frame, left);
   }
 
+  /** Tells the node that has opened the connection how many bytes were read. */
+  acknowledge(count: number): void {
+    if (this.#socket.writable) this.send(encodeLinkAck(count));
+  }
+
   /** Returns the number of consecutive calls in which bytes were queued and none had left since the call before. */
   checkProgress(): number {
     const { queuedBytes } = this;
@@ -132,8 +144,12 @@ export class Connection {
 
   #receive(chunk: Buffer): void {
     if (this.#state === 'closed') return;
+    const { acknowledged, read } = this.#handlers;
     try {
-      this.#cutter.push(chunk, this.#take);
+      if (this.#state === 'open') read?.(chunk.length);
+      else this.#greetingBytes += chunk.length;
+      if (acknowledged === undefined) this.#cutter.push(chunk, this.#take);
+      else this.#acks.push(chunk, acknowledged, (piece) => this.#cutter.push(piece, this.#take));
     } catch (error) {
       this.#refuse(error);
     }
@@ -158,6 +174,7 @@ export class Connection {
     this.#cutter.maxBytes = maxFrameBytes;
     if (message.role === 'node') this.#cutter.memoryFor = pageMemoryFrom(framePool);
     this.#handlers.opened(message);
+    if (this.#greetingBytes > frame.length) this.#handlers.read?.(this.#greetingBytes - frame.length);
   }
 
   #refuse(error: unknown): void {

@@ -3,11 +3,12 @@ import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { Admission, createCounters, defaultOptions } from '@kv/cluster-node';
 import { zeroStamp } from '@kv/quorum';
-import { decodeFrame, encodeFrame, type Hello } from '@kv/wire';
+import { decodeFrame, encodeFrame, features, type Hello } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { FrameServer } from '../fronts/frames/frame-server.ts';
 import { helloFrame } from '../network/connection.ts';
 import { FakeDns } from '../testing/fake-dns.ts';
+import { secondLoopback } from '../testing/second-loopback.ts';
 import { eventually, memberId } from '../testing/test-cluster.ts';
 import { PeerLinks, type PeerLinksDependencies } from './peer-links.ts';
 
@@ -36,6 +37,7 @@ class Peer {
   readonly operations: number[] = [];
   readonly sockets: Duplex[] = [];
   dials = 0;
+  offer: Partial<Hello> = {};
   /** Why it wants nobody, if it does not. */
   refusal: Error | undefined;
   readonly #frames: FrameServer;
@@ -46,7 +48,7 @@ class Peer {
   constructor(id: string) {
     this.id = id;
     const member = {
-      hello: () => helloOf(this.id),
+      hello: () => ({ ...helloOf(this.id), ...this.offer }),
       checkHello: () => {
         if (this.refusal !== undefined) throw this.refusal;
       },
@@ -386,6 +388,24 @@ describe('a link on which nothing comes back', () => {
   });
 });
 
+describe('a link to a peer of this release', { tags: 'thorough' }, () => {
+  it('replaces a connection that a firewall has forgotten, although the peer is heard, and the peer closes the old one', async () => {
+    const current = { features: features.release10, highestProtocol: 10 };
+    peer.offer = current;
+    links = new PeerLinks({ ...dependencies, hello: () => helloFrame({ ...helloOf(memberId(0)), ...current }) });
+    await peer.listen();
+    send(1);
+    await eventually(() => peer.operations.includes(1));
+    const forgotten = peer.sockets[0]!.removeAllListeners('data').removeAllListeners('end').pause();
+    await eventually(() => {
+      links.heard(peer.id);
+      links.send(peer.id, peer.address, frameNumber(2), false, true);
+      return peer.operations.includes(2) && forgotten.destroyed;
+    }, 120_000);
+    expect([reasons, peer.dials]).toEqual([['no byte arrived for 10 s'], 2]);
+  });
+});
+
 describe('a link to a peer with a host name', () => {
   let dns: FakeDns;
   /** The address that `checkHello` got for each hello. */
@@ -408,9 +428,9 @@ describe('a link to a peer with a host name', () => {
     }, 120_000);
   }
 
-  /** Starts a node at the peer's port on 127.0.0.2. */
+  /** Starts a node at the peer's port on the second loopback address. */
   async function startOther(id: string): Promise<Peer> {
-    const other = Object.assign(new Peer(id), { host: '127.0.0.2', port: peer.port });
+    const other = Object.assign(new Peer(id), { host: secondLoopback, port: peer.port });
     onTestFinished(() => other.stop());
     await other.listen();
     return other;
@@ -451,7 +471,7 @@ describe('a link to a peer with a host name', () => {
   });
 
   it('dials the IP address from which the peer has connected if DNS is wrong', async () => {
-    dns.answer('127.0.0.2');
+    dns.answer(secondLoopback);
     links.connected(peer.id, '::ffff:127.0.0.1');
     await deliver(1);
     // This hello does not show who listens at the name. A node that has taken over the name would stop with ADDRESS_TAKEN.

@@ -1,27 +1,40 @@
-/** The `Transport` of a member: one outgoing link to each peer, made on first use. */
-import type { Log, Transport } from '@kv/cluster-node';
-import { systemClock } from '@kv/member-host';
+/** The `Transport` of a member: one outgoing link to each peer, made on first use. `PeerLink` has the rules of a link. */
+import { isIP } from 'node:net';
+import type { LinkTrouble, Log, Transport } from '@kv/cluster-node';
+import { type LinkConnection, type LinkEvents, type LinkTime, PeerLink } from '@kv/cluster-node/internal';
 import type { Hello } from '@kv/wire';
+import { splitAddress } from '../config/listen-address.ts';
+import { linkTime } from '../network/link-time.ts';
 import type { DialedTls } from '../network/upgrade.ts';
-import { PeerLink, type PeerLinkHandlers } from './peer-link.ts';
+import { dialPeer, type PeerDial } from './peer-dial.ts';
+import { PeerRoute } from './peer-route.ts';
 
 export interface PeerLinksDependencies {
   hello(): Uint8Array;
-  /** @throws when the hello is not that of a member of this cluster */
-  readonly checkHello: PeerLinkHandlers['checkHello'];
+  /**
+   * @param dialed the link's address, or undefined if the dial went to the IP address from which the peer had connected
+   * @throws when the hello is not that of a member of this cluster
+   */
+  checkHello(theirs: Hello, dialed: string | undefined): void;
   /** Absent, or returns undefined, if the members speak plain HTTP. */
   readonly tls?: (member: string, address: string) => DialedTls | undefined;
-  /** See {@link PeerLinkHandlers.refused}. */
-  readonly refused?: PeerLinkHandlers['refused'];
+  /** See {@link PeerDial.refused}. */
+  readonly refused?: PeerDial['refused'];
   readonly linkLost: (member: string) => void;
   readonly log: Log;
   readonly nameOf: (id: string) => string;
 }
 
+interface Peer {
+  readonly address: string;
+  readonly route: PeerRoute;
+  readonly link: PeerLink;
+}
+
 export class PeerLinks implements Transport {
   readonly #dependencies: PeerLinksDependencies;
-  readonly #now: () => number;
-  readonly #links = new Map<string, PeerLink>();
+  readonly #time: LinkTime;
+  readonly #peers = new Map<string, Peer>();
   /** The IP address from which each member has last connected. A link may be made later. */
   readonly #sources = new Map<string, string | undefined>();
   /** Members whose outage is logged already. An outage is one line, however many frames it loses. */
@@ -29,9 +42,9 @@ export class PeerLinks implements Transport {
   #closed = false;
 
   /** @param now monotonic milliseconds */
-  constructor(dependencies: PeerLinksDependencies, now: () => number = () => systemClock.monotonicMs()) {
+  constructor(dependencies: PeerLinksDependencies, now?: () => number) {
     this.#dependencies = dependencies;
-    this.#now = now;
+    this.#time = now === undefined ? linkTime : { ...linkTime, clock: { monotonicMs: now } };
   }
 
   send(to: string, address: string, frame: Uint8Array, isAsked = true, isReply = false): void {
@@ -39,41 +52,60 @@ export class PeerLinks implements Transport {
   }
 
   queuedBytes(to: string): number {
-    return this.#links.get(to)?.queuedBytes ?? 0;
+    return this.#peers.get(to)?.link.queuedBytes ?? 0;
   }
 
-  /** Call it when a frame arrives from `member`: that shows that the link to it works. */
+  troubleWith(member: string): LinkTrouble | undefined {
+    return this.#peers.get(member)?.link.trouble;
+  }
+
+  /** Call it when bytes arrive from `member`. */
   heard(member: string): void {
-    this.#links.get(member)?.heard();
+    const peer = this.#peers.get(member);
+    peer?.route.heard();
+    peer?.link.heard();
   }
 
   /** `member` has opened a connection to this node, from the IP address `source`. */
   connected(member: string, source?: string): void {
     this.#sources.set(member, source);
-    this.#links.get(member)?.wake(source);
+    const peer = this.#peers.get(member);
+    if (peer !== undefined) wake(peer, source);
   }
 
   close(): void {
     this.#closed = true;
-    for (const link of this.#links.values()) link.close();
+    for (const { link } of this.#peers.values()) link.close();
   }
 
   #linkTo(to: string, address: string): PeerLink {
-    const known = this.#links.get(to);
-    if (known?.address === address) return known;
-    known?.close();
-    const handlers: PeerLinkHandlers = {
-      hello: () => this.#dependencies.hello(),
-      checkHello: (theirs, dialed) => this.#checkHello(to, dialed, theirs),
-      tls: () => this.#dependencies.tls?.(to, address),
-      refused: (code, epoch) => this.#dependencies.refused?.(code, epoch),
+    const known = this.#peers.get(to);
+    if (known?.address === address) return known.link;
+    known?.link.close();
+    const link = new PeerLink({
+      ...this.#time,
+      random: { next: Math.random },
+      dial: (events) => this.#dial(to, peer, events),
       made: () => this.#made(to),
       lost: (reason) => this.#lost(to, reason),
-    };
-    const link = new PeerLink(address, handlers, this.#now);
-    link.wake(this.#sources.get(to));
-    this.#links.set(to, link);
+    });
+    const peer: Peer = { address, route: new PeerRoute(), link };
+    wake(peer, this.#sources.get(to));
+    this.#peers.set(to, peer);
     return link;
+  }
+
+  #dial(to: string, { address, route }: Peer, events: LinkEvents): LinkConnection {
+    const dependencies = this.#dependencies;
+    const dial: PeerDial = {
+      target: { ...splitAddress(address), lookup: route.nextLookup() },
+      tls: dependencies.tls?.(to, address),
+      hello: () => dependencies.hello(),
+      checkHello: (theirs) => this.#checkHello(to, route.usesSource ? undefined : address, theirs),
+      reached: (remoteAddress) => route.reached(remoteAddress),
+      refused: (code, epoch) => dependencies.refused?.(code, epoch),
+    };
+    return dialPeer(dial, events);
   }
 
   #made(member: string): void {
@@ -94,4 +126,12 @@ export class PeerLinks implements Transport {
       throw new Error(`expected node ${to}, got ${theirs.role} ${theirs.nodeId}`);
     }
   }
+}
+
+/** @param source the IP address from which the peer has connected */
+function wake({ address, route, link }: Peer, source: string | undefined): void {
+  const hasName = isIP(splitAddress(address).host) === 0;
+  // The old address may drop packets, and then only a timeout would end the connection or the dial.
+  if (hasName && source !== undefined && route.connectedFrom(source)) link.drop(`the peer has moved to ${source}`);
+  link.wake();
 }

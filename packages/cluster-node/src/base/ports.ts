@@ -46,7 +46,12 @@ export interface Transport {
   send(to: string, address: string, frame: Uint8Array, isAsked: boolean, isReply?: boolean): void;
   /** The bytes for this member that have not left the process yet; 0 if the transport cannot know. */
   queuedBytes(to: string): number;
+  /** Returns undefined while the link to the member works, or has not been used. Without it, this member finds no broken links. */
+  troubleWith?(member: string): LinkTrouble | undefined;
 }
+
+/** `unreachable`: the link was lost, and has not worked since. `large-frames`: connections open, but stall at their first large frame. */
+export type LinkTrouble = 'unreachable' | 'large-frames';
 
 /** Records spans for the requests that belong to a trace. */
 export interface Tracer {

@@ -1,6 +1,7 @@
 /** Computes which further losses a cluster would survive, from the topology and from the members that answer now. */
 import { majority } from '@kv/quorum';
 import type { TopologyMember } from '@kv/wire';
+import type { BrokenLink } from '@kv/wire/internal';
 import type { StateOf } from '../base/member-state.ts';
 import type { HealthProblem, MemberHealth } from '../cluster/health/member-health.ts';
 import { type UnspreadKeyspace, unspreadKeyspaces } from '../cluster/topology/centre-advice.ts';
@@ -8,6 +9,7 @@ import { distinctRanges } from '../cluster/topology/distinct-ranges.ts';
 import { dataCentreOf, type DomainOf, largestShare, rackOf } from '../cluster/topology/failure-domains.ts';
 import { ownersIn } from '../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../cluster/topology/topology.ts';
+import { LinkedQuorums } from './linked-quorums.ts';
 
 /** How many more members the cluster can lose in the worst case, as the answering member sees it. */
 export interface CanLose {
@@ -15,10 +17,10 @@ export interface CanLose {
   readonly data: number;
   /**
    * Losses after which every key still has a majority of its copies. -1 means that some key lacks a majority now. A member without
-   * room does not count, because it refuses writes.
+   * room does not count, because it refuses writes. One member must be able to talk to the whole majority, so broken links lower it.
    */
   readonly availability: number;
-  /** Like `availability`, but members without room count. Absent if it does not differ. */
+  /** Like `availability`, but members without room count, and broken links do not. Absent if it does not differ. */
   readonly reads?: number;
   /** Absent if no member names a rack. A member without a rack counts as a rack of its own. */
   readonly rack?: CanLoseDomain;
@@ -42,13 +44,14 @@ export interface CanLoseDomain {
 type Counted = (ids: readonly string[]) => TopologyMember[];
 
 interface CanLoseParts {
+  readonly brokenLinks: { all(): readonly BrokenLink[] };
   readonly health: { of(member: string): MemberHealth | undefined };
   readonly membership: { isRecentlyHeard(member: string): boolean };
   readonly stateOf: StateOf;
   readonly topology: () => PlacedTopology;
 }
 
-export function canLose({ health, membership, stateOf, topology: current }: CanLoseParts): CanLose {
+export function canLose({ brokenLinks, health, membership, stateOf, topology: current }: CanLoseParts): CanLose {
   const topology = current();
   const { members, voters } = topology.state;
   const aliveWithout = (...problems: HealthProblem[]): Counted => {
@@ -67,15 +70,36 @@ export function canLose({ health, membership, stateOf, topology: current }: CanL
   // Damage affects only some keys, and probably other keys on each member. So it lowers the result, but not below 0.
   const margin = (all: Counted, undamaged: Counted, needed: (copies: number) => number): number =>
     spare(all, needed) < 0 ? -1 : Math.max(0, spare(undamaged, needed));
+  const broken = brokenLinks.all();
+  const linked = new LinkedQuorums(broken);
+  /** The same for links. Small values still pass a path that drops large frames, so it does not lower the result below 0 either. */
+  const marginOfLinks = (): number => {
+    const working = new LinkedQuorums(broken.filter(({ cause }) => cause !== 'large-frames'));
+    const coordinators = idsOf(alive(members.map(({ id }) => id)));
+    return lists.reduce((least, owners) => {
+      const needed = majority(owners.length);
+      if (!working.existsFor(coordinators, idsOf(writable(owners)), needed)) return -1;
+      return Math.min(least, Math.max(0, linked.spareOwners(idsOf(healthy(owners)), needed)));
+    }, members.length);
+  };
+  const staysLinked = (owners: readonly string[], domainOf: DomainOf): boolean =>
+    healthy(owners).every((lost, _, all) => {
+      const left = idsOf(all.filter((owner) => domainOf(owner) !== domainOf(lost)));
+      return linked.existsFor(left, left, majority(owners.length));
+    });
   const afterLosing = (domainOf: DomainOf): CanLoseDomain => {
     const left = (counted: readonly TopologyMember[]): number => counted.length - largestShare(counted, domainOf);
     return {
       data: lists.every((owners) => left(intact(owners)) > 0),
-      availability: lists.every((owners) => left(healthy(owners)) >= majority(owners.length)),
+      availability: lists.every(
+        (owners) =>
+          left(healthy(owners)) >= majority(owners.length) && (broken.length === 0 || staysLinked(owners, domainOf)),
+      ),
       voters: left(alive(voters)) >= majority(voters.length),
     };
   };
-  const [availability, reads] = [margin(writable, healthy, majority), margin(alive, intact, majority)];
+  const availability = broken.length === 0 ? margin(writable, healthy, majority) : marginOfLinks();
+  const reads = margin(alive, intact, majority);
   const unspread = unspreadKeyspaces(topology);
   return {
     data: margin(alive, intact, () => 1),
@@ -85,4 +109,8 @@ export function canLose({ health, membership, stateOf, topology: current }: CanL
     ...(members.some(({ dataCentre }) => dataCentre !== undefined) && { dataCentre: afterLosing(dataCentreOf) }),
     ...(unspread.length > 0 && { unspread }),
   };
+}
+
+function idsOf(members: readonly TopologyMember[]): string[] {
+  return members.map(({ id }) => id);
 }

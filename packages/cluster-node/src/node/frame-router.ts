@@ -75,6 +75,10 @@ function route(parts: Parts, from: string, frame: TracedFrame): void {
       return membership.receiveIncarnations(from, message);
     case 'health':
       return parts.health.receive(from, message);
+    case 'padding':
+      return;
+    case 'broken-links':
+      return parts.brokenLinks.receive(from, message);
     case 'redis-address':
       return parts.redisAddresses.receive(from, message);
     case 'topology':

@@ -37,6 +37,7 @@ import { TopologyCalls } from '../cluster/consensus/topology-calls.ts';
 import { TopologyChanger } from '../cluster/consensus/topology-changer.ts';
 import { TopologyFollower } from '../cluster/consensus/topology-follower.ts';
 import { Health } from '../cluster/health/health.ts';
+import { BrokenLinks } from '../cluster/links/broken-links.ts';
 import { AddressBook } from '../cluster/membership/address-book.ts';
 import { FormatUpgrade } from '../cluster/membership/format-upgrade.ts';
 import { Incarnations } from '../cluster/membership/incarnations.ts';
@@ -210,6 +211,7 @@ export class Parts extends PartsBase implements Basics {
   readonly redisAddresses: RedisAddresses = new RedisAddresses(this, this.inputs.opened.redisAddress);
   readonly health: Health = new Health(this);
   readonly membership: Membership = new Membership(this);
+  readonly brokenLinks: BrokenLinks = new BrokenLinks(this);
   readonly availability: Availability = new Availability(this);
   readonly promises: BallotPromises = new BallotPromises(this);
   readonly acceptors: AcceptorStore = this.strategies.acceptorStore(this);
@@ -260,6 +262,7 @@ export class Parts extends PartsBase implements Basics {
     replicaService(this),
     coordinatorService(this),
     this.links,
+    this.brokenLinks,
     new IntentSweeper(this),
     antiEntropyService(this),
     this.transfers,

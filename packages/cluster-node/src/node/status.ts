@@ -2,7 +2,7 @@
 import type { StorageStats } from '@kv/lsm-storage/core';
 import { defaultFounding, type TopologyKeyspace, type TopologyMember } from '@kv/wire';
 import type { Counters } from '../base/counters.ts';
-import type { DiskSpace } from '../base/ports.ts';
+import type { DiskSpace, LinkTrouble } from '../base/ports.ts';
 import type { ClockOffset } from '../cluster/clocks/clock-offsets.ts';
 import { hasSteppedBack, type MemberHealth } from '../cluster/health/member-health.ts';
 import { type KeyspaceView, viewKeyspace } from '../cluster/topology/data-centres.ts';
@@ -45,6 +45,8 @@ export interface NodeStatus {
   /** The known offsets of the other members' wall clocks from this member's. */
   readonly clockOffsets: readonly ClockOffset[];
   readonly members: readonly MemberStatus[];
+  /** The pairs of running members that cannot talk, in the order of their names. Absent if there are none. */
+  readonly brokenLinks?: readonly BrokenLinkStatus[];
   readonly canLose: CanLose;
   /** In the order of their names. Absent if the cluster has fewer than two. */
   readonly dataCentres?: readonly DataCentreStatus[];
@@ -94,6 +96,13 @@ export interface NodeStatus {
   readonly counters: Counters;
 }
 
+/** `from` and `to` are names. Large frames are dropped on the way from the first to the second. */
+export interface BrokenLinkStatus {
+  readonly from: string;
+  readonly to: string;
+  readonly cause: LinkTrouble;
+}
+
 /** The admission of the requests that this member coordinates. */
 interface WorkStatus {
   /** How long work has recently waited for the processor, in milliseconds. */
@@ -135,6 +144,7 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
   const waitingForRoom = parts.room.waiting()?.names;
   const handBacks = parts.handBack.status();
   const dataCentres = parts.dataCentres.status();
+  const brokenLinks = brokenLinksOf(parts);
   const ready = parts.ready() && !health.hasSteppedBack;
   const topology = parts.topology();
   const { clusterId, partitions, keyspaces } = topology.state;
@@ -154,6 +164,7 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
     clockCorrectionMs: Math.round(clocks.offsets.correctionMs),
     clockOffsets: clocks.offsets.all(),
     members: membersOf(parts),
+    ...(brokenLinks.length > 0 && { brokenLinks }),
     canLose: canLose(parts),
     ...(dataCentres !== undefined && { dataCentres }),
     keyspaces: keyspaces.map((each) => viewKeyspace(topology.state, each)),
@@ -183,6 +194,16 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
     scaling: parts.scaling.status(),
     counters: { ...parts.counters },
   };
+}
+
+function brokenLinksOf({ brokenLinks, topology }: Parts): BrokenLinkStatus[] {
+  const named = brokenLinks.all().map((link) => {
+    const ends = [link.from, link.to].map((id) => topology().member(id)?.name ?? id);
+    // Both ends notice a cut, so the order of their reports must not change the status.
+    const [from = '', to = ''] = link.cause === 'unreachable' ? ends.sort() : ends;
+    return { from, to, cause: link.cause };
+  });
+  return named.sort((a, b) => (`${a.from} ${a.to}` < `${b.from} ${b.to}` ? -1 : 1));
 }
 
 export function membersOf(parts: Parts): MemberStatus[] {

@@ -190,6 +190,11 @@ describe('the frozen bytes', () => {
     [{ type: 'lives', receiver: { generation: 1, writeMark: 2 } }, '00 01 0000000000000001 0000000000000002'],
     [{ type: 'ping' }, ''],
     [{ type: 'pong' }, ''],
+    [{ type: 'padding', bytes: key }, '00000001 6b'],
+    [
+      { type: 'broken-links', links: [{ from: nodeId, to: nodeId, cause: 'large-frames' }] },
+      `00000001 ${'0123456789abcdef'.repeat(4)} 02`,
+    ],
     [{ type: 'health', problems: ['no-room'], reason: 'a', slow: true }, '00000001 03 01 0001 61 01 00'],
     [{ type: 'health', problems: [], slow: false, overloaded: true }, '00000000 00 00 00 01'],
     [{ type: 'redis-address', generation: 2, address: 'a:1' }, '0000000000000002 0003 613a31'],

@@ -22,6 +22,8 @@ it('the codes of the message types never change', () => {
     health: 150,
     ping: 158,
     pong: 159,
+    'broken-links': 195,
+    padding: 196,
     'redis-address': 154,
     traced: 14,
     'range-dirty': 15,

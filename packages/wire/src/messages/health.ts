@@ -1,6 +1,7 @@
-/** A member's judgement of its own health, and the question whether it answers at all. */
-import { text } from '../layout/byte-strings.ts';
+/** A member's judgement of its own health and of its links, and the question whether it answers at all. */
+import { longBytes, text } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
+import { uuid } from '../layout/fields.ts';
 import { boolean, choice, quantity } from '../layout/scalars.ts';
 
 /**
@@ -25,8 +26,32 @@ export interface HealthReport {
   readonly overloaded?: boolean;
 }
 
+/** A link of the member `from` that does not work, although the member `to` runs. */
+export interface BrokenLink {
+  readonly from: string;
+  readonly to: string;
+  readonly cause: 'unreachable' | 'large-frames';
+}
+
+/** The broken links of the sender. It replaces the sender's last report. Only for members of release 10. */
+export interface BrokenLinksReport {
+  readonly type: 'broken-links';
+  readonly links: readonly BrokenLink[];
+}
+
+/** Tests whether a path carries large frames. The receiver ignores it. Only for members of release 10. */
+interface Padding {
+  readonly type: 'padding';
+  readonly bytes: Uint8Array;
+}
+
 /** A member answers a ping at once, without its disk. Only for members with the feature `release5`. */
-export type HealthMessage = HealthReport | { readonly type: 'ping' } | { readonly type: 'pong' };
+export type HealthMessage =
+  | HealthReport
+  | BrokenLinksReport
+  | Padding
+  | { readonly type: 'ping' }
+  | { readonly type: 'pong' };
 
 const problem = choice<HealthProblem>({
   'cannot-sync': 1,
@@ -36,9 +61,13 @@ const problem = choice<HealthProblem>({
   damaged: 5,
 });
 
+const cause = choice<BrokenLink['cause']>({ unreachable: 1, 'large-frames': 2 });
+
 export const healthMessages: MessageLayouts<HealthMessage> = {
   ping: [158, {}],
   pong: [159, {}],
+  'broken-links': [195, { links: list(struct<BrokenLink>({ from: uuid, to: uuid, cause }), 2048) }],
+  padding: [196, { bytes: longBytes }],
   health: [
     150,
     {

@@ -392,6 +392,11 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
     },
     { reason: fc.string(), disk: record({ free: fc.nat(), total: fc.nat() }), overloaded: fc.boolean() },
   ),
+  padding: record({ type: fc.constant('padding'), bytes: value }),
+  'broken-links': record({
+    type: fc.constant('broken-links'),
+    links: fc.array(record({ from: uuid, to: uuid, cause: fc.constantFrom('unreachable', 'large-frames') })),
+  }),
   'redis-address': record({ type: fc.constant('redis-address'), generation: fc.nat(), address: fc.string() }),
   traced: record(
     { type: fc.constant('traced'), traceparent: fc.constantFrom('', '-'.repeat(55)), frame: value },

@@ -156,7 +156,15 @@ describe('Upgrade: kv/1', () => {
       expect(from).toBe(memberId(1));
       expect(decodeFrame(frame)).toEqual(decodeFrame(request));
     }
-    expect(heard).toEqual([memberId(1), memberId(1), memberId(1)]);
+    expect(new Set(heard)).toEqual(new Set([memberId(1)]));
+    connection.socket.destroy();
+  });
+
+  it('hears a member at the first bytes of a frame, whose rest may take a minute on a slow link', async () => {
+    const connection = dial();
+    await connection.write(upgrade + bytesOf(helloFrame(helloOf('node'))) + bytesOf(request).slice(0, 10));
+    await eventually(() => heard.length > 0);
+    expect([heard, member.received]).toEqual([[memberId(1)], []]);
     connection.socket.destroy();
   });
 

@@ -6,7 +6,9 @@ import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
 import type { Caller, ClusterNode, RecurringFaults } from '@kv/cluster-node';
+import { AckSender } from '@kv/cluster-node/internal';
 import type { Hello } from '@kv/wire';
+import { releaseOf } from '@kv/wire/internal';
 import { Problem } from '../../base/problem-details.ts';
 import { type ConnectionLimiter, noConnectionLimit } from '../../network/connection-limiter.ts';
 import {
@@ -16,6 +18,7 @@ import {
   keepAliveMs,
   refuseConnection,
 } from '../../network/connection.ts';
+import { linkTime } from '../../network/link-time.ts';
 import { acceptUpgrade, writeProblem } from '../../network/upgrade.ts';
 import { budgetOwnerOf } from '../../security/budget-owner.ts';
 import { ClientSession } from './client-session.ts';
@@ -29,7 +32,7 @@ export interface FrameServerDependencies {
   member(): ServedMember | undefined;
   /** Logs broken connections. */
   readonly faults: Pick<RecurringFaults, 'report'>;
-  /** A frame came from this member. */
+  /** Bytes came from this member. */
   heard(member: string): void;
   /** Tracks which connections are in use. A member's connection always is. Default: no limit. */
   readonly limiter?: Pick<ConnectionLimiter, 'begin' | 'end' | 'countClosing'>;
@@ -65,6 +68,12 @@ const bytesPerTimeout = 4 * 1024 * 1024;
 /** Connections that may wait for the member to open. */
 const maxEarly = 256;
 
+/**
+ * A member sends on one connection only. If it opens another, it has given the old one up, but a firewall may have dropped that news.
+ * The frames that are still on their way get this long.
+ */
+const replacedLingerMs = 10_000;
+
 /** A connection that waits to be served. */
 interface Arrival {
   readonly socket: Duplex;
@@ -80,7 +89,7 @@ export class FrameServer {
   readonly #connections = new Set<Connection>();
   readonly #clients = new Map<Connection, ClientSession>();
   /** The member at the other end of each connection that is not a client's. */
-  readonly #peers = new Map<Connection, string>();
+  readonly #peers = new Map<Connection, Pick<Hello, 'nodeId' | 'generation'>>();
   /** Connections that came before the member was open. */
   #early: Arrival[] = [];
   #refusing = false;
@@ -166,10 +175,18 @@ export class FrameServer {
    * of its removal when its next hello is refused.
    */
   #endFormer(): void {
-    for (const [connection, member] of this.#peers) {
-      if (this.#dependencies.isMember?.(member) !== false) continue;
+    for (const [connection, { nodeId }] of this.#peers) {
+      if (this.#dependencies.isMember?.(nodeId) !== false) continue;
       this.#peers.delete(connection);
       connection.end();
+    }
+  }
+
+  #endReplaced(hello: Hello): void {
+    for (const [connection, { nodeId, generation }] of this.#peers) {
+      if (nodeId !== hello.nodeId || generation !== hello.generation) continue;
+      this.#peers.delete(connection);
+      linkTime.timers.set(replacedLingerMs, () => connection.destroy());
     }
   }
 
@@ -192,6 +209,7 @@ export class FrameServer {
     let receive: (frame: Uint8Array) => void = () => undefined;
     let who: Pick<Hello, 'role' | 'nodeId'> | undefined;
     let caller: Caller | undefined;
+    let acks: AckSender | undefined;
     const handlers: ConnectionHandlers = {
       check: (hello) => {
         arrival.check?.(hello);
@@ -202,9 +220,16 @@ export class FrameServer {
       opened: (hello) => {
         who = hello;
         receive = this.#receiverFor(member, hello, { connection, socket, caller });
+        if (hello.role === 'node' && releaseOf(hello) >= 10)
+          acks = new AckSender(linkTime, (count) => connection.acknowledge(count));
+      },
+      read: (bytes) => {
+        acks?.read(bytes);
+        if (who?.role === 'node') this.#dependencies.heard(who.nodeId);
       },
       frame: (frame) => receive(frame),
       closed: (error) => {
+        acks?.stop();
         this.#connections.delete(connection);
         this.#clients.delete(connection);
         this.#peers.delete(connection);
@@ -255,11 +280,9 @@ export class FrameServer {
     }
     const from = hello.nodeId;
     limiter.begin(socket);
-    this.#peers.set(connection, from);
+    this.#endReplaced(hello);
+    this.#peers.set(connection, { nodeId: from, generation: hello.generation });
     this.#dependencies.connected?.(from, (socket as Socket).remoteAddress);
-    return (frame) => {
-      this.#dependencies.heard(from);
-      member.receive(from, frame);
-    };
+    return (frame) => member.receive(from, frame);
   }
 }

@@ -39,6 +39,7 @@ import { folderBehind, hasLeft, wasRemoved } from './stop-errors.ts';
 interface MembershipParts
   extends Uses<'clock' | 'counters' | 'fatal' | 'faults' | 'identity' | 'log' | 'options' | 'random' | 'self'> {
   readonly addresses: AddressBook;
+  readonly brokenLinks: { connected(member: string): void };
   readonly clocks: MemberClocks;
   readonly health: Health;
   readonly incarnations: Incarnations;
@@ -193,6 +194,7 @@ export class Membership {
     if (!this.#check.hasStarted) return;
     incarnations.sendTo(member);
     this.#parts.health.connected(member);
+    this.#parts.brokenLinks.connected(member);
   }
 
   /** Called when a member, this one included, has stepped back or returned. */

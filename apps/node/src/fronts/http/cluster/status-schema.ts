@@ -197,14 +197,20 @@ export const statusSchema = z.object({
     )
     .meta({ description: 'One entry for each node whose clock is known.' }),
   members: z.array(memberSchema),
+  brokenLinks: z
+    .array(z.object({ from: z.string(), to: z.string(), cause: z.enum(['unreachable', 'large-frames']) }))
+    .readonly()
+    .optional()
+    .meta({ description: 'The pairs of running nodes that cannot talk, by name. Absent if there are none.' }),
   canLose: z
     .object({
       data: z.number().int().min(-1).meta({ description: 'Until some key has no replica left. -1: one has none now.' }),
       availability: z.number().int().min(-1).meta({
-        description: "Until fewer than a majority of some key's replicas accept writes. -1: fewer do now.",
+        description:
+          "Until fewer than a majority of some key's replicas accept writes from one node. -1: fewer do now.",
       }),
       reads: z.number().int().min(-1).optional().meta({
-        description: 'The same for reads, where nodes with a full disk count too. Absent if it does not differ.',
+        description: 'The same for reads, where full disks and broken links are ignored. Absent if it does not differ.',
       }),
       rack: lostDomainSchema.optional().meta({ description: 'After the loss of any one rack. Absent: no racks.' }),
       dataCentre: lostDomainSchema.optional().meta({ description: 'The same for any one data centre.' }),

@@ -20,7 +20,9 @@ export function addHealthMetrics(registry: Registry): (status: NodeStatus) => vo
     labelNames: ['keeping'],
     registers,
   });
-  return ({ health, canLose }) => {
+  const broken = new Gauge({ name: 'kv_broken_links', help: 'Pairs of running nodes that cannot talk.', registers });
+  return ({ brokenLinks = [], health, canLose }) => {
+    broken.set(brokenLinks.length);
     for (const problem of problems) unhealthy.set({ problem }, health?.problems.includes(problem) ? 1 : 0);
     slow.set(health?.slow ? 1 : 0);
     for (const keeping of ['data', 'availability'] as const) losable.set({ keeping }, canLose[keeping]);

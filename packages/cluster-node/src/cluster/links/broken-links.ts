@@ -1,0 +1,125 @@
+/**
+ * Finds the pairs of running members that cannot talk. Gossip hides them, because it carries each heartbeat over the other members.
+ *
+ * A member judges its own links, and sends the broken ones to all others. A link is broken if it stays lost although the heartbeat of
+ * its peer goes on rising. A healthy cluster sends nothing, and a member that dies causes no report.
+ */
+import { features } from '@kv/wire';
+import type { BrokenLink, BrokenLinksReport } from '@kv/wire/internal';
+import type { Uses } from '../../base/basics.ts';
+import type { StateOf } from '../../base/member-state.ts';
+import type { Handshake } from '../calls/handshake.ts';
+import type { PeerRequests } from '../calls/peer-requests.ts';
+import type { Service } from '../service.ts';
+import type { Topology } from '../topology/topology.ts';
+
+interface BrokenLinksParts extends Uses<'clock' | 'self' | 'transport'> {
+  readonly handshake: Pick<Handshake, 'hasGreeted' | 'knowsFeature' | 'knowsRelease'>;
+  readonly membership: { viewOf(member: string): { readonly lastHeardAt: number } | undefined };
+  readonly peers: Pick<PeerRequests, 'call' | 'send'>;
+  readonly stateOf: StateOf;
+  readonly topology: () => Topology;
+}
+
+const judgeEveryMs = 1000;
+/** The last heartbeat of a member that has died may arrive this long after the loss of its link. */
+const lateHeartbeatMs = 4000;
+/** A report is repeated, because frames can be lost. */
+const repeatMs = 5000;
+const keptMs = 3 * repeatMs;
+
+/** All times are monotonic milliseconds. */
+export class BrokenLinks implements Service {
+  readonly #parts: BrokenLinksParts;
+  /** Since when each link has been lost while its peer was believed alive. */
+  #lostSince = new Map<string, number>();
+  #own: readonly BrokenLink[] = [];
+  readonly #received = new Map<string, { readonly links: readonly BrokenLink[]; readonly at: number }>();
+  #sent: readonly BrokenLink[] = [];
+  #judgeAt = 0;
+  #repeatAt = 0;
+
+  constructor(parts: BrokenLinksParts) {
+    this.#parts = parts;
+  }
+
+  /** Each pair stands once. A member that is not alive is in none, unless large frames are what silences it. */
+  all(): BrokenLink[] {
+    const { stateOf, topology } = this.#parts;
+    const pairs = new Map<string, BrokenLink>();
+    for (const link of [...this.#own, ...this.#reported().flatMap(([, links]) => links)]) {
+      const ends = [link.from, link.to].sort();
+      if (ends.some((id) => topology().member(id) === undefined)) continue;
+      if (link.cause === 'large-frames') pairs.set(ends.join(), link);
+      else if (!pairs.has(ends.join()) && ends.every((id) => stateOf(id) === 'alive')) pairs.set(ends.join(), link);
+    }
+    return [...pairs.values()];
+  }
+
+  receive(from: string, { links }: BrokenLinksReport): void {
+    if (links.length === 0) this.#received.delete(from);
+    else this.#received.set(from, { links, at: this.#parts.clock.monotonicMs() });
+  }
+
+  /** The member may have missed the last report. */
+  connected(member: string): void {
+    if (this.#sent.length > 0) this.#sendTo(member);
+  }
+
+  tick(): void {
+    const { clock, self, topology, transport } = this.#parts;
+    const now = clock.monotonicMs();
+    if (transport.troubleWith === undefined || now < this.#judgeAt) return;
+    this.#judgeAt = now + judgeEveryMs;
+    const others = topology().state.members.flatMap(({ id }) => (id === self ? [] : id));
+    this.#judge(others, now);
+    // Only the sender notices that large frames are dropped, and some members may hear only their receiver.
+    const toSelf = this.#reported().flatMap(([by, links]) =>
+      links.filter(({ from, to, cause }) => from === by && to === self && cause === 'large-frames'),
+    );
+    const links = [...this.#own, ...toSelf];
+    const isSame = JSON.stringify(links) === JSON.stringify(this.#sent);
+    if (isSame && (links.length === 0 || now < this.#repeatAt)) return;
+    this.#sent = links;
+    this.#repeatAt = now + repeatMs;
+    for (const member of others) this.#sendTo(member);
+  }
+
+  #judge(others: readonly string[], now: number): void {
+    const { membership, self: from, stateOf, transport } = this.#parts;
+    const own: BrokenLink[] = [];
+    const lostSince = new Map<string, number>();
+    for (const to of others) {
+      const cause = transport.troubleWith?.(to);
+      if (cause === 'large-frames') own.push({ from, to, cause });
+      if (cause !== 'unreachable' || stateOf(to) !== 'alive') continue;
+      const since = this.#lostSince.get(to) ?? now;
+      const heardAt = membership.viewOf(to)?.lastHeardAt ?? since;
+      lostSince.set(to, since);
+      if (heardAt > since) this.#ping(to, now);
+      if (heardAt > since + lateHeartbeatMs) own.push({ from, to, cause });
+    }
+    this.#lostSince = lostSince;
+    this.#own = own;
+  }
+
+  /** A lost link dials only for a frame, and in a large cluster none may come for a minute. */
+  #ping(to: string, now: number): void {
+    const { handshake, peers } = this.#parts;
+    if (handshake.hasGreeted(to) && !handshake.knowsFeature(to, features.release5)) return;
+    void peers.call({ to, keyspaceId: 0, message: { type: 'ping' }, deadline: now + judgeEveryMs });
+  }
+
+  /** The fresh reports, by their senders. */
+  #reported(): [string, readonly BrokenLink[]][] {
+    const now = this.#parts.clock.monotonicMs();
+    for (const [member, { at }] of this.#received) if (now - at > keptMs) this.#received.delete(member);
+    return Array.from(this.#received, ([member, { links }]) => [member, links]);
+  }
+
+  #sendTo(member: string): void {
+    const { handshake, peers, stateOf } = this.#parts;
+    if (stateOf(member) === 'down' || !handshake.knowsRelease(member, 10)) return;
+    peers.send(member, { type: 'broken-links', links: this.#sent });
+  }
+}

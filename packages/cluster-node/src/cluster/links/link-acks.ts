@@ -1,0 +1,101 @@
+/**
+ * The receiver of a connection between nodes reports on the same connection how many bytes it has read. Nothing else tells a dead
+ * connection from a slow one: the peer's frames arrive on another connection, and an answer may wait for a minute behind a large frame.
+ * Bytes are counted from the end of the hello.
+ */
+import { linkAckModulus } from '@kv/wire/internal';
+import type { Clock, Timer, Timers } from '../../base/ports.ts';
+
+export interface LinkTime {
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly timers: Pick<Timers, 'set'>;
+}
+
+/** The sender counts its checks, and not the time, so that a pause of its own process does not count. */
+const checkEveryMs = 1000;
+/** Higher: a dead connection is used for longer. Lower: a peer that pauses, or a link that loses many packets, costs a connection. */
+const maxStuckChecks = 10;
+/** An idle connection is acknowledged too, so that a large cluster notices a cut between two nodes that rarely talk. */
+const idleAckMs = 10_000;
+const maxQuietChecks = 18;
+
+/** Calls `check` every second, until the returned timer is cancelled. */
+function everySecond({ timers }: LinkTime, check: () => void): Timer {
+  const run = (): void => {
+    timer = timers.set(checkEveryMs, run);
+    check();
+  };
+  let timer = timers.set(checkEveryMs, run);
+  return { cancel: () => timer.cancel() };
+}
+
+/** The receiver's side. Use it only for a sender of release 0.10.0 or later. */
+export class AckSender {
+  readonly #timer: Timer;
+  #readBytes = 0;
+
+  constructor(time: LinkTime, send: (count: number) => void) {
+    let [toldBytes, toldAt] = [0, time.clock.monotonicMs()];
+    this.#timer = everySecond(time, () => {
+      const now = time.clock.monotonicMs();
+      if (this.#readBytes === toldBytes && now - toldAt < idleAckMs) return;
+      [toldBytes, toldAt] = [this.#readBytes, now];
+      send(toldBytes % linkAckModulus);
+    });
+  }
+
+  /** Also call it for a part of a frame. */
+  read(bytes: number): void {
+    this.#readBytes += bytes;
+  }
+
+  stop(): void {
+    this.#timer.cancel();
+  }
+}
+
+/** The sender's side, for one connection. */
+export class AckWatch {
+  readonly #timer: Timer;
+  #sentBytes = 0;
+  #ackedBytes = 0;
+  /** The consecutive checks at which bytes were outstanding, and none had arrived. */
+  #stuckChecks = 0;
+  /** The checks since the last acknowledgement. */
+  #quietChecks = 0;
+
+  /** @param dead the owner must then call {@link stop} */
+  constructor(time: LinkTime, dead: (reason: string) => void) {
+    this.#timer = everySecond(time, () => {
+      this.#quietChecks += 1;
+      if (this.#sentBytes > this.#ackedBytes) this.#stuckChecks += 1;
+      if (this.#stuckChecks >= maxStuckChecks) dead(`no byte arrived for ${maxStuckChecks} s`);
+      else if (this.#quietChecks >= maxQuietChecks) dead(`no acknowledgement came for ${maxQuietChecks} s`);
+    });
+  }
+
+  /** True if the acknowledgement of some bytes is late. */
+  get isStuck(): boolean {
+    return this.#stuckChecks > 2;
+  }
+
+  /** Returns the bytes that were sent so far. */
+  sent(bytes: number): number {
+    return (this.#sentBytes += bytes);
+  }
+
+  /**
+   * Returns the bytes that have arrived so far.
+   * @param count the bytes that the peer has read, modulo `linkAckModulus`
+   */
+  acknowledged(count: number): number {
+    const gained = (count - (this.#ackedBytes % linkAckModulus) + linkAckModulus) % linkAckModulus;
+    this.#quietChecks = 0;
+    if (gained > 0) this.#stuckChecks = 0;
+    return (this.#ackedBytes = Math.min(this.#sentBytes, this.#ackedBytes + gained));
+  }
+
+  stop(): void {
+    this.#timer.cancel();
+  }
+}

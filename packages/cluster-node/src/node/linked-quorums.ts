@@ -1,0 +1,34 @@
+/** Says which quorums remain beside broken links. A quorum needs one coordinator that talks to all its members. */
+import type { BrokenLink } from '@kv/wire/internal';
+
+export class LinkedQuorums {
+  /** The members to which each member cannot talk. */
+  readonly #lacking = new Map<string, Set<string>>();
+
+  constructor(broken: readonly BrokenLink[]) {
+    for (const { from, to } of broken) {
+      this.#lacking.set(from, (this.#lacking.get(from) ?? new Set<string>()).add(to));
+      this.#lacking.set(to, (this.#lacking.get(to) ?? new Set<string>()).add(from));
+    }
+  }
+
+  /** True if one of the coordinators talks to `needed` owners. It counts itself if it is an owner. */
+  existsFor(coordinators: readonly string[], owners: readonly string[], needed: number): boolean {
+    return coordinators.some((coordinator) => this.#reachedBy(coordinator, owners) >= needed);
+  }
+
+  /**
+   * Returns how many owners may fail, whichever they are, so that one of the others still talks to `needed` of them. It is negative
+   * if none does now. Only owners count as coordinators, because a key with siblings has no others.
+   */
+  spareOwners(owners: readonly string[], needed: number): number {
+    const reached = owners.map((owner) => this.#reachedBy(owner, owners)).sort((a, b) => b - a);
+    // At worst the best linked owners fail, and the best remaining one has talked to all of them.
+    return reached.filter((count, failed) => count - failed >= needed).length - 1;
+  }
+
+  #reachedBy(coordinator: string, owners: readonly string[]): number {
+    const lacking = this.#lacking.get(coordinator);
+    return lacking === undefined ? owners.length : owners.filter((owner) => !lacking.has(owner)).length;
+  }
+}
