@@ -109,6 +109,22 @@ tests:
           - { labels: '{alertname="KvNoMajority", job="seven-copies"}', value: 1 }
           - { labels: '{alertname="KvSteppedBack", job="seven-copies"}', value: 1 }
 
+  - name: two of three nodes cannot talk, a link of another cluster flaps, and one of a third is broken for a moment
+    interval: 30s
+    input_series:
+      - { series: 'up{job="kv", instance="a"}', values: '1+0x40' }
+      - { series: 'kv_broken_links{job="cut", instance="a"}', values: '1+0x40' }
+      - { series: 'kv_can_lose_members{job="cut", instance="a", keeping="availability"}', values: '0+0x40' }
+      - { series: 'kv_broken_links{job="flaps", instance="a"}', values: '0+0x28 1 0 1 0 1 0 1 0 1 0 1' }
+      - { series: 'kv_broken_links{job="brief", instance="a"}', values: '0+0x35 1 0 0 0' }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 19m
+        exp_samples:
+          - { labels: '{alertname="KvBrokenLinks", job="cut"}', value: 1 }
+          - { labels: '{alertname="KvNoFailureLeft", job="cut"}', value: 1 }
+          - { labels: '{alertname="KvBrokenLinks", job="flaps"}', value: 1 }
+
   - name: somebody has paused a move of copies, and nobody resumes it
     interval: 1m
     input_series:

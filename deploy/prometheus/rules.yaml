@@ -29,7 +29,8 @@ groups:
       - alert: KvNoFailureLeft
         expr: >-
           max by (job) (kv_can_lose_members{keeping="availability"}) == 0
-          and (min by (job) (kv_members{state="down"}) > 0 or max by (job) (kv_health_problem) > 0)
+          and (min by (job) (kv_members{state="down"}) > 0 or max by (job) (kv_health_problem) > 0
+          or max by (job) (kv_broken_links) > 0)
         for: 15m
         labels: { severity: critical }
         annotations:
@@ -63,6 +64,14 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} hears nothing from {{ $value }} nodes'
           runbook: docs/operations/failure-modes.md#the-network-loses-or-delays-messages
+      # A link that flaps is broken only for a part of each minute.
+      - alert: KvBrokenLinks
+        expr: max by (job) (max_over_time(kv_broken_links[1m])) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} pairs of running nodes cannot talk: kv status names them'
+          runbook: docs/operations/failure-modes.md#two-nodes-cannot-talk
       - alert: KvMoveHangs
         expr: min by (job) (kv_members_wanted{rule="waits"}) > 0
         for: 1d

@@ -48,3 +48,13 @@ it.each<[string, HealthStatus, HealthStatus[], string[]]>([
   const { canLose: _unknown, ...ofOldRelease } = status;
   expect(problemsIn(ofOldRelease, others)).toEqual(problems);
 });
+
+it('fails for broken links only if no node can form a quorum, and then names them', () => {
+  const brokenLinks = [{ from: 'n1', to: 'n2', cause: 'unreachable' }];
+  const beside = statusWith(0, { ...all, brokenLinks, canLose: { availability: 0 } });
+  expect(problemsIn(beside, [])).toEqual([]);
+  expect(problemsIn({ ...beside, keyspaces: [keyspace] }, [statusWith(0, { name: 'n2', ready: false })])).toEqual([]);
+  expect(problemsIn(statusWith(1, { brokenLinks, canLose: { availability: -1 } }), [])).toEqual([
+    `${tooFew}: n3 is down, n1 cannot talk to n2`,
+  ]);
+});

@@ -1,5 +1,6 @@
 /** Decides whether the cluster serves reads and writes, for `kv status --check` and `--json`. */
 import { askNode, type Credentials } from './ask-node.ts';
+import { type BrokenLink, nameBrokenLinks } from './broken-links.ts';
 import { describeHandBack, type HandBack } from './hand-backs.ts';
 
 /** The part of `GET /v1/cluster/status` that describes the health. Release 0.1.0 lacks `canLose`. */
@@ -7,6 +8,7 @@ export interface HealthStatus {
   readonly name: string;
   readonly ready: boolean;
   readonly diskFullForMs?: number;
+  readonly brokenLinks?: readonly BrokenLink[] | undefined;
   readonly canLose?: { readonly availability: number };
   readonly handBacks?: readonly HandBack[] | undefined;
   readonly members: readonly {
@@ -47,7 +49,7 @@ function unfinishedHandBacks(status: HealthStatus, others: readonly HealthStatus
 }
 
 function shortagesIn(status: HealthStatus, others: readonly HealthStatus[]): string[] {
-  const { members, keyspaces, canLose } = status;
+  const { brokenLinks = [], members, keyspaces, canLose } = status;
   const away = members.flatMap(({ name, state, health }) => {
     if (state !== 'alive')
       return [health?.reason === undefined ? `${name} is ${state}` : `${name} is ${state} (${health.reason})`];
@@ -65,10 +67,13 @@ function shortagesIn(status: HealthStatus, others: readonly HealthStatus[]): str
     .filter(({ name, health }) => health?.problems.includes('damaged') && !isCounted(name))
     .map(({ name }) => `${name} has corrupted data`);
   const causes = [...away, ...refusing, ...damaged];
-  const because = causes.length === 0 ? '' : `: ${causes.join(', ')}`;
+  const named = [...causes, ...nameBrokenLinks(brokenLinks)];
+  const because = named.length === 0 ? '' : `: ${named.join(', ')}`;
   const fewestCopies = Math.min(...keyspaces.map(({ replicas }) => replicas));
   const spareAtWorst = Math.floor((fewestCopies - 1) / 2) - away.length;
-  const spare = canLose?.availability ?? spareAtWorst;
+  const margin = canLose?.availability ?? spareAtWorst;
+  // Broken links lower the margin for the loss of certain members only, and those need not be the ones that refuse.
+  const spare = brokenLinks.length > 0 && margin >= 0 ? Math.max(margin, spareAtWorst) : margin;
   if (refusing.length > spare) return [`too few replicas of some keys are available${because}`];
   // Damage never takes `canLose` below 0, because members do not tell each other which keys they have lost.
   if (damaged.length > 0 && spare === 0 && spareAtWorst <= 0) return [`some keys may have too few replicas${because}`];

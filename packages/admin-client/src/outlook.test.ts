@@ -119,3 +119,16 @@ it('names the nodes that are catching up, with what is left', () => {
     'n4 is catching up: 1 range to compare',
   ]);
 });
+
+it('names each pair that cannot talk, and does not blame a disk if no quorum is left', async () => {
+  const brokenLinks = [
+    { from: 'n1', to: 'n2', cause: 'unreachable' },
+    { from: 'n1', to: 'n3', cause: 'unreachable' },
+    { from: 'n3', to: 'n2', cause: 'large-frames' },
+  ];
+  expect(await said({ brokenLinks, canLose: { data: 2, availability: -1, reads: 1 } }, still)).toEqual([
+    'n1 cannot talk to n2, n3: these nodes run, so check the network and the firewall between them',
+    'n3 cannot send large messages to n2: check the MTU of the path between them',
+    'no node can write to a majority of the replicas of some keys: some requests fail',
+  ]);
+});

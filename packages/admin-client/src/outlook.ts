@@ -1,6 +1,7 @@
 /** The lines of `kv status` below the members: how many more nodes may fail, and the progress of recovery and rebalancing. */
 import type { ClusterActivity, MemberActivity } from './activity.ts';
 import { askNode, type Credentials } from './ask-node.ts';
+import { type BrokenLink, describeBrokenLinks } from './broken-links.ts';
 import { type DataCentreStatus, describeDataCentre, describeDueSteps, describeLastCentre } from './data-centres.ts';
 import { describeHandBack, type HandBack } from './hand-backs.ts';
 import { describeBytes, describeSeconds } from './units.ts';
@@ -49,6 +50,7 @@ export async function fetchOutlook(address: string, credentials?: Credentials): 
 /** The same from the answers of `GET /v1/cluster/status`, `GET /v1/cluster/plan` and `GET /v1/cluster/activity`. */
 export function describeOutlook(status: unknown, plan: unknown, activity?: unknown): string[] {
   const {
+    brokenLinks = [],
     canLose,
     dataCentres = [],
     healing,
@@ -56,6 +58,7 @@ export function describeOutlook(status: unknown, plan: unknown, activity?: unkno
     members = [],
     keyspaces = [],
   } = (status ?? {}) as {
+    readonly brokenLinks?: readonly BrokenLink[];
     readonly canLose?: Losable;
     readonly dataCentres?: readonly DataCentreStatus[];
     readonly healing?: Healing;
@@ -65,10 +68,11 @@ export function describeOutlook(status: unknown, plan: unknown, activity?: unkno
   };
   return [
     ...members.flatMap(describeHealth),
+    ...describeBrokenLinks(brokenLinks),
     ...describeOverload(members),
     ...((activity as Partial<ClusterActivity> | undefined)?.members ?? []).flatMap(describeCatchingUp),
     ...dataCentres.map(describeDataCentre),
-    ...(canLose === undefined ? [] : [describeLosable(canLose)]),
+    ...(canLose === undefined ? [] : [describeLosable(canLose, brokenLinks.length > 0)]),
     ...(canLose?.rack === undefined ? [] : [describeDomain('rack', canLose.rack)]),
     ...(canLose?.dataCentre === undefined ? [] : [describeDomain('data centre', canLose.dataCentre)]),
     ...describeUnspread(canLose?.unspread ?? [], members),
@@ -104,8 +108,10 @@ function describeCatchingUp(member: MemberActivity): string[] {
   return [`${member.name} is catching up: ${left.join(' and ')}`];
 }
 
-function describeLosable({ data, availability, reads = availability }: Losable): string {
+function describeLosable({ data, availability, reads = availability }: Losable, hasBrokenLinks: boolean): string {
   if (data < 0) return 'no node that answers has a replica of some keys';
+  if (availability < 0 && reads >= 0 && hasBrokenLinks)
+    return 'no node can write to a majority of the replicas of some keys: some requests fail';
   if (availability < 0 && reads >= 0) return 'too few replicas of some keys have disk space: some writes fail';
   if (availability < 0)
     return 'too few replicas of some keys answer: requests that need a majority of all replicas may fail';

@@ -29,6 +29,20 @@ describe('the health', () => {
     });
   });
 
+  it('names the nodes that cannot talk, and does not blame a disk if no quorum is left', () => {
+    const brokenLinks = [
+      { from: 'n1', to: 'n2', cause: 'unreachable' },
+      { from: 'n1', to: 'n3', cause: 'unreachable' },
+      { from: 'n3', to: 'n2', cause: 'large-frames' },
+    ];
+    expect(health('up up up', 0, { brokenLinks })).toBe(
+      'warning: All 3 nodes are up. Every key is available, but one failure could make some unavailable. ' +
+        'n1 cannot talk to n2, n3. Check the network and the firewall between them. ' +
+        'n3 cannot send large messages to n2. Check the MTU of the path between them.',
+    );
+    expect(health('up up up', -1, { brokenLinks }, { reads: 1 })).toMatch(/^bad: .* No node can write to a majority/);
+  });
+
   it('does not say that every key is available while one member is down and another has damaged data', () => {
     const members = [{ state: 'up', health: { problems: ['damaged'] } }, { state: 'up' }, { state: 'down' }];
     const named = members.map((member, at) => ({ ...member, name: `n${at + 1}` }) as unknown as Member);

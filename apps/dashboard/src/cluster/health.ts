@@ -41,7 +41,7 @@ function headlineOf({ dataCentres = [] }: Status, members: readonly Member[], aw
 }
 
 function outlookOf(
-  { canLose, keyspaces, dataCentres = [] }: Status,
+  { brokenLinks, canLose, keyspaces, dataCentres = [] }: Status,
   members: readonly Member[],
   away: readonly Member[],
 ): string {
@@ -49,6 +49,8 @@ function outlookOf(
   if (canLose.availability < 0 && isDark && keyspaces.some(({ writeLevel }) => writeLevel.startsWith('local-')))
     return 'Keyspaces at local levels need only the replicas in their own data centre. Requests to the others can fail.';
   if (canLose.data < 0) return 'Some keys have no replica on a node that is up.';
+  if (canLose.availability < 0 && (canLose.reads ?? -1) >= 0 && brokenLinks !== undefined)
+    return 'No node can write to a majority of the replicas of some keys, so requests for them can fail.';
   if (canLose.availability < 0 && (canLose.reads ?? -1) >= 0)
     return 'Too few replicas of some keys have disk space, so writes to them can fail.';
   if (canLose.availability < 0)
@@ -79,6 +81,7 @@ function warningsOf(status: Status, members: readonly Member[], nowMs: number): 
     ...members
       .flatMap((member) => (member.health?.reason ? [`${member.name}: ${member.health.reason}.`] : []))
       .slice(0, maxNamed),
+    ...describeBrokenLinks(status),
     overloaded.length > 0 &&
       `${formatNames(overloaded)} ${overloaded.length === 1 ? 'is' : 'are'} overloaded: requests wait for CPU time. Send fewer, or add cores or servers.`,
     ...(status.dataCentres ?? []).map(
@@ -96,6 +99,20 @@ function warningsOf(status: Status, members: readonly Member[], nowMs: number): 
       return `The ${kind === 'token' ? 'token' : 'certificate of client'} ${holder} expires in ${left}.`;
     }),
   ].filter((warning) => typeof warning === 'string');
+}
+
+/** One sentence for each node and cause. */
+function describeBrokenLinks({ brokenLinks = [] }: Status): string[] {
+  const firsts = brokenLinks.filter(
+    ({ from, cause }, at) => brokenLinks.findIndex((link) => link.from === from && link.cause === cause) === at,
+  );
+  const named = firsts.slice(0, 2 * maxNamed).map(({ from, cause }) => {
+    const peers = brokenLinks.flatMap((link) => (link.from === from && link.cause === cause ? link.to : [])).join(', ');
+    return cause === 'large-frames'
+      ? `${from} cannot send large messages to ${peers}. Check the MTU of the path between them.`
+      : `${from} cannot talk to ${peers}. Check the network and the firewall between them.`;
+  });
+  return firsts.length > named.length ? [...named, 'More nodes cannot talk: kv status names them all.'] : named;
 }
 
 function describeCatchingUp({ name, figures }: Member): string[] {

@@ -1,0 +1,29 @@
+/** The words of `kv status` for the pairs of nodes that cannot talk. */
+
+/** An entry of `brokenLinks` in a node's status. Nodes before 0.10.0 have none. */
+export interface BrokenLink {
+  readonly from: string;
+  readonly to: string;
+  readonly cause: string;
+}
+
+/** Returns one phrase for each node and cause. */
+export function nameBrokenLinks(links: readonly BrokenLink[]): string[] {
+  const peers = new Map<string, string[]>();
+  for (const { from, to, cause } of links) {
+    const phrase = cause === 'large-frames' ? `${from} cannot send large messages to` : `${from} cannot talk to`;
+    peers.set(phrase, [...(peers.get(phrase) ?? []), to]);
+  }
+  return Array.from(peers, ([phrase, names]) => `${phrase} ${names.join(', ')}`);
+}
+
+export function describeBrokenLinks(links: readonly BrokenLink[]): string[] {
+  const named = (isLarge: boolean, advice: string): string[] =>
+    nameBrokenLinks(links.filter(({ cause }) => (cause === 'large-frames') === isLarge)).map(
+      (phrase) => `${phrase}: ${advice}`,
+    );
+  return [
+    ...named(false, 'these nodes run, so check the network and the firewall between them'),
+    ...named(true, 'check the MTU of the path between them'),
+  ];
+}
