@@ -108,6 +108,7 @@ const layersOf = {
     'maintenance',
     'restore',
     'centres',
+    'links',
     'latency',
     'scaling',
     'planted-bugs',

@@ -21,6 +21,7 @@ const knownSeeds = readKnownSeeds();
 const bugsOfCi = [
   'admits-everything',
   'always-hedges',
+  'any-frame-proves-link',
   'background-goes-first',
   'background-never-yields',
   'caught-up-for-ever',
@@ -34,6 +35,7 @@ const bugsOfCi = [
   'forgets-operations',
   'heals-without-room',
   'ignores-bounds',
+  'keeps-links-to-itself',
   'lost-connection-is-harmless',
   'no-sync-before-ack',
   'passes-send-queue',

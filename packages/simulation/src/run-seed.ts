@@ -4,6 +4,8 @@ import { OutageRun } from './centres/outage-run.ts';
 import type { Availability } from './checkers/availability.ts';
 import type { Violation } from './history/history.ts';
 import { type LatencyFigures, LatencyRun } from './latency/latency-run.ts';
+import type { LinkSetup } from './links/draw.ts';
+import { LinkRun } from './links/link-run.ts';
 import { MaintenanceRun } from './maintenance/maintenance-run.ts';
 import { type LoadFigures, OverloadRun } from './overload/overload-run.ts';
 import { type RecoveryFigures, RecoveryRun } from './recovery/recovery-run.ts';
@@ -38,8 +40,8 @@ export interface SeedResult {
   readonly plan: readonly FaultEpisode[];
   /** The faults of the scenario `unattended`, whose `plan` is empty. */
   readonly incidents?: readonly Incident[];
-  /** The sites and outages of a seed of `centres` whose `plan` is empty. */
-  readonly sites?: OutageSetup;
+  /** The sites and outages of a seed of `centres` or `links` whose `plan` is empty. */
+  readonly sites?: OutageSetup | LinkSetup;
   /** Set only in the scenarios `overload`, `recovery` and `latency`. */
   readonly load?: LoadFigures | RecoveryFigures | LatencyFigures;
 }
@@ -66,7 +68,7 @@ export async function runSeed(settings: SeedSettings): Promise<SeedResult> {
     kills: world.faults.kills(),
     ...(simulation instanceof Simulation && { availability: simulation.availability }),
     ...(simulation instanceof UnattendedRun && { incidents: simulation.incidents }),
-    ...(simulation instanceof OutageRun && { sites: simulation.setup }),
+    ...((simulation instanceof OutageRun || simulation instanceof LinkRun) && { sites: simulation.setup }),
     ...('figures' in simulation && { load: simulation.figures }),
     counts: recorder.counts,
     events: world.scheduler.events,
@@ -104,8 +106,10 @@ function runOf(
   | RestoreRun
   | LatencyRun
   | OutageRun
+  | LinkRun
   | ScalingRun {
   if (settings.scenario === 'centres' && hasSiteOutages(settings.seed)) return new OutageRun(settings);
+  if (settings.scenario === 'links') return new LinkRun(settings);
   if (settings.scenario === 'latency') return new LatencyRun(settings);
   if (settings.scenario === 'maintenance') return new MaintenanceRun(settings);
   if (settings.scenario === 'restore') return new RestoreRun(settings);

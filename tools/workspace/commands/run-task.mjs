@@ -194,6 +194,7 @@ const simulations = [
   'restore',
   'latency',
   'scaling',
+  'links',
 ];
 
 /** Each entry is the folder of a program, followed by its options. */

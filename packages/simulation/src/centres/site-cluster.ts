@@ -21,7 +21,8 @@ export const siteNetwork: NetworkOptions = { ...defaultNetworkOptions, cutTolera
 /** A node's data centre is its site, unless `dataCentre` is given, also as `undefined`. */
 export type Server = Pick<MemberConfig, 'weight' | 'rack' | 'dataCentre'> & { readonly site: string };
 
-export interface SiteClusterConfig extends Partial<Pick<SimulatedNodeConfig, 'options' | 'replacements' | 'ended'>> {
+export interface SiteClusterConfig
+  extends Partial<Pick<SimulatedNodeConfig, 'options' | 'replacements' | 'ended' | 'tcp'>> {
   readonly founders: readonly Server[];
   readonly keyspaces: TopologyConfig['keyspaces'];
   readonly line: Line;
@@ -184,11 +185,11 @@ export class SiteCluster {
   }
 
   #add(site: string, { id, name, address }: MemberConfig): SimulatedNode {
-    const { options = {}, replacements = {}, ended = leaveOrThrow, clockSpreadMs = 0 } = this.#config;
+    const { options = {}, replacements = {}, ended = leaveOrThrow, clockSpreadMs = 0, tcp } = this.#config;
     const clockAheadMs = this.#random.between(-clockSpreadMs, clockSpreadMs);
     const machine = this.world.machine(name, { disk: { stallChance: 0 }, clockAheadMs });
     const node = new SimulatedNode(this.world, machine, {
-      ...{ topology: this.#founding, nodeId: id, address, options, replacements, ended },
+      ...{ topology: this.#founding, nodeId: id, address, options, replacements, ended, tcp },
       ...{ codec: noCodec, jobWaitMs: 1 },
     });
     this.sites.place(address, site);

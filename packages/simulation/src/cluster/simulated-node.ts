@@ -24,10 +24,12 @@ import { type CrashLosses, type CrashOutcome, processCrash } from '../world/disk
 import type { Incarnation } from '../world/kernel/incarnation.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Endpoint } from '../world/network/endpoint.ts';
+import type { TcpNetwork } from '../world/network/tcp.ts';
 import type { World } from '../world/world.ts';
 import { encodeGreeting, frameIn } from './greeted-frame.ts';
 import { GreetingChecker } from './greeting-checker.ts';
 import { chargeBatches, NodeWork } from './node-work.ts';
+import { TcpTransport, type TcpTransportParts } from './tcp-transport.ts';
 import { VirtualJobs } from './virtual-jobs.ts';
 
 /** The parts of a node that a planted bug may replace. */
@@ -38,6 +40,8 @@ export interface Replacements {
   clientRequest?(frame: Uint8Array, node: ClusterNode): Uint8Array;
   /** Likewise for a frame from another member. Returns undefined if the node ignores the frame. */
   memberFrame?(frame: Uint8Array, node: ClusterNode): Uint8Array | undefined;
+  /** Makes the links to the other members, if the node uses TCP. */
+  readonly peerLink?: TcpTransportParts['makeLink'];
   /** Changes the node before it starts. */
   opened?(node: ClusterNode): void;
   /** Treats every start as the node's first. */
@@ -64,6 +68,8 @@ export interface SimulatedNodeConfig {
   readonly knowsSpace?: boolean;
   /** True if the batches of the storage engine cost CPU time, by their size. */
   readonly chargesBatches?: boolean | undefined;
+  /** Carries the frames between members. Default: the world's network, which clients use in any case. */
+  readonly tcp?: TcpNetwork | undefined;
   /** Called at each start. Default: the node has no autoscaler. */
   readonly autoscaler?: (() => ScalingPorts) | undefined;
 }
@@ -197,23 +203,26 @@ export class SimulatedNode {
    */
   start(create: boolean = this.#joined !== undefined && !this.#hasBegun): void {
     const incarnation = this.machine.start();
-    const { topology, nodeId, options, replacements } = this.config;
+    const { topology, nodeId, options, replacements, tcp: network, address } = this.config;
     const strategies = this.#watched(replacements.strategies?.(defaultStrategies) ?? defaultStrategies, incarnation);
     let connection: { readonly endpoint: Endpoint; readonly greeting: Uint8Array } | undefined;
     const work = new NodeWork(incarnation);
-    this.#send = (address, frame) => {
+    this.#send = (to, frame) => {
       if (connection === undefined) return;
       const { endpoint, greeting } = connection;
-      work.send('member', frame, () => this.#world.network.send(endpoint, address, greeting, frame));
+      work.send('member', frame, () => this.#world.network.send(endpoint, to, greeting, frame));
     };
     const ports = this.#ports(incarnation, this.#send);
+    const tcp =
+      network && new TcpTransport({ ...ports, network, address, incarnation, makeLink: replacements.peerLink });
     const isFirst = create || replacements.alwaysCreates === true;
     const config = { topology: this.#joined ?? topology, nodeId, create: isFirst, options };
-    ClusterNode.open(ports, config, strategies).then(
+    ClusterNode.open({ ...ports, transport: tcp ?? ports.transport }, config, strategies).then(
       (node) => {
         replacements.opened?.(node);
         const greeting = encodeGreeting(node.hello('node'));
         connection = { endpoint: this.#listen(node, greeting, work), greeting };
+        tcp?.listen(node, (from, frame) => this.#receive(node, work, from, frame));
         this.#node = node;
         this.#hasBegun = true;
         if (this.machine.disk.wiped) this.config.ended(this, 'started on an emptied folder', undefined);
@@ -262,11 +271,7 @@ export class SimulatedNode {
         const hello = greetings.check(from, packed);
         const asked = frameIn(packed);
         work.received(asked);
-        if (hello?.role === 'node') {
-          const { replacements } = this.config;
-          const frame = replacements.memberFrame === undefined ? asked : replacements.memberFrame(asked, node);
-          if (frame !== undefined) work.handle(frame, () => node.receive(hello.nodeId, frame));
-        }
+        if (hello?.role === 'node') this.#receive(node, work, hello.nodeId, asked);
         if (hello?.role === 'client' && this.#comesFirst(from, asked)) {
           const client = clients.get(from) ?? node.admission.client();
           clients.set(from, client);
@@ -284,6 +289,12 @@ export class SimulatedNode {
       },
     });
     return endpoint;
+  }
+
+  #receive(node: ClusterNode, work: NodeWork, from: string, sent: Uint8Array): void {
+    const { replacements } = this.config;
+    const frame = replacements.memberFrame === undefined ? sent : replacements.memberFrame(sent, node);
+    if (frame !== undefined) work.handle(frame, () => node.receive(from, frame));
   }
 
   /**

@@ -5,6 +5,7 @@ import * as centres from './centre-bugs.ts';
 import * as eventual from './eventual-bugs.ts';
 import * as healing from './healing-bugs.ts';
 import * as hedging from './hedging-bugs.ts';
+import * as links from './link-bugs.ts';
 import * as membership from './membership-bugs.ts';
 import * as mixed from './mixed-bugs.ts';
 import * as oneWrite from './one-write-bugs.ts';
@@ -47,6 +48,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...showing('restore', pages),
   ...showing('centres', centres),
   ...showing('latency', hedging),
+  ...showing('links', links),
 ].sort((a, b) => (a.name < b.name ? -1 : 1));
 
 /** @param bugs a module that exports nothing else */
@@ -73,6 +75,7 @@ export function bugsWithin(scenario: ScenarioName): readonly PlantedBug[] {
     'restore',
     'latency',
     'scaling',
+    'links',
   ].includes(scenario);
   if (hasOwnBugs) return plantedBugs.filter(({ within }) => within === scenario);
   return plantedBugs.filter(({ within }) => within === undefined || [scenario, ...keyspaces].includes(within));

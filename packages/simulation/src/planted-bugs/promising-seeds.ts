@@ -7,6 +7,7 @@ import type { KeyspaceOptions } from '../options/keyspace-options.ts';
 import { needsLeaps, purgesTombstones } from '../options/purge-options.ts';
 import { drawLoad, type Load, optionsOf } from '../overload/draw.ts';
 import { drawLatency, type LatencySetup, latencyOptions } from '../latency/draw.ts';
+import { drawLinks, type LinkFault, linkOptions, type LinkSetup } from '../links/draw.ts';
 import { drawMaintenance } from '../maintenance/draw.ts';
 import { drawRestore } from '../restore/draw.ts';
 import { drawRecovery, type RecoveryLoad, recoveryOptions } from '../recovery/draw.ts';
@@ -25,6 +26,7 @@ type Drawn = Pick<Simulation, 'options' | 'plan'> &
         load: Load;
         recovery: RecoveryLoad;
         latency: LatencySetup;
+        links: LinkSetup;
       }
   >;
 type Condition = (drawn: Drawn) => boolean;
@@ -46,6 +48,11 @@ const hasOutage =
   (kind: OutageSetup['outages'][number]['kind']): Condition =>
   ({ sites }) =>
     sites?.outages[0]?.kind === kind && sites.outages[0].site === 'berlin' && sites.loss.during !== 'spread';
+
+const beginsWith =
+  (kind: LinkFault['kind']): Condition =>
+  ({ links }) =>
+    links?.faults[0]?.kind === kind;
 
 const has =
   (...kinds: readonly FaultEpisode['kind'][]): Condition =>
@@ -164,6 +171,11 @@ const deathWith = (kind: Incident['kind'], matches: (other: Incident, deathAt: n
 
 /** By the name of the bug. A bug that is not listed shows in most kinds of seeds. */
 export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = {
+  'any-frame-proves-link': [beginsWith('forget-one')],
+  'slow-link-is-dead': [beginsWith('slow')],
+  'keeps-links-to-itself': [beginsWith('pairs')],
+  'margin-ignores-links': [beginsWith('pairs')],
+  'overlooks-large-frames': [beginsWith('large-frames')],
   'admits-everything': [burstOfChanges],
   'admits-trickle': [load(({ cause }) => cause.kind === 'distance')],
   'answers-before-taken': [keysAreBusy],
@@ -321,6 +333,10 @@ export function* promisingSeeds(
     if (scenario === 'overload') return { load: drawLoad(seed), options: optionsOf(seed, drawLoad(seed)), plan: [] };
     if (scenario === 'maintenance') return { options: drawMaintenance(seed).options, plan: [] };
     if (scenario === 'restore') return { options: drawRestore(seed).options, plan: [] };
+    if (scenario === 'links') {
+      const links = drawLinks(seed);
+      return { links, options: linkOptions(seed, links), plan: [] };
+    }
     if (scenario === 'latency') {
       const latency = drawLatency(seed);
       return { latency, options: latencyOptions(seed, latency), plan: [] };

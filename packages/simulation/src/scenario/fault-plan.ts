@@ -146,10 +146,18 @@ export type FaultEpisode =
   | CleanStopEpisode
   | RestartEpisode;
 
-/** The kinds that are planned. The other kinds of `FaultKind` are effects of a crash. */
+/** The kinds that are planned. The other kinds of `FaultKind` are effects of a crash, or belong to scenarios with their own runs. */
 export type PlannedKind = Exclude<
   FaultKind,
-  'lost-bytes' | 'lost-entries' | 'torn-write' | 'restart' | 'slow-processor' | 'burst'
+  | 'lost-bytes'
+  | 'lost-entries'
+  | 'torn-write'
+  | 'restart'
+  | 'slow-processor'
+  | 'burst'
+  | 'forgotten-connection'
+  | 'large-frames'
+  | 'flap'
 >;
 
 /** Returns the kind that leaves this episode out. A planned restart belongs to the clock jumps around it. */

@@ -27,7 +27,8 @@ export interface PlantedBug extends Replacements {
     | 'recovery'
     | 'maintenance'
     | 'restore'
-    | 'latency';
+    | 'latency'
+    | 'links';
   /** Makes the SDK clients of `overload` and `latency`. */
   readonly connect?: typeof connectWith;
   /** Makes the SDK clients of the scenarios with `hasSdk`. */

@@ -56,6 +56,7 @@ export interface Scenario {
  * - `restore`: a client sends pages while nodes fail, a server joins, and the partitions split. See `restore/`.
  * - `latency`: a light load beside one node that pauses, restarts or is slow. See `latency/`.
  * - `scaling`: the autoscaler sizes a cluster in three zones, while moves stall and its leader crashes. See `scaling/`.
+ * - `links`: the nodes have the connections of real nodes, which are forgotten, cut or too narrow. See `links/`.
  */
 export const scenarioNames = [
   'eventual',
@@ -76,6 +77,7 @@ export const scenarioNames = [
   'restore',
   'latency',
   'scaling',
+  'links',
 ] as const;
 export type ScenarioName = (typeof scenarioNames)[number];
 
@@ -113,6 +115,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   restore: { keyspaces: ['eventual'], faults: true },
   latency: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
   scaling: { keyspaces: ['eventual', 'strong'], faults: true },
+  links: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
   overload: { keyspaces: ['eventual', 'strong'], faults: true },
   atomic: { keyspaces: ['strong'], faults: true, moving: 0.2, splitting: 0.3, hasFocus: true, bank: 1, oneCopy: 0.3 },
   collections: { keyspaces: ['strong'], faults: true, oneCopy: 0.3 },

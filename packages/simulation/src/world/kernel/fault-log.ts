@@ -29,6 +29,9 @@ export const faultKinds = [
   'disk-slow',
   'slow-processor',
   'burst',
+  'forgotten-connection',
+  'large-frames',
+  'flap',
 ] as const;
 
 export type FaultKind = (typeof faultKinds)[number];

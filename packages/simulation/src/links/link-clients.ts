@@ -1,0 +1,155 @@
+/** The calls of the scenario `links`: an application on the real SDK in each site, and gets at each node, as behind a load balancer. */
+import { type KvClient, KvError } from '@kv/client-sdk/core';
+import { majority } from '@kv/quorum';
+import { hasQuorum, placesOf } from './check-links.ts';
+import { cutsSince, type LinkParts } from './link-parts.ts';
+
+interface Key {
+  readonly keyspace: string;
+  readonly key: string;
+}
+
+const callEveryMs = 400;
+const oldKeysPerKeyspace = 12;
+/** A call may meet a dead connection that nobody has noticed yet, for this long after a fault has begun. */
+const noticedWithinMs = 15_000;
+const encoder = new TextEncoder();
+
+export class LinkClients {
+  readonly calls = { begun: 0, succeeded: 0, underWay: 0 };
+  readonly #parts: LinkParts;
+  readonly #clients = new Map<string, KvClient>();
+  /** These are on all their owners before the first fault. */
+  readonly #old: Key[] = [];
+  readonly #acknowledged: Key[] = [];
+  #keys = 0;
+  #isStopped = false;
+
+  constructor(parts: LinkParts) {
+    this.#parts = parts;
+  }
+
+  async begin(): Promise<void> {
+    const { cluster, nodes } = this.#parts;
+    const addresses = nodes.map(({ config }) => config.address);
+    const sites = new Set(nodes.map((node) => cluster.siteOf(node)));
+    for (const site of sites) {
+      const options = { nodes: addresses, ...(sites.size > 1 && { dataCentre: site }) };
+      this.#clients.set(site, await cluster.connect(site, options));
+    }
+    await cluster.finish('no keys were written', this.#writeOldKeys());
+    for (const [site, kv] of this.#clients) this.#repeat(() => void this.#callOnce(site, kv));
+    this.#repeat(() => this.#getAtAnyNode());
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Writes a value of the largest size, which may fail. */
+  writeLargeValue(): void {
+    const { random } = this.#parts;
+    const keyspace = random.pick([...this.#clients.values()]).keyspace('default');
+    keyspace.set(`large-${(this.#keys += 1)}`, new Uint8Array(2 ** 20), { w: 3 }).catch(rethrowUnlessKv);
+  }
+
+  async checkWrites(): Promise<void> {
+    const [kv] = this.#clients.values();
+    for (const { keyspace, key } of this.#acknowledged) {
+      const options = keyspace === 'accounts' ? {} : ({ level: 'all' } as const);
+      if ((await kv?.keyspace(keyspace).has(key, options)) !== true)
+        this.#parts.violated({ check: 'no-lost-write', message: `${key} of ${keyspace} was acknowledged` });
+    }
+  }
+
+  async #writeOldKeys(): Promise<void> {
+    const [kv] = this.#clients.values();
+    for (const { name: keyspace, mode } of this.#parts.cluster.serving().topology.state.keyspaces) {
+      for (let number = 0; number < oldKeysPerKeyspace; number += 1) {
+        const key = `old-${number}`;
+        await kv?.keyspace(keyspace).set(key, this.#drawValue(), mode === 'strong' ? {} : { level: 'all' });
+        this.#old.push({ keyspace, key });
+      }
+    }
+  }
+
+  #drawValue(): Uint8Array {
+    return new Uint8Array(this.#parts.random.pick([100, 10_000]));
+  }
+
+  #repeat(work: () => void): void {
+    const { world, random } = this.#parts;
+    world.scheduler.after(random.between(0, 2 * callEveryMs), () => {
+      if (this.#isStopped) return;
+      work();
+      this.#repeat(work);
+    });
+  }
+
+  async #callOnce(site: string, kv: KvClient): Promise<void> {
+    const { random, violated, world } = this.#parts;
+    const old = random.pick(this.#old);
+    const kind = random.pick(['get', 'set', 'set'] as const);
+    const target = kind === 'get' ? old : { ...old, key: `${site}-${(this.#keys += 1)}` };
+    const [keyspace, begunAt] = [kv.keyspace(target.keyspace), world.now];
+    const what = `a ${kind} of ${target.key} in ${target.keyspace}, begun in ${site} at ${begunAt.toFixed(0)},`;
+    const mustSucceed = this.#mustSucceed(site, target);
+    const episodes = this.#parts.episodes.length;
+    this.calls.begun += 1;
+    this.calls.underWay += 1;
+    try {
+      if (kind === 'set') await keyspace.set(target.key, this.#drawValue()).then(() => this.#acknowledged.push(target));
+      else if ((await keyspace.get(target.key)) === undefined && mustSucceed)
+        violated({ check: 'absent-needs-an-owner', message: `${what} found nothing` });
+      this.calls.succeeded += 1;
+    } catch (error) {
+      const { code, message } = rethrowUnlessKv(error);
+      if (mustSucceed && episodes === this.#parts.episodes.length)
+        violated({ check: 'calls-find-a-quorum', message: `${what} failed with ${code}: ${message}` });
+    } finally {
+      this.calls.underWay -= 1;
+    }
+  }
+
+  /** True if some node can form a quorum for a call that begins now, and has had the time to notice its dead connections. */
+  #mustSucceed(site: string, { keyspace: name, key }: Key): boolean {
+    const { cluster, episodes, nodes, world } = this.#parts;
+    const last = episodes.at(-1);
+    if (last === undefined) return true;
+    const isSteady = ['forget-one', 'forget-all', 'one-way', 'pairs'].includes(last.kind);
+    if (world.now < (isSteady ? last.begunAt : last.endedAt) + noticedWithinMs) return false;
+    const { topology } = cluster.serving();
+    const keyspace = topology.keyspace(name);
+    if (keyspace === undefined) return true;
+    const counted = nodes.flatMap((node, at) => (name !== 'local' || cluster.siteOf(node) === site ? at : []));
+    const everyOwner = placesOf(this.#parts, topology.owners(keyspace, topology.partitionOf(encoder.encode(key))));
+    const owners = everyOwner.filter((owner) => counted.includes(owner));
+    const coordinators = keyspace.conflict === 'siblings' ? owners : counted;
+    return hasQuorum(cutsSince(this.#parts, world.now), coordinators, owners, majority(owners.length));
+  }
+
+  #getAtAnyNode(): void {
+    const { nodes, random, violated } = this.#parts;
+    const { keyspace: name, key: text } = random.pick(this.#old);
+    const { machine, node } = random.pick(nodes);
+    const keyspace = node?.topology.keyspace(name);
+    if (node?.ready !== true || keyspace === undefined || machine.incarnation?.paused !== false) return;
+    const key = encoder.encode(text);
+    const owners = node.topology.owners(keyspace, node.topology.partitionOf(key));
+    const aliveOwners = (): string[] =>
+      node.members.flatMap(({ id, name: owner, state }) => (owners.includes(id) && state === 'alive' ? owner : []));
+    const atFirst = aliveOwners();
+    const judge = ({ outcome }: { readonly outcome: string }): void => {
+      const alive = aliveOwners().filter((owner) => atFirst.includes(owner));
+      if (outcome !== 'absent' || alive.length === 0) return;
+      const message = `${machine.name} calls ${text} of ${name} absent, and believes ${alive.join(', ')} alive`;
+      violated({ check: 'absent-needs-an-owner', message });
+    };
+    node.get({ keyspace: name, key }, judge, () => undefined);
+  }
+}
+
+function rethrowUnlessKv(error: unknown): KvError {
+  if (error instanceof KvError) return error;
+  throw error;
+}
