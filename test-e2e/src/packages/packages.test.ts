@@ -346,7 +346,7 @@ describe('the libraries that npm installs from the registry', () => {
 });
 
 it('the tarballs that the README installs run its first example', { timeout: 900_000 }, async () => {
-  const readme = await readFile(join(installedKv, 'node_modules/kv/README.md'), 'utf8');
+  const readme = await readFile(join(maintainer.clone, 'README.md'), 'utf8');
   const tarballs = [...readme.matchAll(/^npm install CLONE(\S+)$/gm)].map(([, path = '']) =>
     join(maintainer.clone, path),
   );
