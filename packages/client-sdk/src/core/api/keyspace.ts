@@ -38,7 +38,6 @@ import {
 } from '../values/options.ts';
 import type { WriteResult } from '../values/receipt.ts';
 import type { SiblingsEntry } from '../values/siblings.ts';
-import { isEqual } from '../values/stored-form.ts';
 import type { EncodedValue } from '../values/value.ts';
 import { AtomicChange } from './atomic-change.ts';
 import { getAtomically, type GetManyOptions } from './atomic-read.ts';
@@ -419,11 +418,10 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
   ): Promise<UpdateResult<Value>> {
     let value: Value | undefined;
     const changed = async (current: Value | undefined, from: readonly StoredValue[]) => {
-      const before = this.#values.snapshotOf(current);
+      const isChanged = this.#values.trackChanges(current, from);
       const next = await change(current);
       const encoded = next === undefined ? next : await this.#values.encodeUpdate(next, from, options.contentType);
-      if (!encoded && !isEqual(before, this.#values.snapshotOf(current)))
-        this.#cluster.warn('KV_UPDATE_DELETES', changedInPlace);
+      if (!encoded && isChanged()) this.#cluster.warn('KV_UPDATE_DELETES', changedInPlace);
       value = encoded && (await this.#values.readBack(encoded));
       return encoded;
     };

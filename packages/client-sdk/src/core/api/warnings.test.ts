@@ -56,6 +56,15 @@ describe('an update whose function returns undefined', () => {
     expect([writes(), cluster.warnings]).toEqual([['delete'], ['KV_UPDATE_DELETES']]);
   });
 
+  it('warns if the function has changed the result of a schema', async () => {
+    serve(stored);
+    const schema: StandardSchema<User> = {
+      '~standard': { version: 1, vendor: 'test', validate: (value) => ({ value: value as User }) },
+    };
+    await cluster.settle(kv.keyspace('strong', { schema }).update('a', (user) => void user!.visits++));
+    expect(cluster.warnings).toEqual(['KV_UPDATE_DELETES']);
+  });
+
   it('warns if the function has changed bytes', async () => {
     serve('abc', 'application/octet-stream');
     await cluster.settle(kv.keyspace<Uint8Array>('strong').update('a', (bytes) => void bytes?.fill(0)));
@@ -64,6 +73,7 @@ describe('an update whose function returns undefined', () => {
 
   it('does not warn if the function has changed nothing, whatever the schema makes of the value', async () => {
     serve(stored);
+    await cluster.settle(kv.keyspace('strong').update('a', () => undefined));
     let reads = 0;
     for (const make of [() => ({ read: reads++ }), () => new Map([[1, 2]]), () => 1n]) {
       const schema: StandardSchema = {
@@ -71,7 +81,7 @@ describe('an update whose function returns undefined', () => {
       };
       await cluster.settle(kv.keyspace('strong', { schema }).update('a', () => undefined));
     }
-    expect([writes(), cluster.warnings]).toEqual([['delete', 'delete', 'delete'], []]);
+    expect([writes(), cluster.warnings]).toEqual([Array(4).fill('delete'), []]);
   });
 
   it('is not confused with one that returns its changed argument', async () => {

@@ -79,8 +79,19 @@ export class KeyspaceValues<Value> {
     throw new KvError('SCHEMA', `update cannot change ${path.join('.') || 'the value'}, because ${advice}`);
   }
 
-  /** Records the content of an object, to detect a change in place. Undefined for other values, and if it cannot be stored. */
-  snapshotOf(value: unknown): EncodedValue | undefined {
+  /**
+   * Returns a function that says whether the value has been changed in place since this call.
+   * @param from the stored values that it was made of
+   */
+  trackChanges(value: unknown, [stored, sibling]: readonly StoredValue[]): () => boolean {
+    // Parsing again costs nothing until it is needed. But a schema or a `resolve` may give another result the second time.
+    const parsesAgain = stored && !sibling && !this.#options.schema;
+    const before = parsesAgain ? undefined : this.#snapshotOf(value);
+    return () => !isEqual(parsesAgain ? this.#snapshotOf(this.#parse(stored)) : before, this.#snapshotOf(value));
+  }
+
+  /** Undefined for a value that is no object, or that cannot be stored. */
+  #snapshotOf(value: unknown): EncodedValue | undefined {
     try {
       return typeof value === 'object' ? encodeValue(value, this.#options) : undefined;
     } catch {
