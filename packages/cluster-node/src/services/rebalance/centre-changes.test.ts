@@ -42,7 +42,10 @@ function configOf(places: string, more: readonly NamedKeyspace[] = []): Topology
 
 const founded = (...given: Parameters<typeof configOf>): TopologyState => settled(firstTopology(configOf(...given)));
 /** A cluster of a release before 0.8.0, whose ring places the copies. */
-const upgraded = (places: string): TopologyState => ({ ...firstTopology(configOf(places)), elastic: undefined });
+const upgraded = (...given: Parameters<typeof configOf>): TopologyState => ({
+  ...firstTopology(configOf(...given)),
+  elastic: undefined,
+});
 
 /** Does what the leader does, and finishes the moves at once. */
 function settled(state: TopologyState): TopologyState {
@@ -220,6 +223,19 @@ describe('a witness', () => {
       ['berlin paris rome'],
       ['berlin berlin paris'],
     ]);
+  });
+
+  it.each([
+    ['berlin berlin paris paris rome~', 3, 'berlin berlin rome'],
+    ['berlin berlin paris paris rome~', 5, 'berlin berlin rome'],
+    ['berlin berlin paris paris rome~', 2, 'berlin berlin'],
+    ['berlin lisbon paris rome~', 3, 'berlin lisbon rome'],
+    ['berlin berlin berlin paris rome~', 3, 'berlin berlin berlin'],
+  ])('in %s without paris, leaves a strong keyspace with %i replicas in %s', (places, replicas, expected) => {
+    for (const make of [founded, upgraded]) {
+      const state = make(places, [{ name: 'locks', mode: 'strong', replicas }]);
+      expect(placesOf(settled(withoutParis(state)), 'locks')).toEqual([expected]);
+    }
   });
 
   it('is no server for a new keyspace with the default number', () => {

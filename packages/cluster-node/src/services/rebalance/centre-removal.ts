@@ -4,7 +4,7 @@
  */
 import type { Copies } from '@kv/hash-ring';
 import type { TopologyKeyspace, TopologyMember, TopologyState } from '@kv/wire';
-import { withoutWitnesses } from '@kv/wire/internal';
+import { placesFor, withoutWitnesses } from '@kv/wire/internal';
 import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import type { Steps } from '../../base/time-slices.ts';
@@ -66,7 +66,7 @@ export function* withoutCentres(
   const gone = lost.map(({ id }) => id);
   const before = beforeLargeRemoval(state, gone);
   const changed = [...changedKeyspaces(state, dataCentres)].reduce(withSettings, before);
-  const planned = awayFromWitnesses(changed, membersLeft(state, dataCentres));
+  const planned = besideWitnesses(changed, membersLeft(state, dataCentres));
   return finishResizing(yield* withoutDead(before, gone, options, stateOf, { planned, by: 'give-up' }));
 }
 
@@ -91,28 +91,42 @@ function membersLeft(state: TopologyState, lost: readonly string[]): TopologyMem
   return state.members.filter((member) => member.weight > 0 && !gone.includes(member));
 }
 
-/** The ring would restore the lost copies of a keyspace without counts on a witness too. */
-function awayFromWitnesses(state: TopologyState, left: readonly TopologyMember[]): TopologyState {
+/**
+ * Places the keyspaces with a plain number beside a witness. The ring would restore the lost copies of any of them on it, and automatic
+ * counts those of none. But only the third replica of a strong keyspace belongs there.
+ */
+function besideWitnesses(state: TopologyState, left: readonly TopologyMember[]): TopologyState {
   const storing = withoutWitnesses(left);
   if (storing.length === left.length) return state;
   let { elastic = emptyElastic } = state;
-  for (const keyspace of state.keyspaces.filter((each) => placedCentresOf(state, each) === undefined)) {
-    const count = Math.min(copiesWanted(state, keyspace), storing.length);
-    elastic = withPlaced(elastic, keyspace.id, placeCopies(count, state, storing));
+  for (const keyspace of state.keyspaces.filter((each) => centresOf(state, each) === undefined)) {
+    const count = Math.min(copiesWanted(state, keyspace), placesFor(keyspace.mode, left));
+    if (count > storing.length) {
+      elastic = withPlaced(elastic, keyspace.id, oneCopyEach([...new Set([...storing, ...left])].slice(0, count)));
+    } else if (placedCentresOf(state, keyspace) === undefined) {
+      elastic = withPlaced(elastic, keyspace.id, placeCopies(count, state, storing));
+    }
   }
   return { ...state, elastic };
 }
 
+/** Returns a plain number if counts cannot name all these servers. */
+function oneCopyEach(servers: readonly TopologyMember[]): Copies {
+  const centres = servers.flatMap(({ dataCentre }) => dataCentre ?? []);
+  if (centres.length < servers.length) return servers.length;
+  return Object.fromEntries(centres.map((centre) => [centre, centres.filter((each) => each === centre).length]));
+}
+
 function changedKeyspaces(state: TopologyState, lost: readonly string[]): Map<TopologyKeyspace, ChangedKeyspace> {
-  const left = withoutWitnesses(membersLeft(state, lost));
+  const left = membersLeft(state, lost);
   const changed = new Map<TopologyKeyspace, ChangedKeyspace>();
   for (const keyspace of state.keyspaces) {
     const before = centresOf(state, keyspace) ?? copiesWanted(state, keyspace);
     const placed = placedCentresOf(state, keyspace);
     const kept = Object.entries(placed ?? {}).filter(([centre]) => !lost.includes(centre));
     const isEmptied = placed !== undefined && kept.length === 0;
-    const inKept = isEmptied ? inLargestCentre(countCopies(before), left) : Object.fromEntries(kept);
-    const after = typeof before === 'number' ? Math.min(before, left.length) : inKept;
+    const inKept = isEmptied ? inLargestCentre(countCopies(before), withoutWitnesses(left)) : Object.fromEntries(kept);
+    const after = typeof before === 'number' ? Math.min(before, placesFor(keyspace.mode, left)) : inKept;
     if (!isEmptied && nameOfCopies(after) === nameOfCopies(before)) continue;
     const isTooHigh = (level: string): boolean => ['one', 'two', 'three'].indexOf(level) >= countCopies(after);
     const levels = {
