@@ -99,6 +99,24 @@ describe('a retry at a member that is no owner', () => {
     expect(valuesOf(await get(a))).toEqual([]);
   });
 
+  it('is refused while a replica is dropped, because only the former owner may have it', async () => {
+    await madeOnlyAt(c);
+    for (const owner of [a, b]) {
+      owner.intercept = (frame, from) => {
+        if (from !== c.id || /^(gossip|topology|health)/.test(decodeFrame(frame).message.type))
+          owner.node!.receive(from, frame);
+      };
+    }
+    await cluster.changeKeyspace(stranger, { kind: 'alter', name: 'carts', replicas: 2, settings: {} });
+    const partition = stranger.node!.topology.partitionOf(new TextEncoder().encode('key'));
+    await cluster.elapseUntil(
+      () => stranger.node!.topology.moveOf({ keyspaceId: 2, partition })?.step?.kind === 'drop',
+    );
+    const asked = holdWrites([a, b]);
+    expect(await retry({ timeoutMs: 100 })).toMatchObject({ outcome: 'rejected', reason: 'refused' });
+    expect(asked).toEqual([]);
+  });
+
   /** Holds back the writes that reach these members. Returns a list, which grows by a member's id with each write. */
   function holdWrites(members: TestMember[]): string[] {
     const asked: string[] = [];

@@ -121,6 +121,15 @@ describe('beside writes of sloppy quorums', () => {
       expect(answerTo(clusterOf({ berlin: 3, paris: 3, rome: 1 }, { replicas }), change, down)).toBe(answer);
   });
 
+  it('a dead machine that was leaving counts as lost, although the ring no longer has it', () => {
+    const whole = clusterOf({ berlin: 3, paris: 3 }, { replicas: 3 });
+    const [p2, p3] = [4, 5];
+    const owners = whole.owners.map((owner) => (owner === p2 ? p3 : owner));
+    const handedOver = { ...whole, owners, elastic: { ...whole.elastic!, leaving: [p2] } };
+    expect(answerTo(handedOver, remove, 'p1 p2')).toBe('needs consent');
+    expect(answerTo(handedOver, { ...remove, isHealing: true }, 'p1 p2')).toBe('warns');
+  });
+
   it('a single data centre only warns', () => {
     expect(answerTo(clusterOf({ paris: 6 }, { replicas: 3 }), remove, 'p1 p2')).toBe('warns');
   });
